@@ -391,7 +391,7 @@ func (cfg *Config) attachOnlyTo(addr string) {
 // Restore is the state with which a new cluster begins instead of an empty tree. It holds the files
 // of a cluster that was lost, all at one revision above any of that cluster's. So clients that
 // remember an old revision notice: a compare-and-set with it fails, and a read or a watch at it is
-// too late. doc/backup.md has the details.
+// too late. doc/recover.md has the details.
 type Restore struct {
 	// Rev is the revision at which the store begins, and that of every restored file: from 1 to
 	// 2^53-1 less twice Config.Alpha. It has to be above every revision of the lost cluster,

@@ -15,11 +15,14 @@ import (
 
 // This file collects the facts for the first lines of "doozer status". Package health has the words.
 
-// printVerdict prints a line for each finding.
+// printVerdict prints a line for each finding, and then where the steps for the worst one are.
 func (inv *invocation) printVerdict(v health.Verdict) {
 	colors := map[health.State]string{health.Well: wellColor, health.AtRisk: riskColor, health.Down: errorColor}
 	for _, f := range v {
 		inv.printf("%s\n", inv.paint(colors[f.State], cli.PrintableText(f.String())))
+	}
+	if steps := v[0].Steps(); steps != "" {
+		inv.printf("steps: %s\n", steps)
 	}
 }
 

@@ -92,12 +92,18 @@ func TestAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	known := metrics(t)
+	known, manual := metrics(t), read(t, "../operations.md")
 	for _, group := range rules.Groups {
 		for _, rule := range group.Rules {
 			check(t, known, rule.Expr)
 			if rule.Labels["severity"] == "" || rule.Annotations["summary"] == "" || rule.Annotations["cure"] == "" {
 				t.Errorf("%s has no severity, no summary or no cure", rule.Alert)
+			}
+			if rule.Annotations["runbook_url"] == "" {
+				t.Errorf("%s does not lead to the manual", rule.Alert)
+			}
+			if !strings.Contains(manual, "`"+rule.Alert+"`") {
+				t.Errorf("operations.md does not list %s", rule.Alert)
 			}
 		}
 	}

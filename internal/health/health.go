@@ -3,7 +3,7 @@
 // /readyz?verbose, the metrics, the alerts and the service manager show its words unchanged.
 //
 // The words contain no figure that changes while a fault lasts, such as an age: they are labels of
-// a metric, where each new text is a new series. doc/operations.md lists them under "Paged".
+// a metric, where each new text is a new series. doc/recover.md has a table of them.
 package health
 
 import (

@@ -3,7 +3,6 @@ package health
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -118,18 +117,6 @@ func TestAssess(t *testing.T) {
 			assert.NotEqual(t, "", found.Cure)
 		}
 		assert.Equal(t, s.want, strings.Join(got, " | "))
-	}
-}
-
-// The manual has a row for each cause.
-func TestManualListsCauses(t *testing.T) {
-	manual, err := os.ReadFile("../../doc/operations.md")
-	assert.Equal(t, nil, err)
-	for _, s := range situations {
-		f := healthy(s.members)
-		s.change(&f)
-		cause := Assess(f)[0].Cause
-		assert.T(t, strings.Contains(string(manual), "| `"+cause+"` |"), cause)
 	}
 }
 

@@ -17,8 +17,11 @@ import (
 // every ten seconds.
 const maxBehind = time.Minute
 
-// Manual is the address of the page about backup and recovery, for messages.
-const Manual = "https://github.com/ha/doozer/blob/main/doc/backup.md"
+// The addresses of the manual's steps, for messages.
+const (
+	StepsForLostJournals = "https://github.com/ha/doozer/blob/main/doc/recover.md#a-majority-of-the-journals-is-lost"
+	StepsForNewCluster   = "https://github.com/ha/doozer/blob/main/doc/recover.md#begin-a-new-cluster-with-saved-data"
+)
 
 // HowToContinue says what a person can do when a node waits for members that may have the only copy
 // of the latest writes.

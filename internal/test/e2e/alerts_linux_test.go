@@ -99,7 +99,7 @@ func TestAlertsOfRealCluster(t *testing.T) {
 	unreachable := health.Assess(health.Facts{})[0]
 	m.await("no node answers", func() error { return m.findAlert("DoozerDown", "critical", unreachable) })
 	out = m.statusOnTerminal(monitoredRO)
-	assert.T(t, strings.HasPrefix(out, unreachable.String()+"\n"), out)
+	assert.T(t, strings.HasPrefix(out, unreachable.String()+"\nsteps: "+unreachable.Steps()+"\n"), out)
 
 	m.start(0) // after a power cut, one node is back
 	found := m.expect("waits", "DoozerDown", "critical")

@@ -150,9 +150,9 @@ func after(t *testing.T, shown, command string, n int) string {
 // These scripts wait on a machine that is slower than the manual assumes, as a person would by
 // looking again.
 const (
-	threeMembers = `until [ "$(./bin/doozer members | grep -c 'yes     yes')" = 3 ]; do sleep 0.1; done`
 	clusterReads = `until ./bin/doozer rev >rev 2>&1; do sleep 0.1; done`
 	backupIsWell = `until ./bin/doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
+	newNodeWaits = `until grep -q 'missing: ' new.log; do sleep 0.1; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
 
 	// showMembers prints the list that ended the wait. The next one can have a late node again.
@@ -165,18 +165,16 @@ const (
 func typeDrill(t *testing.T, y *typist) {
 	t.Helper()
 	for name, script := range map[string]string{
-		"wait.sh":  threeMembers,
 		"reads.sh": clusterReads,
 		"well.sh":  backupIsWell,
 		"idle.sh":  journalsEnd,
+		"lost.sh":  newNodeWaits,
 	} {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(y.dir, name), []byte(script), 0o600))
 	}
 
-	restored := false
 	note := func(lines []string) {
 		for _, line := range lines {
-			restored = restored || strings.Contains(line, " -restore ")
 			switch {
 			case line == "./bin/doozer members":
 				line = showMembers
@@ -184,19 +182,18 @@ func typeDrill(t *testing.T, y *typist) {
 				y.lines = append(y.lines, "sh reads.sh")
 			case strings.Contains(line, " wait-durable "):
 				line = strings.Replace(line, " -t 10 ", " -t "+patience.String()+" ", 1)
-			case strings.HasPrefix(line, "rm -r"):
+			case strings.HasPrefix(line, "LOST="):
+				y.lines = append(y.lines, "sh lost.sh")
+			case strings.HasPrefix(line, "rm -r"), strings.HasPrefix(line, "mv "), strings.HasPrefix(line, "echo $LOST"):
 				y.lines = append(y.lines,
 					"sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))
-			case line == "./bin/doozer-backup status -d backup" && restored: // until then the majority is gone
+			case line == "./bin/doozer-backup status -d backup":
 				y.lines = append(y.lines, "sh well.sh")
 			}
 			y.lines = append(y.lines, y.moved(line))
 			// Killed nodes keep their ports until they have ended.
 			if nodes, ok := strings.CutPrefix(line, "kill -9 "); ok {
 				y.lines = append(y.lines, "wait "+nodes)
-			}
-			if strings.HasPrefix(line, "export DOOZER_URI=") {
-				y.lines = append(y.lines, "sh wait.sh")
 			}
 		}
 	}
@@ -213,14 +210,16 @@ func typeDrill(t *testing.T, y *typist) {
 		note([]string{"./bin/doozer members"})
 	}
 
-	backup := readPage(t, "backup.md")
-	for _, heading := range []string{"Run the backup", "Begin a new cluster with saved data"} {
-		note(backup.commands(t, heading))
+	drills := readPage(t, "drills.md")
+	for _, heading := range []string{
+		"Prepare", "Bad data", "Two machines are lost", "Begin a new cluster", "All machines are lost",
+	} {
+		note(drills.commands(t, heading))
 	}
 }
 
 // The manual's pages for operators, typed as they are printed: all nodes of a cluster lose power,
-// they are restarted one by one, and then two of three are lost with their disks.
+// they are restarted one by one, a directory is deleted, and then machines are lost with their disks.
 func TestFireDrill(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
@@ -231,7 +230,7 @@ func TestFireDrill(t *testing.T) {
 	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
 	typeDrill(t, y)
 	y.lines = append(y.lines, "sh well.sh", "./bin/doozer-backup verify -d backup && echo verified",
-		"./bin/doozer-backup show survivor.snap '/config/**'",
+		"./bin/doozer-backup show nodes.snap '/config/**'",
 		"./bin/doozer walk '/ctl/origin'", "./bin/doozer get -r 16400 /config/precious",
 		"./bin/doozer-backup status -d backup && echo well", "echo new | ./bin/doozer set /config/precious 99999")
 
@@ -247,16 +246,20 @@ func TestFireDrill(t *testing.T) {
 		}
 	}()
 
-	for n := 1; n <= 5; n++ { // after a kill, three restarts and a restore
+	for n := 1; n <= 8; n++ { // after the start, a kill, three restarts and three losses of machines
 		members := after(t, shown, "doozer members", n)
 		assert.Equal(t, 3, strings.Count(members, "yes     yes"), n, members)
 	}
 
-	got := after(t, shown, "get /config/precious", 1)
-	assert.T(t, strings.Contains(got, " 8\nprecious"), got)
+	for n := 1; n <= 4; n++ { // after each drill
+		got := after(t, shown, "get /config/precious", n)
+		assert.T(t, strings.Contains(got, " 8\nprecious"), n, got)
+	}
+	assert.T(t, strings.Contains(after(t, shown, "undo -dry-run", 1), "+precious"))
 	assert.T(t, strings.Contains(after(t, shown, "wait-durable", 1), "/ctl/backup/a "))
-	assert.T(t, strings.Contains(after(t, shown, "verify -d backup", 1), "verified"))
-	assert.T(t, regexp.MustCompile(`/config/precious \d+ 8`).MatchString(after(t, shown, "show survivor.snap", 1)))
+	assert.T(t, strings.Contains(after(t, shown, "verify -d backup", 1), " 0 damaged or missing"))
+	assert.T(t, strings.Contains(after(t, shown, "verify -d backup", 2), "verified"))
+	assert.T(t, regexp.MustCompile(`/config/precious \d+ 8`).MatchString(after(t, shown, "show nodes.snap", 1)))
 	assert.T(t, strings.Contains(after(t, shown, "get -r 16400", 1), "too late"))
 	assert.T(t, strings.Contains(after(t, shown, "status -d backup && echo well", 1), "well"))
 	assert.T(t, strings.Contains(after(t, shown, "set /config/precious 99999", 1), client.ErrRevMismatch.Error()))

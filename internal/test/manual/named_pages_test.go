@@ -14,17 +14,20 @@ import (
 )
 
 // Packages and images do not contain the manual. So a message or a help text names a page by its
-// web address, and that page exists.
+// web address, and that page exists, with the heading if one is named. The same holds for alerts.
 func TestMessagesNamePagesByAddress(t *testing.T) {
 	const address = "https://github.com/ha/doozer/blob/main/"
-	pageName := regexp.MustCompile(`[\w:/.-]*doc/[\w/-]+\.md`)
+	pageName := regexp.MustCompile(`[\w:/.-]*doc/[\w/-]+\.md(#[\w-]+)?`)
 	count := 0
 	check := func(file, text string) {
 		for _, name := range pageName.FindAllString(text, -1) {
 			count++
 			path, isAddress := strings.CutPrefix(name, address)
+			path, heading, _ := strings.Cut(path, "#")
 			if _, err := os.Stat(filepath.Join(root, path)); err != nil || !isAddress {
 				t.Errorf("%s names %s: name an existing page below %s", file, name, address)
+			} else if heading != "" && !anchors(page(t, path))[heading] {
+				t.Errorf("%s names %s: there is no such heading", file, name)
 			}
 		}
 	}
@@ -44,7 +47,10 @@ func TestMessagesNamePagesByAddress(t *testing.T) {
 		}
 	}
 
-	for _, pattern := range []string{"web/static/*.json", "web/static/*.html", "internal/release/etc/*", "internal/release/systemd/*"} {
+	for _, pattern := range []string{
+		"web/static/*.json", "web/static/*.html", "internal/release/etc/*", "internal/release/systemd/*",
+		"doc/prometheus/alerts.yml",
+	} {
 		installed, err := filepath.Glob(filepath.Join(root, pattern))
 		assert.Equal(t, nil, err)
 		for _, file := range installed {

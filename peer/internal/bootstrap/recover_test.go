@@ -94,7 +94,8 @@ func TestRecoverMajority(t *testing.T) {
 	b := all.list[1].start()
 	until(t, "it names what is missing", func() bool {
 		return b.waited("missing: ", all.list[0].addr+" ("+all.list[0].journal+")",
-			all.list[2].journal, all.list[0].addr+": connection refused", "/doc/backup.md")
+			all.list[2].journal, all.list[0].addr+": connection refused",
+			"/doc/recover.md#a-majority-of-the-journals-is-lost")
 	})
 
 	assert.Equal(t, "", b.cluster())

@@ -189,4 +189,4 @@ func copiedJournals(now []seedReply) (text string) {
 }
 
 const operatorsDecision = "start the missing nodes with their journals; only if these are lost, decide to continue without them: " +
-	status.Manual
+	status.StepsForLostJournals

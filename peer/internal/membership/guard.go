@@ -23,7 +23,7 @@ type membersFileError struct{ path string }
 func (e *membersFileError) Error() string {
 	if e.path == ctl.Journals {
 		return "the members write " + ctl.Journals + " themselves: it changes with the slots (doozer members), " +
-			"and only a new cluster can be without it: " + status.Manual
+			"and only a new cluster can be without it: " + status.StepsForNewCluster
 	}
 	return "only the members write " + e.path
 }

@@ -218,7 +218,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 	if len(groups) == 0 {
 		return Action{
 			WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
-				status.Manual,
+				status.StepsForNewCluster,
 		}
 	}
 

@@ -130,7 +130,7 @@ func TestDecide(t *testing.T) {
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
 			Action{
 				WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
-					status.Manual,
+					status.StepsForNewCluster,
 			}},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},
 			Action{

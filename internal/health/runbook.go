@@ -1,0 +1,32 @@
+package health
+
+// runbook is the address of the page that has the steps for each finding.
+const runbook = "https://github.com/ha/doozer/blob/main/doc/recover.md"
+
+// Steps returns the address of the runbook's section for a finding, or "" if there is nothing to
+// do.
+func (f Finding) Steps() string {
+	section, found := map[string]string{
+		"unreachable":    "no-node-answers",
+		"waits":          "nodes-wait",
+		"no-majority":    "no-majority",
+		"not-durable":    "writes-are-not-saved",
+		"stuck":          "a-node-is-stuck",
+		"silent":         "a-member-is-missing",
+		"slot":           "a-member-is-missing",
+		"cut":            "a-member-is-cut-off",
+		"journal-fails":  "a-journal-fails",
+		"journal-behind": "a-journal-fails",
+		"no-journal":     "a-node-has-no-journal",
+		"full":           "the-store-is-full",
+		"refuses":        "a-node-refuses-clients",
+		"etcd":           "the-port-for-etcd-fails",
+		"backup":         "the-backup-is-behind",
+		"lag":            "a-node-is-slow",
+		"slow":           "a-node-is-slow",
+	}[f.Cause]
+	if !found {
+		return ""
+	}
+	return runbook + "#" + section
+}

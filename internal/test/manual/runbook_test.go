@@ -1,0 +1,27 @@
+package manual_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// A step of the runbook that can lose data begins with a warning, and no command of a drill stands
+// among the steps.
+func TestRunbookWarns(t *testing.T) {
+	dangerous := regexp.MustCompile(`(?m)^ {7}.*(\bmv |-delete|>/var/lib|false now|doozer undo -at)`)
+	ofDrill := regexp.MustCompile(`(?m)^ {4,}.*(\./bin/|\bkill |\brm )`)
+	text := page(t, "doc/recover.md")
+	assert.Equal(t, "", ofDrill.FindString(text))
+
+	warned := 0
+	for _, step := range regexp.MustCompile(`(?m)^\d+\. `).Split(text, -1) {
+		if command := dangerous.FindString(step); command != "" {
+			warned++
+			assert.T(t, strings.HasPrefix(step, "**Warning: "), command)
+		}
+	}
+	assert.T(t, warned >= 5, warned)
+}

@@ -87,9 +87,16 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 // on disk.
 //
 // The entry is the first on disk if its creation and the deletions of all earlier entries are
-// durable. These are changes in the queue's directory, up to the revision that was read. So the
-// node's word that all such changes are durable is enough, and in the durable mode it gives that
-// word. Without it, a durable write has to follow them, which costs a round of consensus.
+// durable. Then each tree that a lossless recovery begins with has the entry and no earlier one, or
+// has its release. So no earlier holder returns, and later entries get higher revisions.
+//
+// All these changes are in the queue's directory, up to the revision that was read, also those by
+// which an ended session loses its files. So it is enough if the node says that the changes of that
+// directory are durable. It says so in the answer that shows the queue, and only for that revision.
+// The event that ended the wait proves nothing: in the fast mode it comes before the disks have it.
+//
+// In the durable mode the read has waited for the disks, so the node says so. In the fast mode it
+// may not know yet, and a released node never says it. Then a durable write follows the changes.
 func (p *queueEntry) findPredecessor(ctx context.Context) (*File, error) {
 	queue := placeIn(p.dir, p.file.Rev)
 	queue.onDisk = true

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// requestTimeout replaces the checker's 200 ms. After a failed request its clients only read,
-	// so a machine that needs longer than this would get no more writes.
-	requestTimeout = 10 * time.Second
+	// requestTimeout replaces the checker's 200 ms. On a slow machine, most writes would end with
+	// an unknown outcome, and each of these can double the search for an order.
+	requestTimeout = time.Minute
 
 	// watchTime replaces the checker's 500 ms, after which its clients begin a new watch. On a slow
 	// machine, these watches would take all the time, and end before their first event.

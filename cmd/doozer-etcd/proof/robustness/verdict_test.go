@@ -33,6 +33,7 @@ func (h *history) validate(log io.Writer) error {
 	result := validate.ValidateAndReturnVisualize(zap.New(zapcore.NewCore(lines, zapcore.AddSync(log), zap.InfoLevel)),
 		validate.Config{ExpectRevisionUnique: h.traffic.ExpectUniqueRevision()},
 		reports, persistedRequests(h.changes), *patience)
+	model.LinearizationDeadlineTripped.Store(1) // ends a search that has timed out, and would run on
 	switch err := result.Error(); {
 	case err != nil:
 		return err

@@ -79,6 +79,7 @@ func (n *network) hostOf(conn net.Conn) int {
 	}
 	from, to := conn.RemoteAddr().(*net.TCPAddr).Port, conn.LocalAddr().(*net.TCPAddr).Port
 	for range 3 { // the list can miss a socket while others are opened
+		//lint:ignore SA1019 its replacement is faster with many sockets, but needs a further module
 		sockets, _ := fs.NetTCP()
 		for _, s := range sockets {
 			if int(s.LocalPort) == from && int(s.RemPort) == to {

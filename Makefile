@@ -276,13 +276,17 @@ static:
 		sed s/doozerd/doozer-etcd/g internal/release/completion/doozerd.$$shell >bin/completion/doozer-etcd.$$shell || exit; \
 	done
 
-# Write the manual pages, from the same texts as the programs' help.
+# Write the manual pages in doc/man and doc/commands, from the same texts as the programs' help.
 man:
 	mkdir -p doc/man
 	$(GO) run ./cmd/doozer man >doc/man/doozer.1
 	$(GO) run ./cmd/doozer-backup man >doc/man/doozer-backup.1
 	$(GO) run ./cmd/doozerd -man >doc/man/doozerd.8
 	$(GO) -C $(ETCD) run . -man >doc/man/doozer-etcd.1
+	$(GO) run ./cmd/doozer man -markdown >doc/commands/doozer.md
+	$(GO) run ./cmd/doozer-backup man -markdown >doc/commands/doozer-backup.md
+	$(GO) run ./cmd/doozerd -markdown >doc/commands/doozerd.md
+	$(GO) -C $(ETCD) run . -markdown >doc/commands/doozer-etcd.md
 
 # Write the plain manifests for Kubernetes from the Helm chart, and copy the alerts into it (needs helm).
 manifests:

@@ -37,3 +37,11 @@ func TestManPage(t *testing.T) {
 	assert.T(t, new(env).program(t.Context()).ManPage() == string(page),
 		`doc/man/doozer-backup.1 is stale: "make man" makes it`)
 }
+
+func TestMarkdownPage(t *testing.T) {
+	page, err := os.ReadFile("../../doc/commands/doozer-backup.md")
+	assert.Equal(t, nil, err)
+	var out bytes.Buffer
+	assert.Equal(t, 0, run(t.Context(), []string{"man", "-markdown"}, nil, &out, os.Stderr))
+	assert.T(t, out.String() == string(page), `doc/commands/doozer-backup.md is stale: "make man" makes it`)
+}

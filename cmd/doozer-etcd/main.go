@@ -47,6 +47,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return runChild(ctx, os.Stdin, stdout, stderr)
 	case slices.Equal(args, []string{manArg}):
 		_, err = fmt.Fprint(stdout, p.ManPage())
+	case slices.Equal(args, []string{markdownArg}):
+		_, err = fmt.Fprint(stdout, p.Markdown())
 	case len(args) > 0 && args[0] == pathVerb:
 		p, err = pathProgram(), printPath(args[1:], stdout)
 	case len(args) > 0 && args[0] == importVerb:
@@ -83,8 +85,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return cli.ExitIO
 }
 
-// manArg, alone, prints the manual page. It is for "make man", and not among the flags.
-const manArg = "-man"
+// Each of these, alone, prints the manual page: for man, or in Markdown. They are for "make man",
+// and not among the flags.
+const (
+	manArg      = "-man"
+	markdownArg = "-markdown"
+)
 
 // options are the settings of the program and its verbs.
 type options struct {

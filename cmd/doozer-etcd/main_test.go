@@ -145,6 +145,16 @@ func TestManPage(t *testing.T) {
 	assert.T(t, out.String() == string(page), `the manual page is stale: "make man" makes it`)
 }
 
+func TestMarkdownPage(t *testing.T) {
+	const path = repository + "/doc/commands/doozer-etcd.md"
+	testenv.TrackFile(t, path)
+	page, err := os.ReadFile(path)
+	assert.Equal(t, nil, err)
+	var out bytes.Buffer
+	assert.Equal(t, 0, run(t.Context(), []string{markdownArg}, &out, nil))
+	assert.T(t, out.String() == string(page), `doc/commands/doozer-etcd.md is stale: "make man" makes it`)
+}
+
 // TestURLs checks that clients get addresses that they can dial.
 func TestURLs(t *testing.T) {
 	name, err := os.Hostname()

@@ -82,3 +82,10 @@ func TestManPage(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.T(t, p.ManPage() == string(page), `doc/man/doozer.1 is stale: "make man" makes it`)
 }
+
+// The page in doc/commands is what "make man" writes.
+func TestMarkdownPage(t *testing.T) {
+	page, err := os.ReadFile("../../doc/commands/doozer.md")
+	assert.Equal(t, nil, err)
+	assert.T(t, newProgram().Markdown() == string(page), `doc/commands/doozer.md is stale: "make man" makes it`)
+}

@@ -9,7 +9,7 @@
 //     prints them, and chooses the exit status.
 //  3. List the variable in a group in program, below. The help and the completion follow from that.
 //     Only a verb that survives an outage is also named in help.go.
-//  4. Run "make man", which writes doc/man/doozer.1.
+//  4. Run "make man", which writes doc/man/doozer.1 and doc/commands/doozer.md.
 //  5. Test it with a script in testdata, or in testdata/cluster if it needs real nodes:
 //     go test ./cmd/doozer -run TestScripts/<script>
 //

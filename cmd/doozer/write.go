@@ -24,7 +24,7 @@ line feed is added. If the value is -, it is standard input.
 - Missing directories are created.
 - Without -ttl, a file keeps the lifetime that it has, which begins again.
   "doozer stat" shows it. The step set-persistent of "doozer txn" removes it.
-- Before a value that begins with a dash, write --, as in: put /flags -- -v
+- Before a value that begins with a dash, write --, as in "put /flags -- -v".
   Directly after --, a single dash is a value, too.
 - Two programs that use put can overwrite each other's changes. "doozer set"
   writes only if nobody has changed the file since you read it.

@@ -35,7 +35,7 @@ type options struct {
 	socket     string          // for a journal that is a service of its own; "": the daemon starts one
 	restore    string          // the snapshot to begin with; "": none
 	snapshot   *os.File        // that snapshot, if it is open already
-	man        bool            // print the manual page
+	manual     string          // a page to print, in place of running a node
 	given      map[string]bool // the flags that were given, by name, wherever
 	names      string          // the URI of the name service; "": none
 	pprof      bool            // the page has profiles

@@ -2,8 +2,12 @@ package main
 
 import "github.com/ha/doozer/cmd/internal/cli"
 
-// manArg, alone, prints the manual page. It is for "make man", and not among the flags.
-const manArg = "-man"
+// Each of these, alone, prints the manual page: for man, or in Markdown. They are for "make man",
+// and not among the flags.
+const (
+	manArg      = "-man"
+	markdownArg = "-markdown"
+)
 
 // topic is a group of flags that the help explains together.
 type topic struct {

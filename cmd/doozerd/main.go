@@ -44,8 +44,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportFailure(stderr, err, 1)
 	case err != nil:
 		return reportFailure(stderr, err, 2)
-	case opt.man:
-		fmt.Fprint(stdout, program().ManPage())
+	case opt.manual != "":
+		fmt.Fprint(stdout, opt.manual)
 		return 0
 	case opt.version:
 		fmt.Fprintln(stdout, "doozerd", version.Long())

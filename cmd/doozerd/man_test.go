@@ -21,6 +21,14 @@ func TestManPage(t *testing.T) {
 	assert.Equal(t, string(page), out.String())
 }
 
+func TestMarkdownPage(t *testing.T) {
+	page, err := os.ReadFile("../../doc/commands/doozerd.md")
+	assert.Equal(t, nil, err)
+	var out bytes.Buffer
+	assert.Equal(t, 0, run(t.Context(), []string{markdownArg}, &out, nil))
+	assert.T(t, out.String() == string(page), `doc/commands/doozerd.md is stale: "make man" makes it`)
+}
+
 // Each flag is explained once, among those that it belongs to.
 func TestEachFlagHasItsTopic(t *testing.T) {
 	var there, explained []string

@@ -25,7 +25,10 @@ const variables = "DOOZERD_"
 // the help was asked for, it writes that to help, and returns flag.ErrHelp.
 func parseSettings(args []string, help io.Writer) (*options, error) {
 	if len(args) == 1 && args[0] == manArg {
-		return &options{man: true}, nil
+		return &options{manual: program().ManPage()}, nil
+	}
+	if len(args) == 1 && args[0] == markdownArg {
+		return &options{manual: program().Markdown()}, nil
 	}
 	if len(args) == 1 && args[0] == "help" {
 		args = []string{"-h"}

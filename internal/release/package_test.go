@@ -105,6 +105,11 @@ func TestAlertsDashboardAndManual(t *testing.T) {
 	root := installed(t) + "/usr/share/"
 	pages, err := filepath.Glob("../../doc/*.md")
 	assert.T(t, err == nil && len(pages) > 10, pages)
+	for _, pattern := range []string{"../../doc/commands/*", "../../doc/images/*"} {
+		more, err := filepath.Glob(pattern)
+		assert.T(t, err == nil && len(more) > 3, more)
+		pages = append(pages, more...)
+	}
 	for _, source := range append(pages, "../../README.md", "../../doc/prometheus/alerts.yml", "../../doc/grafana/doozer.json") {
 		want, err := os.ReadFile(source)
 		assert.Equal(t, nil, err)

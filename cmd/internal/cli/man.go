@@ -10,13 +10,19 @@ const manName = "man"
 
 // manVerb returns the verb for "make man". The list of verbs does not show it.
 func (p *Program) manVerb() *Verb {
+	flags := new(flag.FlagSet)
+	markdown := flags.Bool("markdown", false, "print it in Markdown")
 	return &Verb{
-		Name: manName, Flags: new(flag.FlagSet),
+		Name: manName, Flags: flags,
 		Brief: "print the manual page",
 		Help: "Prints the manual page, which has the same texts as this help.\n\n    $ " + p.Name +
 			" man | man -l -\n",
 		Run: func([]string, []string) error {
-			_, err := p.Out.WriteString(p.ManPage())
+			page := p.ManPage
+			if *markdown {
+				page = p.Markdown
+			}
+			_, err := p.Out.WriteString(page())
 			return err
 		},
 	}

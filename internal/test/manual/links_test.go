@@ -46,7 +46,9 @@ func TestEachPageIsFound(t *testing.T) {
 			t.Errorf("README.md does not lead to doc/%s", name)
 		}
 	}
-	for _, name := range []string{"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/examples/README.md"} {
+	for _, name := range []string{
+		"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/examples/README.md", "doc/commands/README.md",
+	} {
 		if !strings.Contains(index, "]("+name+")") {
 			t.Errorf("README.md does not lead to %s", name)
 		}

@@ -42,7 +42,7 @@ type SavedCopy struct {
 // that time, it ends with [ErrPermission].
 //
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
-// a record for each of these events. doc/data-model.md describes the file.
+// a record for each of these events. doc/mirrors.md describes the file.
 func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved SavedCopy) (*Mirror, error) {
 	u, err := cfg.ParseURI(uri)
 	if err != nil {

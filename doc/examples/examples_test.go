@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -48,6 +49,25 @@ func TestDataModel(t *testing.T) {
 	s := newShell(t)
 	s.startNode()
 	s.follow("../data-model.md")
+}
+
+func TestSessions(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.startNode()
+	s.follow("../sessions.md")
+}
+
+// The other sections of the page need DNS, and internal/test/e2e runs them.
+func TestHealthChecks(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(readFile(t, "../services.md"), "\n## Health checks\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	s := newShell(t)
+	path := filepath.Join(s.dir, "health-checks.md")
+	assert.Equal(t, nil, os.WriteFile(path, []byte(section), 0o600))
+	s.startNode()
+	s.follow(path)
 }
 
 var applied = regexp.MustCompile(`(?m)^at revision (\d+): (.*)$`)

@@ -3,6 +3,7 @@ package webtest
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -56,6 +57,20 @@ func startLoneNode(t *testing.T, env ...string) *testcluster.Node {
 	n, err := p.AwaitNode(t.Context())
 	assert.Equal(t, nil, err)
 	return n
+}
+
+// The first program of the README prints what the README says.
+func TestPythonFirstProgram(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	found := regexp.MustCompile("(?s)```python\n(.*?)```.*?\\$ python3 first.py\n +(.*?\n)").
+		FindStringSubmatch(readFile(t, clients+"/python/README.md"))
+	assert.T(t, found != nil, "the README has no first program")
+
+	command := strictPython("-c", strings.ReplaceAll(found[1], "http://localhost:8080", startLoneNode(t).Web))
+	out, err := exec.CommandContext(t.Context(), command[0], command[1:]...).Output()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, found[2], string(out))
 }
 
 func TestAsyncioCases(t *testing.T) {

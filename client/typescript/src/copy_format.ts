@@ -1,4 +1,4 @@
-// The text of a mirror's saved copy. doc/data-model.md describes it.
+// The text of a mirror's saved copy. doc/mirrors.md describes it.
 
 import type { File } from "./client.js";
 import { toBase64, valueIn } from "./values.js";

@@ -138,8 +138,9 @@ func TestFewPacketsOnLongLines(t *testing.T) {
 		h.advance(t, time.Second)
 		return h.sent[sentKind{2, consensus.Beat}] / 2
 	}
-	h.writeEvery(20*ms, 2*time.Second)
 	assert.T(t, beatsInASecond() <= 32, h.sent)
+	h.writeEvery(20*ms, 2*time.Second)
+	h.advance(t, time.Second)
 	assert.T(t, beatsInASecond() <= 16, h.sent)
 	assert.T(t, h.sharedVotes[[2]int{2, 0}] == 0 && h.sharedVotes[[2]int{0, 2}] > 0, h.sharedVotes)
 }

@@ -217,3 +217,19 @@ func TestHighLoadSharesNoVotes(t *testing.T) {
 		assert.Equal(t, writes <= lowLoad, shared, writes)
 	}
 }
+
+// TestFarMemberHoldsNoReadLease: all members read, and none writes. The near ones read from memory,
+// and no vote names the far one.
+func TestFarMemberHoldsNoReadLease(t *testing.T) {
+	c, pass := newRegions(t)
+	for range 20 {
+		for _, id := range c.ids {
+			c.ms[id].NoteReads(c.now)
+		}
+		pass(50 * time.Millisecond)
+	}
+	for _, id := range []ID{"a", "b"} {
+		assert.T(t, c.mayRead(id), id)
+		assert.T(t, c.ms[id].byID["c"].held.until <= c.now, id)
+	}
+}

@@ -92,7 +92,7 @@ func loadBugs() ([]group, error) {
 	groups := []group{{"Control", []mutant{{name: "none"}}}}
 	for _, file := range []string{
 		"words", "agreement", "coordinators", "proposals", "skips", "liveness",
-		"membership", "reads", "holds", "read_leases", "paces", "retirement", "store",
+		"membership", "reads", "holds", "read_leases", "paces", "distances", "retirement", "store",
 	} {
 		path := "bugs/" + file + ".txt"
 		text, err := bugFiles.ReadFile(path)

@@ -1,14 +1,15 @@
 package webtest
 
 import (
-	"encoding/json"
+	"context"
 	"flag"
 	"fmt"
-	"math"
-	"net/http"
-	"net/http/httptest"
+	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,104 +17,155 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
-	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
-	"github.com/ha/doozer/web"
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
-var screenshots = flag.String("screenshots", "", "folder where TestScreenshots leaves the pictures of the page")
+var (
+	screenshots = flag.String("screenshots", "", "folder where TestScreenshots leaves the pictures of the page")
+	traffic     = flag.Duration("traffic", 0, "how long the clients of TestScreenshots work, to fill the charts")
+)
 
-// shop holds the files in the pictures. Their revisions are the same whenever the pictures are
-// made.
-var shop = [][2]string{
-	{"/config/api/database", "postgres://api@db-1.internal/orders\n"},
-	{"/config/api/limits.json", `{"cart":50,"uploads":2}`},
-	{"/config/api/limits.json", `{"cart":50,"uploads":4}`},
-	{"/config/api/timeout", "2s"},
-	{"/config/web/notice", "Maintenance on Sunday, 02:00 UTC\n"},
-	{"/db/leader", "10.0.3.2:5432"},
-	{"/locks/import", "worker-7"},
-	{"/services/api/1", "10.0.4.11:8000"},
-	{"/services/api/2", "10.0.4.12:8000"},
-	{"/services/web/1", "10.0.5.20:443"},
-	{"/deploy/orders", "version: 2.13.4\nshare: 100%\n"},
-	{"/deploy/orders", "version: 2.14.0\nshare: 10%\n"},
+const (
+	shopSecret = "the-secret-of-the-shop-in-the-pictures"
+	oldRelease = "version: 2.13.4\nshare: 100%\n"
+	newRelease = "version: 2.14.0\nshare: 10%\n"
+)
+
+// shop is the cluster in the pictures: three doozerd with their journals.
+type shop struct {
+	t      *testing.T
+	nodes  []*testcluster.Node
+	deploy *client.Client // of the user who changes the configuration
 }
 
-// startShop serves the files of the shop from one of three nodes.
-func startShop(t *testing.T) (*writer, string) {
+func startShop(t *testing.T) *shop {
 	t.Helper()
-	w := newWriter(t)
-	ids := []string{"TODGJ74JPKBC2L4S", "6MSKHYCO3WEZ2U3L", "LT63TPSNVWVUFM47"}
-	node := &fakeNode{status: proto.Status{ID: ids[0], LeaseMS: 20, Clients: 12, Sessions: 3, FirstKept: 1}}
-	for i, id := range ids {
-		w.set(fmt.Sprint("/ctl/cal/", i), id)
-		w.set("/ctl/node/"+id+"/addr", fmt.Sprintf("10.0.1.%d:8046", i+1))
-		w.set("/ctl/node/"+id+"/hostname", fmt.Sprint("doozer-", i+1))
-		w.set("/ctl/node/"+id+"/version", "v1.0.0")
-		w.set("/ctl/node/"+id+"/writable", "true")
+	var addrs []string
+	for range 3 {
+		addr, err := testcluster.FreeAddr()
+		assert.Equal(t, nil, err)
+		addrs = append(addrs, addr)
 	}
 
-	w.set(ctl.Format, "1") // from here on, changes have a time
-	for i, file := range shop {
-		from := origin.Origin{
-			Time:   time.Now().Add(time.Duration(i-len(shop)) * 47 * time.Minute),
-			Author: "deploy@10.0.3.7",
-		}
-		w.apply(store.EncodeStep(&store.Step{
-			Kind:   store.Set,
-			Path:   file[0],
-			Value:  []byte(file[1]),
-			Rev:    store.Clobber,
-			Fields: from.AppendFields(nil),
-		}))
+	start := func(name string, args ...string) *testcluster.Process {
+		cmd := exec.Command(name, args...)
+		cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+shopSecret)
+		p, err := testcluster.Start(name, cmd)
+		assert.Equal(t, nil, err)
+		t.Cleanup(p.Kill)
+		return p
 	}
 
-	node.hears(0, 3, 5)
-	node.status.Applied = w.View().Applied()
-	node.status.Recovery = &proto.RecoveryStatus{On: true, Durable: node.status.Applied, BehindMS: 12}
-	for i, id := range ids {
-		node.status.Members[i].ID, node.status.Members[i].Applied = id, node.status.Applied
+	var started []*testcluster.Process
+	for _, addr := range addrs {
+		dir := t.TempDir()
+		start("doozer-backup", "run", "-member", "-d", dir, "-a", addr)
+		started = append(started, start("doozerd", "-c", "shop", "-l", addr, "-w", "127.0.0.1:0", "-members", "3",
+			"-a", strings.Join(addrs, ","), "-recover", dir, "-journal-socket", dir+"/socket"))
 	}
 
-	s, err := web.New(web.Config{Store: w.Store, Node: node, Name: "shop", ID: ids[0]})
+	s := &shop{t: t}
+	for _, p := range started {
+		n, err := p.AwaitNode(t.Context())
+		assert.Equal(t, nil, err)
+		s.nodes = append(s.nodes, n)
+	}
+	assert.Equal(t, nil, testcluster.AwaitMembers(t.Context(), s.dial(0), s.nodes...))
+
+	user := runLine(t, addrs[0], "DOOZER_RWSECRET="+shopSecret+" doozer user add deploy write '/**'")
+	deploy, err := client.Dial(t.Context(), "doozer:?ca="+addrs[0]+"&sk="+user)
 	assert.Equal(t, nil, err)
-	mux := http.NewServeMux()
-	mux.Handle("/", s)
-	mux.HandleFunc("GET /v1/stats", serveDay)
-	ts := httptest.NewServer(mux)
-	t.Cleanup(func() {
-		assert.Equal(t, nil, s.Shutdown(t.Context()))
-		ts.CloseClientConnections()
-		ts.Close()
-	})
-	return w, ts.URL
+	t.Cleanup(func() { deploy.Close() })
+	s.deploy = deploy
+	return s
 }
 
-// serveDay reports the figures of five minutes on a shop's ordinary day.
-func serveDay(w http.ResponseWriter, _ *http.Request) {
-	samples := make([]map[string]int, 300)
-	for i := range samples {
-		x := float64(i)
-		wave := 1 + 0.3*math.Sin(x/40) + 0.1*math.Sin(x/7) + 0.05*math.Sin(x/3)
-		of := func(mean float64) int { return int(mean * wave) }
-		samples[i] = map[string]int{"writes": of(140), "reads": of(2300), "events": of(620), "write_p50_us": of(380),
-			"write_p99_us": of(2100), "read_p50_us": of(45), "read_p99_us": of(310)}
+// dial returns a new client of one of the nodes.
+func (s *shop) dial(i int) *client.Client {
+	s.t.Helper()
+	c, err := s.nodes[i%len(s.nodes)].Dial(s.t.Context())
+	assert.Equal(s.t, nil, err)
+	s.t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func (s *shop) put(path, value string) (rev int64) {
+	s.t.Helper()
+	rev, err := s.deploy.Set(s.t.Context(), path, client.Clobber, []byte(value))
+	assert.Equal(s.t, nil, err)
+	return rev
+}
+
+// open writes the configuration, and registers the servers.
+func (s *shop) open() {
+	s.t.Helper()
+	s.put("/config/api/database", "postgres://api@db-1.internal/orders\n")
+	s.put("/config/api/limits.json", `{"cart":50,"uploads":4}`)
+	s.put("/config/api/timeout", "2s")
+	s.put("/config/web/notice", "Maintenance on Sunday, 02:00 UTC\n")
+	s.put("/deploy/orders", "version: 2.13.3\nshare: 50%\n")
+	s.put("/deploy/orders", oldRelease)
+	for i, server := range [][3]string{
+		{"/services/api", "1", "10.0.4.11:8000"},
+		{"/services/api", "2", "10.0.4.12:8000"},
+		{"/services/web", "1", "10.0.5.20:443"},
+	} {
+		_, err := s.dial(i).Register(s.t.Context(), server[0], server[1], []byte(server[2]))
+		assert.Equal(s.t, nil, err)
 	}
-	_ = json.NewEncoder(w).Encode(map[string]any{"every_ms": 1000, "samples": samples})
 }
 
-// The pictures of README can be made. With -screenshots this test writes them.
+// work starts a worker at each node, and returns the function that stops them. A worker mirrors the
+// progress of all, reads a setting for each of its jobs, and reports every tenth job.
+func (s *shop) work() (stop func()) {
+	s.t.Helper()
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var workers sync.WaitGroup
+	for i := range s.nodes {
+		c := s.dial(i)
+		m, err := c.Mirror(ctx, "/workers/*")
+		assert.Equal(s.t, nil, err)
+		workers.Go(func() {
+			defer m.Close()
+			for job := 0; ctx.Err() == nil; job++ {
+				// The charts count what succeeds. A busy machine can make a request fail.
+				_, _, _ = c.Get(ctx, "/config/api/timeout")
+				if job%10 == 0 {
+					_, _ = c.Set(ctx, fmt.Sprint("/workers/", i+1), client.Clobber, fmt.Appendf(nil, "%d jobs", job))
+				}
+				time.Sleep(time.Duration(rand.ExpFloat64() * float64(10*time.Millisecond)))
+			}
+		})
+	}
+
+	stop = func() { cancel(); workers.Wait() }
+	s.t.Cleanup(stop)
+	return stop
+}
+
+// The pictures of the manual can be made, from a real cluster. With -screenshots this test writes
+// them.
 func TestScreenshots(t *testing.T) {
 	t.Parallel()
-	w, url := startShop(t)
-	b := browse(t, url+"/#/deploy/orders")
-	b.until(texts("#file .diff .new"), []any{"version: 2.14.0", "share: 10%", "version: 2.13.4", "share: 100%"})
+	s := startShop(t)
+	s.open()
+	stop := s.work()
+	time.Sleep(*traffic / 2)
+	released := s.put("/deploy/orders", newRelease)
+	time.Sleep(*traffic / 2)
+
+	url := strings.TrimSuffix(s.nodes[0].Web, "/")
+	b := browse(t, url+"/#cluster")
+	b.until(summary, wellWords)
+	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)
+	b.picture("cluster", "light", 785)
+	stop()
+
+	b.visit("#/deploy/orders")
+	b.until(texts("#file .diff .new")+".slice(0, 4)",
+		[]any{"version: 2.14.0", "share: 10%", "version: 2.13.4", "share: 100%"})
 	b.eval(`{
-	  const now = Date.now();
-	  Date.now = () => now; // so that no age differs
 	  const play = Animation.prototype.play;
 	  Animation.prototype.play = function () { // a flash stays as it is after 400 ms
 	    play.call(this);
@@ -121,18 +173,13 @@ func TestScreenshots(t *testing.T) {
 	    this.currentTime = 400;
 	  };
 	}`)
-	w.set("/config/api/timeout", "5s")
-	b.until(flashing, 1.0)
+	s.put("/config/api/timeout", "5s")
+	b.until(flashing+" > 0", true)
 	b.picture("tree", "light", 660)
 
-	b.visit(fmt.Sprintf("#/deploy/orders?rev=%d", w.View().Applied()-2))
-	b.until(text("#file .body .text"), "version: 2.13.4\nshare: 100%\n")
+	b.visit(fmt.Sprintf("#/deploy/orders?rev=%d", released-1))
+	b.until(text("#file .body .text"), oldRelease)
 	b.picture("past", "dark", 660)
-
-	b.visit("#cluster")
-	b.until(summary, wellWords)
-	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)
-	b.picture("cluster", "light", 760)
 	b.assertClean(url)
 }
 
@@ -148,7 +195,7 @@ func (b *tab) picture(name, scheme string, height int64) {
 	b.eval(`new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))`)
 	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	assert.Equal(b.t, nil, err)
-	assert.T(b.t, len(png) > 10_000 && len(png) < 150_000, name, len(png))
+	assert.T(b.t, len(png) > 10_000 && len(png) < 250_000, name, len(png))
 	if *screenshots != "" {
 		assert.Equal(b.t, nil, os.WriteFile(filepath.Join(*screenshots, name+".png"), png, 0o644))
 	}

@@ -42,6 +42,7 @@ type Params struct {
 	Ordered          bool    // packets arrive in the order in which they were sent, as with TCP
 	Sites            int     // the nodes are at so many sites; 0: all are at the same one
 	Ways             ways    // the time between two sites, which is added to the delay of a packet
+	FifthWays        waysOf  // the same between a fifth site and each of the first four
 
 	FaultTime  int64   // the time with faults
 	FaultEvery int64   // the average time between two faults
@@ -238,11 +239,15 @@ func (p *Params) drawLoad(r *rand.Rand) {
 	}
 }
 
-// maxSites is the largest number of sites in a schedule.
-const maxSites = 5
+// fifthSite is the number of the last site. Its ways are apart from the others, because the type of
+// Params.Ways is released.
+const fifthSite = 4
 
-// ways contains the time from each site to each other one.
-type ways [maxSites][maxSites]int64
+// ways contains the time from each of the first four sites to each other one.
+type ways [fifthSite][fifthSite]int64
+
+// waysOf contains the time between one site and each of the first four.
+type waysOf [fifthSite]int64
 
 // drawSites draws at how many sites the nodes are, and how far apart. Some sites are so far from
 // the others that an answer takes longer than fill.
@@ -292,7 +297,7 @@ func (p *Params) drawRegions(r *rand.Rand) {
 	for i, row := range trips {
 		for j, trip := range row {
 			way := trip * ms / 2 * p.Fill / int64(consensus.DefaultFill)
-			p.Ways[site[i]][site[j]], p.Ways[site[j]][site[i]] = way, way
+			p.setWay(site[i], site[j], way)
 		}
 	}
 	if chance(r, 0.7) {
@@ -305,17 +310,32 @@ func (p *Params) drawRegions(r *rand.Rand) {
 	p.PreferReads = chance(r, 0.2)
 }
 
+// setWay sets the time between two different sites, in both directions.
+func (p *Params) setWay(a, b int, way int64) {
+	if max(a, b) == fifthSite {
+		p.FifthWays[min(a, b)] = way
+		return
+	}
+	p.Ways[a][b], p.Ways[b][a] = way, way
+}
+
 // wayBetween returns the time that a packet takes between the sites of two nodes.
 func (p *Params) wayBetween(from, to int) int64 {
 	if p.Sites == 0 {
 		return 0
 	}
-	return p.Ways[from%p.Sites][to%p.Sites]
+	switch from, to = from%p.Sites, to%p.Sites; {
+	case max(from, to) < fifthSite:
+		return p.Ways[from][to]
+	case from != to:
+		return p.FifthWays[min(from, to)]
+	}
+	return 0
 }
 
 // longestDelay returns the longest time that a packet takes without faults.
 func (p *Params) longestDelay() int64 {
-	longest := int64(0)
+	longest := slices.Max(p.FifthWays[:])
 	for _, row := range p.Ways {
 		longest = max(longest, slices.Max(row[:]))
 	}

@@ -164,6 +164,7 @@ func (m *Machine) answerAwaited() {
 // onForwardRefused queues a mutation that was never proposed, so that it is forwarded again.
 func (m *Machine) onForwardRefused(x *node, msg *Message) {
 	x.refusalHeard = max(x.refusalHeard, msg.Num)
+	x.retired = x.retired || msg.Num == 0
 	p := m.forwards.open[msg.Num]
 	if p == nil || p.via != x {
 		return

@@ -57,7 +57,7 @@ func (m *Machine) isBetterTarget(x, y *node) bool {
 // second attempt would only keep both busy.
 func (m *Machine) fitnessOf(x *node) fitness {
 	switch {
-	case x == m.self || !m.isMember(x) || m.now < x.refusesUntil || !m.hearsFrom(x) && !m.isHeldUp(x):
+	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !m.hearsFrom(x) && !m.isHeldUp(x):
 		return unfit
 	case x.pace == slow && (!m.distance.distant || m.isLastinglySlow(x)):
 		return sluggish

@@ -256,10 +256,12 @@ func (m *Machine) LinkUp(now int64, id ID) {
 		return
 	}
 	x.vouched, x.learnsByVote, x.heard, x.told, x.sub = false, false, m.now, 0, subscription{}
+	x.retired = false
 	m.setLinked(x, true)
 	m.resetRepeatCounts()
 	m.sendDueBeats()
 	m.sendBeat(x)
+	m.announceRetirement(x)
 }
 
 // LinkDown says that the connection to id ended. The driver must not pass in messages from it

@@ -61,7 +61,8 @@ const (
 	Forward
 	// ForwardApplied answers Forward: applied at Lo. Num; Lo; Round: the result code.
 	ForwardApplied
-	// ForwardRefused answers Forward: not proposed, and never will be. Num.
+	// ForwardRefused answers Forward: not proposed, and never will be. Num. With Num 0 it
+	// announces that the sender has retired, and refuses all from now on.
 	ForwardRefused
 	// Grant answers a Beat. Num: the time in that Beat. If it grants a read lease, Lo: the
 	// sender's highestVoted when it began to hold the receiver; Round: the length of

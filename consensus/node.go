@@ -41,6 +41,7 @@ type node struct {
 	granted readGrant // the read lease that it granted this node
 
 	refusesUntil int64 // nothing is forwarded to it until then
+	retired      bool  // nothing is forwarded to it any more
 	refusalHeard int64 // the highest number that it refused, of those that this node gave to forwarded mutations
 	refusalSent  int64 // the highest number that this node refused, of those that it gave
 	rejectedAt   int64 // when this node last reported its slots that were promised to others

@@ -8,7 +8,8 @@ import "time"
 //
 //   - Writes wait for a silent holder until its read lease ends. A retired member requests none.
 //   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member
-//     refuses such mutations, so that they go to another member.
+//     refuses such mutations, so that they go to another member. It also announces that, since a
+//     mutation that arrives in its last moment would get no refusal.
 //
 // Safety does not depend on this file: a refusal and a lost vote can always happen. That includes
 // read leases. A holder that abstains does not raise its highestVoted, but it sends no vote either,
@@ -25,6 +26,9 @@ type retirement struct {
 // write waits for this node, unless the others need it for a quorum.
 func (m *Machine) Retire() time.Duration {
 	m.retirement.begun = true
+	for _, x := range m.nodes {
+		m.announceRetirement(x)
+	}
 	if m.cfg.ReadLease <= 0 || len(m.currentConfig().nodes) == 1 {
 		return 0
 	}
@@ -35,6 +39,14 @@ func (m *Machine) Retire() time.Duration {
 		}
 	}
 	return time.Duration(scaleDuration(length, 1+ClockError) + m.health.farthest)
+}
+
+// announceRetirement tells x to forward nothing to this node, if it has retired. Nodes of version
+// 1.0 and before ignore that, since no mutation has the number 0.
+func (m *Machine) announceRetirement(x *node) {
+	if m.retirement.begun && x != m.self && x.linked {
+		m.send(x, Message{Kind: ForwardRefused})
+	}
 }
 
 // Abstain ends this node's votes for new mutations of other members. It returns the highest seqn at

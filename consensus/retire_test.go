@@ -27,15 +27,35 @@ func TestRetiredMemberRefusesForwards(t *testing.T) {
 	ids := []ID{"a", "b", "c"}
 	c := newCluster(t, 256, ids...)
 	c.join("f", 256, State{Configs: []Membership{{From: 1, Members: ids}}})
-	write := func(key uint64) ID {
-		c.propose("f", key)
-		c.pass(DefaultFill)
-		c.mustEnd("f", key, OK)
-		return c.ms["f"].forwards.via.id
-	}
-	first := write(1)
+	c.propose("f", 1)
+	c.pass(DefaultFill)
+	first := c.ms["f"].forwards.via.id
+
+	c.drop = func(_, _ ID, msg *Message) bool { return msg.Kind == ForwardRefused && msg.Num == 0 }
+	c.propose("f", 2) // before the announcement arrives
 	c.ms[first].Retire()
-	assert.NotEqual(t, first, write(2))
+	c.pass(DefaultFill)
+	c.mustEnd("f", 2, OK)
+	assert.NotEqual(t, first, c.ms["f"].forwards.via.id)
+}
+
+// A mutation that is on its way to a member when that one ends has an unknown outcome. So none is
+// sent to a retired member, also by a node that has never been refused.
+func TestNothingIsForwardedToRetiredMember(t *testing.T) {
+	ids := []ID{"a", "b", "c"}
+	c := newCluster(t, 256, ids...)
+	c.join("f", 256, State{Configs: []Membership{{From: 1, Members: ids}}})
+	c.propose("f", 1)
+	c.pass(DefaultFill)
+	target := c.ms["f"].forwards.via.id
+	c.pass(c.ms[target].Retire())
+
+	c.dead[target] = true // its links end a moment later
+	c.propose("f", 2)
+	c.run()
+	c.kill(target)
+	c.pass(4 * DefaultFill)
+	c.mustEnd("f", 2, OK)
 }
 
 // A member that abstains holds up no write while the others are a quorum, and completes no quorum.

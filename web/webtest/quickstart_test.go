@@ -62,10 +62,10 @@ func TestQuickStartInPage(t *testing.T) {
 	assert.T(t, strings.Contains(strings.ReplaceAll(string(readme), "./bin/", ""), "    $ "+first+"\n"), first)
 
 	rev := runLine(t, addr, first)
-	b.until(rows, []any{"message hello, world↵ 13 B " + rev})
+	b.until(rows, []any{"message hello, world 12 B " + rev})
 	b.until("flashed", []any{"message"})
 	b.until(command, false)
-	rev = runLine(t, addr, `echo "hello again" | doozer set /message `+rev)
-	b.until(rows, []any{"message hello again↵ 12 B " + rev})
+	rev = runLine(t, addr, `doozer put /message "hello again"`)
+	b.until(rows, []any{"message hello again 11 B " + rev})
 	b.until("flashed", []any{"message", "message"})
 }

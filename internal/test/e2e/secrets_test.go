@@ -92,13 +92,17 @@ func TestChangeSecret(t *testing.T) {
 	h := startHostsWithSecret(t, 3, "old")
 	id := h.clusterID(t)
 	dialAll := func(secret string) (*client.Client, error) {
-		c, err := client.Config{Secret: secret}.Dial(timed(t), "doozer:?ca="+strings.Join(h.addrs, "&ca="))
+		cfg := client.Config{Secret: secret, Keepalive: -1} // a node on a busy machine is silent for seconds
+		c, err := cfg.Dial(timed(t), "doozer:?ca="+strings.Join(h.addrs, "&ca="))
 		if err == nil {
 			t.Cleanup(func() { c.Close() })
 		}
 		return c, err
 	}
 	forgotten, err := dialAll("old")
+	assert.Equal(t, nil, err)
+	h.c.Close()
+	h.c, err = dialAll("old")
 	assert.Equal(t, nil, err)
 	h.extendLeases(t)
 	session, err := h.c.NewSession(timed(t))

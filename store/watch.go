@@ -22,6 +22,7 @@ type Watch struct {
 	previous   bool    // only for Next: see IncludePrevious
 	taken      []int64 // only for Next: matching slots, moved here from found
 	returnedTo int64   // only for Next: all slots below it were returned
+	crowdedTo  int64   // only for Next: below this slot, changesOf has found too many paths
 
 	mu         sync.Mutex
 	searchFrom int64   // the slots [searchFrom, searchTo) have not been searched yet
@@ -263,12 +264,13 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 	if scan < min(until, h.first) {
 		return buf, ErrTooLate
 	}
-	if w.glob.hasWildcard() && until-scan > fewChanges {
+	if w.glob.hasWildcard() && until-scan > fewChanges && scan >= w.crowdedTo {
 		if slots, ok := st.changesOf(w.glob, max(scan, h.firstSlotFrom(w.fromRev)), until); ok {
 			w.taken = slots
 			w.endSearch(until)
 			return buf, nil
 		}
+		w.crowdedTo = until // another attempt in each call would take quadratic time
 	}
 
 	for scan < until && len(buf) < goal {

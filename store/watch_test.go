@@ -339,3 +339,22 @@ func TestWatchOfOneFile(t *testing.T) {
 		watch.Close()
 	}
 }
+
+// A watch that is far behind tries the index of paths once. Each attempt costs a part of the whole
+// distance, and here it also allocates, which shows it.
+func TestWatchFarBehindTriesIndexOnce(t *testing.T) {
+	s, _ := New(Config{})
+	a := applier{s: s, batch: 64}
+	for i := range 20 * fewChanges {
+		a.apply(set(fmt.Sprint("/dir/", i)))
+	}
+	a.flush()
+
+	w, err := s.Watch(mustGlob(t, "/**"), 1)
+	assert.Equal(t, nil, err)
+	buf := make([]Event, 0, 8)
+	allocs := testing.AllocsPerRun(100, func() { buf, err = w.Next(buf[:0], cap(buf)) })
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "/dir/807", buf[7].Path)
+	assert.Equal(t, 0.0, allocs)
+}

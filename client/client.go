@@ -43,7 +43,8 @@ func Dial(ctx context.Context, uri string) (*Client, error) {
 // few journals work, the error is [ErrNotDurable] after about 10 s. Then the write was applied at
 // the returned revision, and readers see it. It becomes durable when the journals work again, and
 // is lost if a majority of the members ends before that. To wait for it, repeat Nop until it
-// succeeds.
+// succeeds, and then look for the write: Nop also succeeds after an outage that has lost it.
+// [Client.Settle] does both for a compare-and-set.
 func (c *Client) Durable() *Client { return &Client{conns: c.conns, durable: true} }
 
 // Close closes the connection. Calls and watches that are still open return [ErrClosed]. The result

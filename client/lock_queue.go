@@ -87,8 +87,8 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 // on disk.
 //
 // The entry is the first on disk if its creation and the deletions of all earlier entries are
-// durable. Then each tree that a lossless recovery begins with has the entry and no earlier one, or
-// has its release. So no earlier holder returns, and later entries get higher revisions.
+// durable. Then each tree that a majority of the journals recovers has the entry and no earlier
+// one, or has its release. So no earlier holder returns, and later entries get higher revisions.
 //
 // All these changes are in the queue's directory, up to the revision that was read, also those by
 // which an ended session loses its files. So it is enough if the node says that the changes of that
@@ -97,20 +97,26 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 //
 // In the durable mode the read has waited for the disks, so the node says so. In the fast mode it
 // may not know yet, and a released node never says it. Then a durable write follows the changes.
+// That write proves them only in the cluster that showed them. An outage can drop them, and the
+// write then succeeds in the recovered cluster. So the queue is read again there.
 func (p *queueEntry) findPredecessor(ctx context.Context) (*File, error) {
-	queue := placeIn(p.dir, p.file.Rev)
+	c, queue := p.session.client, placeIn(p.dir, p.file.Rev)
 	queue.onDisk = true
-	v, err := p.session.client.readAll(ctx, queue, 0, isTransient)
-	if err != nil {
-		return nil, err
+	for {
+		v, err := c.readAll(ctx, queue, 0, isTransient)
+		if err != nil {
+			return nil, err
+		}
+		if f, ok := v.Get(p.file.Path); !ok || f.Rev != p.file.Rev {
+			return nil, p.session.lossReason(ctx, p.file.Path, v)
+		}
+		if before := p.lastBefore(v); before != nil || v.onDisk {
+			return before, nil
+		}
+		if err := c.awaitSaved(ctx); err != nil || c.conns.currentCluster() == v.cluster {
+			return nil, err
+		}
 	}
-	if f, ok := v.Get(p.file.Path); !ok || f.Rev != p.file.Rev {
-		return nil, p.session.lossReason(ctx, p.file.Path, v)
-	}
-	if before := p.lastBefore(v); before != nil || v.onDisk {
-		return before, nil
-	}
-	return nil, p.session.client.awaitSaved(ctx)
 }
 
 // lastBefore returns the file before the entry in a view of the queue, or nil.

@@ -81,11 +81,35 @@ type uncertainWrite struct {
 // settle implements Settle for any write, which again repeats. An answer to the second write
 // decides the first one only if it holds for both, in whatever order they arrive.
 func (c *Client) settle(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {
+	from := c.conns.currentCluster()
 	rev, err := c.settleWrite(ctx, d, again)
 	if err == nil && c.durable {
-		err = c.Nop(ctx) // the write may have been found in the tree, and not be on disk yet
+		return c.awaitFoundSaved(ctx, d, from, rev)
 	}
 	return rev, err
+}
+
+// errDropped is why the outcome of a write is unknown again after it was found.
+var errDropped = errors.New("an outage has dropped the write before it was on disk")
+
+// awaitFoundSaved waits until a write is on disk that was found at rev. from is the cluster that
+// was current before the search. A durable NOP also succeeds in a cluster whose recovery has
+// dropped the write. So if the cluster has changed, the write has to be found again.
+func (c *Client) awaitFoundSaved(ctx context.Context, d *uncertainWrite, from *cluster, rev int64) (int64, error) {
+	for {
+		err := c.Nop(ctx)
+		now := c.conns.currentCluster()
+		if err != nil || now == from {
+			return rev, err
+		}
+		from = now
+		if rev, err = c.findWritten(ctx, d, errDropped); err == errDropped {
+			err = unknownOutcome(err)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
 }
 
 func (c *Client) settleWrite(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {

@@ -162,8 +162,8 @@ revision, its time, "set" or "del", the path, and the length of the new value.
 
 - The time is that of the change, or of its arrival if it has none. -by adds the
   exact time at which a client asked for the change, and the author: a user, an
-  address, or both. They are "-" for changes by nodes, and for those from before
-  /ctl/format was 1. -o json has them as "asked" and "by".
+  address, or both. They are "-" for changes by nodes, and if they are unknown.
+  -o json has them as "asked" and "by".
 - Missing or damaged changes are reported on standard error, between the others.
 - Exit status 65: there were some. Changes that are known to be missing do not
   count, nor does an incomplete end, which may still be written.

@@ -280,8 +280,7 @@ ago it asked for it.
     PATH       TOKEN  WAITING  SINCE  SESSION                     HOLDER
     /locks/db  27     2        1m3s   7NWSOX2WJ4UJQLMYLVKT3TBUHQ  job[311]@web7
 
-- SINCE is "-" if the cluster does not know: it notes times only while
-  /ctl/format is 1 or more.
+- SINCE is "-" if the cluster does not know the time.
 - A user with rules sees the locks in directories that it may read.
 - To take a lock from a holder that is stuck, end its session:
   "doozer del /ctl/sess/<session> -1". All files of the session are deleted.

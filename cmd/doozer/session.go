@@ -237,8 +237,8 @@ var checkinVerb = verb{
 	name: "checkin", args: "<session> <rev>", min: 2, max: 2, compares: true,
 	brief: "create a session, or renew it",
 	help: `With 0, creates the session. With -1, or with the revision of its file
-/ctl/sess/<session>, renews it, and ends when half its lease has passed: it is
-time to renew it again. Prints nothing.
+/ctl/sess/<session>, renews it, and ends after half of the session lease, when
+it is time to renew it again. Prints nothing.
 
     $ doozer checkin me 0 && while doozer checkin me -1; do :; done
 

@@ -33,8 +33,8 @@ feed.
 
     $ doozer watch /config/title -exec sh -c 'cat >title.txt'
 
-- -o json prints the objects of get, with "event", which is "set" or "del". Once
-  /ctl/format is 1, "time" and "by" say when which client asked for the change.
+- -o json prints the objects of get, with "event", which is "set" or "del".
+  "time" says when a client asked for the change, and "by" names that client.
 - On a terminal, changes below /ctl are left out if there is no glob.
 - It ends when it is interrupted, after -t, or when its output is closed.
 - Exit status 4: changes may have been missed. No node has the history that is

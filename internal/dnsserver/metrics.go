@@ -55,7 +55,7 @@ func rcodeName(code int) string {
 	return dns.RcodeToString[code]
 }
 
-// Metrics returns the metrics of the server, which doc/services.md lists.
+// Metrics returns the metrics of the server, which doc/prometheus/metrics.txt lists.
 func (s *Server) Metrics() []prometheus.Collector {
 	gauge := func(name, help string, of func(sums) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help},

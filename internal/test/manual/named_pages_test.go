@@ -13,8 +13,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// Packages and images do not contain the manual. So a message or a help text names a page by its
-// web address, and that page exists, with the heading if one is named. The same holds for alerts.
+// Images and single programs come without the manual. So a message or a help text names a page by
+// its web address, and that page exists, with the heading if one is named. So do alerts.
 func TestMessagesNamePagesByAddress(t *testing.T) {
 	const address = "https://github.com/ha/doozer/blob/main/"
 	pageName := regexp.MustCompile(`[\w:/.-]*doc/[\w/-]+\.md(#[\w-]+)?`)

@@ -19,8 +19,9 @@ func TestPromisesAreTested(t *testing.T) {
 	}{
 		{"doc/guarantees.md", "Writes", "Clocks", 30},
 		{"doc/security.md", "Who can do what", "What is not protected", 10},
+		{"doc/upgrade.md", "What still holds", "Go back", 1},
 	} {
-		_, text, _ := strings.Cut(page(t, part.path), "\n## "+part.from+"\n")
+		_, text, _ := strings.Cut(page(t, part.path), "## "+part.from+"\n")
 		text, _, _ = strings.Cut(text, "\n## "+part.to+"\n")
 		promises := regexp.MustCompile(`(?m)^- (.*)$`).FindAllStringSubmatch(text, -1)
 		assert.T(t, len(promises) >= part.least, part.path, len(promises))

@@ -111,8 +111,8 @@ func TestMembersCountTimeOnce(t *testing.T) {
 	})
 }
 
-// Promise: After an outage, a session with a lease of its own, such as a lease of etcd's API, has
-// that lease in full again.
+// Promise: After an outage, a session with its own session lease, such as an etcd lease, has that
+// time in full again.
 func TestOwnLeaseBeginsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const session = ctl.Sessions + "/s"

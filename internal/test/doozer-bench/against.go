@@ -124,9 +124,10 @@ func (c comparison) compareLevels(ctx context.Context, sides systems, k kind, st
 }
 
 // measureLevels measures writes and reads with few and with many requests outstanding. row is a
-// format for the kind and the level.
+// format for the kind and the level. Reads come first, because a node that a burst of writes has
+// saturated can be without a read lease for a second.
 func (b *bench) measureLevels(ctx context.Context, s *system, row string, round int, add func(string, sample)) error {
-	for _, k := range []kind{writes, reads} {
+	for _, k := range []kind{reads, writes} {
 		for _, at := range []level{lone, {64, 16}, busy} {
 			got, err := b.measureLevel(ctx, s, k, at, round)
 			if err != nil {

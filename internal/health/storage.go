@@ -41,7 +41,7 @@ func (f Facts) lateJournals() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, "journal-behind", subject(late, "has", "have") + " saved nothing of the last minute",
-		cureJournal}
+		"If its node is down, start that. If not, look at the disk and the log of the journal"}
 }
 
 func (f Facts) failedJournals() Finding {

@@ -114,6 +114,24 @@ func TestSettleDurable(t *testing.T) {
 	assert.Equal(t, int64(7), <-settled)
 }
 
+// If the write is found and the wait for the disks fails, the error must not say that nothing was
+// written.
+func TestSettleDurableWithRefusedWait(t *testing.T) {
+	c, node := pipeClient(t)
+	settled := make(chan error, 1)
+	go func() {
+		_, err := c.Durable().Settle(shortContext(t), "/a", 5, []byte("mine"))
+		settled <- err
+	}()
+
+	node.send(refusalOf(node.expect(proto.Request_SET), proto.Response_REV_MISMATCH, ""))
+	node.send(eventFor(node.expect(proto.Request_GET), 3, "", "mine", 7))
+	node.send(refusalOf(node.expect(proto.Request_NOP), proto.Response_OTHER,
+		"recovery is off: no write can be durable"))
+	err := <-settled
+	assert.T(t, errors.Is(err, ErrOutcomeUnknown) && errors.Is(err, ErrNoJournals), err)
+}
+
 // A lock waits until its state is on disk, but not for nodes that have no journals, or are of a
 // release without them.
 func TestAwaitSaved(t *testing.T) {

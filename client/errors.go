@@ -23,7 +23,7 @@ type Error struct {
 var (
 	// the write may have happened, or may still happen: see Client.Settle
 	ErrOutcomeUnknown = &Error{Code: proto.Response_OTHER, Detail: proto.DetailOutcomeUnknown}
-	// the write was applied, but is not known to be on disk: Durable().Nop waits for that
+	// the write was applied, but is not known to be on disk: see Client.Durable
 	ErrNotDurable = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNotDurable}
 
 	// Later, or at another node, the same request may succeed.

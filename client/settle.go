@@ -99,6 +99,9 @@ func (c *Client) awaitFoundSaved(ctx context.Context, d *uncertainWrite, from *c
 	for {
 		err := c.Nop(ctx)
 		now := c.conns.currentCluster()
+		if err != nil && !isUnknown(err) {
+			err = unknownOutcome(err) // a refusal of the NOP does not mean that nothing was written
+		}
 		if err != nil || now == from {
 			return rev, err
 		}

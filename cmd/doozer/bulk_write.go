@@ -180,7 +180,11 @@ const grace = 5 * time.Second
 // writeFiles writes all files, in one transaction if they fit, and reports the outcomes. It finds
 // all errors that it can before the first write.
 func (p *bulkWrite) writeFiles(ctx context.Context) error {
+	var disks diskWait
 	err := p.checkFiles()
+	if err == nil {
+		disks, err = p.beginDiskWait(ctx)
+	}
 	if err == nil {
 		_, err = p.dropOrphans(ctx)
 	}
@@ -194,7 +198,7 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 
 	calls, cancel := proc.OutliveSignal(ctx, grace)
 	defer cancel()
-	if err := p.syncWrites(calls); err != nil {
+	if err := disks.awaitSaved(calls); err != nil { // fails before any write if there are no journals
 		return nothingWritten(err)
 	}
 	if fitsOneTxn(p.pendingFiles()) {
@@ -202,16 +206,20 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	} else if err := p.writeEach(ctx); err != nil {
 		return nothingWritten(err)
 	}
-	notDurable := p.syncWrites(calls)
+	notDurable := disks.awaitSaved(calls)
+	if errors.Is(notDurable, errMayBeLost) {
+		p.doubtOutcomes(notDurable)
+	}
 	return cmp.Or(p.reportOutcomes(ctx), notDurable)
 }
 
-// syncWrites returns when all earlier writes are on disk, if -durable requires that.
-func (inv *invocation) syncWrites(ctx context.Context) error {
-	if !inv.durable {
-		return nil
+// doubtOutcomes makes the outcome unknown for each file that was written or found in the tree.
+func (p *bulkWrite) doubtOutcomes(why error) {
+	for _, f := range p.files {
+		if f.Outcome == putfiles.Written || f.Outcome == putfiles.Already {
+			f.Result = putfiles.Result{Outcome: putfiles.Unknown, Err: why}
+		}
 	}
-	return inv.writer().Nop(ctx)
 }
 
 // writeEach writes each pending file on its own, until ctx ends or a write fails. It returns

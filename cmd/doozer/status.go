@@ -333,6 +333,13 @@ nothing, and succeeds if the cluster accepts writes.
   a majority of the members.
 `,
 	run: func(ctx context.Context, inv *invocation, _ []string) error {
-		return inv.writer().Nop(ctx)
+		if !inv.durable {
+			return inv.client.Nop(ctx)
+		}
+		disks, err := inv.beginDiskWait(ctx)
+		if err != nil {
+			return err
+		}
+		return disks.awaitSaved(ctx)
 	},
 }

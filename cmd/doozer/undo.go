@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"time"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/undo"
@@ -78,12 +81,19 @@ func (inv *invocation) undoPaths(ctx context.Context, options undo.Options, path
 		cmd.Moment = fmt.Sprintf("%s, which is revision %d", undo.TimeText(inv.at, time.Now()), *inv.rev)
 	}
 
+	disks, err := inv.beginDiskWait(ctx)
+	if err != nil {
+		return err
+	}
 	var rev int64
-	var err error
 	if inv.rev != nil {
 		rev, err = cmd.BackToRev(ctx, paths, *inv.rev)
 	} else {
 		rev, err = cmd.TakeBackLastChange(ctx, paths)
+	}
+	mayBePartial := errors.Is(err, client.ErrRevMismatch) || errors.Is(err, client.ErrPermission)
+	if options.Writes() && (err == nil || mayBePartial) {
+		err = cmp.Or(disks.awaitSaved(ctx), err)
 	}
 	if err != nil || rev == 0 {
 		return err

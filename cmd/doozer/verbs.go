@@ -5,8 +5,9 @@
 //     with "$ doozer <name>". revVerb in status.go is a short model. cpVerb in cp.go has a flag of
 //     its own, which must take a value if a flag of that name does in another verb.
 //  2. In run, use inv.client, which is connected, and print with inv.printLine or another function
-//     of output.go. A verb that writes sets durable, and uses inv.writer(). Return errors: exit.go
-//     prints them, and chooses the exit status.
+//     of output.go. A verb that writes sets durable, and uses inv.writer(). If one write does not
+//     cover its result, it needs a diskWait. Return errors: exit.go prints them, and chooses the
+//     exit status.
 //  3. List the variable in a group in program, below. The help and the completion follow from that.
 //     Only a verb that survives an outage is also named in help.go.
 //  4. Run "make man", which writes doc/man/doozer.1 and doc/commands/doozer.md.

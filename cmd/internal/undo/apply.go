@@ -80,7 +80,9 @@ func (a *applier) apply(ctx context.Context, part []change) (err error) {
 			return err
 		}
 		if len(part) == 0 {
-			return a.finishWithoutWrite(ctx)
+			a.unsure = false
+			a.rev, err = a.client.Rev(ctx)
+			return err
 		}
 		if err = client.ErrRevMismatch; len(part) < before {
 			tries = 0
@@ -100,23 +102,6 @@ func (a *applier) commit(ctx context.Context, part []change) (rev int64, stepOf 
 	}
 	rev, err = a.client.Commit(ctx, t)
 	return rev, stepOf, err
-}
-
-// finishWithoutWrite ends a part of which nothing is left to write. Its files may be from a
-// transaction without an answer, which a durable client has to wait for.
-func (a *applier) finishWithoutWrite(ctx context.Context) (err error) {
-	a.unsure = false
-	for range attempts {
-		err = a.client.Nop(ctx)
-		if !isAny(err, client.ErrOutcomeUnknown, client.ErrReadonly) {
-			break
-		}
-		wait.Sleep(ctx, pause)
-	}
-	if err == nil {
-		a.rev, err = a.client.Rev(ctx)
-	}
-	return err
 }
 
 // lookAgain reads the files of a transaction that has failed because of one of them, and returns

@@ -228,6 +228,18 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 	}
 }
 
+// The sandbox lets a node see the addresses of its machine. So one that waits is named by its
+// address in -a, and not by the machine's name.
+func TestOwnAddressUnderSystemd(t *testing.T) {
+	b := boot(t)
+	b.mustRun("sh", "-c",
+		`printf 'l = :8046\na = 127.0.0.1:8046, 127.0.0.1:8047\nmembers = 2\n' >/etc/doozer/doozerd.conf`)
+	b.mustRun("systemctl", "--no-block", "start", "doozerd")
+	b.until("the node waits", func() bool { return strings.Contains(b.show("StatusText"), " waits for ") })
+	status := b.show("StatusText")
+	assert.T(t, strings.Contains(status, "127.0.0.1:8046 waits for "), status)
+}
+
 // Root restores a journal with one command. The services can read it, and no setting changes.
 func TestRestoreUnderSystemd(t *testing.T) {
 	b := boot(t)

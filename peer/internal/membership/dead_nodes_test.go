@@ -56,7 +56,7 @@ func TestSlotNeedsRegistration(t *testing.T) {
 	assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{
 		{Kind: store.Set, Path: ctl.SlotFile("0"), Value: nil, Rev: store.Missing},
 	}))
-	assert.Equal(t, nil, k.registerSelf(t.Context()))
+	assert.Equal(t, nil, k.registerSelf(t.Context(), k.Store.View()))
 	before := st.View()
 	free, ok := registry.SlotOf(before, "")
 	assert.T(t, ok)
@@ -66,7 +66,7 @@ func TestSlotNeedsRegistration(t *testing.T) {
 			{Kind: store.Del, Path: ctl.NodeFile(me.ID, entry), Rev: store.Clobber},
 		}))
 		assert.Equal(t, 0, len(k.stepsIntoSlot(st.View(), free)), entry)
-		assert.Equal(t, nil, k.registerSelf(t.Context()))
+		assert.Equal(t, nil, k.registerSelf(t.Context(), k.Store.View()))
 	}
 	assert.T(t, errors.Is(k.writeSteps(t.Context(), k.stepsIntoSlot(before, free)), store.ErrRevMismatch))
 	assert.Equal(t, nil, k.writeSteps(t.Context(), k.stepsIntoSlot(st.View(), free)))

@@ -167,11 +167,12 @@ func (k *Keeper) keepMembership(ctx, serving context.Context) {
 // latest, or 0 for the next change.
 func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	k.updateLimit()
-	if err := k.checkJournalIsOwn(ctx); err != nil {
+	v := k.Store.View() // one for both, or a node that a copy replaces in between would register again
+	if err := k.checkJournalIsOwn(ctx, v); err != nil {
 		k.GiveUp(err)
 		return retryAfter, nil
 	}
-	if err := k.registerSelf(ctx); err != nil {
+	if err := k.registerSelf(ctx, v); err != nil {
 		return 0, err
 	}
 	if err := k.answerFormat(ctx); err != nil {

@@ -93,8 +93,7 @@ func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) boo
 //
 // Before this node registers, it asks the other node. Later, a member with its journal has taken
 // the slot after this node's start, so that member runs, too.
-func (k *Keeper) checkJournalIsOwn(ctx context.Context) error {
-	v := k.Store.View()
+func (k *Keeper) checkJournalIsOwn(ctx context.Context, v store.View) error {
 	if k.Me.Journal == "" || registry.HasSlot(v, k.Me.ID) {
 		return nil
 	}

@@ -37,10 +37,10 @@ func (k *Keeper) isRegistered(v store.View) bool {
 	return true
 }
 
-// registerSelf writes this node's registration if the tree does not have it. An older release
+// registerSelf writes this node's registration if v does not have it. An older release
 // writes and deletes the files one by one, so a part of them can be missing.
-func (k *Keeper) registerSelf(ctx context.Context) error {
-	if k.isRegistered(k.Store.View()) {
+func (k *Keeper) registerSelf(ctx context.Context, v store.View) error {
+	if k.isRegistered(v) {
 		return nil
 	}
 	var steps []store.Step

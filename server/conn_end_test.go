@@ -192,7 +192,8 @@ func TestHalfRequests(t *testing.T) {
 	for _, q := range times(40, a(get).path("/big")) {
 		requests = proto.AppendFrame(requests, &q.m)
 	}
-	deaf.raw(append(requests, another[:7]...)) // in one write: the server reads nothing more once it is stuck
+	h.node.set(func() { h.node.hold = true }) // the server reads nothing more once its responses are stuck
+	deaf.raw(append(requests, another[:7]...))
 	owing := func() (n int) {
 		for c := range h.conns() {
 			if c.pc.Owed() != 0 {
@@ -211,7 +212,9 @@ func TestHalfRequests(t *testing.T) {
 		return n
 	}
 
-	until(t, "all but one owe something, and one does not read", func() bool { return owing() == 4 && stuck() == 1 })
+	until(t, "all but one owe something", func() bool { return owing() == 4 })
+	h.node.set(func() { h.node.hold = false })
+	until(t, "one does not read", func() bool { return stuck() == 1 })
 	deaf.raw(append(another[7:], header...))
 	until(t, "what came from who does not read is not looked at", func() bool { return owing() == 3 })
 	r.endStalled()

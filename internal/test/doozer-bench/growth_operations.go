@@ -384,11 +384,11 @@ func deleteRange(n *growthNode, files int) (operation, error) {
 	n.reset = func() error { return n.write(files, numbered("/dir/%07d")) }
 	return func(int) error {
 		deleted := make(chan error, 1)
-		go func() { deleted <- errors.Join(n.deleteDir("/dir"), n.changeOthers(1_000)) }()
+		go func() { deleted <- errors.Join(unlessLate(n.deleteDir("/dir")), unlessLate(n.changeOthers(1_000))) }()
 		for {
 			begun := time.Now()
 			_, _, err := reader.Get(n.ctx, "/other/0")
-			for errors.Is(err, client.ErrNoQuorum) && time.Since(begun) < startTime { // it waits for the journal
+			for errors.Is(err, client.ErrNoQuorum) && time.Since(begun) < restartTime { // it waits for the journal
 				_, _, err = reader.Get(n.ctx, "/other/0")
 			}
 			if err != nil {
@@ -400,4 +400,13 @@ func deleteRange(n *growthNode, files int) (operation, error) {
 			}
 		}
 	}, err
+}
+
+// unlessLate returns the error of a write, unless the journal has only not saved it in time. A read
+// of the lone node waits for the journal, so the measured time includes that.
+func unlessLate(err error) error {
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		return nil
+	}
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -30,6 +31,9 @@ type invocation struct {
 	life     context.Context // ends by a signal, but not by -t
 	patience patience
 	runner   *child.Runner // runs commands, and handles signals
+
+	// dial connects to nodes; nil: by the machine's network. Tests in virtual time have their own.
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	verb     verb // that it executes
 	addr     string
@@ -156,6 +160,7 @@ func (inv *invocation) clientConfig(wait bool) client.Config {
 	if !wait {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}
+	cfg.DialContext = inv.dial
 	cfg.SessionLease = inv.lease
 	if len(inv.command) > 0 {
 		cfg.SessionLabel = client.ProcessLabel(inv.command[0])

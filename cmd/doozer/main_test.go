@@ -108,7 +108,6 @@ func TestScripts(t *testing.T) {
 			"passes": passes,
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"until":  until,
-			"late":   late,
 			"alone": func(ts *testscript.TestScript, _ bool, _ []string) {
 				ts.Value(aNode).(*loner).alone.Store(true)
 			},
@@ -170,24 +169,6 @@ func checkStatus(ts *testscript.TestScript, command []string, err error, status 
 	if !errors.As(err, &exit) || strconv.Itoa(exit.ExitCode()) != status {
 		ts.Fatalf("%v: got %v, want exit status %s", command, err, status)
 	}
-}
-
-// late <status> <early> <arguments...>: doozer waits for something that never happens, until the
-// limit of -t passes, and ends with that exit status. On a slow machine the limit can pass before
-// doozer begins to wait: while it connects, or in a step that the regexp early matches. Only then
-// it runs again, with twice the limit.
-func late(ts *testscript.TestScript, _ bool, args []string) {
-	early := regexp.MustCompile(`^doozer: the time limit passed: (no node can be reached.*|` + args[1] + `)\n$`)
-	for limit := 300 * time.Millisecond; limit < awaitLimit; limit *= 2 {
-		command := append([]string{"doozer", "-t", limit.String()}, args[2:]...)
-		err := ts.Exec(command[0], command[1:]...)
-		if !early.MatchString(ts.ReadFile("stderr")) {
-			checkStatus(ts, command, err, args[0])
-			return
-		}
-		checkStatus(ts, command, err, strconv.Itoa(exitLate))
-	}
-	ts.Fatalf("%v: each limit passed before doozer began to wait", args[2:])
 }
 
 // awaitLimit is how long a test waits for an expected event.
@@ -285,23 +266,6 @@ func add(t *testing.T, ctx context.Context, c *client.Client) {
 		}
 		assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
 	}
-}
-
-// The time limit holds for standard input, too. It doubles until there is time to connect.
-func TestLimitOnInput(t *testing.T) {
-	pr, pw := io.Pipe()
-	defer pw.Close()
-	addr := mustServe(t)
-	const want = "doozer: the time limit passed: standard input\n"
-	const early = "doozer: the time limit passed: no node can be reached"
-	said := early
-	for limit := 20 * time.Millisecond; strings.HasPrefix(said, early) && limit < awaitLimit; limit *= 2 {
-		var stderr bytes.Buffer
-		status := run([]string{"-a", addr, "-t", limit.String(), "set", "/m", "0"}, pr, io.Discard, &stderr)
-		assert.Equal(t, exitLate, status)
-		said = stderr.String()
-	}
-	assert.Equal(t, want, said)
 }
 
 // deldir -f deletes a directory that cannot be read, because it has filled the disks.

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/proto"
+)
+
+// These tests run in virtual time. There a time limit passes only when doozer has nothing left to
+// do but wait, so each test knows the step in which it passes.
+
+const virtualAddr = "127.0.0.1:8046"
+
+// outcome is how a run of doozer has ended.
+type outcome struct {
+	Status int
+	Stderr string
+	Took   time.Duration // rounded, because round trips take a little time
+}
+
+// runInNetwork runs doozer with the patience that users get. Its standard input never ends.
+func runInNetwork(network *memnet.Network, args ...string) outcome {
+	in, silent := io.Pipe()
+	defer silent.Close()
+	var stderr strings.Builder
+	inv := newInvocation(in, io.Discard, &stderr)
+	inv.dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
+
+	begun := time.Now()
+	status, _ := inv.run(append([]string{"-a", virtualAddr}, args...))
+	return outcome{status, stderr.String(), time.Since(begun).Round(100 * time.Millisecond)}
+}
+
+// serveInNetwork returns a new network with a node, whose file /a has revision 1.
+func serveInNetwork(t *testing.T) (*memnet.Network, *loner) {
+	network := new(memnet.Network)
+	l, err := network.Listen(virtualAddr)
+	assert.Equal(t, nil, err)
+	n, end, err := serveOn(l, "")
+	assert.Equal(t, nil, err)
+	t.Cleanup(end)
+	assert.Equal(t, outcome{}, runInNetwork(network, "touch", "/a"))
+	return network, n
+}
+
+// eachInVirtualTime calls test for each command line, in a subtest.
+func eachInVirtualTime(t *testing.T, lines []string, test func(t *testing.T, args []string)) {
+	// The first use of signals starts goroutines that never end. They must not belong to a bubble.
+	unused := make(chan os.Signal, 1)
+	signal.Notify(unused, os.Interrupt)
+	signal.Stop(unused)
+
+	for _, line := range lines {
+		t.Run(line, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, strings.Fields(line)) })
+		})
+	}
+}
+
+func TestTimeLimitNamesTheWait(t *testing.T) {
+	const future = "revision 2 is in the future (the latest is 1)"
+	for line, want := range map[string]string{
+		"-t 3 set /m 0": "doozer: the time limit passed: standard input\n",
+		"-t 3 watch":    "doozer: the time limit passed: watch /**\n",
+		"-t 3 get -r 2 /a": "doozer: " + future + "; waiting for it, and -t limits that\n" +
+			"doozer: the time limit passed: " + future + ": get /a\n",
+	} {
+		eachInVirtualTime(t, []string{line}, func(t *testing.T, args []string) {
+			network, _ := serveInNetwork(t)
+			assert.Equal(t, outcome{exitLate, want, 3 * time.Second}, runInNetwork(network, args...))
+		})
+	}
+}
+
+// -t replaces the limit for the first report, whether it is shorter or longer.
+func TestTimeLimitWithoutBackup(t *testing.T) {
+	const want = "doozer: no backup reports to /ctl/backup/none (doozer-backup help run): no such file or directory\n"
+	for line, took := range map[string]time.Duration{
+		"wait-durable 2 /ctl/backup/none":       firstReportLimit,
+		"-t 3 wait-durable 2 /ctl/backup/none":  3 * time.Second,
+		"-t 60 wait-durable 2 /ctl/backup/none": time.Minute,
+	} {
+		eachInVirtualTime(t, []string{line}, func(t *testing.T, args []string) {
+			network, _ := serveInNetwork(t)
+			assert.Equal(t, outcome{int(proto.Response_NOENT), want, took}, runInNetwork(network, args...))
+		})
+	}
+}
+
+func TestTimeLimitWithoutQuorum(t *testing.T) {
+	const want = "doozer: no quorum yet; waiting\ndoozer: the time limit passed: no quorum\n"
+	lines := []string{"-t 3 lock /l true", "-t 3 elect /e v true", "-t 3 register /e v true", "-t 3 session true"}
+	eachInVirtualTime(t, lines, func(t *testing.T, args []string) {
+		network, n := serveInNetwork(t)
+		n.alone.Store(true)
+		assert.Equal(t, outcome{exitLate, want, 3 * time.Second}, runInNetwork(network, args...))
+	})
+}
+
+func TestTimeLimitWithoutCluster(t *testing.T) {
+	const cause = "no node can be reached: dial tcp: " + virtualAddr + ": connection refused"
+	const want = "doozer: " + cause + "; waiting\ndoozer: the time limit passed: " + cause + "\n"
+	t.Chdir(t.TempDir())
+	assert.Equal(t, nil, os.WriteFile("t.tmpl", []byte(`{{getv "/c/v"}}`), 0o600))
+	lines := []string{
+		"-t 3 template t.tmpl out", "-t 3 exec /c true", "-t 3 register /r v true",
+		"-t 3 session true", "-t 3 lock /l true", "-t 3 elect /e v true",
+	}
+	eachInVirtualTime(t, lines, func(t *testing.T, args []string) {
+		assert.Equal(t, outcome{exitLate, want, 3 * time.Second}, runInNetwork(new(memnet.Network), args...))
+	})
+
+	_, err := os.Stat("out")
+	assert.Tf(t, os.IsNotExist(err), "template has written its file without a cluster (%v)", err)
+}

@@ -14,8 +14,7 @@ const slackBytes = 64
 
 // Check fails if op allocates twice as often as it should, or twice as many bytes and over 64 more.
 // The figures are averages of many runs, so an operation with 0 allocations may make one in a few
-// of them. Goroutines of earlier tests may still allocate something, so the better of several
-// measurements counts.
+// of them. They include what other goroutines allocate meanwhile, so no test may run in parallel.
 func Check(t *testing.T, name string, allocs, bytes int, op func()) {
 	t.Helper()
 	runs := 1024
@@ -24,15 +23,11 @@ func Check(t *testing.T, name string, allocs, bytes int, op func()) {
 	}
 
 	gotAllocs, gotBytes := measureAllocs(runs, op)
-	for range 4 {
-		if !exceedsUsual(gotAllocs, allocs, 0) && !exceedsUsual(gotBytes, bytes, slackBytes) {
-			t.Logf("%s: %d allocations, %d bytes", name, gotAllocs, gotBytes)
-			return
-		}
-		a, b := measureAllocs(runs, op)
-		gotAllocs, gotBytes = min(gotAllocs, a), min(gotBytes, b)
+	if exceedsUsual(gotAllocs, allocs, 0) || exceedsUsual(gotBytes, bytes, slackBytes) {
+		t.Errorf("%s: %d allocations with %d bytes, and %d with %d are usual", name, gotAllocs, gotBytes, allocs, bytes)
+		return
 	}
-	t.Errorf("%s: %d allocations with %d bytes, and %d with %d are usual", name, gotAllocs, gotBytes, allocs, bytes)
+	t.Logf("%s: %d allocations, %d bytes", name, gotAllocs, gotBytes)
 }
 
 func measureAllocs(runs int, op func()) (allocs, bytes int) {

@@ -99,24 +99,19 @@ func startAPIServer(t *testing.T) string {
 		return resp.StatusCode == http.StatusOK
 	}
 
-	// kube-apiserver ends if a step of its start takes too long, as on a busy machine.
-	for attempt := 1; ; attempt++ {
-		cmd := exec.Command("kube-apiserver", "--etcd-servers=http://"+etcdAddr,
-			"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port,
-			"--tls-cert-file="+files.Cert, "--tls-private-key-file="+files.Key, "--token-auth-file="+dir+"/tokens",
-			"--service-account-key-file="+files.Cert, "--service-account-signing-key-file="+files.Key,
-			"--service-account-issuer=https://"+addr, "--service-cluster-ip-range=10.96.0.0/16",
-			"--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false", "--request-timeout=5m",
-			"--disable-admission-plugins=ServiceAccount") // no controller creates the accounts
-		cmd.Env = []string{"GOGC=400"}
-		server, err := testcluster.Start("kube-apiserver", cmd)
-		assert.Equal(t, nil, err)
-		t.Cleanup(server.Kill)
-		if err = server.Await(ctx, "it is ready", isReady); err == nil {
-			return dir + "/config"
-		}
-		assert.T(t, attempt < 3 && ctx.Err() == nil, err)
-	}
+	cmd := exec.Command("kube-apiserver", "--etcd-servers=http://"+etcdAddr,
+		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port,
+		"--tls-cert-file="+files.Cert, "--tls-private-key-file="+files.Key, "--token-auth-file="+dir+"/tokens",
+		"--service-account-key-file="+files.Cert, "--service-account-signing-key-file="+files.Key,
+		"--service-account-issuer=https://"+addr, "--service-cluster-ip-range=10.96.0.0/16",
+		"--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false", "--request-timeout=5m",
+		"--disable-admission-plugins=ServiceAccount") // no controller creates the accounts
+	cmd.Env = []string{"GOGC=400"}
+	server, err := testcluster.Start("kube-apiserver", cmd)
+	assert.Equal(t, nil, err)
+	t.Cleanup(server.Kill)
+	assert.Equal(t, nil, server.Await(ctx, "it is ready", isReady))
+	return dir + "/config"
 }
 
 func writeFile(t *testing.T, path, text string, mode os.FileMode) {

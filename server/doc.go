@@ -28,7 +28,7 @@
 // of them than outstanding requests, so a connection does not stay unread because of them. The
 // server reserves no memory for a request before its bytes have arrived.
 //
-// Whether another stream may begin is decided in internal/api/limits.go, as for HTTP.
+// api.Limits decides whether another stream may begin. It counts those of TCP and HTTP together.
 //
 // # Admission
 //

@@ -109,7 +109,7 @@ type Config struct {
 	MaxValue       int // bytes of a file's value. Default, and at most, 2 MiB
 	MaxOutput      int // bytes of unread responses; beyond it the connection is ended. Default 64 MiB
 	MaxOutstanding int // requests that are not answered; at the limit the connection is not read. Default 4096
-	MaxStreams     int // of these, watches and reads of future revisions; beyond it "too many streams". Default 1024
+	MaxStreams     int // of these, watches and others that wait long; beyond it "too many streams". Default 1024
 	MaxWriting     int // bytes of writes that are not answered; at the limit the connection is not read. Default 16 MiB
 
 	// Limits of all connections. Those on clients, streams and unread responses also count HTTP, if
@@ -119,7 +119,7 @@ type Config struct {
 	// pending connections, in addition to the places that clients leave; the oldest makes room.
 	// Default 1024
 	MaxStrangers  int
-	MaxAllStreams int // watches and reads of future revisions; beyond it "node full". Default DefaultMaxStreams
+	MaxAllStreams int // watches and other requests that wait long; beyond it "node full". Default DefaultMaxStreams
 	// bytes of incomplete requests longer than 64 KiB; the connection of the oldest makes room.
 	// Default 512 MiB
 	MaxBulk   int

@@ -9,10 +9,10 @@
 //     cover its result, it needs a diskWait. Return errors: exit.go prints them, and chooses the
 //     exit status.
 //  3. List the variable in a group in program, below. The help and the completion follow from that.
-//     Only a verb that survives an outage is also named in help.go.
+//     help.go names the verbs that wait for a lost cluster, and those that run a command.
 //  4. Run "make man", which writes doc/man/doozer.1 and doc/commands/doozer.md.
-//  5. Test it with a script in testdata, or in testdata/cluster if it needs real nodes:
-//     go test ./cmd/doozer -run TestScripts/<script>
+//  5. Test it with a script in testdata: go test ./cmd/doozer -run TestScripts/<script>. A script
+//     that needs real nodes goes into testdata/cluster, and runs as TestCluster/<script>.
 //
 // A new verb of the protocol is another matter: see internal/api/verbs.
 

@@ -64,6 +64,18 @@ type LimitsConfig struct {
 // All other connections are pending, and are closed when their places are needed: see
 // limits_pending.go. limits_http.go has the places that HTTP has for itself.
 //
+// A new limit on watches, such as one for each user, needs these changes:
+//
+//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch and BeginWait. BeginWait skips
+//     whyNoWatch for pages, and for the first LimitsConfig.Waits requests.
+//  2. Pass what it needs in Watcher (server/stream.go) and Request (web/places.go). The user of a
+//     TCP connection can change, so each watch has to remember for whom it was counted.
+//  3. Pass its size as -max-watches does: peer/config.go, peer/port.go, server/admission.go. A web
+//     server without a node has its own sizes, in web/conn_limit.go.
+//  4. Name its flag in the advice of internal/health and of doc/prometheus/alerts.yml.
+//
+// doozer-etcd serves all its watches from one watch of the cluster, so they are not counted here.
+//
 // The methods may be called from any goroutine.
 type Limits struct {
 	HandOver HandOver // of the watches over HTTP

@@ -55,8 +55,8 @@
 // history drops them first, the journal gets a gap, and continues with a new snapshot
 // (writer/follower.go: followStretches). A commit has no time limit.
 //
-// If no majority keeps up, the writes that wait for the disks fail after 10 s with "outcome
-// unknown" (internal/api/durable.go: LateError). They stay applied, and can still become
+// If no majority keeps up, the writes that wait for the disks fail after 10 s, in Go with
+// ErrNotDurable (internal/api/durable.go: LateError). They stay applied, and can still become
 // durable. In the durable mode, a linearizable read of such a change fails after 5 s with "no
 // quorum" (server/shown.go: delayReads) (internal/durable/shown.go: AwaitView). Both limits are
 // fields of the Tracker (internal/durable/tracker.go: New).
@@ -69,11 +69,15 @@
 //     name the journal (status/recovery_text.go: Lines).
 //   - In the durable mode, a node is not ready while the durable revision is late (web/health.go:
 //     readinessChecks).
+//   - The cluster is "at risk" while a journal or the durable revision is late. In the durable mode
+//     it is "down" once a change has waited for 20 s (internal/health/storage.go: notDurable,
+//     lateJournals). The alerts in doc/prometheus/alerts.yml have their own copy of the minute.
 //   - The writer saves its lag and its errors in status.json each second (writer/reports.go:
 //     publishStatus), and the node reads that file in a goroutine of its own (status/monitor.go:
 //     Follow). If that read hangs for 10 s, the node says that the disk does not answer. If the
 //     file is 10 s old, it says when the writer last wrote it (status/monitor.go: State,
-//     readOwnJournal). Both are warnings, which fail no health check.
+//     readOwnJournal). The node stays ready, but the cluster is "at risk"
+//     (internal/health/storage.go: failedJournals).
 //   - A node is not ready until its journal has saved something since the start
 //     (status/recovery_text.go: WhyUnsaved).
 //

@@ -65,7 +65,7 @@ func (all systems) stop() {
 			c.Close()
 		}
 		for _, p := range s.procs {
-			p.Stop()
+			p.StopWithin(5 * time.Second) // the last members of a cluster may wait longer for the others
 		}
 		os.RemoveAll(s.dir)
 	}

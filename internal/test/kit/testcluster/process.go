@@ -21,11 +21,13 @@ import (
 	"time"
 )
 
-// stopTime limits how long Stop waits for a process to end by itself.
-const stopTime = 5 * time.Second
+// stopTime limits the wait for a process to end or to stand still after a signal. Only a process
+// that hangs reaches it.
+const stopTime = time.Minute
 
 // outputTime limits the wait for the end of the output after a process has ended. Its children may
-// still have it open.
+// still have it open. It is short because it passes in full when a test kills a node whose child
+// is frozen.
 const outputTime = 5 * time.Second
 
 // Process is a program that was started.
@@ -94,13 +96,15 @@ func (p *Process) Kill() {
 	<-p.ended
 }
 
-// Stop sends SIGTERM, and returns when the process is gone. It kills a process that does not end
-// soon.
-func (p *Process) Stop() {
+// Stop sends SIGTERM, and returns when the process is gone. It kills a process that hangs.
+func (p *Process) Stop() { p.StopWithin(stopTime) }
+
+// StopWithin is Stop for a caller that needs no orderly end. It kills the process after the limit.
+func (p *Process) StopWithin(limit time.Duration) {
 	p.Signal(syscall.SIGTERM)
 	select {
 	case <-p.ended:
-	case <-time.After(stopTime):
+	case <-time.After(limit):
 		p.Kill()
 	}
 }

@@ -32,7 +32,7 @@ func TestAttachUnderLoad(t *testing.T) {
 	_, longest := l.rate(began, time.Now())
 	l.through(d.addr, 16)
 	l.readThrough(d.addr)
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	t.Logf("a member %v after its start; longest pause of writes meanwhile %v; %d writes a second before, %d with it",
 		ms(took), ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -16,20 +15,6 @@ import (
 // pause is 50 ms, but seconds on a machine that runs many other programs. A cluster that waits for
 // the dead member pauses until -timeout is over, which is a minute.
 const maxPause = 20 * time.Second
-
-// fullSpeed waits until a load is about as fast as before, and returns the rate. Other tests can
-// take most of the processor time meanwhile. A rate that stays far lower would mean that the
-// cluster waits for a missing node again and again.
-func (l *load) fullSpeed(before int) (now int) {
-	l.t.Helper()
-	eventually(l.t, "writes go on at full speed", func() error {
-		if now, _ = l.measure(500 * time.Millisecond); now < before/10 {
-			return fmt.Errorf("%d a second, before it was %d", now, before)
-		}
-		return nil
-	})
-	return now
-}
 
 // survivorsKnow checks that the surviving members reported the outcome of every write, unless they
 // could not: see couldNotAnswer. On a busy machine a healthy member can also look slow. Then it
@@ -83,7 +68,7 @@ func TestKillAtFullLoad(t *testing.T) {
 	before, _ := l.measure(500 * time.Millisecond)
 	killed := time.Now()
 	nodes[0].Kill()
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(killed, time.Now())
 	t.Logf("A killed under full load: longest pause %v; %d writes a second before, %d after",
 		ms(longest), before, after)

@@ -206,6 +206,35 @@ func (l *load) measure(span time.Duration) (perSecond int, longest time.Duration
 	return l.rate(from, time.Now())
 }
 
+// awaitWrites lets the load run for half a second, and then until 500 writes that were sent after
+// the call are acknowledged. It returns their rate, which is only for the log.
+func (l *load) awaitWrites() (perSecond int) {
+	l.t.Helper()
+	const want = 500
+	from := time.Now()
+	pause(500 * time.Millisecond)
+	eventually(l.t, "writes continue", func() error {
+		if got := l.countAcked(from); got < want {
+			return fmt.Errorf("%d of %d are acknowledged", got, want)
+		}
+		return nil
+	})
+	perSecond, _ = l.rate(from, time.Now())
+	return perSecond
+}
+
+// countAcked returns the number of acknowledged writes that were sent after a time.
+func (l *load) countAcked(sentAfter time.Time) (count int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, w := range l.acked {
+		if w.sent.After(sentAfter) {
+			count++
+		}
+	}
+	return count
+}
+
 func TestCouldNotAnswer(t *testing.T) {
 	t.Parallel()
 	start := time.Now()

@@ -104,7 +104,7 @@ func TestImpostor(t *testing.T) {
 		}
 	}
 
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause %v; %d writes a second before, %d after", ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)

@@ -37,10 +37,10 @@ func TestRemovedWhileAsleepJoinsAgain(t *testing.T) {
 	follows(t, nodes[0], sleeper)
 	l.through(sleeper.addr, 4)
 	l.readThrough(sleeper.addr)
-	l.fullSpeed(before)
+	l.awaitWrites()
 	set(t, nodes[0].c, "/ctl/cal/again", client.Missing, "")
 	assert.Equal(t, "/ctl/cal/again", joined(t, nodes[0].c, sleeper))
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	t.Logf("%d writes a second before, %d after it came back", before, after)
 	all := append(nodes, spare)
 	survivorsKnow(t, l, all)
@@ -65,7 +65,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 	nodes[0].Kill()
 	again := startNode(t, "A2", "-timeout", timeout.String(), "-l", nodes[0].addr, "-a", nodes[1].addr)
 	follows(t, nodes[1], again)
-	l.fullSpeed(before)
+	l.awaitWrites()
 	live := []*node{again, nodes[1], nodes[2]}
 	var lines []int
 
@@ -85,7 +85,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 	assert.Equal(t, slot, joined(t, nodes[1].c, again))
 	l.through(again.addr, 4)
 	l.readThrough(again.addr)
-	l.fullSpeed(before)
+	l.awaitWrites()
 	survivorsKnow(t, l, live)
 	verify(t, l, r, live...)
 }
@@ -113,7 +113,7 @@ func TestKillingTheFirstIsNoDifferent(t *testing.T) {
 		before, _ := l.measure(500 * time.Millisecond)
 		killed := time.Now()
 		victim.Kill()
-		after := l.fullSpeed(before)
+		after := l.awaitWrites()
 		spare := startNode(t, string(rune('D'+i)), append(short, "-a", rest[0].addr)...)
 		r.also(spare.addr)
 		live = append(rest[:len(rest):len(rest)], spare)
@@ -122,7 +122,7 @@ func TestKillingTheFirstIsNoDifferent(t *testing.T) {
 		took := time.Since(killed)
 		l.through(spare.addr, 4)
 		l.readThrough(spare.addr)
-		again := l.fullSpeed(before)
+		again := l.awaitWrites()
 		_, longest := l.rate(killed, time.Now())
 		t.Logf("%s killed: longest pause of writes at the others %v; %d writes a second before, %d after; %s has %s after %v, then %d",
 			victim.Name, ms(longest), before, after, spare.Name, slot, ms(took), again)

@@ -187,7 +187,7 @@ func TestEmptySlotWithoutSpareChangesNothing(t *testing.T) {
 	set(t, nodes[0].c, "/ctl/cal/4", client.Missing, "")
 	set(t, nodes[0].c, "/ctl/cal/5", client.Missing, "NOSUCHNODENOSUCH")
 	after, _ := l.measure(time.Second) // a membership change takes effect alpha sequence numbers later
-	again := l.fullSpeed(before)
+	again := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes after a slot was set: %v; %d writes a second before, %d in the second that follows, then %d",
 		ms(longest), before, after, again)

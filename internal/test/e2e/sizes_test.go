@@ -30,7 +30,7 @@ func TestKillTwoOfFive(t *testing.T) {
 	killed := time.Now()
 	nodes[0].Kill()
 	nodes[1].Kill()
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(killed, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d after", ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)
@@ -58,13 +58,13 @@ func TestShrink(t *testing.T) {
 		expect(t, nodes[2].c, "/ctl/node/"+n.id+"/writable", "")
 	}
 
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	for _, n := range nodes[:2] {
 		follows(t, nodes[2], n)
 		n.Kill()
 	}
 
-	l.fullSpeed(before)
+	l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d by way of one", ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)
@@ -98,7 +98,7 @@ func TestAllSleep(t *testing.T) {
 	for _, n := range nodes {
 		l.readThrough(n.addr)
 	}
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(woke, time.Now())
 	t.Logf("longest pause of writes after waking %v; %d a second before, %d after", ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)

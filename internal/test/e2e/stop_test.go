@@ -28,12 +28,12 @@ func TestShortSleep(t *testing.T) {
 	before, _ := l.measure(500 * time.Millisecond)
 	began := time.Now()
 	sleeper.Signal(syscall.SIGSTOP)
-	asleep := l.fullSpeed(before)
+	asleep := l.awaitWrites()
 	sleeper.Signal(syscall.SIGCONT)
 	rev := set(t, nodes[0].c, "/awake", client.Missing, "")
 	_, at := get(t, sleeper.c, "/awake")
 	assert.Equal(t, rev, at)
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after",
 		ms(longest), before, asleep, after)
@@ -61,7 +61,7 @@ func TestSleepAtFullLoad(t *testing.T) {
 	nodes[1].Signal(syscall.SIGSTOP)
 	asleep, _ := l.measure(time.Second)
 	nodes[1].Signal(syscall.SIGCONT)
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after",
 		ms(longest), before, asleep, after)

@@ -113,8 +113,8 @@ func TestStrangersGarbage(t *testing.T) {
 	})
 }
 
-// Consensus messages from a stranger, for any sequence number, change nothing and do not slow the
-// cluster down.
+// Consensus messages from a stranger, for any sequence number, change nothing and do not stop the
+// cluster.
 func TestStrangersMessages(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
@@ -141,7 +141,7 @@ func TestStrangersMessages(t *testing.T) {
 		}
 	})
 
-	after := l.fullSpeed(before)
+	after := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d after", ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)

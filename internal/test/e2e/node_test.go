@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -92,11 +93,10 @@ func joined(t *testing.T, c *client.Client, n *node) (slot string) {
 // slotOf returns the file in /ctl/cal that contains an id, or "".
 func slotOf(t *testing.T, c *client.Client, id string) (slot string) {
 	t.Helper()
-	ctx := timed(t)
-	slot, err := testcluster.SlotOf(ctx, c, id)
-	for errors.Is(err, client.ErrNoQuorum) && ctx.Err() == nil { // see get
-		slot, err = testcluster.SlotOf(ctx, c, id)
-	}
+	err := repeatExpired(consensus.DefaultTimeout, func() (_ bool, err error) {
+		slot, err = testcluster.SlotOf(timed(t), c, id)
+		return errors.Is(err, client.ErrNoQuorum), err
+	})
 	assert.Equal(t, nil, err)
 	return slot
 }

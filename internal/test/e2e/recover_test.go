@@ -108,12 +108,11 @@ func (h *hosts) writeToDisks(t *testing.T, path, value string) {
 func (h *hosts) continues(t *testing.T, before string) (id string) {
 	t.Helper()
 	began := time.Now()
-	got, _ := get(t, h.c, "/kept") // the client waits for the cluster, and returns no error
-	assert.Equal(t, "1", got)
+	assert.Equal(t, "1", getAfterOutage(t, h.c, "/kept"))
 	t.Logf("serves %v later", ms(time.Since(began)))
 	eventually(t, "another cluster serves", func() error {
 		// until its read lease ends, a survivor serves the one before
-		if id, _ = get(t, h.c, "/ctl/id"); id == before {
+		if id = getAfterOutage(t, h.c, "/ctl/id"); id == before {
 			return fmt.Errorf("it is still %s", id)
 		}
 		return nil

@@ -79,18 +79,48 @@ func set(t *testing.T, c *client.Client, path string, rev int64, value string) i
 	}
 }
 
-// get reads a file. It asks again if the other members do not answer in time.
-func get(t *testing.T, c *client.Client, path string, opts ...client.ReadOption) (string, int64) {
-	t.Helper()
-	ctx := timed(t)
-	value, rev, err := c.Get(ctx, path, opts...)
-	for errors.Is(err, client.ErrNoQuorum) && ctx.Err() == nil {
-		value, rev, err = c.Get(ctx, path, opts...)
+// repeatExpired calls ask, and returns its error. It calls ask again only after a failure that came
+// when a node's time limit had passed, as on a busy machine. ask reports whether its error is the
+// documented answer for that case.
+func repeatExpired(limit time.Duration, ask func() (expired bool, err error)) error {
+	deadline := time.Now().Add(patience)
+	for {
+		began := time.Now()
+		expired, err := ask()
+		if !expired || time.Since(began) < limit || time.Now().After(deadline) {
+			return err
+		}
 	}
+}
+
+// get reads a file. It asks again if the node found no majority within its time for a read. A
+// refusal before that time is a failure.
+func get(t *testing.T, c *client.Client, path string, opts ...client.ReadOption) (_ string, rev int64) {
+	t.Helper()
+	var value []byte
+	err := repeatExpired(consensus.DefaultTimeout, func() (_ bool, err error) {
+		value, rev, err = c.Get(timed(t), path, opts...)
+		return errors.Is(err, client.ErrNoQuorum), err
+	})
 	if err != nil {
 		t.Fatalf("%s: %v", c.Addr(), err)
 	}
 	return string(value), rev
+}
+
+// getAfterOutage waits until a cluster that has lost its majority serves again, and reads a file. A
+// survivor that gives up its cluster refuses open reads at once.
+func getAfterOutage(t *testing.T, c *client.Client, path string) string {
+	t.Helper()
+	var value []byte
+	eventually(t, "the cluster has a majority again", func() (err error) {
+		value, _, err = c.Get(timed(t), path)
+		if err != nil && !errors.Is(err, client.ErrNoQuorum) {
+			t.Fatalf("%s: %v", c.Addr(), err)
+		}
+		return err
+	})
+	return string(value)
 }
 
 // expect waits until a file has a value.

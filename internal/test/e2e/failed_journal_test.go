@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -156,8 +157,14 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 				}
 				return nil
 			})
-			shows("the liveness", "200 ok\n", func() string { return fmt.Sprintln(ask("/livez")) })
-			assert.Equal(t, "ok\n", prints(t, addr, "doozerd -alive -l "+addr))
+			checkLivez(t, node.Web)
+			assert.Equal(t, nil, repeatExpired(time.Second, func() (bool, error) { // the limit of -alive
+				out, errs, status := shell(t, addr, "doozerd -alive -l "+addr)
+				if status != 0 || out != "ok\n" || errs != "" {
+					return status != 0, fmt.Errorf("doozerd -alive: status %d: %s%s", status, out, errs)
+				}
+				return false, nil
+			}))
 			assert.T(t, p.Alive())
 		})
 	}

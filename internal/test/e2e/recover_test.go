@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -274,6 +275,25 @@ func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	joined(t, h.c, serving(t, h.procs[2]))
 }
 
+// checkLivez checks that a node is alive. The node answers 503 if its loop takes no turn for 0.8 s,
+// as on a busy machine. Service managers forgive some of these answers, and so does checkLivez.
+func checkLivez(t *testing.T, page string) {
+	t.Helper()
+	began := time.Now()
+	assert.Equal(t, nil, repeatExpired(800*time.Millisecond, func() (bool, error) {
+		resp, err := http.Get(strings.TrimSuffix(page, "/") + "/livez")
+		if err != nil {
+			return false, err
+		}
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		if err == nil && (resp.StatusCode != http.StatusOK || string(text) != "ok\n") {
+			err = fmt.Errorf("/livez: status %d: %s", resp.StatusCode, text)
+		}
+		return resp.StatusCode == http.StatusServiceUnavailable && time.Since(began) < maxPause, err
+	}))
+}
+
 // A node that gives up its cluster is alive all the time, and not ready before the cluster serves
 // again. Otherwise a service manager would end it, and its memory may be the last copy.
 func TestHealthOfSurvivor(t *testing.T) {
@@ -303,14 +323,10 @@ func TestHealthOfSurvivor(t *testing.T) {
 	})
 
 	h.cutPower(0, 1)
-	lived := time.Now()
 	becomes := func(ready bool) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("it is alive, and ready: %t", ready), func() error {
-			if status("/livez") == http.StatusOK {
-				lived = time.Now()
-			}
-			assert.T(t, time.Since(lived) < 20*time.Second) // service managers forgive a busy machine some checks
+		eventually(t, fmt.Sprintf("it is ready: %t", ready), func() error {
+			checkLivez(t, "http://"+page)
 			if code := status("/readyz"); (code == http.StatusOK) != ready {
 				return fmt.Errorf("status %d", code)
 			}
@@ -320,7 +336,6 @@ func TestHealthOfSurvivor(t *testing.T) {
 
 	becomes(false)
 	h.procs[2].logged(t, "no majority of the members is heard")
-	lived = time.Now()
 	for _, i := range []int{0, 1} {
 		h.start(i)
 	}

@@ -16,6 +16,7 @@ import (
 func TestProgramOnExamplesPage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "A")
+	extendLeases(t, n.c)
 	root, err := filepath.Abs("../../..")
 	assert.Equal(t, nil, err)
 	text, err := os.ReadFile(filepath.Join(root, "doc", "examples", "README.md"))

@@ -113,6 +113,7 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 	assert.Equal(t, "", author("/before"))
 
 	// A registration with a check leaves out its note, for which the format has no room yet.
+	extendLeases(t, n.c)
 	works := client.HealthCheck{Run: func(context.Context) error { return nil }}
 	r, err := n.c.RegisterChecked(timed(t), "/services/web", "a", []byte("10.0.0.1"), works)
 	assert.Equal(t, nil, err)

@@ -19,7 +19,7 @@ func TestRecipesOutliveNodes(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3)
-	set(t, nodes[0].c, "/ctl/lease", client.Missing, "15s")
+	set(t, nodes[0].c, "/ctl/lease", client.Missing, "15s") // the test waits for two leases
 	a, its := follower(t, nodes, 0)
 	b, other := follower(t, nodes, 1)
 	witness := nodes[2]
@@ -73,7 +73,7 @@ func follower(t *testing.T, nodes []*node, i int) (*client.Client, *node) {
 	}
 
 	for {
-		c, err := client.Dial(timed(t), uri)
+		c, err := client.Config{Patient: true}.Dial(timed(t), uri)
 		assert.Equal(t, nil, err)
 		id, err := c.Self(timed(t))
 		assert.Equal(t, nil, err)

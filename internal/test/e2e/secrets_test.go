@@ -51,13 +51,6 @@ func (h *hosts) awaitMember(i int) {
 	joined(h.t, n.c, n)
 }
 
-// extendLeases gives sessions a lease that also lasts while a busy machine restarts a node. A
-// client gives up its session if it stands still for almost half of the lease.
-func (h *hosts) extendLeases(t *testing.T) {
-	t.Helper()
-	set(t, h.c, "/ctl/lease", client.Missing, (2 * patience).String())
-}
-
 // steadyWriter writes again and again. It notes each error, and the longest time of a write.
 type steadyWriter struct {
 	writes  int
@@ -104,7 +97,7 @@ func TestChangeSecret(t *testing.T) {
 	h.c.Close()
 	h.c, err = dialAll("old")
 	assert.Equal(t, nil, err)
-	h.extendLeases(t)
+	extendLeases(t, h.c)
 	session, err := h.c.NewSession(timed(t))
 	assert.Equal(t, nil, err)
 	lock, err := session.Lock(timed(t), "/lock")
@@ -177,7 +170,7 @@ func TestFirstSecret(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
 	h := startHosts(t, 3)
-	h.extendLeases(t)
+	extendLeases(t, h.c)
 	session, err := h.c.NewSession(timed(t))
 	assert.Equal(t, nil, err)
 	env := []string{"DOOZER_RWSECRET=new"}
@@ -224,7 +217,7 @@ func TestRemoveLastSecret(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer open.Close()
 
-	h.extendLeases(t)
+	extendLeases(t, h.c)
 	session, err := open.NewSession(timed(t))
 	assert.Equal(t, nil, err)
 	h.restartAll([]string{"DOOZER_RWSECRET="})

@@ -218,11 +218,19 @@ func TestReleasesKeepSessions(t *testing.T) {
 
 	_, nodes := m.together()
 	var sessions []*client.Session
+	startSessions := func(lease string) {
+		set(t, nodes[0].c, "/ctl/lease", client.Clobber, lease)
+		for _, n := range nodes {
+			s, err := n.c.NewSession(timed(t))
+			assert.Equal(t, nil, err)
+			sessions = append(sessions, s)
+		}
+	}
+
+	// The test waits for half a lease. A session with these leases survives a stall of 6 s.
+	startSessions("14s")
 	var checkins sync.WaitGroup
 	for _, n := range nodes {
-		s, err := n.c.NewSession(timed(t))
-		assert.Equal(t, nil, err)
-		sessions = append(sessions, s)
 		assert.Equal(t, nil, n.c.Checkin(timed(t), n.id, client.Missing))
 		checkins.Go(func() {
 			if err := n.c.Checkin(timed(t), n.id, client.Clobber); err != nil {
@@ -231,16 +239,16 @@ func TestReleasesKeepSessions(t *testing.T) {
 		})
 	}
 
-	changed := set(t, nodes[0].c, "/ctl/lease", client.Clobber, "12s")
+	startSessions("15s") // only the earlier sessions find a changed lease when they renew
+	started := set(t, nodes[0].c, "/started", client.Missing, "")
 	for _, s := range sessions {
-		path, rev := "/ctl/sess/"+s.Name(), changed
-		for range 2 {
-			ev, err := nodes[0].c.Wait(timed(t), path, rev+1)
-			assert.Equal(t, nil, err)
-			rev = ev.Rev
-		}
+		ev, err := nodes[0].c.Wait(timed(t), "/ctl/sess/"+s.Name(), started+1)
+		assert.Equal(t, nil, err)
+		assert.Tf(t, !ev.Del, "the cluster has ended a session, want a renewal")
+	}
+	checkins.Wait()
+	for _, s := range sessions {
 		assert.Equal(t, nil, s.Err())
 		assert.Equal(t, nil, s.Close(timed(t)))
 	}
-	checkins.Wait()
 }

@@ -135,6 +135,13 @@ func expect(t *testing.T, c *client.Client, path, want string) {
 	})
 }
 
+// extendLeases gives sessions a lease that outlasts the stalls of a busy machine. A client gives up
+// its session if it stands still for almost half of the lease.
+func extendLeases(t *testing.T, c *client.Client) {
+	t.Helper()
+	set(t, c, "/ctl/lease", client.Missing, (2 * patience).String())
+}
+
 // fails checks that err is of a given kind.
 func fails(t *testing.T, want, err error) {
 	t.Helper()

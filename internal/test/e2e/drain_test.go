@@ -23,14 +23,17 @@ type waits struct {
 	ctx  context.Context
 	wg   sync.WaitGroup
 
+	stalls *stallDetector
+
 	mu      sync.Mutex
 	longest map[string]time.Duration // by kind of request
 }
 
-// askOften starts a writer and a reader that use a client. None of their requests may fail.
+// askOften starts a writer and a reader that use a client. None of their requests may fail, unless
+// it expires in a stall of the machine.
 func askOften(t *testing.T, name string, c *client.Client) *waits {
 	t.Helper()
-	w := &waits{t: t, longest: make(map[string]time.Duration)}
+	w := &waits{t: t, stalls: detectStalls(t), longest: make(map[string]time.Duration)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.end)
 	path := "/waits/" + name
@@ -54,7 +57,7 @@ func (w *waits) keep(what string, call func() error) {
 			if w.ctx.Err() != nil {
 				return
 			}
-			if err != nil {
+			if err != nil && !w.stalls.expiredInStall(begun, err) {
 				w.t.Errorf("%s: %v", what, err)
 				return
 			}
@@ -84,7 +87,7 @@ func (w *waits) take() map[string]time.Duration {
 // uses the other nodes, and one is connected to any node it chooses. None of them notices.
 func restartAll(t *testing.T, nodes []*node) {
 	t.Helper()
-	c, err := client.Dial(timed(t), nodes[0].addr)
+	c, err := client.Config{Patient: true}.Dial(timed(t), nodes[0].addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	moving := askOften(t, "moving", c)

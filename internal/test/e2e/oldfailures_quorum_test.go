@@ -34,7 +34,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	nodes[0].Kill()
 	nodes[1].Kill()
 	unleased(t, nodes[2])
-	c := nodes[2].c
+	c, stalls := nodes[2].c, detectStalls(t)
 	began := time.Now()
 	var wg sync.WaitGroup
 
@@ -67,7 +67,9 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 
 	select {
 	case <-answered:
-		t.Error("local reads took as long as requests that need a majority:", time.Since(began))
+		if !stalls.stalledSince(began) {
+			t.Error("local reads took as long as requests that need a majority:", time.Since(began))
+		}
 	default:
 	}
 

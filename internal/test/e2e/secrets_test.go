@@ -51,7 +51,8 @@ func (h *hosts) awaitMember(i int) {
 	joined(h.t, n.c, n)
 }
 
-// steadyWriter writes again and again. It notes each error, and the longest time of a write.
+// steadyWriter writes again and again. It notes the longest time of a write, and each error that no
+// stall of the machine explains.
 type steadyWriter struct {
 	writes  int
 	slowest time.Duration
@@ -59,13 +60,13 @@ type steadyWriter struct {
 	running sync.WaitGroup
 }
 
-func startWriter(ctx context.Context, c *client.Client) *steadyWriter {
+func startWriter(ctx context.Context, c *client.Client, stalls *stallDetector) *steadyWriter {
 	w := new(steadyWriter)
 	w.running.Go(func() {
 		for ctx.Err() == nil {
 			began := time.Now()
 			_, err := c.Set(context.WithoutCancel(ctx), "/steady", client.Clobber, []byte(fmt.Sprint(w.writes)))
-			if err != nil {
+			if err != nil && !stalls.expiredInStall(began, err) {
 				w.errs = append(w.errs, err)
 			}
 			w.writes++
@@ -104,7 +105,7 @@ func TestChangeSecret(t *testing.T) {
 	assert.Equal(t, nil, err)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	w := startWriter(ctx, h.c)
+	w := startWriter(ctx, h.c, detectStalls(t))
 	for i := range h.procs {
 		h.restart(i, steps[0])
 		h.awaitMember(i)

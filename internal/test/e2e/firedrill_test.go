@@ -155,9 +155,11 @@ const (
 	newNodeWaits = `until grep -q 'missing: ' new.log; do sleep 0.1; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
 
-	// showMembers prints the list that ended the wait. The next one can have a late node again.
-	showMembers = `until ./bin/doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
-		`do sleep 0.1; done; cat members`
+	// showMembers waits until three members take writes, and then prints the next list. That list
+	// counts, unless a second has passed: after so long a silence, doozer shows a node as late.
+	showMembers = `three() { ./bin/doozer members >members 2>&1; [ "$(grep -c 'yes     yes' members)" = 3 ]; }; ` +
+		`awaitThree() { until began=$SECONDS; three; do sleep 0.1; done; }; ` +
+		`until awaitThree; three || [ $SECONDS = $began ]; do :; done; cat members`
 )
 
 // typeDrill adds all commands of the drill. Three nodes are started, killed and restarted. With a
@@ -174,11 +176,11 @@ func typeDrill(t *testing.T, y *typist) {
 	}
 
 	note := func(lines []string) {
-		for _, line := range lines {
+		for i, line := range lines {
 			switch {
 			case line == "./bin/doozer members":
 				line = showMembers
-			case strings.HasPrefix(line, "./bin/doozer get "):
+			case strings.HasPrefix(line, "./bin/doozer get ") && i > 0 && strings.HasPrefix(lines[i-1], "sleep "):
 				y.lines = append(y.lines, "sh reads.sh")
 			case strings.Contains(line, " wait-durable "):
 				line = strings.Replace(line, " -t 10 ", " -t "+patience.String()+" ", 1)

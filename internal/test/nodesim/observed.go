@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/anishathalye/porcupine"
-
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/consistency"
@@ -147,11 +145,9 @@ func (o *observed) check() error {
 	)
 	wrong = wrong[:min(len(wrong), 20)]
 
-	for _, v := range consistency.CheckFiles(kept, consistency.Undecided) {
-		if v.Result == porcupine.Illegal { // on a busy machine, a search can run out of time
-			wrong.Add("%s is not linearizable:%s", v.Path, lines(v.Ops))
-			break
-		}
+	const noLimit = 0 // so the speed of the machine cannot change the verdict
+	if bad := consistency.CheckFiles(kept, noLimit); len(bad) > 0 {
+		wrong.Add("%s is not linearizable:%s", bad[0].Path, lines(bad[0].Ops))
 	}
 	if len(wrong) == 0 {
 		return nil

@@ -71,7 +71,7 @@ func run(t *testing.T, s scenario, seed uint64) (o outcome) {
 		o.seen.keepsWatches = s.keepsWatches()
 	})
 	if o.failure == nil {
-		o.failure = cmp.Or(checkDigests(o.log, s.steps), o.seen.check()) // its time limit needs the real clock
+		o.failure = cmp.Or(checkDigests(o.log, s.steps), o.seen.check())
 	}
 	return o
 }

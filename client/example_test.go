@@ -133,7 +133,8 @@ func start(cluster string) (c *client.Client, stop func()) {
 			Ready: func(s peer.Started) { ready <- s },
 		})
 	}()
-	c, err := client.Dial(ctx, (<-ready).Addr)
+	cfg := client.Config{Patient: true, SessionLease: time.Minute} // the machine may stall for seconds
+	c, err := cfg.Dial(ctx, (<-ready).Addr)
 	check(err)
 	return c, func() { c.Close(); cancel(); <-ended }
 }

@@ -21,15 +21,14 @@ import (
 // Promise: A write happens once or not at all. Neither nodes nor the Go client repeat a write
 // whose outcome is unknown.
 func TestKillUnderFire(t *testing.T) {
-	nodes := startCluster(t, 3, steadyConfig())
+	nodes := startFireCluster(t)
 	scribe := nodes[2]
 	nodes = nodes[:2]
 	cfg := allBut(scribe.Started.Addr)
 	a := dialClient(t, cfg, nodes[0].Started.Addr)
 	b := dialClient(t, cfg, nodes[1].Started.Addr)
-	rev, err := scribe.pinnedClient(t).Rev(shortContext(t))
-	assert.Equal(t, nil, err)
-	f := newFire(t, rev+1)
+	admin := scribe.pinnedClient(t)
+	f := newFire(t, admin)
 	f.through("a", a, 4)
 	f.through("b", b, 4)
 
@@ -40,27 +39,29 @@ func TestKillUnderFire(t *testing.T) {
 		spare := startNode(t, steadyConfig(), scribe.Started.Addr)
 		victim.kill(t)
 		f.goesOn(200)
-		removeMember(t, scribe.pinnedClient(t), victim.ID)
+		assert.Equal(t, nil, f.stalls.outlast(func() error { return removeMember(shortContext(t), admin, victim.ID) }))
 		nodes = append(others, spare)
 		f.calmly(func() { waitUntil(t, "the spare took the slot", spare.writable) })
 	}
-	f.verify(scribe.pinnedClient(t))
+	f.verify(admin)
 	a.Close()
 	b.Close()
 }
 
-// removeMember frees the slot of a dead member, and deletes its address.
-func removeMember(t *testing.T, c *Client, id string) {
-	t.Helper()
+// removeMember frees the slot of a dead member, and deletes its address. It can be repeated after an
+// unknown outcome.
+func removeMember(ctx context.Context, c *Client, id string) error {
 	for i := range 3 {
 		slot := ctl.SlotFile(strconv.Itoa(i))
-		owner, _, err := c.Get(shortContext(t), slot)
-		assert.Equal(t, nil, err)
-		if string(owner) == id {
-			setFile(t, c, slot, "")
+		owner, rev, err := c.Get(ctx, slot)
+		if err == nil && string(owner) == id {
+			_, err = c.Set(ctx, slot, rev, nil)
+		}
+		if err != nil && !errors.Is(err, ErrRevMismatch) { // an earlier attempt has freed it
+			return err
 		}
 	}
-	assert.Equal(t, nil, c.Del(shortContext(t), ctl.NodeFile(id, ctl.Addr), Clobber))
+	return c.Del(ctx, ctl.NodeFile(id, ctl.Addr), Clobber)
 }
 
 // allBut is the configuration of clients that cannot reach one node: it lives

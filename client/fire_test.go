@@ -28,6 +28,7 @@ type writeLoad struct {
 	wg   sync.WaitGroup // writers and readers
 
 	isCalm atomic.Bool // see calmly
+	stalls *machineStalls
 
 	watches context.Context // theirs
 	leave   context.CancelFunc
@@ -44,15 +45,37 @@ type writeLoad struct {
 	mark     chan struct{}      // closed when the mark is written
 }
 
-func newFire(t *testing.T, from int64) *writeLoad {
+// startFireCluster starts three members. Unlike startCluster it makes no request, which a stall of
+// the machine could fail.
+func startFireCluster(t *testing.T) []*testNode {
+	t.Helper()
+	cfg := steadyConfig()
+	cfg.Members = 3
+	nodes := []*testNode{startNode(t, cfg)}
+	for range cfg.Members - 1 {
+		nodes = append(nodes, startNode(t, steadyConfig(), nodes[0].Started.Addr))
+	}
+	for _, r := range nodes {
+		waitUntil(t, "all are members", r.writable)
+	}
+	return nodes
+}
+
+// newFire returns a load whose watches begin after the current revision, which it reads through c.
+func newFire(t *testing.T, c *Client) *writeLoad {
 	f := &writeLoad{
-		t: t, from: from, latest: make(map[string]int64), seen: make(map[string][]Event),
+		t: t, stalls: watchMachineStalls(t), latest: make(map[string]int64), seen: make(map[string][]Event),
 		mark: make(chan struct{}),
 	}
 	f.ctx, f.stop = context.WithCancel(t.Context())
 	f.watches, f.leave = context.WithCancel(t.Context())
 	t.Cleanup(f.stop)
 	t.Cleanup(f.leave)
+	assert.Equal(t, nil, f.stalls.outlast(func() error {
+		rev, err := c.Rev(shortContext(t))
+		f.from = rev + 1
+		return err
+	}))
 	return f
 }
 
@@ -95,17 +118,28 @@ func (f *writeLoad) write(c *Client, path string) {
 			rev = got
 		case errors.Is(err, ErrOutcomeUnknown), errors.Is(err, ErrRevMismatch) && i > 0:
 			// The outcome of the previous compare-and-set was unknown.
-			if _, rev, err = c.Get(shortContext(f.t), path); err != nil {
+			if rev, err = f.revOf(c, path); err != nil {
 				f.t.Errorf("get after an unknown outcome: %v", err)
 				return
 			}
 			w.rev = 0
+		case f.stalls.explains(err):
+			continue // nothing was written
 		default:
 			f.t.Errorf("set: %v", err)
 			return
 		}
 		f.note(w)
 	}
+}
+
+// revOf reads the revision of a file.
+func (f *writeLoad) revOf(c *Client, path string) (rev int64, err error) {
+	err = f.stalls.outlast(func() (err error) {
+		_, rev, err = c.Get(shortContext(f.t), path)
+		return err
+	})
+	return rev, err
 }
 
 func (f *writeLoad) note(w write) {
@@ -129,7 +163,7 @@ func (f *writeLoad) read(c *Client, path string) {
 		f.mu.Lock()
 		least := f.latest[path]
 		f.mu.Unlock()
-		_, rev, err := c.Get(shortContext(f.t), path)
+		rev, err := f.revOf(c, path)
 		if err != nil || rev < least {
 			f.t.Errorf("get %s: revision %d, at least %d is known; %v", path, rev, least, err)
 			return
@@ -189,13 +223,15 @@ func (f *writeLoad) verify(survivor *Client) {
 	f.t.Helper()
 	f.stop()
 	f.wg.Wait()
-	mark, err := survivor.Set(shortContext(f.t), "/mark", Missing, nil)
-	assert.Equal(f.t, nil, err)
+	assert.Equal(f.t, nil, f.stalls.outlast(func() error {
+		_, err := survivor.Set(shortContext(f.t), "/mark", Clobber, nil)
+		return err
+	}))
 	close(f.mark)
 	late := time.AfterFunc(patience, f.leave)
 	f.watching.Wait()
 	late.Stop()
-	history := f.history(survivor, mark)
+	history := f.history(survivor)
 
 	for name, seen := range f.seen {
 		checkSameHistory(f.t, name, history, seen)
@@ -205,7 +241,8 @@ func (f *writeLoad) verify(survivor *Client) {
 		len(f.acked), len(f.unknown), f.reads, f.pause.Round(time.Millisecond), len(f.seen), len(history))
 }
 
-func (f *writeLoad) history(c *Client, mark int64) (history []Event) {
+// history returns the changes up to the mark.
+func (f *writeLoad) history(c *Client) (history []Event) {
 	f.t.Helper()
 	w, err := c.Watch(shortContext(f.t), "/**", f.from)
 	assert.Equal(f.t, nil, err)
@@ -217,7 +254,7 @@ func (f *writeLoad) history(c *Client, mark int64) (history []Event) {
 			f.t.Fatal(err)
 		}
 		history = append(history, ev)
-		if ev.Rev >= mark {
+		if ev.Path == "/mark" {
 			return history
 		}
 	}

@@ -137,14 +137,12 @@ func (p *proxy) close() {
 // Nodes stall one after the other and come back. The guarantees are the same as when they are
 // killed.
 func TestStallUnderFire(t *testing.T) {
-	nodes := startCluster(t, 3, steadyConfig())
+	nodes := startFireCluster(t)
 	net := newNetwork(t)
 	c := dialClient(t, Config{Keepalive: 100 * time.Millisecond, DialContext: net.dial}, nodes[0].Started.Addr)
 	waitForNodes(t, c, 3)
 	scribe := nodes[0].pinnedClient(t)
-	rev, err := scribe.Rev(shortContext(t))
-	assert.Equal(t, nil, err)
-	f := newFire(t, rev+1)
+	f := newFire(t, scribe)
 	f.through("c", c, 8)
 
 	for range 3 {

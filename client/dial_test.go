@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,13 +12,14 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/proto"
 )
 
 // listenAs listens, and answers all if it is alive.
 func listenAs(t *testing.T, alive bool) (addr string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netenv.Listen(networkContext(t.Context()), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,46 +54,52 @@ func closedAddr(t *testing.T) string {
 }
 
 func TestDialTakesWhoAnswers(t *testing.T) {
-	alive, mute, none := listenAs(t, true), listenAs(t, false), closedAddr(t)
-	for range 3 {
-		c, err := Dial(shortContext(t), "doozer:?ca="+mute+"&ca="+none+"&ca="+alive)
-		assert.Equal(t, nil, err)
-		assert.Equal(t, alive, c.Addr())
-		c.Close()
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		alive, mute, none := listenAs(t, true), listenAs(t, false), closedAddr(t)
+		for range 3 {
+			c, err := Config{DialContext: dialNode}.Dial(shortContext(t), "doozer:?ca="+mute+"&ca="+none+"&ca="+alive)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, alive, c.Addr())
+			c.Close()
+		}
+	})
 }
 
 func TestDialUnreachable(t *testing.T) {
-	a, b := closedAddr(t), closedAddr(t)
-	_, err := Dial(shortContext(t), "doozer:?ca="+a+"&ca="+b)
-	assert.T(t, errors.Is(err, ErrUnreachable), err)
-	assert.T(t, strings.Contains(err.Error(), a) && strings.Contains(err.Error(), b), err)
-	assert.T(t, !strings.Contains(err.Error(), "\n"), err)
-	assert.T(t, errors.Is(err, syscall.ECONNREFUSED), err)
+	inVirtualTime(t, func(t *testing.T) {
+		a, b := closedAddr(t), closedAddr(t)
+		_, err := Config{DialContext: dialNode}.Dial(shortContext(t), "doozer:?ca="+a+"&ca="+b)
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		assert.T(t, strings.Contains(err.Error(), a) && strings.Contains(err.Error(), b), err)
+		assert.T(t, !strings.Contains(err.Error(), "\n"), err)
+		assert.T(t, errors.Is(err, syscall.ECONNREFUSED), err)
 
-	ctx, cancel := context.WithTimeout(shortContext(t), dialStagger)
-	defer cancel()
-	_, err = Dial(ctx, listenAs(t, false))
-	assert.T(t, errors.Is(err, ErrUnreachable), err)
-	assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
+		ctx, cancel := context.WithTimeout(shortContext(t), dialStagger)
+		defer cancel()
+		_, err = Config{DialContext: dialNode}.Dial(ctx, listenAs(t, false))
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
+	})
 }
 
 // The error for a server that is not a doozerd says so.
 func TestDialStranger(t *testing.T) {
-	for _, greeting := range []string{"", "SSH-2.0-OpenSSH_9.9\r\n", "\x00\x00\x00\x02\xff\xff"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		assert.Equal(t, nil, err)
-		defer l.Close()
-		go func() {
-			if nc, err := l.Accept(); err == nil {
-				io.WriteString(nc, greeting)
-				nc.Close()
-			}
-		}()
-		_, err = Dial(shortContext(t), l.Addr().String())
-		assert.T(t, errors.Is(err, ErrUnreachable), err)
-		assert.T(t, strings.HasSuffix(err.Error(), "(is that a doozerd?)"), err)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		for _, greeting := range []string{"", "SSH-2.0-OpenSSH_9.9\r\n", "\x00\x00\x00\x02\xff\xff"} {
+			l, err := netenv.Listen(networkContext(t.Context()), "127.0.0.1:0")
+			assert.Equal(t, nil, err)
+			defer l.Close()
+			go func() {
+				if nc, err := l.Accept(); err == nil {
+					io.WriteString(nc, greeting)
+					nc.Close()
+				}
+			}()
+			_, err = Config{DialContext: dialNode}.Dial(shortContext(t), l.Addr().String())
+			assert.T(t, errors.Is(err, ErrUnreachable), err)
+			assert.T(t, strings.HasSuffix(err.Error(), "(is that a doozerd?)"), err)
+		}
+	})
 }
 
 // memberOf makes a node a member of a cluster.

@@ -52,24 +52,26 @@ func TestNameService(t *testing.T) {
 
 // Errors say what is missing or does not answer.
 func TestNameServiceErrors(t *testing.T) {
-	_, err := Dial(shortContext(t), "doozer:?cn=x")
-	assert.T(t, errors.Is(err, ErrNoBoot), err)
-	assert.Equal(t, `bad address "doozer:?cn=x": `+ErrNoBoot.Error(), err.Error())
-	_, err = Config{Boot: "doozer:?cn=y"}.Dial(shortContext(t), "doozer:?cn=x")
-	assert.T(t, errors.Is(err, ErrNoBoot), err)
-	_, err = Config{Boot: closedAddr(t)}.Dial(shortContext(t), "doozer:?cn=x")
-	assert.T(t, errors.Is(err, ErrUnreachable), err)
-	_, err = Config{Boot: closedAddr(t)}.Dial(shortContext(t), "doozer:?cn=../*")
-	assert.T(t, errors.Is(err, ErrBadPath), err)
-	u, err := Config{Boot: "a"}.ParseURI("doozer:?cn=c")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, &URI{Cluster: "c"}, u)
+	inVirtualTime(t, func(t *testing.T) {
+		_, err := Dial(shortContext(t), "doozer:?cn=x")
+		assert.T(t, errors.Is(err, ErrNoBoot), err)
+		assert.Equal(t, `bad address "doozer:?cn=x": `+ErrNoBoot.Error(), err.Error())
+		_, err = Config{Boot: "doozer:?cn=y"}.Dial(shortContext(t), "doozer:?cn=x")
+		assert.T(t, errors.Is(err, ErrNoBoot), err)
+		_, err = Config{Boot: closedAddr(t), DialContext: dialNode}.Dial(shortContext(t), "doozer:?cn=x")
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		_, err = Config{Boot: closedAddr(t), DialContext: dialNode}.Dial(shortContext(t), "doozer:?cn=../*")
+		assert.T(t, errors.Is(err, ErrBadPath), err)
+		u, err := Config{Boot: "a"}.ParseURI("doozer:?cn=c")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, &URI{Cluster: "c"}, u)
 
-	silent := listenAs(t, false)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err = Config{Boot: silent}.Dial(ctx, "doozer:?cn=x")
-	assert.T(t, errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded), err)
+		silent := listenAs(t, false)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, err = Config{Boot: silent, DialContext: dialNode}.Dial(ctx, "doozer:?cn=x")
+		assert.T(t, errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded), err)
+	})
 }
 
 // With an address at hand, a name service that is gone costs nothing but a look.

@@ -34,7 +34,7 @@ func TestPast(t *testing.T) {
 	assert.Equal(t, nil, err)
 	go srv.Serve(l)
 	defer srv.Shutdown(t.Context())
-	c, err := Dial(t.Context(), l.Addr().String())
+	c, err := Config{Patient: true}.Dial(shortContext(t), l.Addr().String())
 	assert.Equal(t, nil, err)
 	defer c.Close()
 

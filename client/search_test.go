@@ -13,54 +13,57 @@ import (
 
 // TestSearch reads a directory in pages, while it changes.
 func TestSearch(t *testing.T) {
-	c := startNode(t, steadyConfig()).pinnedClient(t)
-	ctx := shortContext(t)
-	_, err := c.Set(ctx, "/ctl/format", Clobber, []byte("1"))
-	assert.Equal(t, nil, err)
-	tx := new(Txn)
-	for i := range 100 {
-		tx.Set(fmt.Sprintf("/k/%02d", i), Missing, []byte("v"))
-	}
-	rev, err := c.Commit(ctx, tx)
-	assert.Equal(t, nil, err)
-
-	s := Search{Glob: "/k/*", From: "10", To: "60", Limit: 20, Count: true}
-	var got []string
-	for more := true; more; s.After = got[len(got)-1] {
-		p, err := c.Search(ctx, s, At(rev))
+	inVirtualTime(t, func(t *testing.T) {
+		c := startNode(t, steadyConfig()).pinnedClient(t)
+		ctx := shortContext(t)
+		_, err := c.Set(ctx, "/ctl/format", Clobber, []byte("1"))
 		assert.Equal(t, nil, err)
-		assert.Equal(t, []int{50, int(rev)}, []int{p.Count, int(p.Rev)})
-		more = p.More
-		for _, f := range p.Files {
-			assert.T(t, string(f.Value) == "v" && f.Rev == rev && f.Created == rev, f)
-			got = append(got, f.Path)
+		tx := new(Txn)
+		for i := range 100 {
+			tx.Set(fmt.Sprintf("/k/%02d", i), Missing, []byte("v"))
 		}
-		assert.Equal(t, nil, c.Del(ctx, got[len(got)-1], Clobber))
-	}
-	assert.T(t, len(got) == 50 && got[0] == "/k/10" && got[49] == "/k/59", got)
+		rev, err := c.Commit(ctx, tx)
+		assert.Equal(t, nil, err)
 
-	p, err := c.Search(ctx, Search{Glob: "/k/*", To: "60", Count: true, NoFiles: true})
-	assert.T(t, err == nil && p.Count == 57 && len(p.Files) == 0 && p.Rev > rev, p, err)
-	p, err = c.Search(ctx, Search{Glob: "/k/**", From: "59", NoValues: true})
-	assert.T(t, err == nil && len(p.Files) == 40 && len(p.Files[0].Value) == 0 && !p.More, p.Count, err)
-	p, err = c.Search(ctx, Search{Glob: "/k/*", Limit: 1<<32 + 1})
-	assert.T(t, err == nil && len(p.Files) == 97 && !p.More, p, err)
-	_, err = c.Search(ctx, Search{Glob: "/k/*", From: "a/b"})
-	assert.T(t, errors.Is(err, ErrBadPath), err)
+		s := Search{Glob: "/k/*", From: "10", To: "60", Limit: 20, Count: true}
+		var got []string
+		for more := true; more; s.After = got[len(got)-1] {
+			p, err := c.Search(ctx, s, At(rev))
+			assert.Equal(t, nil, err)
+			assert.Equal(t, []int{50, int(rev)}, []int{p.Count, int(p.Rev)})
+			more = p.More
+			for _, f := range p.Files {
+				assert.T(t, string(f.Value) == "v" && f.Rev == rev && f.Created == rev, f)
+				got = append(got, f.Path)
+			}
+			assert.Equal(t, nil, c.Del(ctx, got[len(got)-1], Clobber))
+		}
+		assert.T(t, len(got) == 50 && got[0] == "/k/10" && got[49] == "/k/59", got)
 
-	f, at, err := c.GetFile(ctx, "/k/99")
-	assert.T(t, err == nil && string(f.Value) == "v" && f.Writes == 1 && f.Created == rev && at == p.State, f, at, err)
-	f, at, err = c.GetFile(ctx, "/k/none", At(rev))
-	assert.T(t, err == nil && f.Rev == Missing && at.Rev == rev, f, at, err)
-	_, _, err = c.GetFile(ctx, "/k", At(-1))
-	first, ok := FirstKept(err)
-	assert.T(t, errors.Is(err, ErrTooLate) && ok && first > 0 && first < rev, first, err)
-	_, err = c.Set(ctx, "/k/98", Missing, nil)
-	_, ok = FirstKept(err)
-	failed, known := FailedAt(err)
-	assert.T(t, errors.Is(err, ErrRevMismatch) && !ok && known && failed > p.Rev, failed, err)
-	_, _, err = c.GetFile(ctx, "/k")
-	assert.T(t, errors.Is(err, ErrIsDir), err)
+		p, err := c.Search(ctx, Search{Glob: "/k/*", To: "60", Count: true, NoFiles: true})
+		assert.T(t, err == nil && p.Count == 57 && len(p.Files) == 0 && p.Rev > rev, p, err)
+		p, err = c.Search(ctx, Search{Glob: "/k/**", From: "59", NoValues: true})
+		assert.T(t, err == nil && len(p.Files) == 40 && len(p.Files[0].Value) == 0 && !p.More, p.Count, err)
+		p, err = c.Search(ctx, Search{Glob: "/k/*", Limit: 1<<32 + 1})
+		assert.T(t, err == nil && len(p.Files) == 97 && !p.More, p, err)
+		_, err = c.Search(ctx, Search{Glob: "/k/*", From: "a/b"})
+		assert.T(t, errors.Is(err, ErrBadPath), err)
+
+		f, at, err := c.GetFile(ctx, "/k/99")
+		assert.T(t, err == nil && string(f.Value) == "v" && f.Writes == 1 && f.Created == rev && at == p.State,
+			f, at, err)
+		f, at, err = c.GetFile(ctx, "/k/none", At(rev))
+		assert.T(t, err == nil && f.Rev == Missing && at.Rev == rev, f, at, err)
+		_, _, err = c.GetFile(ctx, "/k", At(-1))
+		first, ok := FirstKept(err)
+		assert.T(t, errors.Is(err, ErrTooLate) && ok && first > 0 && first < rev, first, err)
+		_, err = c.Set(ctx, "/k/98", Missing, nil)
+		_, ok = FirstKept(err)
+		failed, known := FailedAt(err)
+		assert.T(t, errors.Is(err, ErrRevMismatch) && !ok && known && failed > p.Rev, failed, err)
+		_, _, err = c.GetFile(ctx, "/k")
+		assert.T(t, errors.Is(err, ErrIsDir), err)
+	})
 }
 
 // TestSearchContinues loses the connection before each answer. Another node continues at the same

@@ -8,53 +8,55 @@ import (
 )
 
 func TestTxnOfRanges(t *testing.T) {
-	c := startNode(t, steadyConfig()).pinnedClient(t)
-	_, err := c.Set(shortContext(t), "/ctl/format", Clobber, []byte("1"))
-	assert.Equal(t, nil, err)
-	commit := func(tx *Txn) (int64, error) { return c.Commit(shortContext(t), tx) }
-	created, err := commit(new(Txn).Set("/k/a", Missing, []byte("1")).Set("/k/b", Missing, nil).Set("/k/sub/c", Missing,
-		nil))
-	assert.Equal(t, nil, err)
-	rev, err := c.Set(shortContext(t), "/k/a", Clobber, []byte("2"))
-	assert.Equal(t, nil, err)
-	all := Range{Dir: "/k"}
+	inVirtualTime(t, func(t *testing.T) {
+		c := startNode(t, steadyConfig()).pinnedClient(t)
+		_, err := c.Set(shortContext(t), "/ctl/format", Clobber, []byte("1"))
+		assert.Equal(t, nil, err)
+		commit := func(tx *Txn) (int64, error) { return c.Commit(shortContext(t), tx) }
+		created, err := commit(new(Txn).
+			Set("/k/a", Missing, []byte("1")).Set("/k/b", Missing, nil).Set("/k/sub/c", Missing, nil))
+		assert.Equal(t, nil, err)
+		rev, err := c.Set(shortContext(t), "/k/a", Clobber, []byte("2"))
+		assert.Equal(t, nil, err)
+		all := Range{Dir: "/k"}
 
-	for name, tt := range map[string]struct {
-		tx    *Txn
-		holds bool
-	}{
-		"created then":         {new(Txn).Compare("/k/a", Created, Equal, created), true},
-		"created later":        {new(Txn).Compare("/k/a", Created, Greater, created), false},
-		"written twice":        {new(Txn).Compare("/k/a", Writes, Equal, 2), true},
-		"missing":              {new(Txn).Compare("/k/none", Revision, Equal, Missing), true},
-		"the value":            {new(Txn).CompareValue("/k/a", Equal, []byte("2")), true},
-		"no value":             {new(Txn).CompareValue("/k/none", Equal, nil), false},
-		"not any value":        {new(Txn).CompareValue("/k/none", Equal|Not, nil), true},
-		"one newer":            {new(Txn).CompareRange(all, Revision, Less|Not, rev), true},
-		"a lower value":        {new(Txn).CompareValue("/k/a", Less, []byte("2")), false},
-		"all values":           {new(Txn).CompareRangeValue(Range{"/k", "a", "b"}, Equal, []byte("2")), true},
-		"not all values":       {new(Txn).CompareRangeValue(all, Equal, []byte("2")), false},
-		"all old":              {new(Txn).CompareRange(all, Revision, Less|Equal, rev), true},
-		"not all as old":       {new(Txn).CompareRange(all, Revision, Less, rev), false},
-		"all others":           {new(Txn).CompareRange(Range{"/k", "b", ""}, Revision, Equal, created), true},
-		"unchanged":            {new(Txn).CheckRange(all, rev, 3), true},
-		"changed since":        {new(Txn).CheckRange(all, created, 3), false},
-		"one more than before": {new(Txn).CheckRange(all, rev, 2), false},
-	} {
-		_, err := commit(tt.tx)
-		assert.T(t, err == nil && tt.holds || errors.Is(err, ErrRevMismatch) && !tt.holds, name, err)
-	}
+		for name, tt := range map[string]struct {
+			tx    *Txn
+			holds bool
+		}{
+			"created then":         {new(Txn).Compare("/k/a", Created, Equal, created), true},
+			"created later":        {new(Txn).Compare("/k/a", Created, Greater, created), false},
+			"written twice":        {new(Txn).Compare("/k/a", Writes, Equal, 2), true},
+			"missing":              {new(Txn).Compare("/k/none", Revision, Equal, Missing), true},
+			"the value":            {new(Txn).CompareValue("/k/a", Equal, []byte("2")), true},
+			"no value":             {new(Txn).CompareValue("/k/none", Equal, nil), false},
+			"not any value":        {new(Txn).CompareValue("/k/none", Equal|Not, nil), true},
+			"one newer":            {new(Txn).CompareRange(all, Revision, Less|Not, rev), true},
+			"a lower value":        {new(Txn).CompareValue("/k/a", Less, []byte("2")), false},
+			"all values":           {new(Txn).CompareRangeValue(Range{"/k", "a", "b"}, Equal, []byte("2")), true},
+			"not all values":       {new(Txn).CompareRangeValue(all, Equal, []byte("2")), false},
+			"all old":              {new(Txn).CompareRange(all, Revision, Less|Equal, rev), true},
+			"not all as old":       {new(Txn).CompareRange(all, Revision, Less, rev), false},
+			"all others":           {new(Txn).CompareRange(Range{"/k", "b", ""}, Revision, Equal, created), true},
+			"unchanged":            {new(Txn).CheckRange(all, rev, 3), true},
+			"changed since":        {new(Txn).CheckRange(all, created, 3), false},
+			"one more than before": {new(Txn).CheckRange(all, rev, 2), false},
+		} {
+			_, err := commit(tt.tx)
+			assert.T(t, err == nil && tt.holds || errors.Is(err, ErrRevMismatch) && !tt.holds, name, err)
+		}
 
-	_, err = commit(new(Txn).DelRange(all, created))
-	step, _ := FailedStep(err)
-	assert.T(t, errors.Is(err, ErrRevMismatch) && step == 0, err)
-	_, err = commit(new(Txn).DelRange(Range{"/k", "a", "s"}, rev).Set("/count", Missing, []byte("1")))
-	assert.Equal(t, nil, err)
-	for f, err := range c.Walk(shortContext(t), "/k/**") {
-		assert.T(t, err == nil && f.Path == "/k/sub/c", f, err)
-	}
-	_, err = commit(new(Txn).DelRange(Range{Dir: "/ctl/node"}, Clobber))
-	assert.T(t, errors.Is(err, ErrOther), err)
+		_, err = commit(new(Txn).DelRange(all, created))
+		step, _ := FailedStep(err)
+		assert.T(t, errors.Is(err, ErrRevMismatch) && step == 0, err)
+		_, err = commit(new(Txn).DelRange(Range{"/k", "a", "s"}, rev).Set("/count", Missing, []byte("1")))
+		assert.Equal(t, nil, err)
+		for f, err := range c.Walk(shortContext(t), "/k/**") {
+			assert.T(t, err == nil && f.Path == "/k/sub/c", f, err)
+		}
+		_, err = commit(new(Txn).DelRange(Range{Dir: "/ctl/node"}, Clobber))
+		assert.T(t, errors.Is(err, ErrOther), err)
+	})
 }
 
 // TestPreviousFiles checks what a watch returns about the files that changes replace, with the

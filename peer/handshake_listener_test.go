@@ -2,13 +2,13 @@ package peer
 
 import (
 	"bytes"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -17,7 +17,7 @@ import (
 // host is a listener that a node may be led to; it serves one caller.
 func host(t *testing.T, serve func(v *visitor)) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	served := make(chan struct{})
 	t.Cleanup(func() {
@@ -73,7 +73,7 @@ func (v *visitor) gone() {
 // meets has a node dial an address, and returns why it does not want who is there.
 func (r *running) meets(t *testing.T, addr string) string {
 	t.Helper()
-	conn, hello, err := handshake.Dial(t.Context(), addr, r.node.me, r.node.me.Hello())
+	conn, hello, err := handshake.Dial(nodeContext(t), addr, r.node.me, r.node.me.Hello())
 	assert.T(t, err != nil, hello)
 	assert.T(t, conn == nil)
 	return err.Error()
@@ -89,73 +89,79 @@ func listenerHello() *proto.Hello {
 // A node with a secret accepts no peer that does not know it. It gives its own proof only to a node
 // that has sent a nonce.
 func TestListenerWithoutSecret(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	assert.T(t, strings.Contains(r.meets(t, host(t, func(v *visitor) {
-		v.request()
-		v.answer(listenerHello())
-		v.gone()
-	})), "the secrets differ"))
-	assert.T(t, strings.Contains(r.meets(t, host(t, func(v *visitor) {
-		h, _ := v.request()
-		h.Nonce = h.Nonce[:5]
-		v.answer(h)
-		v.gone()
-	})), "the secrets differ"))
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		assert.T(t, strings.Contains(r.meets(t, host(t, func(v *visitor) {
+			v.request()
+			v.answer(listenerHello())
+			v.gone()
+		})), "the secrets differ"))
+		assert.T(t, strings.Contains(r.meets(t, host(t, func(v *visitor) {
+			h, _ := v.request()
+			h.Nonce = h.Nonce[:5]
+			v.answer(h)
+			v.gone()
+		})), "the secrets differ"))
+	})
 }
 
 // Nor does it help to send its own proof back to it, or none, or one of another secret.
 func TestListenerWithoutProof(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	for name, proof := range map[string]func(of []byte) []byte{
-		"none":      func([]byte) []byte { return nil },
-		"reflected": func(of []byte) []byte { return of },
-		"cut":       func(of []byte) []byte { return of[:16] },
-		"zeros":     func([]byte) []byte { return make([]byte, 32) },
-	} {
-		why := r.meets(t, host(t, func(v *visitor) {
-			v.request()
-			v.answer(&proto.Hello{Version: handshake.NewestVersion, Id: handshake.NewID(), Nonce: access.Nonce()})
-			theirs, _ := v.request()
-			h := listenerHello()
-			h.Proof = proof(theirs.GetProof())
-			v.answer(h)
-			v.gone()
-		}))
-		assert.T(t, strings.Contains(why, "the secrets differ"), name, why)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		for name, proof := range map[string]func(of []byte) []byte{
+			"none":      func([]byte) []byte { return nil },
+			"reflected": func(of []byte) []byte { return of },
+			"cut":       func(of []byte) []byte { return of[:16] },
+			"zeros":     func([]byte) []byte { return make([]byte, 32) },
+		} {
+			why := r.meets(t, host(t, func(v *visitor) {
+				v.request()
+				v.answer(&proto.Hello{Version: handshake.NewestVersion, Id: handshake.NewID(), Nonce: access.Nonce()})
+				theirs, _ := v.request()
+				h := listenerHello()
+				h.Proof = proof(theirs.GetProof())
+				v.answer(h)
+				v.gone()
+			}))
+			assert.T(t, strings.Contains(why, "the secrets differ"), name, why)
+		}
+	})
 }
 
 // A proof for a hello is none for another one: what is not proven cannot be put in its place.
 func TestListenersHelloIsProven(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	for name, change := range map[string]func(*proto.Hello){
-		"nothing":  nil,
-		"the id":   func(h *proto.Hello) { h.Id = handshake.NewID() },
-		"the addr": func(h *proto.Hello) { h.Addr = "127.0.0.1:6" },
-	} {
-		addr := host(t, func(v *visitor) {
-			_, said := v.request()
-			ask := &proto.Hello{Version: handshake.NewestVersion, Id: handshake.NewID(), Nonce: access.Nonce()}
-			challenge, _ := ask.MarshalVT()
-			v.answer(ask)
-			v.request()
-			h := listenerHello()
-			bare, _ := h.MarshalVT()
-			h.Proof = r.node.me.Secrets.Proof(access.Listener, said, challenge, bare)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		for name, change := range map[string]func(*proto.Hello){
+			"nothing":  nil,
+			"the id":   func(h *proto.Hello) { h.Id = handshake.NewID() },
+			"the addr": func(h *proto.Hello) { h.Addr = "127.0.0.1:6" },
+		} {
+			addr := host(t, func(v *visitor) {
+				_, said := v.request()
+				ask := &proto.Hello{Version: handshake.NewestVersion, Id: handshake.NewID(), Nonce: access.Nonce()}
+				challenge, _ := ask.MarshalVT()
+				v.answer(ask)
+				v.request()
+				h := listenerHello()
+				bare, _ := h.MarshalVT()
+				h.Proof = r.node.me.Secrets.Proof(access.Listener, said, challenge, bare)
+				if change != nil {
+					change(h)
+				}
+				v.answer(h)
+				v.gone()
+			})
 			if change != nil {
-				change(h)
+				assert.T(t, strings.Contains(r.meets(t, addr), "the secrets differ"), name)
+				continue
 			}
-			v.answer(h)
-			v.gone()
-		})
-		if change != nil {
-			assert.T(t, strings.Contains(r.meets(t, addr), "the secrets differ"), name)
-			continue
+			conn, _, err := handshake.Dial(nodeContext(t), addr, r.node.me, r.node.me.Hello())
+			assert.Equal(t, nil, err)
+			conn.Close()
 		}
-		conn, _, err := handshake.Dial(t.Context(), addr, r.node.me, r.node.me.Hello())
-		assert.Equal(t, nil, err)
-		conn.Close()
-	}
+	})
 }
 
 // between passes what a caller and a node say until they are done with their proofs, and then tells
@@ -163,7 +169,7 @@ func TestListenersHelloIsProven(t *testing.T) {
 func between(t *testing.T, addr string) (string, <-chan [][]byte) {
 	said := make(chan [][]byte, 1)
 	return host(t, func(v *visitor) {
-		nc, err := net.Dial("tcp", addr)
+		nc, err := dialContext(t.Context(), "tcp", addr)
 		if err != nil {
 			t.Error(err)
 			return
@@ -207,36 +213,40 @@ func (m frameOf) MarshalToSizedBufferVT(b []byte) (int, error) { return copy(b, 
 
 // A node that is led back to itself finds out, and so does the other end of it.
 func TestReflectionToItself(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	addr, said := between(t, r.Started.Addr)
-	why := r.meets(t, addr)
-	assert.T(t, strings.Contains(why, "this node itself"), why)
-	assert.Equal(t, 0, len(said)) // it gave no proof
-	unlinked(t, r)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		addr, said := between(t, r.Started.Addr)
+		why := r.meets(t, addr)
+		assert.T(t, strings.Contains(why, "this node itself"), why)
+		assert.Equal(t, 0, len(said)) // it gave no proof
+		unlinked(t, r)
+	})
 }
 
 // The messages by which a node proved itself are worthless a second time, at the same node and at
 // another one.
 func TestReplay(t *testing.T) {
-	cfg := guardedConfig(t, "rw", "ro")
-	caller, first, second := start(t, cfg()), start(t, cfg()), start(t, cfg())
-	addr, taped := between(t, first.Started.Addr)
-	conn, _, err := handshake.Dial(t.Context(), addr, caller.node.me, caller.node.me.Hello())
-	assert.Equal(t, nil, err) // so it was worth something once
-	conn.Close()
-	said := <-taped
-	until(t, "the caller was linked", func() bool { return first.logs.count("msg=linked") == 1 })
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := guardedConfig(t, "rw", "ro")
+		caller, first, second := start(t, cfg()), start(t, cfg()), start(t, cfg())
+		addr, taped := between(t, first.Started.Addr)
+		conn, _, err := handshake.Dial(nodeContext(t), addr, caller.node.me, caller.node.me.Hello())
+		assert.Equal(t, nil, err) // so it was worth something once
+		conn.Close()
+		said := <-taped
+		until(t, "the caller was linked", func() bool { return first.logs.count("msg=linked") == 1 })
 
-	for _, r := range []*running{first, second} {
-		v := visit(t, r.Started.Addr)
-		for _, b := range said {
-			assert.Equal(t, nil, v.conn.Queue(frameOf(b)))
-			v.conn.Flush()
+		for _, r := range []*running{first, second} {
+			v := visit(t, r.Started.Addr)
+			for _, b := range said {
+				assert.Equal(t, nil, v.conn.Queue(frameOf(b)))
+				v.conn.Flush()
+			}
+			_, _, err := v.hear()
+			assert.Equal(t, nil, err)
+			v.turnedAway()
 		}
-		_, _, err := v.hear()
-		assert.Equal(t, nil, err)
-		v.turnedAway()
-	}
-	assert.Equal(t, 1, first.logs.count("msg=linked"))
-	unlinked(t, second)
+		assert.Equal(t, 1, first.logs.count("msg=linked"))
+		unlinked(t, second)
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -79,25 +78,27 @@ func TestGuardedCluster(t *testing.T) {
 // Two nodes with different secrets, or of which one has none, do not attach to each other. Both
 // operators can read why.
 func TestSecretsDiffer(t *testing.T) {
-	for _, c := range []struct{ there, here, why string }{
-		{"rw", "", "has none"},
-		{"rw", "other", "does not know that of"},
-		{"", "rw", "has none"},
-	} {
-		there := start(t, guardedConfig(t, c.there, "")())
-		cfg := guardedConfig(t, c.here, "")(there.Started.Addr)
-		cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), time.Hour // it does not try again
-		err := Run(t.Context(), cfg)
-		assert.T(t, errors.Is(err, handshake.ErrRefused), err)
-		assert.T(t, strings.Contains(err.Error(), "the secrets differ (DOOZER_RWSECRET)"), err)
-		assert.T(t, strings.Contains(err.Error(), c.why), err)
-		assert.T(t, !strings.Contains(err.Error(), "\n"), err)
-		until(t, "it is logged", func() bool { return there.logs.count("refused a peer") == 1 })
-		assert.Equal(t, 1, there.logs.count("the secrets differ"))
-		assert.Equal(t, 1, there.logs.count(c.why))
-		assert.Equal(t, int64(1), there.node.counts.WrongSecrets.Load())
-		assert.Equal(t, []string{there.ID}, there.members())
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		for _, c := range []struct{ there, here, why string }{
+			{"rw", "", "has none"},
+			{"rw", "other", "does not know that of"},
+			{"", "rw", "has none"},
+		} {
+			there := start(t, guardedConfig(t, c.there, "")())
+			cfg := guardedConfig(t, c.here, "")(there.Started.Addr)
+			cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), time.Hour // it does not try again
+			err := Run(nodeContext(t), cfg)
+			assert.T(t, errors.Is(err, handshake.ErrRefused), err)
+			assert.T(t, strings.Contains(err.Error(), "the secrets differ (DOOZER_RWSECRET)"), err)
+			assert.T(t, strings.Contains(err.Error(), c.why), err)
+			assert.T(t, !strings.Contains(err.Error(), "\n"), err)
+			until(t, "it is logged", func() bool { return there.logs.count("refused a peer") == 1 })
+			assert.Equal(t, 1, there.logs.count("the secrets differ"))
+			assert.Equal(t, 1, there.logs.count(c.why))
+			assert.Equal(t, int64(1), there.node.counts.WrongSecrets.Load())
+			assert.Equal(t, []string{there.ID}, there.members())
+		}
+	})
 }
 
 // The secret that opens reads is none of peers' business.
@@ -114,7 +115,7 @@ type visitor struct {
 
 func visit(t *testing.T, addr string) *visitor {
 	t.Helper()
-	nc, err := net.Dial("tcp", addr)
+	nc, err := dialContext(t.Context(), "tcp", addr)
 	assert.Equal(t, nil, err)
 	v := &visitor{t, proto.NewConn(nc, proto.ConnConfig{})}
 	v.conn.SetReadDeadline(time.Now().Add(patience))
@@ -198,140 +199,157 @@ func unlinked(t *testing.T, r *running) {
 // Promise: A program that poses as a node, without the secret for writes, sees no data and does
 // not influence the cluster.
 func TestCallerWithoutSecret(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	for _, spoil := range []func(*proto.Hello){
-		func(h *proto.Hello) {},
-		func(h *proto.Hello) { h.Snapshot = true },
-		func(h *proto.Hello) { h.Want = r.ID },
-		func(h *proto.Hello) { h.Cluster, h.Alpha, h.Id = "other", 1, "none" },
-		func(h *proto.Hello) { h.Nonce = []byte("short") },
-		func(h *proto.Hello) { h.Proof = make([]byte, 32) },
-	} {
-		h := callerHello()
-		h.Nonce = nil
-		spoil(h)
-		v := visit(t, r.Started.Addr)
-		v.say(h)
-		v.turnedAway()
-	}
-	unlinked(t, r)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		for _, spoil := range []func(*proto.Hello){
+			func(h *proto.Hello) {},
+			func(h *proto.Hello) { h.Snapshot = true },
+			func(h *proto.Hello) { h.Want = r.ID },
+			func(h *proto.Hello) { h.Cluster, h.Alpha, h.Id = "other", 1, "none" },
+			func(h *proto.Hello) { h.Nonce = []byte("short") },
+			func(h *proto.Hello) { h.Proof = make([]byte, 32) },
+		} {
+			h := callerHello()
+			h.Nonce = nil
+			spoil(h)
+			v := visit(t, r.Started.Addr)
+			v.say(h)
+			v.turnedAway()
+		}
+		unlinked(t, r)
+	})
 }
 
 // A caller gets a challenge that does not describe the cluster. Without the right proof it gets
 // nothing else: no link, and no snapshot.
 func TestCallerWithoutProof(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	s, other := r.node.me.Secrets, secrets(t, "ro", "")
-	for name, proof := range map[string]func(said, challenge []byte) []byte{
-		"none":     func(said, challenge []byte) []byte { return nil },
-		"zeros":    func(said, challenge []byte) []byte { return make([]byte, 32) },
-		"cut":      func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:31] },
-		"one byte": func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:1] },
-		"longer": func(said, challenge []byte) []byte {
-			return append(s.Proof(access.Caller, said, challenge), 0)
-		},
-		"of another":     func(said, challenge []byte) []byte { return other.Proof(access.Caller, said, challenge) },
-		"the listener's": func(said, challenge []byte) []byte { return s.Proof(access.Listener, said, challenge) },
-		"of less":        func(said, challenge []byte) []byte { return s.Proof(access.Caller, said) },
-		"of more":        func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge, nil) },
-		"turned round":   func(said, challenge []byte) []byte { return s.Proof(access.Caller, challenge, said) },
-		"the nonce":      func(said, challenge []byte) []byte { return challenge },
-	} {
-		for _, snapshot := range []bool{false, true} {
-			h := callerHello()
-			h.Snapshot = snapshot
-			v := visit(t, r.Started.Addr)
-			said := v.say(h)
-			asked, challenge, err := v.hear()
-			assert.Equal(t, nil, err, name)
-			assert.Equal(t, access.NonceLen, len(asked.Nonce))
-			assert.Equal(t, "", asked.Cluster+asked.Addr)
-			assert.Equal(t, int64(0), asked.Alpha)
-			assert.Equal(t, 0, len(asked.Proof))
-			v.say(&proto.Hello{Proof: proof(said, challenge)})
-			v.turnedAway()
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		s, other := r.node.me.Secrets, secrets(t, "ro", "")
+		for name, proof := range map[string]func(said, challenge []byte) []byte{
+			"none":     func(said, challenge []byte) []byte { return nil },
+			"zeros":    func(said, challenge []byte) []byte { return make([]byte, 32) },
+			"cut":      func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:31] },
+			"one byte": func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:1] },
+			"longer": func(said, challenge []byte) []byte {
+				return append(s.Proof(access.Caller, said, challenge), 0)
+			},
+			"of another": func(said, challenge []byte) []byte {
+				return other.Proof(access.Caller, said, challenge)
+			},
+			"the listener's": func(said, challenge []byte) []byte { return s.Proof(access.Listener, said, challenge) },
+			"of less":        func(said, challenge []byte) []byte { return s.Proof(access.Caller, said) },
+			"of more": func(said, challenge []byte) []byte {
+				return s.Proof(access.Caller, said, challenge, nil)
+			},
+			"turned round": func(said, challenge []byte) []byte { return s.Proof(access.Caller, challenge, said) },
+			"the nonce":    func(said, challenge []byte) []byte { return challenge },
+		} {
+			for _, snapshot := range []bool{false, true} {
+				h := callerHello()
+				h.Snapshot = snapshot
+				v := visit(t, r.Started.Addr)
+				said := v.say(h)
+				asked, challenge, err := v.hear()
+				assert.Equal(t, nil, err, name)
+				assert.Equal(t, access.NonceLen, len(asked.Nonce))
+				assert.Equal(t, "", asked.Cluster+asked.Addr)
+				assert.Equal(t, int64(0), asked.Alpha)
+				assert.Equal(t, 0, len(asked.Proof))
+				v.say(&proto.Hello{Proof: proof(said, challenge)})
+				v.turnedAway()
+			}
 		}
-	}
-	unlinked(t, r)
+		unlinked(t, r)
+	})
 }
 
 // The other way round, the proof does let in, and the listener gives its own: else the tests above
 // would prove nothing.
 func TestCallerWithProof(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	s := r.node.me.Secrets
-	v := visit(t, r.Started.Addr)
-	said := v.say(callerHello())
-	_, challenge, err := v.hear()
-	assert.Equal(t, nil, err)
-	v.say(&proto.Hello{Proof: s.Proof(access.Caller, said, challenge)})
-	hello, _, err := v.hear()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, r.ID, hello.Id)
-	proof := hello.Proof
-	hello.Proof = nil
-	bare, err := hello.MarshalVT()
-	assert.Equal(t, nil, err)
-	assert.T(t, s.Proves(proof, access.Listener, said, challenge, bare))
-	until(t, "the visitor is linked", func() bool { return r.logs.count("msg=linked") == 1 })
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		s := r.node.me.Secrets
+		v := visit(t, r.Started.Addr)
+		said := v.say(callerHello())
+		_, challenge, err := v.hear()
+		assert.Equal(t, nil, err)
+		v.say(&proto.Hello{Proof: s.Proof(access.Caller, said, challenge)})
+		hello, _, err := v.hear()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, r.ID, hello.Id)
+		proof := hello.Proof
+		hello.Proof = nil
+		bare, err := hello.MarshalVT()
+		assert.Equal(t, nil, err)
+		assert.T(t, s.Proves(proof, access.Listener, said, challenge, bare))
+		until(t, "the visitor is linked", func() bool { return r.logs.count("msg=linked") == 1 })
+	})
 }
 
 // A caller that knows the secret learns which other setting differs.
 func TestCallerWithProofOfAnotherCluster(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	v := visit(t, r.Started.Addr)
-	h := callerHello()
-	h.Cluster = "red"
-	said := v.say(h)
-	_, challenge, err := v.hear()
-	assert.Equal(t, nil, err)
-	v.say(&proto.Hello{Proof: r.node.me.Secrets.Proof(access.Caller, said, challenge)})
-	_, _, err = v.hear()
-	assert.T(t, err != nil && strings.Contains(err.Error(), `of cluster "red"`), err)
-	v.nothingMore()
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		v := visit(t, r.Started.Addr)
+		h := callerHello()
+		h.Cluster = "red"
+		said := v.say(h)
+		_, challenge, err := v.hear()
+		assert.Equal(t, nil, err)
+		v.say(&proto.Hello{Proof: r.node.me.Secrets.Proof(access.Caller, said, challenge)})
+		_, _, err = v.hear()
+		assert.T(t, err != nil && strings.Contains(err.Error(), `of cluster "red"`), err)
+		v.nothingMore()
+	})
 }
 
 // Messages that come before the proof are not taken, nor do those after a wrong one count.
 func TestMessagesBeforeTheProof(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	v := visit(t, r.Started.Addr)
-	f, _ := wire.NextFrame([]consensus.Message{{Kind: consensus.Follow, Lo: 1}})
-	value, err := callerHello().MarshalVT()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, v.conn.Queue(&proto.Request{Verb: proto.Request_PEER.Enum(), Value: value}))
-	assert.Equal(t, nil, v.conn.Queue(&f))
-	assert.Equal(t, nil, v.conn.Queue(&f))
-	v.conn.Flush()
-	_, _, err = v.hear()
-	assert.Equal(t, nil, err)
-	_, _, err = v.hear()
-	assert.T(t, errors.Is(err, handshake.ErrRefused), err)
-	v.nothingMore()
-	unlinked(t, r)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		v := visit(t, r.Started.Addr)
+		f, _ := wire.NextFrame([]consensus.Message{{Kind: consensus.Follow, Lo: 1}})
+		value, err := callerHello().MarshalVT()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, v.conn.Queue(&proto.Request{Verb: proto.Request_PEER.Enum(), Value: value}))
+		assert.Equal(t, nil, v.conn.Queue(&f))
+		assert.Equal(t, nil, v.conn.Queue(&f))
+		v.conn.Flush()
+		_, _, err = v.hear()
+		assert.Equal(t, nil, err)
+		_, _, err = v.hear()
+		assert.T(t, errors.Is(err, handshake.ErrRefused), err)
+		v.nothingMore()
+		unlinked(t, r)
+	})
 }
 
 // A caller that keeps its proof to itself is not waited for.
 func TestSilentCaller(t *testing.T) {
-	t.Parallel()
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	v := visit(t, r.Started.Addr)
-	v.say(callerHello())
-	_, _, err := v.hear()
-	assert.Equal(t, nil, err)
-	_, _, err = v.hear()
-	assert.T(t, errors.Is(err, handshake.ErrRefused) && strings.Contains(err.Error(), "gave no proof"), err)
-	v.nothingMore()
-	unlinked(t, r)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		v := visit(t, r.Started.Addr)
+		v.say(callerHello())
+		_, _, err := v.hear()
+		assert.Equal(t, nil, err)
+		_, _, err = v.hear()
+		assert.T(t, errors.Is(err, handshake.ErrRefused) && strings.Contains(err.Error(), "gave no proof"), err)
+		v.nothingMore()
+		unlinked(t, r)
+	})
 }
 
 // A node of the next release, which speaks a version more, links as any other; one that gave up
 // this one's does not.
 func TestNextReleaseLinks(t *testing.T) {
-	r := start(t, testConfig())
-	_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion + 1 })
-	assert.Equal(t, nil, err)
-	_, err = stranger(t, r, handshake.NewID(), func(h *proto.Hello) {
-		h.Version, h.Newest, h.Via = handshake.NewestVersion+1, handshake.NewestVersion+2, "9.9"
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, testConfig())
+		_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion + 1 })
+		assert.Equal(t, nil, err)
+		_, err = stranger(t, r, handshake.NewID(), func(h *proto.Hello) {
+			h.Version, h.Newest, h.Via = handshake.NewestVersion+1, handshake.NewestVersion+2, "9.9"
+		})
+		assert.T(t, err != nil && strings.Contains(err.Error(), `to release "9.9" first`), err)
 	})
-	assert.T(t, err != nil && strings.Contains(err.Error(), `to release "9.9" first`), err)
 }

@@ -30,6 +30,7 @@ func withKeys(t *testing.T, files secure.Files, cfg Config) Config {
 
 func dialTLS(t *testing.T, r *running, cfg client.Config) *client.Client {
 	t.Helper()
+	cfg.DialContext = dialContext
 	c, err := cfg.Dial(t.Context(), r.Started.Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
@@ -42,41 +43,43 @@ func dialTLS(t *testing.T, r *running, cfg client.Config) *client.Client {
 // Promise: With TLS, an attacker on the network can interrupt connections, but not read or change
 // the traffic, or pose as a node.
 func TestSecureCluster(t *testing.T) {
-	ca := securetest.New(t, "ca")
-	cfg := client.Config{TLS: client.Files{CA: ca.File()}}
-	nodes := []*running{start(t, withKeys(t, ca.Node(t), testConfig()))}
-	c := dialTLS(t, nodes[0], cfg)
-	large := strings.Repeat("x", 1<<20)
-	_, err := c.Set(t.Context(), "/large", client.Missing, []byte(large))
-	assert.Equal(t, nil, err)
-
-	for i := 1; i < 3; i++ {
-		_, err := c.Set(t.Context(), ctl.SlotFile(fmt.Sprint(i)), client.Missing, nil)
+	inVirtualTime(t, func(t *testing.T) {
+		ca := securetest.New(t, "ca")
+		cfg := client.Config{TLS: client.Files{CA: ca.File()}}
+		nodes := []*running{start(t, withKeys(t, ca.Node(t), testConfig()))}
+		c := dialTLS(t, nodes[0], cfg)
+		large := strings.Repeat("x", 1<<20)
+		_, err := c.Set(t.Context(), "/large", client.Missing, []byte(large))
 		assert.Equal(t, nil, err)
-		r := start(t, withKeys(t, ca.Node(t), testConfig(nodes[0].Started.Addr)))
-		until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
-		nodes = append(nodes, r)
-	}
 
-	spare := dialTLS(t, start(t, withKeys(t, ca.Node(t), testConfig(nodes[1].Started.Addr))),
-		client.Config{Pinned: true, TLS: cfg.TLS})
-	nodes[0].kill(t)
-	until(t, "the spare node passes writes on", func() bool { // the first one may have gone to the dead node
-		_, err := spare.Set(t.Context(), "/spare", client.Clobber, nil)
-		return err == nil
+		for i := 1; i < 3; i++ {
+			_, err := c.Set(t.Context(), ctl.SlotFile(fmt.Sprint(i)), client.Missing, nil)
+			assert.Equal(t, nil, err)
+			r := start(t, withKeys(t, ca.Node(t), testConfig(nodes[0].Started.Addr)))
+			until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
+			nodes = append(nodes, r)
+		}
+
+		spare := dialTLS(t, start(t, withKeys(t, ca.Node(t), testConfig(nodes[1].Started.Addr))),
+			client.Config{Pinned: true, TLS: cfg.TLS})
+		nodes[0].kill(t)
+		until(t, "the spare node passes writes on", func() bool { // the first one may have gone to the dead node
+			_, err := spare.Set(t.Context(), "/spare", client.Clobber, nil)
+			return err == nil
+		})
+
+		value, _, err := c.Get(t.Context(), "/large")
+		assert.Equal(t, nil, err)
+		assert.T(t, large == string(value))
+		assert.NotEqual(t, nodes[0].Started.Addr, c.Addr())
 	})
-
-	value, _, err := c.Get(t.Context(), "/large")
-	assert.Equal(t, nil, err)
-	assert.T(t, large == string(value))
-	assert.NotEqual(t, nodes[0].Started.Addr, c.Addr())
 }
 
 // attaches returns the reason why a node does not start.
 func attaches(t *testing.T, cfg Config) string {
 	t.Helper()
 	cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), 500*time.Millisecond
-	err := Run(t.Context(), cfg)
+	err := Run(nodeContext(t), cfg)
 	assert.NotEqual(t, nil, err)
 	return err.Error()
 }
@@ -84,38 +87,40 @@ func attaches(t *testing.T, cfg Config) string {
 // A node with TLS does not connect to a node without, or to one whose certificate is from another
 // authority. The error and the other node's log say why.
 func TestStrangersAndTLS(t *testing.T) {
-	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
-	stranger := others.Node(t)
-	guest := stranger
-	guest.CA = ours.File()
-	safe, plain := start(t, withKeys(t, ours.Node(t), testConfig())), start(t, testConfig())
-	for _, c := range []struct {
-		at     *running
-		cfg    Config
-		told   string
-		logged string
-	}{
-		{safe, testConfig(), "refused: this node speaks TLS alone", "the connection is plain"},
-		{
-			plain,
-			withKeys(t, ours.Node(t), testConfig()),
-			"it speaks no TLS",
-			"it begins as TLS does, which is not spoken here",
-		},
-		{
-			safe,
-			withKeys(t, stranger, testConfig()),
-			"refused: tls: failed to verify certificate: x509: certificate signed by unknown authority",
-			"remote error: tls: ",
-		},
-	} {
-		c.cfg.Attach = []string{c.at.Started.Addr}
-		told := attaches(t, c.cfg)
-		assert.T(t, strings.Contains(told, c.told), told)
-		until(t, c.logged, func() bool { return c.at.logs.count(c.logged) > 0 })
-	}
-	_, err := secure.Open(guest)
-	assert.NotEqual(t, nil, err) // others would not take it for a node
+	inVirtualTime(t, func(t *testing.T) {
+		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
+		stranger := others.Node(t)
+		guest := stranger
+		guest.CA = ours.File()
+		safe, plain := start(t, withKeys(t, ours.Node(t), testConfig())), start(t, testConfig())
+		for _, c := range []struct {
+			at     *running
+			cfg    Config
+			told   string
+			logged string
+		}{
+			{safe, testConfig(), "refused: this node speaks TLS alone", "the connection is plain"},
+			{
+				plain,
+				withKeys(t, ours.Node(t), testConfig()),
+				"it speaks no TLS",
+				"it begins as TLS does, which is not spoken here",
+			},
+			{
+				safe,
+				withKeys(t, stranger, testConfig()),
+				"refused: tls: failed to verify certificate: x509: certificate signed by unknown authority",
+				"remote error: tls: ",
+			},
+		} {
+			c.cfg.Attach = []string{c.at.Started.Addr}
+			told := attaches(t, c.cfg)
+			assert.T(t, strings.Contains(told, c.told), told)
+			until(t, c.logged, func() bool { return c.at.logs.count(c.logged) > 0 })
+		}
+		_, err := secure.Open(guest)
+		assert.NotEqual(t, nil, err) // others would not take it for a node
+	})
 }
 
 // A connection from another node has to show a node's certificate. Neither none nor a client's is
@@ -123,43 +128,49 @@ func TestStrangersAndTLS(t *testing.T) {
 //
 // Promise: With TLS, nobody joins as a node without a server certificate from your authority.
 func TestPeerNeedsCertificate(t *testing.T) {
-	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
-	r := start(t, withKeys(t, ours.Node(t), testConfig()))
-	stranger := others.Node(t)
-	stranger.CA = ours.File()
-	for want, files := range map[string]secure.Files{
-		"none was shown": {CA: ours.File()}, "incompatible key usage": ours.Client(t), "unknown authority": stranger,
-	} {
-		me := &handshake.Identity{
-			ID:      handshake.NewID(),
-			Cluster: DefaultCluster,
-			Alpha:   512,
-			Addr:    "127.0.0.1:1",
-			Secrets: access.Open(),
+	inVirtualTime(t, func(t *testing.T) {
+		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
+		r := start(t, withKeys(t, ours.Node(t), testConfig()))
+		stranger := others.Node(t)
+		stranger.CA = ours.File()
+		for want, files := range map[string]secure.Files{
+			"none was shown":         {CA: ours.File()},
+			"incompatible key usage": ours.Client(t),
+			"unknown authority":      stranger,
+		} {
+			me := &handshake.Identity{
+				ID:      handshake.NewID(),
+				Cluster: DefaultCluster,
+				Alpha:   512,
+				Addr:    "127.0.0.1:1",
+				Secrets: access.Open(),
+			}
+
+			nc, err := me.Connect(nodeContext(t), r.Started.Addr)
+			assert.Equal(t, nil, err)
+			nc, err = files.Call(t.Context(), nc, r.Started.Addr)
+			assert.Equal(t, nil, err)
+			conn := proto.NewConn(nc, proto.ConnConfig{})
+			defer conn.Close()
+
+			_, err = handshake.Greet(conn, me, me.Hello())
+			assert.T(t,
+				errors.Is(err, handshake.ErrRefused) &&
+					strings.Contains(err.Error(), "a node needs a certificate for servers: ") &&
+					strings.Contains(err.Error(), want), err)
+			until(t, "it is logged", func() bool { return r.logs.count(want) > 0 })
 		}
-
-		nc, err := me.Connect(t.Context(), r.Started.Addr)
-		assert.Equal(t, nil, err)
-		nc, err = files.Call(t.Context(), nc, r.Started.Addr)
-		assert.Equal(t, nil, err)
-		conn := proto.NewConn(nc, proto.ConnConfig{})
-		defer conn.Close()
-
-		_, err = handshake.Greet(conn, me, me.Hello())
-		assert.T(t,
-			errors.Is(err, handshake.ErrRefused) &&
-				strings.Contains(err.Error(), "a node needs a certificate for servers: ") &&
-				strings.Contains(err.Error(), want), err)
-		until(t, "it is logged", func() bool { return r.logs.count(want) > 0 })
-	}
+	})
 }
 
 // A node whose certificate does not name its address does not start, because no other node could
 // dial it.
 func TestCertificateForAnotherAddress(t *testing.T) {
-	ca := securetest.New(t, "ca")
-	cfg := withKeys(t, ca.Node(t), testConfig())
-	cfg.Addr = "127.0.0.2:0"
-	told := attaches(t, cfg)
-	assert.T(t, strings.Contains(told, "not 127.0.0.2: that is where others dial this node"), told)
+	inVirtualTime(t, func(t *testing.T) {
+		ca := securetest.New(t, "ca")
+		cfg := withKeys(t, ca.Node(t), testConfig())
+		cfg.Addr = "127.0.0.2:0"
+		told := attaches(t, cfg)
+		assert.T(t, strings.Contains(told, "not 127.0.0.2: that is where others dial this node"), told)
+	})
 }

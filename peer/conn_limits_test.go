@@ -3,7 +3,7 @@ package peer
 import (
 	"errors"
 	"io"
-	"net"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -31,18 +31,20 @@ func TestLimitsFitOpenFiles(t *testing.T) {
 
 // A program that sends nonsense to the port of clients does not fill the disk with log lines.
 func TestNonsenseLogsLittle(t *testing.T) {
-	r := start(t, testConfig())
-	for range 5 * handshake.LogLines {
-		nc, err := net.Dial("tcp", r.Started.Addr)
-		assert.Equal(t, nil, err)
-		_, err = io.WriteString(nc, "GET / HTTP/1.1\r\n\r\n")
-		assert.Equal(t, nil, err)
-		_, _ = io.Copy(io.Discard, nc) // until it is closed; that may be a reset
-		nc.Close()
-	}
-	lines := r.logs.count("connection ended")
-	assert.T(t, lines > 0 && lines <= 2*handshake.LogLines, lines)
-	assert.Equal(t, int64(5*handshake.LogLines), r.node.counts.Ended.Malformed.Load())
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, testConfig())
+		for range 5 * handshake.LogLines {
+			nc, err := dialContext(t.Context(), "tcp", r.Started.Addr)
+			assert.Equal(t, nil, err)
+			_, err = io.WriteString(nc, "GET / HTTP/1.1\r\n\r\n")
+			assert.Equal(t, nil, err)
+			_, _ = io.Copy(io.Discard, nc) // until it is closed; that may be a reset
+			nc.Close()
+		}
+		lines := r.logs.count("connection ended")
+		assert.T(t, lines > 0 && lines <= 2*handshake.LogLines, lines)
+		assert.Equal(t, int64(5*handshake.LogLines), r.node.counts.Ended.Malformed.Load())
+	})
 }
 
 // A node that is full of clients takes other nodes all the same, and says how full it is.
@@ -50,15 +52,15 @@ func TestFullNodeTakesNodes(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxClients, cfg.MaxWatches = 1, 2
 	first := start(t, cfg)
-	var err error
-	for err == nil { // 16 more come from this machine
-		var c *client.Client
-		if c, err = (client.Config{Pinned: true, DialContext: dialContext}).Dial(t.Context(),
-			first.Started.Addr); err == nil {
-			t.Cleanup(func() { c.Close() })
-		}
+	for range 1 + 16 { // 16 more come from this machine
+		first.dial(t)
 	}
 
+	var err error
+	until(t, "the node answers one more client", func() bool { // a stall of the machine can outlast an attempt
+		_, err = client.Config{Pinned: true}.Dial(t.Context(), first.Started.Addr)
+		return err == nil || !strings.Contains(err.Error(), "no answer within")
+	})
 	assert.T(t, errors.Is(err, client.ErrFull), err)
 	second := start(t, testConfig(first.Started.Addr))
 	until(t, "they are linked", func() bool { return first.logs.count("msg=linked node="+second.ID) == 1 })

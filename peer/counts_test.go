@@ -29,22 +29,24 @@ func TestTimesOfWrites(t *testing.T) {
 
 // A node takes the time of writes and of some reads, under a lease and without one.
 func TestTimesAreTaken(t *testing.T) {
-	nodes := cluster(t, 3, testConfig)
-	r := nodes[1]
-	before := r.Counts.Writes.Load().N()
-	c := r.dial(t)
-	_, err := c.Set(t.Context(), "/x", -1, []byte("1"))
-	assert.Equal(t, nil, err)
-	until(t, "a write is timed", func() bool { return r.Counts.Writes.Load().N() > before })
-	reads := r.Counts.Reads.Load().N()
-	until(t, "a read is timed", func() bool {
-		_, _, err := c.Get(t.Context(), "/x")
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		r := nodes[1]
+		before := r.Counts.Writes.Load().N()
+		c := r.dial(t)
+		_, err := c.Set(t.Context(), "/x", -1, []byte("1"))
 		assert.Equal(t, nil, err)
-		return r.Counts.Reads.Load().N() > reads
+		until(t, "a write is timed", func() bool { return r.Counts.Writes.Load().N() > before })
+		reads := r.Counts.Reads.Load().N()
+		until(t, "a read is timed", func() bool {
+			_, _, err := c.Get(t.Context(), "/x")
+			assert.Equal(t, nil, err)
+			return r.Counts.Reads.Load().N() > reads
+		})
+		slow := &timedReader{newWaiter(), monotonicNow() - int64(time.Hour), monotonicNow, &r.Counts.Reads}
+		slow.ReadReady(server.ErrNoQuorum)
+		assert.T(t, r.Counts.Reads.Load().Quantile(1) > 10*time.Second)
 	})
-	slow := &timedReader{newWaiter(), monotonicNow() - int64(time.Hour), monotonicNow, &r.Counts.Reads}
-	slow.ReadReady(server.ErrNoQuorum)
-	assert.T(t, r.Counts.Reads.Load().Quantile(1) > 10*time.Second)
 }
 
 // TestLoneNodeMeasuresWrites has a turn that takes a millisecond. A node alone answers a write in

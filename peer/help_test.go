@@ -131,9 +131,13 @@ func (r *running) kill(t *testing.T) {
 	}
 }
 
+// dial returns a client of this node alone. In real time it waits until the node answers, because a
+// stall of the machine can outlast one attempt.
 func (r *running) dial(t *testing.T) *client.Client {
 	t.Helper()
-	c, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), r.Started.Addr)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	c, err := client.Config{Pinned: true, Patient: !isVirtual(), DialContext: dialContext}.Dial(ctx, r.Started.Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	return c

@@ -6,7 +6,6 @@
 package peer
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
@@ -20,26 +19,28 @@ import (
 // A spare node gets more in large writes at once than a link's queue holds:
 // none is lost on the way to the member.
 func TestLargeWritesThroughFollower(t *testing.T) {
-	a := start(t, testConfig())
-	b := start(t, testConfig(a.Started.Addr))
-	until(t, "b registered", func() bool { return a.file(ctl.NodeFile(b.ID, ctl.Addr)) != "" })
-	value := make([]byte, store.LargestValue)
-	var ps []server.Proposal
-	var ws []waiter
-	for i := range maxQueued/store.LargestValue + 4 {
-		mutation, err := store.EncodeSet(fmt.Sprint("/f", i), value, store.Missing)
-		assert.Equal(t, nil, err)
-		ws = append(ws, newWaiter())
-		ps = append(ps, server.Proposal{Mutation: mutation, To: ws[i]})
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		a := start(t, testConfig())
+		b := start(t, testConfig(a.Started.Addr))
+		until(t, "b registered", func() bool { return a.file(ctl.NodeFile(b.ID, ctl.Addr)) != "" })
+		value := make([]byte, store.LargestValue)
+		var ps []server.Proposal
+		var ws []waiter
+		for i := range maxQueued/store.LargestValue + 4 {
+			mutation, err := store.EncodeSet(fmt.Sprint("/f", i), value, store.Missing)
+			assert.Equal(t, nil, err)
+			ws = append(ws, newWaiter())
+			ps = append(ps, server.Proposal{Mutation: mutation, To: ws[i]})
+		}
 
-	b.instance.node.Propose(ps)
-	b.instance.node.Hurry()
-	for _, w := range ws {
-		_, err := w.await(t.Context())
-		assert.T(t, err == nil || errors.Is(err, server.ErrOutcomeUnknown), err) // a busy machine may answer too late
-	}
-	for i := range ws {
-		until(t, "the member has the file", func() bool { return here(a, fmt.Sprint("/f", i)) })
-	}
+		b.instance.node.Propose(ps)
+		b.instance.node.Hurry()
+		for _, w := range ws {
+			_, err := w.await(t.Context())
+			assert.Equal(t, nil, err)
+		}
+		for i := range ws {
+			until(t, "the member has the file", func() bool { return here(a, fmt.Sprint("/f", i)) })
+		}
+	})
 }

@@ -27,31 +27,33 @@ func upgradedConfig(attach ...string) Config {
 // The first writes that need a new format wait until the cluster uses it. A cluster that needs none
 // can go back to the release before.
 func TestFirstNewNames(t *testing.T) {
-	nodes := cluster(t, 3, upgradedConfig)
-	_, err := nodes[0].dial(t).Set(t.Context(), "/plain", client.Clobber, nil)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "", nodes[0].file(ctl.Format))
-	var writers sync.WaitGroup
-	for _, r := range nodes {
-		c := r.dial(t)
-		writers.Go(func() {
-			for _, path := range []string{"/host/10.0.0.1:80", "/größe", "/a@b%c+d,e"} {
-				if _, err := c.Set(t.Context(), path, client.Clobber, []byte(path)); err != nil {
-					t.Errorf("%s: %v", path, err)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, upgradedConfig)
+		_, err := nodes[0].dial(t).Set(t.Context(), "/plain", client.Clobber, nil)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, "", nodes[0].file(ctl.Format))
+		var writers sync.WaitGroup
+		for _, r := range nodes {
+			c := r.dial(t)
+			writers.Go(func() {
+				for _, path := range []string{"/host/10.0.0.1:80", "/größe", "/a@b%c+d,e"} {
+					if _, err := c.Set(t.Context(), path, client.Clobber, []byte(path)); err != nil {
+						t.Errorf("%s: %v", path, err)
+					}
 				}
-			}
-		})
-	}
+			})
+		}
 
-	writers.Wait()
-	for _, r := range nodes {
-		until(t, "all nodes have the files", func() bool {
-			return r.file("/größe") == "/größe" && r.file("/host/10.0.0.1:80") != "" && r.file(ctl.Format) == "1"
-		})
-		assert.T(t, !r.node.me.AcceptsVersion(6))
-	}
-	late := start(t, testConfig(nodes[0].Started.Addr))
-	assert.Equal(t, "/größe", late.file("/größe"))
+		writers.Wait()
+		for _, r := range nodes {
+			until(t, "all nodes have the files", func() bool {
+				return r.file("/größe") == "/größe" && r.file("/host/10.0.0.1:80") != "" && r.file(ctl.Format) == "1"
+			})
+			assert.T(t, !r.node.me.AcceptsVersion(6))
+		}
+		late := start(t, testConfig(nodes[0].Started.Addr))
+		assert.Equal(t, "/größe", late.file("/größe"))
+	})
 }
 
 // While a node does not know a new format, the error names it. Clients cannot write the format

@@ -74,32 +74,34 @@ func TestQuiet(t *testing.T) {
 }
 
 func TestThreeNodes(t *testing.T) {
-	before := runtime.NumGoroutine()
-	nodes := cluster(t, 3, testConfig)
-	var clients []*client.Client
-	for _, r := range nodes {
-		clients = append(clients, r.dial(t))
-	}
-
-	for i, c := range clients {
-		path := "/from/" + strconv.Itoa(i)
-		rev, err := c.Set(t.Context(), path, client.Missing, []byte{byte(i)})
-		assert.Equal(t, nil, err)
-		for _, other := range clients {
-			value, at, err := other.Get(t.Context(), path)
-			assert.Equal(t, nil, err)
-			assert.Equal(t, []byte{byte(i)}, value)
-			assert.Equal(t, rev, at)
+	inVirtualTime(t, func(t *testing.T) {
+		before := runtime.NumGoroutine()
+		nodes := cluster(t, 3, testConfig)
+		var clients []*client.Client
+		for _, r := range nodes {
+			clients = append(clients, r.dial(t))
 		}
-	}
 
-	for _, c := range clients {
-		c.Close()
-	}
-	for _, r := range nodes {
-		r.kill(t)
-	}
-	until(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
+		for i, c := range clients {
+			path := "/from/" + strconv.Itoa(i)
+			rev, err := c.Set(t.Context(), path, client.Missing, []byte{byte(i)})
+			assert.Equal(t, nil, err)
+			for _, other := range clients {
+				value, at, err := other.Get(t.Context(), path)
+				assert.Equal(t, nil, err)
+				assert.Equal(t, []byte{byte(i)}, value)
+				assert.Equal(t, rev, at)
+			}
+		}
+
+		for _, c := range clients {
+			c.Close()
+		}
+		for _, r := range nodes {
+			r.kill(t)
+		}
+		until(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
+	})
 }
 
 // A node that is no member passes writes on, and reads what all acknowledged.

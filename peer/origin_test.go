@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -40,7 +41,12 @@ func TestOriginOfChanges(t *testing.T) {
 	_, err = c.Set(t.Context(), "/x", client.Clobber, nil)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "", next().Author)
-	_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
+	// The test runs in real time, because clients on memnet have no address as an author. So a
+	// stall of the machine can outlast the time limit for this change.
+	until(t, "the format changes in time", func() bool {
+		_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
+		return err == nil || !strings.Contains(err.Error(), "could not change in time")
+	})
 	assert.Equal(t, nil, err)
 
 	began := time.Now().Add(-time.Millisecond)

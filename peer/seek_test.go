@@ -78,15 +78,17 @@ func TestSeedsFound(t *testing.T) {
 // The same with TLS, where each has to have a certificate for the address that it finds to be its
 // own.
 func TestSeedsSecure(t *testing.T) {
-	ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
-	nodes := startAll(t, seeds, func(addr string) Config {
-		return withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
-	})
-	for _, r := range nodes {
-		until(t, "all are members that take writes", func() bool {
-			return len(r.members()) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
+	inVirtualTime(t, func(t *testing.T) {
+		ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
+		nodes := startAll(t, seeds, func(addr string) Config {
+			return withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
 		})
-	}
+		for _, r := range nodes {
+			until(t, "all are members that take writes", func() bool {
+				return len(r.members()) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
+			})
+		}
+	})
 }
 
 // A member that restarts has its slot again at once, and the cluster has no trace of its
@@ -135,59 +137,61 @@ func answerHellos(l net.Listener, me *handshake.Identity) {
 
 // A cluster that lost its majority before it began is abandoned, and another one begins.
 func TestSeedsNeverBegan(t *testing.T) {
-	seeds := freeAddrs(t, 2)
-	slices.Sort(seeds)
-	cfg := seekerConfig(seeds[0], seeds, 2)
-	cfg.Log = slog.New(slog.DiscardHandler)
-	served := make(chan Started, 1)
-	cfg.Ready = func(s Started) { served <- s }
-	// Another node answers for the second seed until the cluster is founded, and dies then.
-	dead := seekerConfig(seeds[1], seeds, 2)
-	l, err := net.Listen("tcp", seeds[1])
-	assert.Equal(t, nil, err)
-	other := &handshake.Identity{
-		ID:      handshake.NewID(),
-		Cluster: DefaultCluster,
-		Alpha:   dead.Alpha,
-		Addr:    seeds[1],
-		Secrets: access.Open(),
-		Stage:   proto.Stage_NONE,
-		Seeds:   seeds,
-		Members: 2,
-	}
-	answered := make(chan struct{})
-	go func() { answerHellos(l, other); close(answered) }()
-
-	life, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- Run(life, cfg) }()
-	until(t, "the cluster is founded", func() bool {
-		me := &handshake.Identity{
+	inVirtualTime(t, func(t *testing.T) {
+		seeds := freeAddrs(t, 2)
+		slices.Sort(seeds)
+		cfg := seekerConfig(seeds[0], seeds, 2)
+		cfg.Log = slog.New(slog.DiscardHandler)
+		served := make(chan Started, 1)
+		cfg.Ready = func(s Started) { served <- s }
+		// Another node answers for the second seed until the cluster is founded, and dies then.
+		dead := seekerConfig(seeds[1], seeds, 2)
+		l, err := netenv.Listen(nodeContext(t), seeds[1])
+		assert.Equal(t, nil, err)
+		other := &handshake.Identity{
 			ID:      handshake.NewID(),
 			Cluster: DefaultCluster,
-			Alpha:   cfg.Alpha,
+			Alpha:   dead.Alpha,
+			Addr:    seeds[1],
 			Secrets: access.Open(),
 			Stage:   proto.Stage_NONE,
+			Seeds:   seeds,
+			Members: 2,
 		}
-		mine := me.Hello()
-		mine.Want = handshake.NoLink
-		conn, hello, err := handshake.Dial(t.Context(), seeds[0], me, mine)
-		if err != nil {
-			return false
-		}
-		conn.Close()
-		return hello.Stage == proto.Stage_TREE
+		answered := make(chan struct{})
+		go func() { answerHellos(l, other); close(answered) }()
+
+		life, stop := context.WithCancel(nodeContext(t))
+		ended := make(chan error, 1)
+		go func() { ended <- Run(life, cfg) }()
+		until(t, "the cluster is founded", func() bool {
+			me := &handshake.Identity{
+				ID:      handshake.NewID(),
+				Cluster: DefaultCluster,
+				Alpha:   cfg.Alpha,
+				Secrets: access.Open(),
+				Stage:   proto.Stage_NONE,
+			}
+			mine := me.Hello()
+			mine.Want = handshake.NoLink
+			conn, hello, err := handshake.Dial(nodeContext(t), seeds[0], me, mine)
+			if err != nil {
+				return false
+			}
+			conn.Close()
+			return hello.Stage == proto.Stage_TREE
+		})
+		l.Close()
+		<-answered
+		second := start(t, seekerConfig(seeds[1], seeds, 2))
+		first := <-served
+		assert.Equal(t, []string{seeds[0], seeds[1]}, []string{first.Addr, second.Started.Addr})
+		until(t, "both are members", func() bool {
+			return slices.Contains(second.members(), first.ID) && slices.Contains(second.members(), second.ID)
+		})
+		stop()
+		assert.Equal(t, nil, <-ended)
 	})
-	l.Close()
-	<-answered
-	second := start(t, seekerConfig(seeds[1], seeds, 2))
-	first := <-served
-	assert.Equal(t, []string{seeds[0], seeds[1]}, []string{first.Addr, second.Started.Addr})
-	until(t, "both are members", func() bool {
-		return slices.Contains(second.members(), first.ID) && slices.Contains(second.members(), second.ID)
-	})
-	stop()
-	assert.Equal(t, nil, <-ended)
 }
 
 // A cluster that lives on with spare nodes alone is found by the seeds when they are started again,
@@ -256,34 +260,36 @@ func TestSeedsOneSilent(t *testing.T) {
 // With TLS and a secret it is the same, and a node that does not know that is none to found a
 // cluster with.
 func TestSeedsSecured(t *testing.T) {
-	ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
-	config := func(addr string) Config {
-		cfg := withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
-		cfg.Secrets = secrets(t, "rw", "")
-		return cfg
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
+		config := func(addr string) Config {
+			cfg := withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
+			cfg.Secrets = secrets(t, "rw", "")
+			return cfg
+		}
 
-	stranger := config(seeds[2])
-	stranger.Secrets = secrets(t, "other", "")
-	stranger.Log = slog.New(slog.DiscardHandler)
-	waits := make(chan string, 100)
-	stranger.Waiting = func(whom string) { waits <- whom }
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- Run(ctx, stranger) }()
-	others := make(chan []*running)
-	go func() { others <- startAll(t, seeds[:2], config) }()
+		stranger := config(seeds[2])
+		stranger.Secrets = secrets(t, "other", "")
+		stranger.Log = slog.New(slog.DiscardHandler)
+		waits := make(chan string, 100)
+		stranger.Waiting = func(whom string) { waits <- whom }
+		ctx, stop := context.WithCancel(nodeContext(t))
+		ended := make(chan error, 1)
+		go func() { ended <- Run(ctx, stranger) }()
+		others := make(chan []*running)
+		go func() { others <- startAll(t, seeds[:2], config) }()
 
-	for !strings.Contains(<-waits, "the secrets differ") {
-	}
-	stop()
-	assert.Equal(t, nil, <-ended)
-	third := start(t, config(seeds[2]))
-	assert.Equal(t, (<-others)[0].file(ctl.ID), third.file(ctl.ID))
-	third.kill(t)
-	again := start(t, config(seeds[2]))
-	until(t, "it is back in its slot", func() bool {
-		return again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
+		for !strings.Contains(<-waits, "the secrets differ") {
+		}
+		stop()
+		assert.Equal(t, nil, <-ended)
+		third := start(t, config(seeds[2]))
+		assert.Equal(t, (<-others)[0].file(ctl.ID), third.file(ctl.ID))
+		third.kill(t)
+		again := start(t, config(seeds[2]))
+		until(t, "it is back in its slot", func() bool {
+			return again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
+		})
+		assert.Equal(t, 0, again.logs.count("refused a peer"))
 	})
-	assert.Equal(t, 0, again.logs.count("refused a peer"))
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -185,33 +184,37 @@ func guardedCluster(t *testing.T, n int) []*running {
 // TestWritesGoOnWhileRulesChange changes the file of a user again and again. No write of the user
 // fails, and none is applied by rules that no longer hold.
 func TestWritesGoOnWhileRulesChange(t *testing.T) {
-	nodes := guardedCluster(t, 2)
-	admin := nodes[0].enter(t, "rw")
-	credential := setUser(t, admin, "deploy", "write /app/**")
-	ctx, stop := context.WithCancel(t.Context())
-	var written atomic.Int64
-	errs := make(chan error, 1)
-	c := nodes[1].enterAsUser(t, credential)
-	go func() {
-		for i := 0; ctx.Err() == nil; i++ {
-			if _, err := c.Set(t.Context(), fmt.Sprintf("/app/%d", i%100), client.Clobber, nil); err != nil {
-				errs <- err
-				return
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := guardedCluster(t, 2)
+		admin := nodes[0].enter(t, "rw")
+		credential := setUser(t, admin, "deploy", "write /app/**")
+		ctx, stop := context.WithCancel(t.Context())
+		written, errs := make(chan struct{}), make(chan error, 1)
+		c := nodes[1].enterAsUser(t, credential)
+		go func() {
+			defer close(written)
+			for i := 0; ctx.Err() == nil; i++ {
+				if _, err := c.Set(t.Context(), fmt.Sprintf("/app/%d", i%100), client.Clobber, nil); err != nil {
+					errs <- err
+					return
+				}
+				select {
+				case written <- struct{}{}:
+				default:
+				}
 			}
-			written.Add(1)
-		}
-		errs <- nil
-	}()
+			errs <- nil
+		}()
 
-	for i := range 200 {
-		setUser(t, admin, "deploy", "write /app/**", fmt.Sprintf("read /other/%d", i))
-		if i%50 == 49 { // the node gives a write up after 100 changes of the rules
-			before := written.Load()
-			until(t, "it goes on", func() bool { return written.Load() > before || len(errs) > 0 })
+		for i := range 200 {
+			setUser(t, admin, "deploy", "write /app/**", fmt.Sprintf("read /other/%d", i))
+			if i%50 == 49 { // the node gives a write up after 100 changes of the rules
+				<-written
+			}
 		}
-	}
-	stop()
-	assert.Equal(t, nil, <-errs)
+		stop()
+		assert.Equal(t, nil, <-errs)
+	})
 }
 
 func TestUsersNeedASecret(t *testing.T) {

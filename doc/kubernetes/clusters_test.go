@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
@@ -36,7 +36,7 @@ func testPodsOfManifests(k *tools) {
 	})
 	gateway := c.begin(gateways, 0)
 	for _, p := range []*pod{all[0], gateway} {
-		c.await(p.Process, "its pod is alive", func() bool { return c.isAlive(p) })
+		c.awaitAlive(p)
 		assert.T(t, !c.passes(p, p.container.ReadinessProbe), p.name)
 	}
 	all = append(all, c.begin(nodes, 2))
@@ -60,9 +60,10 @@ func testPodsOfManifests(k *tools) {
 	all = append(all, c.begin(nodes, 3), c.begin(nodes, 4))
 	c.ready(all[3:]...)
 	c.keeps(3)
-	for _, command := range c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add .*)`) {
-		out, err := c.inPod(all[0], strings.Fields(command[1])...).CombinedOutput()
-		assert.Equal(t, nil, err, string(out))
+	for _, command := range c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add (.*))`) {
+		c.changeMembers(all[0], command[1], func(list string) bool {
+			return strings.Contains(list, "\n"+command[2]+" ")
+		})
 	}
 	c.keeps(5)
 
@@ -80,9 +81,10 @@ func testPodsOfManifests(k *tools) {
 	assert.T(t, strings.Contains(c.scrape("doozer-etcd", gateway), "doozer_etcd_calls_total"))
 
 	for _, p := range all[3:] {
-		c.await(p.Process, "it is no member", func() bool {
-			id := regexp.MustCompile(`(\S+) +` + p.name + `\.doozer:`).FindStringSubmatch(c.doozer("members"))
-			return id == nil || c.inPod(all[0], "doozer", "members", "remove", id[1]).Run() == nil
+		id := regexp.MustCompile(`(\S+) +` + p.name + `\.doozer:`).FindStringSubmatch(c.doozer("members"))
+		assert.T(t, id != nil, p.name)
+		c.changeMembers(all[0], "doozer members remove "+id[1], func(list string) bool {
+			return !strings.Contains(list, id[1])
 		})
 	}
 	k.kubectl("scale", "statefulset", "doozer", "--replicas=3")
@@ -101,7 +103,7 @@ func testPodsWithEtcd(k *tools) {
 	k.helm("install doozer chart --set etcd.enabled=true,tls.enabled=true,prometheus.enabled=true")
 	c.load()
 	all := c.beginAll(nodes)
-	c.eventually(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
+	c.succeedsInTime(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
 	c.importKey(all[0])
 	c.checkLogin()
 	c.etcdctl(append(c.asRoot(), "put", "/other", "new")...)
@@ -109,10 +111,9 @@ func testPodsWithEtcd(k *tools) {
 
 	// APISIX uses the JSON API.
 	post := func(path, token, body string) string {
-		return c.eventually(func() *exec.Cmd {
-			return c.asClient("curl", "-sSf", "-m", "60", "--cacert", c.secretFile(secretKey{"doozer-tls", "ca.crt"}),
-				"-H", "Authorization: "+token, "-d", body, c.etcdURL()+path)
-		})
+		return c.succeeds(c.asClient("curl", "-sSf", "-m", "60",
+			"--cacert", c.secretFile(secretKey{"doozer-tls", "ca.crt"}),
+			"-H", "Authorization: "+token, "-d", body, c.etcdURL()+path))
 	}
 	var login struct{ Token string }
 	user := fmt.Sprintf(`{"name": "root", "password": %q}`, c.secret(secretKey{"doozer", "DOOZER_RWSECRET"}))
@@ -143,11 +144,14 @@ func testPodsWithEtcd(k *tools) {
 // importKey copies a key from an etcd, by the command in the manual.
 func (c *pods) importKey(p *pod) {
 	const url = "http://10.244.0.1:2379"
-	c.start("etcd", c.asClient("etcd", "--data-dir="+c.dir+"/etcd", "--unsafe-no-fsync",
+	etcd := c.start("etcd", c.asClient("etcd", "--data-dir="+c.dir+"/etcd", "--unsafe-no-fsync",
 		"--listen-client-urls="+url, "--advertise-client-urls="+url))
+	c.await(etcd, "it is healthy", func() bool {
+		return c.asClient("curl", "-sf", "-m", "60", url+"/health").Run() == nil
+	})
 	c.etcdctl("--endpoints="+url, "put", "/key", "kept")
 	command := c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer-etcd import .*)http://\S+(.*)`)[0]
-	c.eventually(func() *exec.Cmd { return c.inPod(p, strings.Fields(command[1]+url+command[2])...) })
+	c.succeedsInTime(func() *exec.Cmd { return c.inPod(p, strings.Fields(command[1]+url+command[2])...) })
 }
 
 // testPodsWithClientCertificates installs five nodes with an operator's certificate, which has the
@@ -171,7 +175,7 @@ func testPodsWithClientCertificates(k *tools) {
 		"etcd.enabled=true,etcd.certificates=true,prometheus.enabled=true,prometheus.clientSecret=reader")
 	c.load()
 	all := c.beginAll(nodes)
-	c.eventually(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
+	c.succeedsInTime(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
 	assert.T(t, strings.Contains(c.scrape("doozer", all[4]), "\ndoozerd_members 5\n"))
 
 	stranger := []string{"--endpoints=" + c.etcdURL(), "--cacert=" + client.CA}
@@ -200,11 +204,26 @@ func (c *pods) doozer(args ...string) string {
 	if _, ok := c.all["Secret/doozer-tls"]; ok {
 		env = append(env, "DOOZER_TLSCA="+c.secretFile(secretKey{"doozer-tls", "ca.crt"}))
 	}
-	return c.eventually(func() *exec.Cmd {
+	return c.succeedsInTime(func() *exec.Cmd {
 		cmd := c.asClient(append([]string{"doozer"}, args...)...)
 		cmd.Env, cmd.Stdin = append(cmd.Env, env...), strings.NewReader("kept")
 		return cmd
 	})
+}
+
+// changeMembers runs a command line in a pod. A command that a stall has ended may have made its
+// change, which isMade finds in the output of "doozer members".
+func (c *pods) changeMembers(p *pod, line string, isMade func(list string) bool) {
+	c.t.Helper()
+	var err error
+	err = testcluster.RepeatIfStalled(func() error {
+		if err != nil && isMade(c.doozer("members")) {
+			return nil
+		}
+		_, err = output(c.inPod(p, strings.Fields(line)...))
+		return err
+	})
+	assert.T(c.t, err == nil, err)
 }
 
 // keeps checks that the cluster has so many members, and its data.
@@ -220,7 +239,14 @@ func (c *pods) keeps(members int) {
 // etcdctl runs a command as a client, and returns its output.
 func (c *pods) etcdctl(args ...string) string {
 	c.t.Helper()
-	return c.eventually(func() *exec.Cmd { return c.asClient(append([]string{"etcdctl"}, args...)...) })
+	return c.succeeds(c.etcdctlCommand(args...))
+}
+
+// etcdctlCommand returns such a command. Its limits are flags: etcdctl begins to count before it
+// reads its environment.
+func (c *pods) etcdctlCommand(args ...string) *exec.Cmd {
+	patient := []string{"etcdctl", "--dial-timeout=1m", "--command-timeout=1m", "--keepalive-timeout=1m"}
+	return c.asClient(append(patient, args...)...)
 }
 
 func (c *pods) etcdURL() string { return "https://doozer-etcd." + c.domain + ":2379" }
@@ -239,11 +265,8 @@ func (c *pods) asRoot() []string {
 func (c *pods) checkLogin() {
 	c.t.Helper()
 	assert.Equal(c.t, "/key\nkept\n", c.etcdctl(append(c.asRoot(), "get", "/key")...))
-	c.await(c.names, "a program without a login is refused", func() bool {
-		out, err := c.asClient(slices.Concat([]string{"etcdctl", "get", "/key"}, c.asStranger())...).CombinedOutput()
-		assert.NotEqual(c.t, nil, err, string(out))
-		return strings.Contains(string(out), "user name is empty")
-	})
+	out, err := output(c.etcdctlCommand(append(c.asStranger(), "get", "/key")...))
+	assert.T(c.t, err != nil && strings.Contains(err.Error(), "user name is empty"), out, err)
 }
 
 // scrape returns the metrics of a pod, which it reads as a PodMonitor says.
@@ -263,5 +286,5 @@ func (c *pods) scrape(monitor string, p *pod) string {
 		args = append(args, "--cert", c.secretFile(tls.Cert.Secret), "--key", c.secretFile(tls.KeySecret))
 	}
 	url := fmt.Sprintf("%s://%s:%d/metrics", cmp.Or(e.Scheme, "http"), host, p.container.port(e.Port))
-	return c.eventually(func() *exec.Cmd { return c.asClient(append(args, url)...) })
+	return c.succeedsInTime(func() *exec.Cmd { return c.asClient(append(args, url)...) })
 }

@@ -364,49 +364,69 @@ func (c *pods) await(p *testcluster.Process, condition string, done func() bool)
 	assert.Equal(c.t, nil, p.Await(ctx, condition, done))
 }
 
-// eventually runs a command until it succeeds, and returns its output. Programs have time limits,
-// which a busy machine can exceed.
-func (c *pods) eventually(command func() *exec.Cmd) string {
-	c.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		var errs strings.Builder
-		cmd := command()
-		cmd.Stderr = &errs
-		out, err := cmd.Output()
-		if err == nil {
-			return string(out)
-		}
-		assert.T(c.t, time.Now().Before(end), cmd.Args, err, string(out), errs.String())
+// output runs a command, and returns its output. An error quotes all that the command has printed.
+func output(cmd *exec.Cmd) (string, error) {
+	p, err := testcluster.Start(cmd.Path, cmd)
+	if err != nil {
+		return "", err
 	}
+	select {
+	case <-p.Ended():
+	case <-time.After(patience):
+		killContainer(p)
+	}
+	if !cmd.ProcessState.Success() {
+		err = fmt.Errorf("%q: %v\n%s%s", cmd.Args, cmd.ProcessState, p.Stdout, p.Stderr)
+	}
+	return p.Stdout.String(), err
 }
 
-// passes asks a probe of a pod once. Like the kubelet, it has no certificate and checks none.
-func (c *pods) passes(p *pod, probe probe) bool {
+// succeeds runs a command once, and returns its output.
+func (c *pods) succeeds(cmd *exec.Cmd) string {
+	c.t.Helper()
+	out, err := output(cmd)
+	assert.T(c.t, err == nil, err)
+	return out
+}
+
+// succeedsInTime is succeeds for a command that depends on one of Doozer's fixed time limits.
+func (c *pods) succeedsInTime(command func() *exec.Cmd) (out string) {
+	c.t.Helper()
+	err := testcluster.RepeatIfStalled(func() (err error) {
+		out, err = output(command())
+		return err
+	})
+	assert.T(c.t, err == nil, err)
+	return out
+}
+
+// probeCommand returns the command that asks a probe of a pod. Like the kubelet, it has no
+// certificate and checks none.
+func (c *pods) probeCommand(p *pod, probe probe) *exec.Cmd {
 	if len(probe.Exec.Command) > 0 {
-		return c.inPod(p, probe.Exec.Command...).Run() == nil
+		return c.inPod(p, probe.Exec.Command...)
 	}
 	get := probe.HTTPGet
 	url := fmt.Sprintf("%s://%s:%d%s", get.Scheme, p.addr, p.container.port(get.Port), get.Path)
-	return c.asClient("curl", "-sfk", "-m", "30", url).Run() == nil
+	return c.asClient("curl", "-sSfk", "-m", "60", url)
 }
 
-// isAlive asks the liveness probe of a pod. Kubernetes ends a pod after three failures in a row.
-func (c *pods) isAlive(p *pod) bool {
-	for range 3 {
-		if c.passes(p, p.container.LivenessProbe) {
-			return true
-		}
-	}
-	return false
+// passes asks a probe of a pod once.
+func (c *pods) passes(p *pod, probe probe) bool { return c.probeCommand(p, probe).Run() == nil }
+
+// awaitAlive waits until the liveness probe of a pod passes.
+func (c *pods) awaitAlive(p *pod) {
+	c.t.Helper()
+	c.await(p.Process, "its pod is alive", func() bool { return c.passes(p, p.container.LivenessProbe) })
 }
 
 // ready waits until pods are ready. Once a pod is alive, it has to stay so.
 func (c *pods) ready(all ...*pod) {
 	c.t.Helper()
 	for _, p := range all {
-		c.await(p.Process, "its pod is alive", func() bool { return c.isAlive(p) })
+		c.awaitAlive(p)
 		c.await(p.Process, "its pod is ready", func() bool {
-			assert.T(c.t, c.isAlive(p), p.name)
+			c.succeedsInTime(func() *exec.Cmd { return c.probeCommand(p, p.container.LivenessProbe) })
 			return c.passes(p, p.container.ReadinessProbe)
 		})
 	}

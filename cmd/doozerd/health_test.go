@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"slices"
@@ -8,18 +9,21 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 func TestHealthCheck(t *testing.T) {
-	const addr = "127.0.0.9:1"
+	addr := fmt.Sprint("test-", os.Getpid(), ":1") // only a name. Another run of this test has another one
 	ask := func(want string) {
 		t.Helper()
-		err := askAlive(t.Context(), addr)
-		if want == "" {
-			assert.Equal(t, nil, err)
-			return
-		}
-		assert.T(t, err != nil && err.Error() == want, err)
+		assert.Equal(t, nil, testcluster.RepeatIfStalled(func() error { // healthTimeout is fixed
+			err := askAlive(t.Context(), addr)
+			if err == nil && want == "" || err != nil && err.Error() == want {
+				return nil
+			}
+			return fmt.Errorf("got %q, want %q", fmt.Sprint(err), want)
+		}))
 	}
 
 	h := openHealth(addr, slog.New(slog.DiscardHandler))

@@ -64,7 +64,9 @@ func (o *options) run(t *testing.T, fixed uint64, test func(t *testing.T, seed u
 	for seed := range fixed {
 		one(seed)
 	}
-	for end := time.Now().Add(o.freshTime()); time.Now().Before(end); {
+	end := time.Now().Add(o.freshTime())
+	one(rand.Uint64()) // even if a stall has used up the time
+	for time.Now().Before(end) {
 		one(rand.Uint64())
 	}
 }

@@ -12,10 +12,12 @@ import (
 func TestRun(t *testing.T) {
 	o := &options{simtime: 200 * time.Millisecond}
 	var seeds []uint64
+	begun := time.Now()
 	o.run(t, 3, func(t *testing.T, seed uint64) {
 		seeds = append(seeds, seed)
 		time.Sleep(time.Millisecond)
 	})
+	assert.T(t, time.Since(begun) >= o.simtime)
 	assert.Equal(t, []uint64{0, 1, 2}, seeds[:3])
 	assert.T(t, len(seeds) > 3, seeds)
 	fresh := map[uint64]bool{}

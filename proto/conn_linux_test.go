@@ -9,11 +9,12 @@ import (
 )
 
 func TestRoundTrip(t *testing.T) {
+	begun := time.Now()
 	a, b := tcpPair(t)
 	defer b.Close()
 	c := NewConn(a, ConnConfig{})
 	took := c.RoundTrip()
-	assert.T(t, took > 0 && took < time.Second, took)
+	assert.T(t, took > 0 && took <= time.Since(begun), took) // the kernel has measured the handshake
 	c.Close()
 	assert.Equal(t, time.Duration(0), c.RoundTrip())
 

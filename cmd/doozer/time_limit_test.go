@@ -20,7 +20,7 @@ import (
 // These tests run in virtual time. There a time limit passes only when doozer has nothing left to
 // do but wait, so each test knows the step in which it passes.
 
-const virtualAddr = "127.0.0.1:8046"
+const virtualAddr = "10.0.0.1:8046"
 
 // outcome is how a run of doozer has ended.
 type outcome struct {
@@ -31,15 +31,21 @@ type outcome struct {
 
 // runInNetwork runs doozer with the patience that users get. Its standard input never ends.
 func runInNetwork(network *memnet.Network, args ...string) outcome {
+	_, o := outputInNetwork(network, args...)
+	return o
+}
+
+// outputInNetwork is runInNetwork, and also returns the standard output.
+func outputInNetwork(network *memnet.Network, args ...string) (string, outcome) {
 	in, silent := io.Pipe()
 	defer silent.Close()
-	var stderr strings.Builder
-	inv := newInvocation(in, io.Discard, &stderr)
+	var stdout, stderr strings.Builder
+	inv := newInvocation(in, &stdout, &stderr)
 	inv.dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 
 	begun := time.Now()
 	status, _ := inv.run(append([]string{"-a", virtualAddr}, args...))
-	return outcome{status, stderr.String(), time.Since(begun).Round(100 * time.Millisecond)}
+	return stdout.String(), outcome{status, stderr.String(), time.Since(begun).Round(100 * time.Millisecond)}
 }
 
 // serveInNetwork returns a new network with a node, whose file /a has revision 1.
@@ -54,16 +60,19 @@ func serveInNetwork(t *testing.T) (*memnet.Network, *loner) {
 	return network, n
 }
 
-// eachInVirtualTime calls test for each command line, in a subtest.
-func eachInVirtualTime(t *testing.T, lines []string, test func(t *testing.T, args []string)) {
+func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	// The first use of signals starts goroutines that never end. They must not belong to a bubble.
 	unused := make(chan os.Signal, 1)
 	signal.Notify(unused, os.Interrupt)
 	signal.Stop(unused)
+	synctest.Test(t, test)
+}
 
+// eachInVirtualTime calls test for each command line, in a subtest.
+func eachInVirtualTime(t *testing.T, lines []string, test func(t *testing.T, args []string)) {
 	for _, line := range lines {
 		t.Run(line, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, strings.Fields(line)) })
+			inVirtualTime(t, func(t *testing.T) { test(t, strings.Fields(line)) })
 		})
 	}
 }
@@ -96,6 +105,25 @@ func TestTimeLimitWithoutBackup(t *testing.T) {
 			assert.Equal(t, outcome{int(proto.Response_NOENT), want, took}, runInNetwork(network, args...))
 		})
 	}
+}
+
+// bench deletes its files after the time limit has passed.
+func TestTimeLimitOfBench(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		before, _ := c.run("rev")
+		out, o := c.run("-t", "30ms", "bench", "-count", "1000000")
+		assert.Equal(t, "", out)
+		assert.Equal(t, exitLate, o.Status)
+		assert.Equal(t, "doozer: the time limit passed\n", o.Stderr)
+
+		out, _ = c.run("-t", "1", "wait", "-r", strings.TrimSpace(before), "/bench*/*")
+		assertMatches(t, out, `^/bench-\S+ \d+ set 100$`)
+
+		out, o = c.run("find", "/bench*/**")
+		assert.Equal(t, "", out)
+		assert.Equal(t, outcome{}, o)
+	})
 }
 
 func TestTimeLimitWithoutQuorum(t *testing.T) {

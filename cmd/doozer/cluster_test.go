@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/access"
 )
@@ -105,9 +106,12 @@ func signalNode(ts *testscript.TestScript, _ bool, args []string) {
 
 // startNode starts a doozerd with the script's secrets, and waits until it serves.
 func startNode(ctx context.Context, ts *testscript.TestScript, name string, flags ...string) *testcluster.Node {
+	// The address stays reserved, so that no node of another script answers for a killed one.
+	addrs, err := freeaddr.Reserve("127.0.0.1")
+	ts.Check(err)
 	// Nodes close a link that is silent for 20 times -fill. That must outlast a stall of the
 	// machine.
-	usual := []string{"-l", "127.0.0.1:0", "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
+	usual := []string{"-l", addrs[0], "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
 	cmd := exec.Command("doozerd", append(usual, flags...)...)
 	cmd.Env = append(os.Environ(), access.RWVariable+"="+ts.Getenv(access.RWVariable),
 		access.ROVariable+"="+ts.Getenv(access.ROVariable))

@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -53,7 +52,7 @@ func testReaps(t *testing.T, status int, prefix []string, args ...string) {
 	ctx, cancel := context.WithTimeout(t.Context(), awaitLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir, cmd.WaitDelay = t.TempDir(), time.Second
+	cmd.Dir, cmd.WaitDelay = t.TempDir(), awaitLimit
 	cmd.Env = append(os.Environ(), "DOOZER_URI="+serveSessions(t))
 	out, _ := cmd.CombinedOutput() // ProcessState tells
 	assert.Equal(t, "clean\n", string(out))

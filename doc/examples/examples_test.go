@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,17 +13,32 @@ import (
 
 func TestNameService(t *testing.T) {
 	t.Parallel()
-	newShell(t).follow("nameservice/transcript.txt")
+	s := newShell(t)
+	s.alsoAwaited = []string{"./bin/doozer find '/services/www/*'"}
+	s.follow("nameservice/transcript.txt")
 }
+
+const countCandidates = "./bin/doozer find '/db/master/*' | wc -l"
 
 func TestMaster(t *testing.T) {
 	t.Parallel()
-	newShell(t).follow("master/transcript.txt")
+	s := newShell(t)
+	s.alsoAwaited = []string{countCandidates}
+	s.follow("master/transcript.txt")
 }
 
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
-	newShell(t).follow("../try.md")
+	s := newShell(t)
+	all := steps(readFile(t, "../try.md"))
+	members := slices.IndexFunc(all, func(st step) bool { return st.command == "./bin/doozer members" })
+	assert.T(t, members >= 0, all)
+	for _, st := range all {
+		if strings.HasPrefix(st.command, "sleep ") { // the page sleeps until all nodes are members
+			st = all[members]
+		}
+		s.do(st)
+	}
 }
 
 func TestShell(t *testing.T) {
@@ -41,6 +57,7 @@ func TestPage(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.startNode()
+	s.alsoAwaited = []string{countCandidates}
 	s.follow("README.md")
 }
 
@@ -55,6 +72,7 @@ func TestSessions(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.startNode()
+	s.useLongLease()
 	s.follow("../sessions.md")
 }
 
@@ -67,6 +85,8 @@ func TestHealthChecks(t *testing.T) {
 	path := filepath.Join(s.dir, "health-checks.md")
 	assert.Equal(t, nil, os.WriteFile(path, []byte(section), 0o600))
 	s.startNode()
+	s.useLongLease()
+	s.alsoAwaited = []string{"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a"}
 	s.follow(path)
 }
 

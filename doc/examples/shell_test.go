@@ -42,6 +42,8 @@ type shell struct {
 	in   *os.File
 	out  *bufio.Reader
 	revs numbers
+
+	alsoAwaited []string // the commands of a page that read files which background processes write
 }
 
 func newShell(t *testing.T) *shell {

@@ -2,16 +2,23 @@ package examples
 
 import (
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/bmizerany/assert"
 )
 
-// readOnly matches commands that change nothing. They are repeated until they show the expected
-// output.
-var readOnly = regexp.MustCompile(`^(\./bin/doozer (find |walk |get |members$)|cat |tail |grep )`)
+// awaited matches the commands that show the progress of background processes: they read a log, or
+// wait for nodes to join.
+var awaited = regexp.MustCompile(`^(cat|tail|grep) .*\.log\b|^\./bin/doozer (members|find '/ctl/node/\*/writable')$`)
 
-// do types a command, and compares its output.
+// awaits reports whether a command shows the progress of background processes.
+func (s *shell) awaits(command string) bool {
+	return awaited.MatchString(command) || slices.Contains(s.alsoAwaited, command)
+}
+
+// do types a command, and compares its output. It polls only for background processes: any other
+// read has to show all earlier writes at once.
 func (s *shell) do(st step) {
 	s.t.Helper()
 	line := s.revs.typed(s.here(st.command))
@@ -20,7 +27,7 @@ func (s *shell) do(st step) {
 		if err == nil {
 			return
 		}
-		if !readOnly.MatchString(line) || time.Now().After(end) {
+		if !s.awaits(st.command) || time.Now().After(end) {
 			s.t.Fatalf("$ %s\n%v", line, err)
 		}
 	}
@@ -36,6 +43,13 @@ func (s *shell) startNode() {
 	} {
 		s.do(st)
 	}
+}
+
+// useLongLease sets a session lease that outlasts a stall of the machine. It is for pages that do
+// not wait for a lease to pass.
+func (s *shell) useLongLease() {
+	s.t.Helper()
+	s.do(step{command: "./bin/doozer put /ctl/lease 1m >/dev/null"})
 }
 
 // follow types all commands of a page.

@@ -1,13 +1,16 @@
 package bootstrap
 
 import (
+	"context"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -20,51 +23,54 @@ import (
 // node offered, and for later ones of the same cluster. Meanwhile the node may have got another
 // tree. The founder does not continue from that.
 func TestFounderTakesWhatWasOffered(t *testing.T) {
-	members := foundersOf("A", "B")
-	st := foundAt(t, 1000, members).Store
-	set(t, st, "/user", "older")
-	older := copyOf(t, st)
-	set(t, st, "/user", "offered")
-	offered := copyOf(t, st)
-	set(t, st, "/user", "later")
-	successor := continueAt(t, offered.View(), 1_000_000, members).Store
-	mark(t, successor)
+	synctest.Test(t, func(t *testing.T) {
+		ctx := netenv.With(t.Context(), new(memnet.Network))
+		members := foundersOf("A", "B")
+		st := foundAt(t, 1000, members).Store
+		set(t, st, "/user", "older")
+		older := copyOf(t, st)
+		set(t, st, "/user", "offered")
+		offered := copyOf(t, st)
+		set(t, st, "/user", "later")
+		successor := continueAt(t, offered.View(), 1_000_000, members).Store
+		mark(t, successor)
 
-	for name, c := range map[string]struct {
-		sent *store.Store
-		want string // the value in the tree of the recovered cluster; "": there is none
-	}{
-		"the same state":                     {offered, "offered"},
-		"a later one":                        {st, "later"},
-		"an older one":                       {older, ""},
-		"that of a successor":                {successor, ""},
-		"that of another cluster, and later": {foundAt(t, 2_000_000, members).Store, ""},
-	} {
-		for _, own := range []bool{true, false} { // whether the founder itself offered the state
-			founder, source := newSeeker("A"), newSeeker("B")
-			round := []seedReply{founder.ownReply("a:1"), source.ownReply(source.serve(t))}
-			from := round[1]
-			if own {
-				from, source = round[0], founder
-			}
+		for name, c := range map[string]struct {
+			sent *store.Store
+			want string // the value in the tree of the recovered cluster; "": there is none
+		}{
+			"the same state":                     {offered, "offered"},
+			"a later one":                        {st, "later"},
+			"an older one":                       {older, ""},
+			"that of a successor":                {successor, ""},
+			"that of another cluster, and later": {foundAt(t, 2_000_000, members).Store, ""},
+		} {
+			for _, own := range []bool{true, false} { // whether the founder itself offered the state
+				founder, source := newSeeker("A"), newSeeker("B")
+				round := []seedReply{founder.ownReply("a:1"), source.ownReply(source.serve(ctx, t))}
+				from := round[1]
+				if own {
+					from, source = round[0], founder
+				}
 
-			founder.reader.current, source.reader.current = &offer{tree: older}, &offer{tree: c.sent}
-			source.offered.Store(c.sent)
-			next := &recovery.RecoveredCluster{
-				From:    recovery.Reply{Addr: from.Addr, ID: from.ID, State: recovery.StateOf(offered.View())},
-				Members: map[string]string{"A": round[0].ID, "B": round[1].ID},
-			}
+				founder.reader.current, source.reader.current = &offer{tree: older}, &offer{tree: c.sent}
+				source.offered.Store(c.sent)
+				next := &recovery.RecoveredCluster{
+					From:    recovery.Reply{Addr: from.Addr, ID: from.ID, State: recovery.StateOf(offered.View())},
+					Members: map[string]string{"A": round[0].ID, "B": round[1].ID},
+				}
 
-			o, err := founder.continueCluster(t.Context(), next, round)
-			if c.want == "" {
-				assert.T(t, err != nil && strings.Contains(err.Error(), "offers another state than it did"), name, own,
-					err)
-				continue
+				o, err := founder.continueCluster(ctx, next, round)
+				if c.want == "" {
+					assert.T(t, err != nil && strings.Contains(err.Error(), "offers another state than it did"),
+						name, own, err)
+					continue
+				}
+				assert.Equal(t, nil, err, name, own)
+				assert.Equal(t, c.want, valueOf(o.Store.View(), "/user"), name, own)
 			}
-			assert.Equal(t, nil, err, name, own)
-			assert.Equal(t, c.want, valueOf(o.Store.View(), "/user"), name, own)
 		}
-	}
+	})
 }
 
 // copyOf returns a copy of a tree that does not change with it.
@@ -95,17 +101,18 @@ func newSeeker(journal string) *seeker {
 	return s
 }
 
-// serve lets a node answer others until the test ends, and returns its address.
-func (s *seeker) serve(t *testing.T) string {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+// serve lets a node answer others on the network of ctx until the test ends. It returns its address.
+func (s *seeker) serve(ctx context.Context, t *testing.T) string {
+	l, err := netenv.Listen(ctx, "127.0.0.1:0")
 	must(t, err)
+	handoff := proto.NewHandoffListener(l)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.answerOthers(t.Context(), proto.NewHandoffListener(l))
+		s.answerOthers(ctx, handoff)
 	}()
 	t.Cleanup(func() {
-		l.Close()
+		handoff.Close()
 		<-ended
 	})
 	return l.Addr().String()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/ctl"
 	doozerd "github.com/ha/doozer/peer"
 	"github.com/ha/doozer/store"
 )
@@ -53,8 +54,11 @@ func testOutlivesCluster(t *testing.T, unsaved int) {
 	assert.Equal(t, cfg.Restore.FromID+" "+strconv.FormatInt(upTo, 10), fileValue(next, "/ctl/origin"))
 	assert.NotEqual(t, cfg.Restore.FromID, fileValue(next, "/ctl/id"))
 
-	_, err = w.Next()
-	assert.T(t, errors.Is(err, ErrTooLate), err)
+	ev, err := w.Next()
+	for err == nil && ev.Path == ctl.NodeFile(old.ID, ctl.Applied) && ev.Rev < cfg.Restore.Rev {
+		ev, err = w.Next() // the old node has run for long enough to write its pulse
+	}
+	assert.T(t, errors.Is(err, ErrTooLate), ev, err)
 	err = <-waited
 	assert.T(t, errors.Is(err, ErrTooLate), err)
 	expectPastReads(t, c, memory)

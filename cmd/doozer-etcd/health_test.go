@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -30,12 +29,9 @@ func TestHealth(t *testing.T) {
 		"/livez/serializable_read":            "ok\n",
 		"/health":                             `{"health":"true","reason":""}` + "\n",
 	} {
-		assert.Equal(t, nil, testcluster.RepeatIfStalled(func() error { // healthWithin is fixed
-			if code, text := getText(t, "http://"+addr+path); code != http.StatusOK || text != want {
-				return fmt.Errorf("%s: got %d %q, want 200 %q", path, code, text, want)
-			}
-			return nil
-		}))
+		code, text := getText(t, "http://"+addr+path)
+		assert.Equal(t, http.StatusOK, code, path)
+		assert.Equal(t, want, text, path)
 	}
 	code, _ := getText(t, "http://"+addr+"/readyz/none")
 	assert.Equal(t, http.StatusNotFound, code)
@@ -98,13 +94,8 @@ func TestHealthAfterLoss(t *testing.T) {
 	node.Kill()
 	code, _ := getText(t, "http://"+addr+"/livez")
 	assert.Equal(t, http.StatusOK, code)
-	assert.Equal(t, nil, testcluster.RepeatIfStalled(func() error { // a dial has to end within healthWithin
-		code, answer := getJSON(t, "http://"+addr+"/health")
-		assert.Equal(t, http.StatusServiceUnavailable, code)
-		assert.Equal(t, "false", answer["health"])
-		if !strings.Contains(answer["reason"].(string), "refused") {
-			return fmt.Errorf("the reason lacks the refusal: %v", answer)
-		}
-		return nil
-	}))
+	code, answer := getJSON(t, "http://"+addr+"/health")
+	assert.Equal(t, http.StatusServiceUnavailable, code)
+	assert.Equal(t, "false", answer["health"])
+	assert.T(t, strings.Contains(answer["reason"].(string), "refused"), answer)
 }

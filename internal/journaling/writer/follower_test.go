@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
@@ -52,10 +53,16 @@ func (h told) next(t *testing.T, text string) slog.Record {
 // following has a follower follow a node into a new folder, until the test ends.
 func following(t *testing.T, addr string, log slog.Handler) *follower {
 	t.Helper()
+	return followingWith(t, client.Config{}, addr, log)
+}
+
+// followingWith is following with other settings of the client.
+func followingWith(t *testing.T, dialing client.Config, addr string, log slog.Handler) *follower {
+	t.Helper()
 	dir := t.TempDir()
 	j, err := journal.Open(dir, journal.Config{Log: slog.New(log)})
 	assert.Equal(t, nil, err)
-	cfg := &Config{Dir: dir, Addr: addr, Log: slog.New(log)}
+	cfg := &Config{Dir: dir, Addr: addr, Client: dialing, Log: slog.New(log)}
 	f, err := newFollower(cfg, j)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, f.dial(t.Context(), cfg))

@@ -3,16 +3,22 @@ package writer
 import (
 	"context"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
 
 // recordedService is a ServiceManager that keeps its messages.
@@ -47,39 +53,37 @@ func TestTellsServiceManager(t *testing.T) {
 }
 
 // TestStatusWithoutAnswer: the status file stays up to date while the cluster does not answer.
-func TestStatusWithoutAnswer(t *testing.T) {
-	t.Parallel()
-	n, addr, end, err := fakenode.Serve()
+func TestStatusWithoutAnswer(t *testing.T) { synctest.Test(t, testStatusWithoutAnswer) }
+
+func testStatusWithoutAnswer(t *testing.T) {
+	network := new(memnet.Network)
+	l, err := network.Listen("127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	st, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st})
 	assert.Equal(t, nil, err)
 	defer end()
 
-	f := following(t, addr, slog.DiscardHandler)
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
+	f := followingWith(t, client.Config{DialContext: dial}, l.Addr().String(), slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(t.Context())
 	var publishing sync.WaitGroup
 	publishing.Go(func() { f.publishStatus(ctx, nil) })
 	defer publishing.Wait()
 	defer cancel()
 
-	file := filepath.Join(f.dir, status.FileName)
-	written := func() time.Time {
-		info, err := os.Stat(file)
-		if err != nil {
-			return time.Time{}
-		}
-		return info.ModTime()
-	}
-
-	for written().IsZero() {
-		time.Sleep(time.Millisecond)
-	}
+	time.Sleep(statusEvery / 2) // the file has been written, and the test looks between two writes
 	silent := make(chan struct{})
 	defer close(silent)
-
 	n.DoLater(func() { <-silent })
-	times := make(map[time.Time]bool)
-	for f.state.get(time.Now()).Errors[status.Cluster] == "" {
-		times[written()] = true
-		time.Sleep(time.Millisecond)
+
+	// The next poll begins within statusEvery, and hangs for pollTimeout.
+	for range pollTimeout / statusEvery {
+		assert.Equal(t, nil, os.Remove(filepath.Join(f.dir, status.FileName)))
+		time.Sleep(statusEvery)
 	}
-	assert.T(t, len(times) > 2, len(times))
+	assert.Equal(t, "", f.state.get(time.Now()).Errors[status.Cluster])
+	time.Sleep(2 * statusEvery)
+	assert.NotEqual(t, "", f.state.get(time.Now()).Errors[status.Cluster])
 }

@@ -18,7 +18,7 @@ import (
 // TestHealth checks the answers of etcd 3.5.11 and later, while the cluster answers.
 func TestHealth(t *testing.T) {
 	t.Parallel()
-	addr := startServer(t, startNode(t))
+	addr, _ := startWith(t, startNode(t), &options{dir: "/etcd", healthWithin: patience})
 	for path, want := range map[string]string{
 		"/livez":                              "ok\n",
 		"/readyz":                             "ok\n",
@@ -94,8 +94,14 @@ func TestHealthAfterLoss(t *testing.T) {
 	node.Kill()
 	code, _ := getText(t, "http://"+addr+"/livez")
 	assert.Equal(t, http.StatusOK, code)
-	code, answer := getJSON(t, "http://"+addr+"/health")
-	assert.Equal(t, http.StatusServiceUnavailable, code)
-	assert.Equal(t, "false", answer["health"])
-	assert.T(t, strings.Contains(answer["reason"].(string), "refused"), answer)
+
+	// Each answer must be "false". It names the cause once the server has dialed the node again.
+	ctx := patientContext(t)
+	for reason := ""; !strings.Contains(reason, "refused"); {
+		assert.Equal(t, nil, ctx.Err(), reason)
+		code, answer := getJSON(t, "http://"+addr+"/health")
+		assert.Equal(t, http.StatusServiceUnavailable, code)
+		assert.Equal(t, "false", answer["health"])
+		reason = answer["reason"].(string)
+	}
 }

@@ -106,6 +106,7 @@ type options struct {
 	usersOnly, version         bool
 	progressEvery              time.Duration
 	maxOps                     int
+	healthWithin               time.Duration // 0: the default. Only tests set it
 
 	// Those of a server that a node has started.
 	parent    *parent // nil for all others

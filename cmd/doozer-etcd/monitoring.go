@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -47,7 +48,7 @@ func (s *server) newMetrics() *metrics {
 
 	ofCluster := func(name, help string, ask func(context.Context) (int64, error)) {
 		opts := prometheus.GaugeOpts{Name: "doozer_etcd_" + name, Help: help + "; -1 if the cluster does not answer."}
-		registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return askCluster(ask) }))
+		registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return s.askCluster(ask) }))
 	}
 	ofCluster("leases", "Leases of all clients of the cluster", s.countLeases)
 	ofCluster("cluster_revision", "The revision of the cluster",
@@ -90,8 +91,8 @@ func (s *server) countLeases(ctx context.Context) (int64, error) {
 }
 
 // askCluster returns a number from the cluster, or -1.
-func askCluster(ask func(context.Context) (int64, error)) float64 {
-	ctx, cancel := context.WithTimeout(context.Background(), healthWithin/2)
+func (s *server) askCluster(ask func(context.Context) (int64, error)) float64 {
+	ctx, cancel := context.WithTimeout(context.Background(), s.healthWithin()/2)
 	defer cancel()
 	n, err := ask(ctx)
 	if err != nil {
@@ -117,8 +118,8 @@ func (s *server) serveMetrics(ctx context.Context) error {
 	return nil
 }
 
-// healthWithin is how long a check of the cluster may take.
-const healthWithin = 5 * time.Second
+// healthWithin returns how long a check of the cluster may take.
+func (s *server) healthWithin() time.Duration { return cmp.Or(s.opt.healthWithin, 5*time.Second) }
 
 // healthCheck is one of the checks that etcd has at /readyz and /livez.
 type healthCheck struct {
@@ -139,12 +140,12 @@ func (s *server) addHealth(mux *http.ServeMux) {
 
 	always := func(context.Context) error { return nil }
 	local, majority := healthCheck{"serializable_read", read(client.Local())}, healthCheck{"linearizable_read", read()}
-	addChecks(mux, "/livez", false, local)
-	addChecks(mux, "/readyz", true, local, majority,
+	s.addChecks(mux, "/livez", false, local)
+	s.addChecks(mux, "/readyz", true, local, majority,
 		healthCheck{"data_corruption", always}, healthCheck{"non_learner", always})
 
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), healthWithin)
+		ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
 		defer cancel()
 		check := majority
 		if r.URL.Query().Get("serializable") == "true" { // one node is enough
@@ -162,25 +163,25 @@ func (s *server) addHealth(mux *http.ServeMux) {
 // addChecks answers the result of all checks at a path, and that of each one below it. If they need
 // not succeed, the answer at the path is always "ok", and only shows them if the client asks for
 // details.
-func addChecks(mux *http.ServeMux, path string, must bool, checks ...healthCheck) {
+func (s *server) addChecks(mux *http.ServeMux, path string, must bool, checks ...healthCheck) {
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 		shown := checks
 		if !must && !r.URL.Query().Has("verbose") {
 			shown = nil
 		}
-		answerChecks(w, r, must, shown)
+		s.answerChecks(w, r, must, shown)
 	})
 	for _, check := range checks {
 		mux.HandleFunc("GET "+path+"/"+check.name, func(w http.ResponseWriter, r *http.Request) {
-			answerChecks(w, r, true, []healthCheck{check})
+			s.answerChecks(w, r, true, []healthCheck{check})
 		})
 	}
 }
 
 // answerChecks runs those checks that a request does not exclude, and answers "ok". If one fails
 // that must succeed, it answers the results.
-func answerChecks(w http.ResponseWriter, r *http.Request, must bool, checks []healthCheck) {
-	ctx, cancel := context.WithTimeout(r.Context(), healthWithin)
+func (s *server) answerChecks(w http.ResponseWriter, r *http.Request, must bool, checks []healthCheck) {
+	ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
 	defer cancel()
 	query, results, failed := r.URL.Query(), "", false
 	for _, check := range checks {

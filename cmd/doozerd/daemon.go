@@ -42,7 +42,7 @@ type daemon struct {
 
 // runNode runs the node, its web page, and everything that reports its state.
 func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
-	liveness := openHealth(opt.peer.Addr, log)
+	liveness := openHealth(opt.peer.Addr, healthTimeout, log)
 	defer liveness.close()
 	awaitPorts(ctx, opt, log)
 	begun, err := prepareNode(opt, log)

@@ -28,8 +28,9 @@ const (
 // healthChecks answers "doozerd -alive" on a socket of its own, with the answers of /livez. So a
 // check needs no port, certificate or secret, and works without the web page.
 type healthChecks struct {
-	l    net.Listener // nil: this system has no such sockets
-	node atomic.Pointer[statusAsker]
+	l      net.Listener  // nil: this system has no such sockets
+	within time.Duration // for the node's answer
+	node   atomic.Pointer[statusAsker]
 }
 
 // statusAsker is a node that can be asked for its status.
@@ -54,9 +55,9 @@ func healthSocket(pid int, addr string) string {
 }
 
 // openHealth begins to answer health checks. Until watchNode is called, the node waits for its
-// cluster, and counts as alive.
-func openHealth(addr string, log *slog.Logger) *healthChecks {
-	h := new(healthChecks)
+// cluster, and counts as alive. Afterwards it has to answer within the given time.
+func openHealth(addr string, within time.Duration, log *slog.Logger) *healthChecks {
+	h := &healthChecks{within: within}
 	prefix, err := healthSockets()
 	if err == nil {
 		h.l, err = net.Listen("unix", prefix+healthSocket(os.Getpid(), addr))
@@ -93,8 +94,9 @@ func (h *healthChecks) serve() {
 			time.Sleep(100 * time.Millisecond) // too many open files, which may pass
 			continue
 		}
-		_ = conn.SetDeadline(time.Now().Add(2 * healthTimeout))
-		_, _ = io.WriteString(conn, h.checkNode()) // the check may have given up
+		answer := h.checkNode()
+		_ = conn.SetDeadline(time.Now().Add(h.within))
+		_, _ = io.WriteString(conn, answer) // the check may have given up
 		conn.Close()
 	}
 }
@@ -106,7 +108,7 @@ func (h *healthChecks) checkNode() string {
 	if node == nil {
 		return aliveAnswer
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), h.within)
 	defer cancel()
 	if _, err := (*node).Status(ctx); err != nil && !errors.Is(err, server.ErrReadonly) {
 		return err.Error()
@@ -116,8 +118,8 @@ func (h *healthChecks) checkNode() string {
 
 // askAlive asks the node that runs on this machine, or in this container. Of several it asks those
 // whose -l is addr, or all if there is none. It returns nil if there is a node, and all that it
-// asked are alive.
-func askAlive(ctx context.Context, addr string) error {
+// asked are alive. within is the time that the nodes have given to openHealth.
+func askAlive(ctx context.Context, addr string, within time.Duration) error {
 	names, err := listHealthSockets()
 	if err != nil {
 		return err
@@ -128,7 +130,7 @@ func askAlive(ctx context.Context, addr string) error {
 
 	alive := 0
 	for _, name := range names {
-		err := askSocket(ctx, name)
+		err := askSocket(ctx, name, within)
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			continue // it has just ended
 		}
@@ -173,8 +175,8 @@ func healthSocketsOf(names []string, addr string) []string {
 }
 
 // askSocket asks one node.
-func askSocket(ctx context.Context, name string) error {
-	deadline := time.Now().Add(3 * healthTimeout)
+func askSocket(ctx context.Context, name string, within time.Duration) error {
+	deadline := time.Now().Add(3 * within)
 	conn, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "unix", name)
 	if err != nil {
 		return err

@@ -1,46 +1,56 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/proto"
 )
 
 func TestHealthCheck(t *testing.T) {
 	addr := fmt.Sprint("test-", os.Getpid(), ":1") // only a name. Another run of this test has another one
-	ask := func(want string) {
-		t.Helper()
-		assert.Equal(t, nil, testcluster.RepeatIfStalled(func() error { // healthTimeout is fixed
-			err := askAlive(t.Context(), addr)
-			if err == nil && want == "" || err != nil && err.Error() == want {
-				return nil
-			}
-			return fmt.Errorf("got %q, want %q", fmt.Sprint(err), want)
-		}))
-	}
+	ask := func() error { return askAlive(t.Context(), addr, time.Minute) }
 
-	h := openHealth(addr, slog.New(slog.DiscardHandler))
+	h := openHealth(addr, time.Minute, slog.New(slog.DiscardHandler))
 	defer h.close()
-	ask("") // it waits for its cluster
+	assert.Equal(t, nil, ask()) // it waits for its cluster
 	h.watchNode(sick{})
-	ask("")
+	assert.Equal(t, nil, ask())
 	h.watchNode(sick{ended: true}) // it gives up its cluster, and forgetNode follows
-	ask("")
-	h.watchNode(sick{hangs: true})
-	ask("not alive: context deadline exceeded")
+	assert.Equal(t, nil, ask())
+	h.watchNode(timedOut{})
+	assert.Equal(t, "not alive: context deadline exceeded", fmt.Sprint(ask()))
+
 	h.close()
 	names, err := listHealthSockets()
 	assert.Equal(t, nil, err)
 	assert.T(t, !slices.ContainsFunc(names, func(name string) bool {
 		return strings.HasSuffix(name, healthSocket(os.Getpid(), addr))
 	}), names)
+}
+
+// timedOut is a node whose time to answer has passed.
+type timedOut struct{}
+
+func (timedOut) Status(context.Context) (*proto.Status, error) { return nil, context.DeadlineExceeded }
+
+func TestHealthCheckOfHangingNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &healthChecks{within: healthTimeout}
+		h.watchNode(sick{hangs: true})
+		begun := time.Now()
+		assert.Equal(t, "context deadline exceeded", h.checkNode())
+		assert.Equal(t, healthTimeout, time.Since(begun))
+	})
 }
 
 // The variable of the image says which node is asked, as it says where that node listens.

@@ -51,7 +51,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stdout, "doozerd", version.Long())
 		return 0
 	case opt.alive:
-		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr))
+		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr, healthTimeout))
 	case opt.unitFile != "":
 		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile))
 	case opt.restoreJournal != "":

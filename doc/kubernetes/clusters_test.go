@@ -12,7 +12,6 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
@@ -60,10 +59,8 @@ func testPodsOfManifests(k *tools) {
 	all = append(all, c.begin(nodes, 3), c.begin(nodes, 4))
 	c.ready(all[3:]...)
 	c.keeps(3)
-	for _, command := range c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add (.*))`) {
-		c.changeMembers(all[0], command[1], func(list string) bool {
-			return strings.Contains(list, "\n"+command[2]+" ")
-		})
+	for _, command := range c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add .*)`) {
+		c.succeeds(c.inPod(all[0], strings.Fields(command[1])...))
 	}
 	c.keeps(5)
 
@@ -83,9 +80,7 @@ func testPodsOfManifests(k *tools) {
 	for _, p := range all[3:] {
 		id := regexp.MustCompile(`(\S+) +` + p.name + `\.doozer:`).FindStringSubmatch(c.doozer("members"))
 		assert.T(t, id != nil, p.name)
-		c.changeMembers(all[0], "doozer members remove "+id[1], func(list string) bool {
-			return !strings.Contains(list, id[1])
-		})
+		c.succeeds(c.inPod(all[0], "doozer", "members", "remove", id[1]))
 	}
 	k.kubectl("scale", "statefulset", "doozer", "--replicas=3")
 	c.remove(all[3:]...)
@@ -103,7 +98,7 @@ func testPodsWithEtcd(k *tools) {
 	k.helm("install doozer chart --set etcd.enabled=true,tls.enabled=true,prometheus.enabled=true")
 	c.load()
 	all := c.beginAll(nodes)
-	c.succeedsInTime(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
+	c.awaitWell(all[0])
 	c.importKey(all[0])
 	c.checkLogin()
 	c.etcdctl(append(c.asRoot(), "put", "/other", "new")...)
@@ -151,7 +146,7 @@ func (c *pods) importKey(p *pod) {
 	})
 	c.etcdctl("--endpoints="+url, "put", "/key", "kept")
 	command := c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer-etcd import .*)http://\S+(.*)`)[0]
-	c.succeedsInTime(func() *exec.Cmd { return c.inPod(p, strings.Fields(command[1]+url+command[2])...) })
+	c.succeeds(c.inPod(p, strings.Fields(command[1]+url+command[2])...))
 }
 
 // testPodsWithClientCertificates installs five nodes with an operator's certificate, which has the
@@ -175,7 +170,7 @@ func testPodsWithClientCertificates(k *tools) {
 		"etcd.enabled=true,etcd.certificates=true,prometheus.enabled=true,prometheus.clientSecret=reader")
 	c.load()
 	all := c.beginAll(nodes)
-	c.succeedsInTime(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
+	c.awaitWell(all[0])
 	assert.T(t, strings.Contains(c.scrape("doozer", all[4]), "\ndoozerd_members 5\n"))
 
 	stranger := []string{"--endpoints=" + c.etcdURL(), "--cacert=" + client.CA}
@@ -204,26 +199,15 @@ func (c *pods) doozer(args ...string) string {
 	if _, ok := c.all["Secret/doozer-tls"]; ok {
 		env = append(env, "DOOZER_TLSCA="+c.secretFile(secretKey{"doozer-tls", "ca.crt"}))
 	}
-	return c.succeedsInTime(func() *exec.Cmd {
-		cmd := c.asClient(append([]string{"doozer"}, args...)...)
-		cmd.Env, cmd.Stdin = append(cmd.Env, env...), strings.NewReader("kept")
-		return cmd
-	})
+	cmd := c.asClient(append([]string{"doozer"}, args...)...)
+	cmd.Env, cmd.Stdin = append(cmd.Env, env...), strings.NewReader("kept")
+	return c.succeeds(cmd)
 }
 
-// changeMembers runs a command line in a pod. A command that a stall has ended may have made its
-// change, which isMade finds in the output of "doozer members".
-func (c *pods) changeMembers(p *pod, line string, isMade func(list string) bool) {
+// awaitWell waits until "doozer status" succeeds in a pod of a new cluster.
+func (c *pods) awaitWell(p *pod) {
 	c.t.Helper()
-	var err error
-	err = testcluster.RepeatIfStalled(func() error {
-		if err != nil && isMade(c.doozer("members")) {
-			return nil
-		}
-		_, err = output(c.inPod(p, strings.Fields(line)...))
-		return err
-	})
-	assert.T(c.t, err == nil, err)
+	c.await(p.Process, "doozer status succeeds", func() bool { return c.inPod(p, "doozer", "status").Run() == nil })
 }
 
 // keeps checks that the cluster has so many members, and its data.
@@ -286,5 +270,5 @@ func (c *pods) scrape(monitor string, p *pod) string {
 		args = append(args, "--cert", c.secretFile(tls.Cert.Secret), "--key", c.secretFile(tls.KeySecret))
 	}
 	url := fmt.Sprintf("%s://%s:%d/metrics", cmp.Or(e.Scheme, "http"), host, p.container.port(e.Port))
-	return c.succeedsInTime(func() *exec.Cmd { return c.asClient(append(args, url)...) })
+	return c.succeeds(c.asClient(append(args, url)...))
 }

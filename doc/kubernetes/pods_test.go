@@ -389,17 +389,6 @@ func (c *pods) succeeds(cmd *exec.Cmd) string {
 	return out
 }
 
-// succeedsInTime is succeeds for a command that depends on one of Doozer's fixed time limits.
-func (c *pods) succeedsInTime(command func() *exec.Cmd) (out string) {
-	c.t.Helper()
-	err := testcluster.RepeatIfStalled(func() (err error) {
-		out, err = output(command())
-		return err
-	})
-	assert.T(c.t, err == nil, err)
-	return out
-}
-
 // probeCommand returns the command that asks a probe of a pod. Like the kubelet, it has no
 // certificate and checks none.
 func (c *pods) probeCommand(p *pod, probe probe) *exec.Cmd {
@@ -426,7 +415,7 @@ func (c *pods) ready(all ...*pod) {
 	for _, p := range all {
 		c.awaitAlive(p)
 		c.await(p.Process, "its pod is ready", func() bool {
-			c.succeedsInTime(func() *exec.Cmd { return c.probeCommand(p, p.container.LivenessProbe) })
+			c.succeeds(c.probeCommand(p, p.container.LivenessProbe))
 			return c.passes(p, p.container.ReadinessProbe)
 		})
 	}

@@ -155,11 +155,9 @@ const (
 	newNodeWaits = `until grep -q 'missing: ' new.log; do sleep 0.1; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
 
-	// showMembers waits until three members take writes, and then prints the next list. That list
-	// counts, unless a second has passed: after so long a silence, doozer shows a node as late.
-	showMembers = `three() { ./bin/doozer members >members 2>&1; [ "$(grep -c 'yes     yes' members)" = 3 ]; }; ` +
-		`awaitThree() { until began=$SECONDS; three; do sleep 0.1; done; }; ` +
-		`until awaitThree; three || [ $SECONDS = $began ]; do :; done; cat members`
+	// showMembers prints the list that ended the wait. The next one can have a late node again.
+	showMembers = `until ./bin/doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
+		`do sleep 0.1; done; cat members`
 )
 
 // typeDrill adds all commands of the drill. Three nodes are started, killed and restarted. With a

@@ -245,3 +245,29 @@ func TestSameAddress(t *testing.T) {
 		}
 	})
 }
+
+// TestWritesDoNotWaitForDeadMember: at most the first writes after a kill wait for the member. It
+// keeps its slot throughout.
+func TestWritesDoNotWaitForDeadMember(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, func(attach ...string) Config {
+			cfg := testConfig(attach...)
+			cfg.Timeout = time.Hour
+			return cfg
+		})
+		c := nodes[1].dial(t)
+		timeOfWrites := func() time.Duration {
+			begun := time.Now()
+			for range 1000 {
+				_, err := c.Set(t.Context(), "/a", client.Clobber, nil)
+				assert.Equal(t, nil, err)
+			}
+			return time.Since(begun)
+		}
+
+		before := timeOfWrites()
+		nodes[0].kill(t)
+		after := timeOfWrites()
+		assert.Tf(t, after < 2*before+time.Second, "the writes take %v after the kill, and %v before", after, before)
+	})
+}

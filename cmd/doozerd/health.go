@@ -118,7 +118,7 @@ func (h *healthChecks) checkNode() string {
 
 // askAlive asks the node that runs on this machine, or in this container. Of several it asks those
 // whose -l is addr, or all if there is none. It returns nil if there is a node, and all that it
-// asked are alive. within is the time that the nodes have given to openHealth.
+// asked are alive. within is the nodes' time limit for an answer.
 func askAlive(ctx context.Context, addr string, within time.Duration) error {
 	names, err := listHealthSockets()
 	if err != nil {

@@ -66,13 +66,15 @@ type LimitsConfig struct {
 //
 // A new limit on watches, such as one for each user, needs these changes:
 //
-//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch and BeginWait. BeginWait skips
-//     whyNoWatch for pages, and for the first LimitsConfig.Waits requests.
-//  2. Pass what it needs in Watcher (server/stream.go) and Request (web/places.go). The user of a
-//     TCP connection can change, so each watch has to remember for whom it was counted.
-//  3. Pass its size as -max-watches does: peer/config.go, peer/port.go, server/admission.go. A web
-//     server without a node has its own sizes, in web/conn_limit.go.
-//  4. Name its flag in the advice of internal/health and of doc/prometheus/alerts.yml.
+//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch and BeginWait. They skip
+//     whyNoWatch for vital watches, for pages, and for the first LimitsConfig.Waits requests.
+//  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go
+//     and web/places.go. The user of a TCP connection can change, so each watch has to remember for
+//     whom it was counted.
+//  3. Pass its size to LimitsConfig as -max-watches does: from cmd/doozerd through peer.Config and
+//     server.Config. A web server without a node has its own sizes, in web/conn_limit.go.
+//  4. Name its flag in the advice of internal/health and doc/prometheus/alerts.yml, and run
+//     "make manifests".
 //
 // doozer-etcd serves all its watches from one watch of the cluster, so they are not counted here.
 //

@@ -39,7 +39,7 @@ func TestKillUnderFire(t *testing.T) {
 		spare := startNode(t, steadyConfig(), scribe.Started.Addr)
 		victim.kill(t)
 		f.goesOn(200)
-		assert.Equal(t, nil, f.stalls.outlast(func() error { return removeMember(shortContext(t), admin, victim.ID) }))
+		assert.Equal(t, nil, outlastStall(f.machine, func() error { return removeMember(shortContext(t), admin, victim.ID) }))
 		nodes = append(others, spare)
 		f.calmly(func() { waitUntil(t, "the spare took the slot", spare.writable) })
 	}
@@ -48,8 +48,8 @@ func TestKillUnderFire(t *testing.T) {
 	b.Close()
 }
 
-// removeMember frees the slot of a dead member, and deletes its address. It can be repeated after an
-// unknown outcome.
+// removeMember frees the slot of a dead member, and deletes its address. It can be repeated after
+// an unknown outcome.
 func removeMember(ctx context.Context, c *Client, id string) error {
 	for i := range 3 {
 		slot := ctl.SlotFile(strconv.Itoa(i))

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/stalls"
 )
 
 // write is one that was sent. No other has its value.
@@ -27,8 +29,8 @@ type writeLoad struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup // writers and readers
 
-	isCalm atomic.Bool // see calmly
-	stalls *machineStalls
+	isCalm  atomic.Bool // see calmly
+	machine *stalls.Detector
 
 	watches context.Context // theirs
 	leave   context.CancelFunc
@@ -36,6 +38,7 @@ type writeLoad struct {
 	mu       sync.Mutex
 	acked    []write
 	unknown  []write
+	refused  []write
 	latest   map[string]int64 // revisions acknowledged or shown
 	reads    int
 	pause    time.Duration // the longest between two acknowledgements
@@ -64,14 +67,14 @@ func startFireCluster(t *testing.T) []*testNode {
 // newFire returns a load whose watches begin after the current revision, which it reads through c.
 func newFire(t *testing.T, c *Client) *writeLoad {
 	f := &writeLoad{
-		t: t, stalls: watchMachineStalls(t), latest: make(map[string]int64), seen: make(map[string][]Event),
+		t: t, machine: stalls.Detect(t), latest: make(map[string]int64), seen: make(map[string][]Event),
 		mark: make(chan struct{}),
 	}
 	f.ctx, f.stop = context.WithCancel(t.Context())
 	f.watches, f.leave = context.WithCancel(t.Context())
 	t.Cleanup(f.stop)
 	t.Cleanup(f.leave)
-	assert.Equal(t, nil, f.stalls.outlast(func() error {
+	assert.Equal(t, nil, outlastStall(f.machine, func() error {
 		rev, err := c.Rev(shortContext(t))
 		f.from = rev + 1
 		return err
@@ -123,8 +126,12 @@ func (f *writeLoad) write(c *Client, path string) {
 				return
 			}
 			w.rev = 0
-		case f.stalls.explains(err):
-			continue // nothing was written
+		case followsStall(f.machine, err):
+			f.mu.Lock()
+			f.refused = append(f.refused, w)
+			f.mu.Unlock()
+			time.Sleep(10 * time.Millisecond)
+			continue
 		default:
 			f.t.Errorf("set: %v", err)
 			return
@@ -135,7 +142,7 @@ func (f *writeLoad) write(c *Client, path string) {
 
 // revOf reads the revision of a file.
 func (f *writeLoad) revOf(c *Client, path string) (rev int64, err error) {
-	err = f.stalls.outlast(func() (err error) {
+	err = outlastStall(f.machine, func() (err error) {
 		_, rev, err = c.Get(shortContext(f.t), path)
 		return err
 	})
@@ -223,7 +230,7 @@ func (f *writeLoad) verify(survivor *Client) {
 	f.t.Helper()
 	f.stop()
 	f.wg.Wait()
-	assert.Equal(f.t, nil, f.stalls.outlast(func() error {
+	assert.Equal(f.t, nil, outlastStall(f.machine, func() error {
 		_, err := survivor.Set(shortContext(f.t), "/mark", Clobber, nil)
 		return err
 	}))
@@ -291,6 +298,12 @@ func (f *writeLoad) once(history []Event) {
 	for _, w := range f.unknown {
 		if times[w.value] > 1 {
 			f.t.Fatalf("%+v happened %d times", w, times[w.value])
+		}
+	}
+
+	for _, w := range f.refused {
+		if times[w.value] > 0 {
+			f.t.Fatalf("%+v was refused, and happened", w)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func TestHealthAfterLoss(t *testing.T) {
 	// Each answer must be "false". It names the cause once the server has dialed the node again.
 	ctx := patientContext(t)
 	for reason := ""; !strings.Contains(reason, "refused"); {
-		assert.Equal(t, nil, ctx.Err(), reason)
+		assert.T(t, wait.Sleep(ctx, 10*time.Millisecond), reason)
 		code, answer := getJSON(t, "http://"+addr+"/health")
 		assert.Equal(t, http.StatusServiceUnavailable, code)
 		assert.Equal(t, "false", answer["health"])

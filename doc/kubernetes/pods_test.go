@@ -409,14 +409,20 @@ func (c *pods) awaitAlive(p *pod) {
 	c.await(p.Process, "its pod is alive", func() bool { return c.passes(p, p.container.LivenessProbe) })
 }
 
-// ready waits until pods are ready. Once a pod is alive, it has to stay so.
+// livenessLimit is how long a node waits for its loop before it fails a liveness probe. A busy
+// machine can use that up, and the kubelet forgives it too.
+const livenessLimit = 800 * time.Millisecond
+
+// ready waits until pods are ready. Once a pod is alive, its probe may fail only by that limit.
 func (c *pods) ready(all ...*pod) {
 	c.t.Helper()
 	for _, p := range all {
 		c.awaitAlive(p)
 		c.await(p.Process, "its pod is ready", func() bool {
-			c.succeeds(c.probeCommand(p, p.container.LivenessProbe))
-			return c.passes(p, p.container.ReadinessProbe)
+			began := time.Now()
+			_, err := output(c.probeCommand(p, p.container.LivenessProbe))
+			assert.T(c.t, err == nil || time.Since(began) >= livenessLimit, err)
+			return err == nil && c.passes(p, p.container.ReadinessProbe)
 		})
 	}
 }

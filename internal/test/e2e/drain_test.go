@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -23,7 +24,7 @@ type waits struct {
 	ctx  context.Context
 	wg   sync.WaitGroup
 
-	stalls *stallDetector
+	machine *stalls.Detector
 
 	mu      sync.Mutex
 	longest map[string]time.Duration // by kind of request
@@ -33,7 +34,7 @@ type waits struct {
 // it expires in a stall of the machine.
 func askOften(t *testing.T, name string, c *client.Client) *waits {
 	t.Helper()
-	w := &waits{t: t, stalls: detectStalls(t), longest: make(map[string]time.Duration)}
+	w := &waits{t: t, machine: stalls.Detect(t), longest: make(map[string]time.Duration)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.end)
 	path := "/waits/" + name
@@ -57,7 +58,7 @@ func (w *waits) keep(what string, call func() error) {
 			if w.ctx.Err() != nil {
 				return
 			}
-			if err != nil && !w.stalls.expiredInStall(begun, err) {
+			if err != nil && !expiredInStall(w.machine, begun, err) {
 				w.t.Errorf("%s: %v", what, err)
 				return
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -34,7 +35,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	nodes[0].Kill()
 	nodes[1].Kill()
 	unleased(t, nodes[2])
-	c, stalls := nodes[2].c, detectStalls(t)
+	c, machine := nodes[2].c, stalls.Detect(t)
 	began := time.Now()
 	var wg sync.WaitGroup
 
@@ -67,7 +68,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 
 	select {
 	case <-answered:
-		if !stalls.stalledSince(began) {
+		if !machine.StalledSince(began) {
 			t.Error("local reads took as long as requests that need a majority:", time.Since(began))
 		}
 	default:

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -60,13 +61,13 @@ type steadyWriter struct {
 	running sync.WaitGroup
 }
 
-func startWriter(ctx context.Context, c *client.Client, stalls *stallDetector) *steadyWriter {
+func startWriter(ctx context.Context, c *client.Client, machine *stalls.Detector) *steadyWriter {
 	w := new(steadyWriter)
 	w.running.Go(func() {
 		for ctx.Err() == nil {
 			began := time.Now()
 			_, err := c.Set(context.WithoutCancel(ctx), "/steady", client.Clobber, []byte(fmt.Sprint(w.writes)))
-			if err != nil && !stalls.expiredInStall(began, err) {
+			if err != nil && !expiredInStall(machine, began, err) {
 				w.errs = append(w.errs, err)
 			}
 			w.writes++
@@ -105,7 +106,7 @@ func TestChangeSecret(t *testing.T) {
 	assert.Equal(t, nil, err)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	w := startWriter(ctx, h.c, detectStalls(t))
+	w := startWriter(ctx, h.c, stalls.Detect(t))
 	for i := range h.procs {
 		h.restart(i, steps[0])
 		h.awaitMember(i)

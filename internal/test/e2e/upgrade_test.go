@@ -227,7 +227,7 @@ func TestReleasesKeepSessions(t *testing.T) {
 		}
 	}
 
-	// The test waits for half a lease. A session with these leases survives a stall of 6 s.
+	// The test waits for two renewals. A session with these leases survives a stall of 6 s.
 	startSessions("14s")
 	var checkins sync.WaitGroup
 	for _, n := range nodes {
@@ -241,10 +241,14 @@ func TestReleasesKeepSessions(t *testing.T) {
 
 	startSessions("15s") // only the earlier sessions find a changed lease when they renew
 	started := set(t, nodes[0].c, "/started", client.Missing, "")
-	for _, s := range sessions {
-		ev, err := nodes[0].c.Wait(timed(t), "/ctl/sess/"+s.Name(), started+1)
+	awaitRenewal := func(s *client.Session, after int64) (rev int64) {
+		ev, err := nodes[0].c.Wait(timed(t), "/ctl/sess/"+s.Name(), after+1)
 		assert.Equal(t, nil, err)
 		assert.Tf(t, !ev.Del, "the cluster has ended a session, want a renewal")
+		return ev.Rev
+	}
+	for _, s := range sessions {
+		awaitRenewal(s, awaitRenewal(s, started))
 	}
 	checkins.Wait()
 	for _, s := range sessions {

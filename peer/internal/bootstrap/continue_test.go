@@ -101,7 +101,8 @@ func newSeeker(journal string) *seeker {
 	return s
 }
 
-// serve lets a node answer others on the network of ctx until the test ends. It returns its address.
+// serve lets a node answer others on the network of ctx until the test ends, and returns its
+// address.
 func (s *seeker) serve(ctx context.Context, t *testing.T) string {
 	l, err := netenv.Listen(ctx, "127.0.0.1:0")
 	must(t, err)

@@ -18,13 +18,14 @@ const maxPause = 20 * time.Second
 
 // survivorsKnow checks that the surviving members reported the outcome of every write, unless they
 // could not: see couldNotAnswer. On a busy machine a healthy member can also look slow. Then it
-// passes its writes on to another one, and does not know their outcome if that is killed.
+// passes its writes on to another one, and does not know their outcome if that is killed. After a
+// stall of the machine, nodes close their silent links, and lose the outcomes that these carried.
 func survivorsKnow(t *testing.T, l *load, nodes []*node) {
 	t.Helper()
 	l.end()
 	for _, n := range nodes {
 		ws := slices.DeleteFunc(slices.Clone(l.unknown[n.addr]), func(w write) bool {
-			return w.sent.Before(l.excused) || l.couldNotAnswer(n.addr, w.sent, w.at)
+			return w.sent.Before(l.excused) || w.inStall || l.couldNotAnswer(n.addr, w.sent, w.at)
 		})
 		if len(ws) == 0 {
 			continue

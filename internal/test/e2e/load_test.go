@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 )
 
 // write is a write that was sent. Its value is unique.
@@ -25,6 +26,8 @@ type write struct {
 	rev   int64     // as acknowledged
 	sent  time.Time // before it was sent
 	at    time.Time // when it was answered
+
+	inStall bool // the machine stood still meanwhile, or just before
 }
 
 // load is a group of writers that write without end through any number of nodes, and record the
@@ -36,6 +39,7 @@ type load struct {
 	ctx  context.Context
 	wg   sync.WaitGroup
 
+	machine   *stalls.Detector
 	restUntil atomic.Int64 // in nanoseconds since 1970: see restBefore
 
 	mu      sync.Mutex
@@ -54,6 +58,7 @@ func newLoad(t *testing.T, pace time.Duration) *load {
 		pace:    pace,
 		ctx:     ctx,
 		stop:    stop,
+		machine: stalls.Detect(t),
 		unknown: make(map[string][]write),
 		latest:  make(map[string]int64),
 	}
@@ -148,6 +153,7 @@ func (w *writer) write(i int) bool {
 		w.load.t.Errorf("writing to %s: %v", w.addr, err)
 		return false
 	default:
+		sent.inStall = w.load.machine.StalledSince(sent.sent.Add(-time.Second))
 		w.rev = max(w.rev, 1<<62) // the next write succeeds, whether or not this one took effect
 	}
 	w.load.note(w.addr, sent, err)

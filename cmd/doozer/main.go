@@ -24,10 +24,10 @@ import (
 type invocation struct {
 	client   *client.Client // nil until it is connected
 	in       io.Reader
-	out      *bufio.Writer // flushed when the verb has ended
-	stdout   io.Writer     // the writer below out
-	terminal bool          // stdout is one
-	errs     io.Writer
+	out      *bufio.Writer   // flushed when the verb has ended
+	stdout   io.Writer       // the writer below out
+	terminal bool            // stdout is one
+	errs     io.Writer       // safe for concurrent use: timers write notes to it
 	life     context.Context // ends by a signal, but not by -t
 	patience patience
 	runner   *child.Runner // runs commands, and handles signals

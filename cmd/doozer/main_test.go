@@ -25,6 +25,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
@@ -208,7 +209,7 @@ func TestWatchIsPrompt(t *testing.T) {
 	defer c.Close()
 
 	pr, pw := io.Pipe()
-	var stderr bytes.Buffer
+	var stderr testcluster.Output
 	status := make(chan int, 1)
 	go func() {
 		status <- run([]string{"-a", addr, "-t", "60", "watch", "-r", "1", "/m"}, nil, pw, &stderr)

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
 )
 
@@ -39,7 +40,7 @@ func runInNetwork(network *memnet.Network, args ...string) outcome {
 func outputInNetwork(network *memnet.Network, args ...string) (string, outcome) {
 	in, silent := io.Pipe()
 	defer silent.Close()
-	var stdout, stderr strings.Builder
+	var stdout, stderr testcluster.Output
 	inv := newInvocation(in, &stdout, &stderr)
 	inv.dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // Lost is what the dead cluster had beyond what was saved of it, and nothing else.
@@ -46,7 +47,7 @@ func TestLostError(t *testing.T) {
 func TestWaitDurableStaysInItsCluster(t *testing.T) {
 	c := startTwoClusters(t)
 	c.set(c.first, ctl.Backups+"/b", "5")
-	var out, errs strings.Builder
+	var out, errs testcluster.Output
 	status := make(chan int, 1)
 	go func() {
 		status <- run([]string{"-a", c.first + "," + c.second, "-t", "60", "wait-durable", "1000"}, nil, &out, &errs)

@@ -20,6 +20,7 @@ export class Changes {
   #rows = []; // { rev, element }: the shown changes, without gaps
   #newest = true; // whether they begin with the newest change
   #paused = false;
+  #wanted = false; // whether the user waits for the newest changes, which a pause does not hold back
   #bottom; // notices that the end of the list comes near
   #latest = new Latest(REST, (signal) => this.#load(signal));
 
@@ -64,7 +65,7 @@ export class Changes {
   #top() {
     this.#element.scrollTop = 0;
     this.#news.hidden = true;
-    this.#newest = true;
+    this.#newest = this.#wanted = true;
     this.#latest.now();
   }
 
@@ -84,6 +85,12 @@ export class Changes {
     const page = await this.#ask(0, signal);
     if (!page) return;
     const fresh = page.changes.filter(({ rev }) => rev > (this.#rows[0]?.rev ?? 0));
+    if (this.#paused && !this.#wanted) { // the request is from before the pause
+      if (fresh.length > 0) this.#news.hidden = false;
+      return;
+    }
+
+    this.#wanted = false;
     if (fresh.length < page.changes.length) {
       this.#put(fresh.map(row), true);
     } else {

@@ -148,6 +148,35 @@ func TestMomentFunctions(t *testing.T) {
 	}
 }
 
+// A pause also holds back the changes that the page has already requested.
+func TestBrowserPausesRequestedChanges(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/a", "1")
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+	b := browse(t, url+"/#changes")
+	b.until(tops, []any{"1set/a1 B1"})
+
+	b.eval(`{
+	  const send = fetch;
+	  const released = new Promise((resolve) => { window.release = resolve; });
+	  window.fetch = (url, options) => {
+	    if (String(url).includes("/changes")) window.held = true;
+	    return released.then(() => send(url, options));
+	  };
+	}`)
+	w.set("/a", "2")
+	b.until("window.held === true", true)
+	b.press("Pause")
+	b.eval("release()")
+	b.until(texts("#changes .tools button"), []any{"Go on", "Newer changes"})
+	b.until(tops, []any{"1set/a1 B1"})
+
+	b.press("Newer changes")
+	b.until(tops, []any{"2set/a1 B2", "1set/a1 B1"})
+	b.assertClean(url)
+}
+
 func TestBrowserLogsChanges(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)

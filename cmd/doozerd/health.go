@@ -94,11 +94,16 @@ func (h *healthChecks) serve() {
 			time.Sleep(100 * time.Millisecond) // too many open files, which may pass
 			continue
 		}
-		answer := h.checkNode()
-		_ = conn.SetDeadline(time.Now().Add(h.within))
-		_, _ = io.WriteString(conn, answer) // the check may have given up
-		conn.Close()
+		h.answerCheck(conn)
 	}
+}
+
+// answerCheck checks the node, sends the result, and closes the connection.
+func (h *healthChecks) answerCheck(conn net.Conn) {
+	defer conn.Close()
+	answer := h.checkNode()
+	_ = conn.SetDeadline(time.Now().Add(h.within))
+	_, _ = io.WriteString(conn, answer) // the check may have given up
 }
 
 // checkNode returns aliveAnswer, or why the node is not alive. One that has ended counts as alive,
@@ -176,14 +181,18 @@ func healthSocketsOf(names []string, addr string) []string {
 
 // askSocket asks one node.
 func askSocket(ctx context.Context, name string, within time.Duration) error {
-	deadline := time.Now().Add(3 * within)
-	conn, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "unix", name)
+	conn, err := (&net.Dialer{Timeout: 3 * within}).DialContext(ctx, "unix", name)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+	return readHealth(conn, within)
+}
 
-	if err := conn.SetDeadline(deadline); err != nil {
+// readHealth returns nil if a node answers that it is alive. It waits longer than the node does, so
+// that a node that hangs can report that.
+func readHealth(conn net.Conn, within time.Duration) error {
+	if err := conn.SetDeadline(time.Now().Add(3 * within)); err != nil {
 		return err
 	}
 	answer, err := io.ReadAll(conn)

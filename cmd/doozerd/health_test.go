@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -38,18 +39,36 @@ func TestHealthCheck(t *testing.T) {
 	}), names)
 }
 
-// timedOut is a node whose time to answer has passed.
-type timedOut struct{}
+// timedOut is a node whose time to answer has passed. It notices that after a delay.
+type timedOut struct{ delay time.Duration }
 
-func (timedOut) Status(context.Context) (*proto.Status, error) { return nil, context.DeadlineExceeded }
+func (n timedOut) Status(context.Context) (*proto.Status, error) {
+	time.Sleep(n.delay)
+	return nil, context.DeadlineExceeded
+}
 
+// The check reports the node's own reason, even if a busy machine delays it.
 func TestHealthCheckOfHangingNode(t *testing.T) {
+	const late = 5 * healthTimeout / 2
+	for took, node := range map[time.Duration]statusAsker{healthTimeout: sick{hangs: true}, late: timedOut{late}} {
+		synctest.Test(t, func(t *testing.T) {
+			h := &healthChecks{within: healthTimeout}
+			h.watchNode(node)
+			asker, answerer := net.Pipe()
+			go h.answerCheck(answerer)
+			begun := time.Now()
+			assert.Equal(t, "context deadline exceeded", fmt.Sprint(readHealth(asker, healthTimeout)))
+			assert.Equal(t, took, time.Since(begun))
+		})
+	}
+}
+
+func TestHealthCheckOfStoppedProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &healthChecks{within: healthTimeout}
-		h.watchNode(sick{hangs: true})
+		asker, _ := net.Pipe()
 		begun := time.Now()
-		assert.Equal(t, "context deadline exceeded", h.checkNode())
-		assert.Equal(t, healthTimeout, time.Since(begun))
+		assert.Equal(t, "the node does not answer", fmt.Sprint(readHealth(asker, healthTimeout)))
+		assert.Equal(t, 3*healthTimeout, time.Since(begun))
 	})
 }
 

@@ -43,6 +43,12 @@ func (l *logs) Write(p []byte) (int, error) {
 	return l.buf.Write(p)
 }
 
+func (l *logs) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.buf.String()
+}
+
 func (l *logs) count(part string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,7 +101,7 @@ func startIn(ctx context.Context, t *testing.T, cfg Config, prepare ...func(*nod
 	t.Cleanup(func() {
 		r.kill(t)
 		if t.Failed() {
-			t.Logf("node %s, %s:\n%s", r.ID, r.Started.Addr, r.logs.buf.String())
+			t.Logf("node %s, %s:\n%s", r.ID, r.Started.Addr, r.logs)
 		}
 	})
 	return r

@@ -246,28 +246,33 @@ func TestSameAddress(t *testing.T) {
 	})
 }
 
-// TestWritesDoNotWaitForDeadMember: at most the first writes after a kill wait for the member. It
-// keeps its slot throughout.
-func TestWritesDoNotWaitForDeadMember(t *testing.T) {
+// At most the first writes after a fault wait for the member. It keeps its slot throughout.
+func TestWritesDoNotWaitForFailedMember(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		nodes := cluster(t, 3, func(attach ...string) Config {
-			cfg := testConfig(attach...)
-			cfg.Timeout = time.Hour
-			return cfg
-		})
-		c := nodes[1].dial(t)
-		timeOfWrites := func() time.Duration {
-			begun := time.Now()
-			for range 1000 {
-				_, err := c.Set(t.Context(), "/a", client.Clobber, nil)
-				assert.Equal(t, nil, err)
-			}
-			return time.Since(begun)
+		nodes, processes := startOnHosts(t, 3)
+		c := dialFrom(t, processes[1], nodes[1])
+		before := timeOfWrites(t, c)
+		checkSpeed := func(fault string) {
+			after := timeOfWrites(t, c)
+			assert.Tf(t, after < 2*before+time.Second, "the writes take %v after %s, and %v before", after, fault, before)
 		}
 
-		before := timeOfWrites()
+		processes[0].SetPaused(true)
+		checkSpeed("a pause began")
+		processes[0].SetPaused(false)
+		checkSpeed("a pause ended")
 		nodes[0].kill(t)
-		after := timeOfWrites()
-		assert.Tf(t, after < 2*before+time.Second, "the writes take %v after the kill, and %v before", after, before)
+		checkSpeed("a kill")
+		assert.Equal(t, 3, len(nodes[1].members()))
 	})
+}
+
+// timeOfWrites returns how long 1,000 writes take, one after the other.
+func timeOfWrites(t *testing.T, c *client.Client) time.Duration {
+	begun := time.Now()
+	for range 1000 {
+		_, err := c.Set(t.Context(), "/a", client.Clobber, nil)
+		assert.Equal(t, nil, err)
+	}
+	return time.Since(begun)
 }

@@ -67,7 +67,7 @@ func newJournalHosts(t *testing.T, n int) (hosts []*journalHost) {
 		t.Cleanup(func() {
 			h.off()
 			if t.Failed() {
-				t.Logf("%s:\n%s", addr, h.logs.buf.String())
+				t.Logf("%s:\n%s", addr, &h.logs)
 			}
 		})
 		hosts = append(hosts, h)

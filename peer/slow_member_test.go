@@ -2,8 +2,6 @@ package peer
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -11,9 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/internal/test/kit/memnet"
 )
 
 // slowMembers returns the members that the status of a node calls slow.
@@ -32,23 +28,7 @@ func slowMembers(t *testing.T, r *running) (ids []string) {
 func TestSlowMemberShows(t *testing.T) { inVirtualTime(t, slowMemberShows) }
 
 func slowMemberShows(t *testing.T) {
-	var network memnet.Network
-	var nodes []*running
-	var processes []*memnet.Process
-	for i := range 4 {
-		ip := fmt.Sprintf("10.0.0.%d", i+1)
-		cfg := testConfig()
-		cfg.Addr = ip + ":8046"
-		if i == 0 {
-			cfg.Members = 3
-		} else {
-			cfg.Attach = []string{nodes[0].Started.Addr}
-		}
-		processes = append(processes, network.AddHost(ip).Start())
-		r := startIn(netenv.With(t.Context(), processes[i]), t, cfg)
-		nodes = append(nodes, r)
-		until(t, "the node to have its role", func() bool { return len(r.members()) == min(i+1, 3) })
-	}
+	nodes, processes := startOnHosts(t, 4)
 	quick, slow := []*running{nodes[0], nodes[1], nodes[3]}, nodes[2]
 
 	ctx, speedUp := context.WithCancel(t.Context())
@@ -60,11 +40,7 @@ func slowMemberShows(t *testing.T) {
 			processes[2].SetPaused(false)
 		}
 	}()
-	c, err := client.Config{Pinned: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return processes[0].Dial(ctx, addr)
-	}}.Dial(t.Context(), nodes[0].Started.Addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
+	c := dialFrom(t, processes[0], nodes[0])
 	writeFor := func(d time.Duration) {
 		for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 			_, err := c.Set(t.Context(), "/n", client.Clobber, nil)

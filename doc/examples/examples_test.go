@@ -14,6 +14,7 @@ import (
 func TestNameService(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
+	s.lease = expiryLease
 	s.alsoAwaited = []string{"./bin/doozer find '/services/www/*'"}
 	s.follow("nameservice/transcript.txt")
 }
@@ -23,6 +24,7 @@ const countCandidates = "./bin/doozer find '/db/master/*' | wc -l"
 func TestMaster(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
+	s.lease = expiryLease
 	s.alsoAwaited = []string{countCandidates}
 	s.follow("master/transcript.txt")
 }
@@ -56,6 +58,7 @@ func TestHTTP(t *testing.T) {
 func TestPage(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
+	s.lease = expiryLease
 	s.startNode()
 	s.alsoAwaited = []string{countCandidates}
 	s.follow("README.md")
@@ -71,8 +74,8 @@ func TestDataModel(t *testing.T) {
 func TestSessions(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
+	s.lease = longLease
 	s.startNode()
-	s.useLongLease()
 	s.follow("../sessions.md")
 }
 
@@ -84,8 +87,8 @@ func TestHealthChecks(t *testing.T) {
 	s := newShell(t)
 	path := filepath.Join(s.dir, "health-checks.md")
 	assert.Equal(t, nil, os.WriteFile(path, []byte(section), 0o600))
+	s.lease = longLease
 	s.startNode()
-	s.useLongLease()
 	s.alsoAwaited = []string{"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a"}
 	s.follow(path)
 }

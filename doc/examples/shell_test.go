@@ -44,6 +44,7 @@ type shell struct {
 	revs numbers
 
 	alsoAwaited []string // the commands of a page that read files which background processes write
+	lease       string   // the session lease that do still has to set, after awaitNodes
 }
 
 func newShell(t *testing.T) *shell {

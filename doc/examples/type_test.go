@@ -12,6 +12,16 @@ import (
 // wait for nodes to join.
 var awaited = regexp.MustCompile(`^(cat|tail|grep) .*\.log\b|^\./bin/doozer (members|find '/ctl/node/\*/writable')$`)
 
+// awaitNodes is the command by which a page waits until its new cluster takes writes.
+const awaitNodes = "./bin/doozer find '/ctl/node/*/writable'"
+
+// A client gives up its session if the machine stalls for almost half of the session lease.
+// So tests of pages with sessions replace the default of 6 s.
+const (
+	longLease   = "1m"
+	expiryLease = "15s" // for a page that waits until a lease has passed
+)
+
 // slowRelease matches doozer's note that a release took more than 2 s, as it does in a stall of the
 // machine. The scripts of cmd/doozer allow a minute, and check that there is no such note.
 var slowRelease = regexp.MustCompile(`(?m)^doozer: what was held is released when .*: context deadline exceeded\n`)
@@ -29,11 +39,16 @@ func (s *shell) do(st step) {
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		err := s.revs.match(s.here(st.shows), slowRelease.ReplaceAllString(s.run(line), ""))
 		if err == nil {
-			return
+			break
 		}
 		if !s.awaits(st.command) || time.Now().After(end) {
 			s.t.Fatalf("$ %s\n%v", line, err)
 		}
+	}
+
+	if st.command == awaitNodes && s.lease != "" {
+		s.do(step{command: "./bin/doozer put /ctl/lease " + s.lease + " >/dev/null"})
+		s.lease = ""
 	}
 }
 
@@ -43,17 +58,10 @@ func (s *shell) startNode() {
 	for _, st := range []step{
 		{command: "export DOOZER_URI=127.0.0.1:8046"},
 		{command: "./bin/doozerd -l 127.0.0.1:8046 -w false 2>doozerd.log &"},
-		{command: "./bin/doozer find '/ctl/node/*/writable'", shows: "…/writable"},
+		{command: awaitNodes, shows: "…/writable"},
 	} {
 		s.do(st)
 	}
-}
-
-// useLongLease sets a session lease that outlasts a stall of the machine. It is for pages that do
-// not wait for a lease to pass.
-func (s *shell) useLongLease() {
-	s.t.Helper()
-	s.do(step{command: "./bin/doozer put /ctl/lease 1m >/dev/null"})
 }
 
 // follow types all commands of a page.
@@ -64,4 +72,5 @@ func (s *shell) follow(page string) {
 	for _, st := range all {
 		s.do(st)
 	}
+	assert.Tf(s.t, s.lease == "", "the lease was not set, because %s does not type %s", page, awaitNodes)
 }

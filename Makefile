@@ -2,7 +2,7 @@
 
 GO      ?= go
 STATIC  := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
-RACY    := ./internal/api ./internal/dnsserver ./internal/journaling/... ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer/... ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
+RACY    := ./internal/api ./internal/dnsserver ./internal/journaling/... ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer/... ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
 SIMTIME ?= 20s
 DATA    ?= data
 
@@ -181,9 +181,13 @@ etcd-robustness:
 	$(GO) -C $(CHECKER) test -vet=off -timeout 0 -run TestInARow -runs $(RUNS) $(ROBUSTNESS)
 
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
+# In virtual time, Go 1.26's detector can crash when two threads run timers that are due at once (https://go.dev/issue/78156).
+# So packages with many such timers get one thread. The store, the server and the executor of a node's loop get all threads.
 race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)'
 race:
-	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -skip '^Test($(SERIAL))$$' $(RACY)
+	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -cpu 1 -skip '^Test($(SERIAL))$$' $(RACY)
+	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -skip '^Test($(SERIAL))$$' ./store ./server
+	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -run '^Test(NoWorkIsLeftBehind|StopEndsTurns)$$' ./peer
 	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) -run '$(ETCD_RACY)' .
 
 # Test real processes.

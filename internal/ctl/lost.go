@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,26 @@ func ParseLost(text []byte) (lost LostRevs) {
 	}
 	slices.SortFunc(lost, func(a, b lostRange) int { return cmp.Compare(a.before, b.before) })
 	return lost
+}
+
+// FormatLost is the inverse of ParseLost.
+func FormatLost(lost LostRevs) []byte {
+	lines := make([]string, len(lost))
+	for i, revs := range lost {
+		lines[i] = fmt.Sprint(revs.after, " ", revs.before)
+	}
+	return []byte(strings.Join(lines, "\n"))
+}
+
+// MaxLost limits the lines of Lost. The oldest ones are dropped.
+const MaxLost = 64
+
+// With returns l and the revisions that a further recovery loses: those above after and below
+// before. It replaces a range with the same start, whose cluster never served clients.
+func (l LostRevs) With(after, before int64) LostRevs {
+	l = slices.DeleteFunc(slices.Clone(l), func(revs lostRange) bool { return revs.after == after })
+	l = append(l, lostRange{after, before})
+	return l[max(0, len(l)-MaxLost):]
 }
 
 // Has reports whether a revision is lost.

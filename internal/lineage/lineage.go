@@ -15,8 +15,6 @@ package lineage
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -46,20 +44,25 @@ func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	c := Cluster{ID: string(id), Root: string(id), Began: began, Serves: true}
 
 	origin, _ := get(ctl.Origin)
-	from, rev, _ := strings.Cut(string(origin), " ")
-	c.From = from
-	c.FromRev, _ = strconv.ParseInt(rev, 10, 64) // 0 if it is no number
+	source := ctl.ParseOrigin(origin)
+	c.From, c.FromRev = source.Cluster, source.Rev
 
 	_, lost := get(ctl.Lost) // each recovery writes it, and no restore keeps it
 	c.Recovered = lost > 0
 
 	begun, _ := get(ctl.Begun)
-	if words := strings.Fields(string(begun)); len(words) >= 3 {
-		c.Root = words[0]
-		c.Unrecorded = c.Recovered && words[1] != c.ID
-		c.Serves = words[1] == c.ID && (c.Root == c.ID || len(words) > 3)
+	if record, ok := ctl.ParseBegun(begun); ok {
+		c.Root = record.Root
+		c.Unrecorded = c.Recovered && !HasReached(c.ID, record, ctl.PhaseRecorded)
+		c.Serves = HasReached(c.ID, record, ctl.PhaseServing)
 	}
 	return c
+}
+
+// HasReached reports whether the cluster id has reached a phase, by the founding record in its
+// tree. A cluster that continues no other one skips the phases.
+func HasReached(id string, record ctl.Founding, phase ctl.Phase) bool {
+	return id != "" && record.Cluster == id && (record.Root == id || record.Phase >= phase)
 }
 
 // Of returns the cluster that has a tree.

@@ -96,7 +96,7 @@ func TestOnlyLosslessRecoveryKeepsTheServedTime(t *testing.T) {
 // Watches cross each recovery that ctl.Lost does not have, so it has to go further back.
 func TestLostHasOneMoreRecovery(t *testing.T) {
 	st := foundAt(t, 1000, foundersOf("A")).Store
-	for range maxLost + 2 {
+	for range ctl.MaxLost + 2 {
 		serveIn(t, st, ctl.DurableOn)
 		st = recoverTree(t, st, true)
 	}

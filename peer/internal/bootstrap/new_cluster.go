@@ -132,7 +132,7 @@ func (cfg *Config) journalFiles(root, id string, first int64, members []founder)
 	}
 	return []store.File{
 		{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{group})},
-		{Path: ctl.Begun, Value: recovery.FormatBegun(root, id, first+1)},
+		{Path: ctl.Begun, Value: ctl.FormatBegun(ctl.Founding{Root: root, Cluster: id, First: first + 1})},
 		{Path: ctl.Durable, Value: ctl.FormatDurable(!cfg.FastWrites)},
 	}
 }

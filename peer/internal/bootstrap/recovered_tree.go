@@ -2,13 +2,13 @@ package bootstrap
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -95,7 +95,7 @@ func continueTree(
 	next.lossy = !fromMajority || !hasAllWrites(v)
 	if len(groups) == 0 {
 		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
-		record := recovery.FormatBegun(state.Root, state.Cluster, state.First)
+		record := ctl.FormatBegun(ctl.Founding{Root: state.Root, Cluster: state.Cluster, First: state.First})
 		next.added = append(next.added, // the tree has a founding record if it was restored, or recovery was on before
 			store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber},
 			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
@@ -108,7 +108,7 @@ func continueTree(
 		}
 	}
 
-	origin := fmt.Appendf(nil, "%s %d", state.Cluster, state.Rev)
+	origin := ctl.FormatOrigin(ctl.Source{Cluster: state.Cluster, Rev: state.Rev})
 	if fromMajority && hasAllLocks(v) {
 		next.added = append(next.added, store.File{Path: ctl.AllLocks, Value: origin})
 	}
@@ -117,7 +117,7 @@ func continueTree(
 	next.added = append(next.added,
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
-		store.File{Path: ctl.Lost, Value: addLost(v, state.Rev, first)})
+		store.File{Path: ctl.Lost, Value: ctl.FormatLost(past.LostIn(v).With(state.Rev, first))})
 	if !next.lossy {
 		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -135,7 +136,7 @@ func mark(t *testing.T, st *store.Store) {
 	v := st.View()
 	s := recovery.StateOf(v)
 	_, first := v.Get(ctl.ID)
-	set(t, st, ctl.Begun, string(recovery.FormatBegun(s.Root, valueOf(v, ctl.ID), first)))
+	set(t, st, ctl.Begun, string(ctl.FormatBegun(ctl.Founding{Root: s.Root, Cluster: valueOf(v, ctl.ID), First: first})))
 }
 
 // Of three recovered clusters in a row, the second one gets no founding record. The third one
@@ -252,10 +253,10 @@ func TestRecoveredClusterOfUnknownMember(t *testing.T) {
 func TestLostIsBounded(t *testing.T) {
 	st := foundAt(t, 0, foundersOf("A")).Store
 	for i := range int64(100) {
-		set(t, st, ctl.Lost, string(addLost(st.View(), i*10, i*10+5)))
+		set(t, st, ctl.Lost, string(ctl.FormatLost(past.LostIn(st.View()).With(i*10, i*10+5))))
 	}
 	lines := strings.Split(valueOf(st.View(), ctl.Lost), "\n")
-	assert.Equal(t, maxLost, len(lines))
+	assert.Equal(t, ctl.MaxLost, len(lines))
 	assert.Equal(t, "990 995", lines[len(lines)-1])
 }
 

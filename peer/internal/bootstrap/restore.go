@@ -10,7 +10,6 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
 )
@@ -64,7 +63,7 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	members := []founder{self}
 	files := cfg.firstFiles(me, id, members)
 	if handshake.ValidID(r.FromID) { // not every cluster had an id
-		origin := fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)
+		origin := ctl.FormatOrigin(ctl.Source{Cluster: r.FromID, Rev: r.FromRev})
 		files = append(files, store.File{Path: ctl.Origin, Value: origin})
 		if cfg.Recover != "" {
 			files = append(files, store.File{Path: ctl.Restored, Value: origin})
@@ -75,7 +74,8 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	// recognize it.
 	begun := cfg.journalFiles(cmp.Or(root, id), id, r.Rev, members)
 	if begun == nil && handshake.ValidID(root) {
-		begun = []store.File{{Path: ctl.Begun, Value: recovery.FormatBegun(root, id, r.Rev+1)}}
+		record := ctl.Founding{Root: root, Cluster: id, First: r.Rev + 1}
+		begun = []store.File{{Path: ctl.Begun, Value: ctl.FormatBegun(record)}}
 	}
 	return beginCluster(st, me, append(files, begun...), me.Clock.FoundingTime(0))
 }
@@ -94,7 +94,8 @@ func (r *Restore) buildTree(
 				return
 			}
 			if f.Path == ctl.Begun {
-				root, _, _ = strings.Cut(string(f.Value), " ")
+				record, _ := ctl.ParseBegun(f.Value)
+				root = record.Root
 			}
 			if !isRestored(&f, ended) {
 				continue

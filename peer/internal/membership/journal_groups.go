@@ -182,16 +182,15 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 	}
 
 	var steps []store.Step
-	begun, _ := v.Get(ctl.Begun)
 	switch next.Do {
 	case recovery.TurnOn:
 		steps = k.firstGroup(v, next.Groups)
 	case recovery.WriteRecord:
-		steps = []store.Step{foundingRecordOf(v)}
+		steps = []store.Step{phaseStep(v, ctl.PhaseRecorded)}
 	case recovery.Serve:
-		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatServing(begun))}
+		steps = []store.Step{phaseStep(v, ctl.PhaseServing)}
 	case recovery.Grant:
-		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatGranting(begun))}
+		steps = []store.Step{phaseStep(v, ctl.PhaseGranting)}
 	case recovery.AddGroup, recovery.KeepNew, recovery.KeepOld, recovery.KeepAll:
 		steps = []store.Step{fileStep(v, ctl.Journals, recovery.FormatGroups(next.Groups))}
 	case recovery.DeleteSlot:
@@ -246,8 +245,7 @@ func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.S
 // values. So a change of the members fails that another node proposed while recovery was off. They
 // also choose the mode of writes, unless a person has.
 func (k *Keeper) firstGroup(v store.View, groups []recovery.JournalGroup) []store.Step {
-	record := foundingRecordOf(v)
-	record.Value = recovery.FormatGranting(record.Value) // it serves clients already, and grants locks
+	record := phaseStep(v, ctl.PhaseGranting) // it serves clients already, and grants locks
 	steps := []store.Step{fileStep(v, ctl.Journals, recovery.FormatGroups(groups)), record}
 	if _, rev := v.Get(ctl.Durable); rev == store.Missing {
 		steps = append(steps, fileStep(v, ctl.Durable, ctl.FormatDurable(!k.FastWrites)))
@@ -258,18 +256,9 @@ func (k *Keeper) firstGroup(v store.View, groups []recovery.JournalGroup) []stor
 	return steps
 }
 
-// foundingRecordOf returns the step that writes the founding record of the cluster in v.
-func foundingRecordOf(v store.View) store.Step {
-	id, first := v.Get(ctl.ID) // the revision with which the cluster began
-	root := string(id)
-	begun, _ := v.Get(ctl.Begun)
-	if f := strings.Fields(string(begun)); len(f) >= 3 {
-		if f[1] == string(id) {
-			return fileStep(v, ctl.Begun, begun) // recovery was on before
-		}
-		root = f[0]
-	}
-	return fileStep(v, ctl.Begun, recovery.FormatBegun(root, string(id), first))
+// phaseStep returns the step that writes the founding record of the cluster in v, with a phase.
+func phaseStep(v store.View, phase ctl.Phase) store.Step {
+	return fileStep(v, ctl.Begun, ctl.FormatBegun(recovery.FoundingAt(v, phase)))
 }
 
 // explain logs why this node does nothing about the members, once for each reason. While the

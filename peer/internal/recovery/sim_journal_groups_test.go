@@ -67,6 +67,9 @@ func (w *simWorld) keepGroups(n *simNode) {
 	}
 
 	var steps []store.Step
+	enter := func(phase ctl.Phase) {
+		steps = append(steps, setStep(v, ctl.Begun, string(ctl.FormatBegun(recovery.FoundingAt(v, phase)))))
+	}
 	switch next.Do {
 	case recovery.Nothing, recovery.Wait:
 		return
@@ -74,21 +77,16 @@ func (w *simWorld) keepGroups(n *simNode) {
 		if w.rnd.IntN(100) > 0 {
 			return
 		}
-		id, first := v.Get(ctl.ID)
-		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatBegun(string(id), string(id), first))))
+		enter(ctl.PhaseRecorded)
 		for _, slot := range registry.Slots(v) {
 			steps = append(steps, store.Step{Kind: store.Set, Path: slot.Path, Value: []byte(slot.ID), Rev: slot.Rev})
 		}
 	case recovery.WriteRecord:
-		id, first := v.Get(ctl.ID)
-		steps = append(steps,
-			setStep(v, ctl.Begun, string(recovery.FormatBegun(n.tree.state().Root, string(id), first))))
+		enter(ctl.PhaseRecorded)
 	case recovery.Serve:
-		begun, _ := v.Get(ctl.Begun)
-		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatServing(begun))))
+		enter(ctl.PhaseServing)
 	case recovery.Grant:
-		begun, _ := v.Get(ctl.Begun)
-		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatGranting(begun))))
+		enter(ctl.PhaseGranting)
 	case recovery.DeleteSlot:
 		slot := about.slots[slices.IndexFunc(about.slots, isSurplus)]
 		steps = append(steps, store.Step{Kind: store.Del, Path: slot.Path, Rev: slot.Rev})

@@ -466,7 +466,8 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	if off {
 		files = append(files,
 			store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
-			store.File{Path: ctl.Begun, Value: recovery.FormatBegun(state.Root, state.Cluster, state.First)})
+			store.File{Path: ctl.Begun, Value: ctl.FormatBegun(
+				ctl.Founding{Root: state.Root, Cluster: state.Cluster, First: state.First})})
 	}
 	n.tree, n.taking, n.since, n.heard = simTree{w.newCluster(id, from, first, files), 0}, false, w.Now, w.Now
 	w.note("%s founds %s after %v, with %v", n, id, from, members)

@@ -286,7 +286,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 	if !p.startsOff {
 		files = append(files,
 			store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
-			store.File{Path: ctl.Begun, Value: recovery.FormatBegun("cluster0", "cluster0", 1)})
+			store.File{Path: ctl.Begun, Value: []byte("cluster0 cluster0 1")})
 	}
 	if p.mode != "" {
 		files = append(files, store.File{Path: ctl.Durable, Value: []byte(p.mode)})

@@ -2,12 +2,13 @@ package recovery
 
 import (
 	"bytes"
-	"fmt"
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/store"
 )
 
@@ -61,9 +62,22 @@ func SurplusSlot(journal string) string { return surplusSlots + journal }
 // IsSurplusSlot reports whether SurplusSlot has made a path.
 func IsSurplusSlot(path string) bool { return strings.HasPrefix(path, surplusSlots) }
 
-// FormatBegun returns the content of ctl.Begun, the founding record.
-func FormatBegun(root, cluster string, first int64) []byte {
-	return fmt.Appendf(nil, "%s %s %d", root, cluster, first)
+// FoundingOf returns the founding record in a tree, which may be that of an earlier cluster. ok is
+// false if there is none.
+func FoundingOf(v store.View) (record ctl.Founding, ok bool) {
+	begun, _ := v.Get(ctl.Begun)
+	return ctl.ParseBegun(begun)
+}
+
+// FoundingAt returns the founding record that the cluster of a tree writes to enter a phase.
+func FoundingAt(v store.View, phase ctl.Phase) ctl.Founding {
+	id, first := v.Get(ctl.ID) // the revision with which the cluster began
+	record, _ := FoundingOf(v)
+	if record.Cluster != string(id) {
+		record = ctl.Founding{Root: cmp.Or(record.Root, string(id)), Cluster: string(id), First: first}
+	}
+	record.Phase = max(record.Phase, phase)
+	return record
 }
 
 // StateOf returns the state that a tree counts as. Without the founding record, that is the state
@@ -72,14 +86,11 @@ func StateOf(v store.View) State {
 	id := ClusterOf(v)
 	s := State{Root: id, Cluster: id, Rev: v.Rev(), Fast: isFast(v)}
 	s.Groups, _ = GroupsOf(v)
-	if f := begunFields(v); len(f) >= 3 {
-		s.Root, s.Cluster = f[0], f[1]
-		s.First, _ = strconv.ParseInt(f[2], 10, 64) // 0 if it is damaged: the oldest
+	if record, ok := FoundingOf(v); ok {
+		s.Root, s.Cluster, s.First = record.Root, record.Cluster, record.First
 	}
 	if !IsRecorded(v) {
-		origin, _ := v.Get(ctl.Origin)
-		_, rev, _ := strings.Cut(string(origin), " ")
-		s.Rev, _ = strconv.ParseInt(rev, 10, 64)
+		s.Rev = lineage.Of(v).FromRev
 		return s // its journals have reported nothing about the cluster that it continues
 	}
 
@@ -107,51 +118,19 @@ func isFast(v store.View) bool {
 
 // IsRecorded reports whether a cluster has its founding record, or needs none because recovery is
 // off.
-func IsRecorded(v store.View) bool {
-	f := begunFields(v)
-	return !IsOn(v) || len(f) >= 3 && f[1] == ClusterOf(v)
-}
-
-// begunFields returns the words of ctl.Begun: those of FormatBegun, and then the ones below.
-func begunFields(v store.View) []string {
-	begun, _ := v.Get(ctl.Begun)
-	return strings.Fields(string(begun))
-}
-
-// These words follow in ctl.Begun, one after the other, as a recovered cluster comes into use.
-const (
-	servingWord  = " serving"  // it serves clients
-	grantingWord = " granting" // it grants locks: no client still counts on a lock of the older cluster
-)
-
-// FormatServing returns the next content of ctl.Begun, once a majority of each group has the
-// founding record on disk. begun is the present one.
-func FormatServing(begun []byte) []byte {
-	return fmt.Appendf(nil, "%s%s", recordIn(begun), servingWord)
-}
-
-// FormatGranting returns the next content of ctl.Begun, once the recovered cluster has served
-// clients for the lease of a session, or its tree has all locks. begun is the present one.
-func FormatGranting(begun []byte) []byte {
-	return fmt.Appendf(nil, "%s%s%s", recordIn(begun), servingWord, grantingWord)
-}
-
-// recordIn returns the content of ctl.Begun without the words that may follow.
-func recordIn(begun []byte) []byte {
-	return bytes.TrimSuffix(bytes.TrimSuffix(begun, []byte(grantingWord)), []byte(servingWord))
-}
+func IsRecorded(v store.View) bool { return hasReached(v, ctl.PhaseRecorded) }
 
 // IsServing reports whether a cluster serves clients, and may change its members. For a recovered
 // cluster the founding record is not enough, because a majority of the journals may continue an
 // older cluster until they have the record on disk.
 func IsServing(v store.View) bool {
-	return hasWords(v, 1)
+	return hasReached(v, ctl.PhaseServing)
 }
 
 // MayGrant reports whether new ephemeral files may be created. Unless HasAllLocks, a recovered
 // cluster may lack the file of a lock that a client still holds, until the lease of the client's
 // session has passed.
-func MayGrant(v store.View) bool { return hasWords(v, 2) }
+func MayGrant(v store.View) bool { return hasReached(v, ctl.PhaseGranting) }
 
 // HasAllLocks reports whether a recovered cluster can grant locks as soon as it serves clients: its
 // tree lacks none that a client holds.
@@ -161,14 +140,14 @@ func HasAllLocks(v store.View) bool {
 	return rev > 0 && bytes.Equal(all, origin)
 }
 
-// hasWords reports whether so many words follow the founding record. A cluster that continues no
-// other one does not need them.
-func hasWords(v store.View, count int) bool {
-	f := begunFields(v)
-	return !IsOn(v) || IsRecorded(v) && (f[0] == f[1] || len(f) >= 3+count)
+// hasReached reports whether a cluster has reached a phase. There are no phases while recovery is
+// off.
+func hasReached(v store.View, phase ctl.Phase) bool {
+	record, _ := FoundingOf(v)
+	return !IsOn(v) || lineage.HasReached(ClusterOf(v), record, phase)
 }
 
-// MayServe reports whether a cluster may write FormatServing: a majority of each group has the
+// MayServe reports whether a cluster may enter ctl.PhaseServing: a majority of each group has the
 // founding record on disk.
 func MayServe(v store.View) bool {
 	_, rev := v.Get(ctl.Begun)

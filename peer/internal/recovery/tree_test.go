@@ -29,13 +29,13 @@ func TestStateOf(t *testing.T) {
 
 	groups := []JournalGroup{{"A", "B"}, {"B", "C"}}
 	marked := treeOf(t, ctl.ID, "ID2", ctl.Origin, "ID1 7", ctl.Journals, string(FormatGroups(groups)), ctl.Begun,
-		string(FormatBegun("ID0", "ID2", 1)))
+		"ID0 ID2 1")
 	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 4, Groups: groups, Fast: true}, StateOf(marked))
 	assert.T(t, IsRecorded(marked))
 
 	// The report of B is from before the founding record, and that of C is about another cluster.
 	reported := treeOf(t, ctl.ID, "ID2", ctl.Journals, string(FormatGroups(groups)), ctl.Begun,
-		string(FormatBegun("ID0", "ID2", 1)), ctl.Durable, "true\n",
+		"ID0 ID2 1", ctl.Durable, "true\n",
 		ctl.Saved+"/A", "3 ID2", ctl.Saved+"/B", "2 ID2", ctl.Saved+"/C", "5 ID0")
 	assert.Equal(t,
 		State{
@@ -47,34 +47,34 @@ func TestStateOf(t *testing.T) {
 			Fast:    true,
 			Saved:   map[string]int64{"A": 3},
 		}, StateOf(reported))
-	onDisk := treeOf(t, ctl.ID, "ID2", ctl.Journals, "A B", ctl.Begun, string(FormatBegun("ID0", "ID2", 1)),
+	onDisk := treeOf(t, ctl.ID, "ID2", ctl.Journals, "A B", ctl.Begun, "ID0 ID2 1",
 		ctl.Durable, "true\n",
 		ctl.Saved+"/A", "4 ID2", ctl.Saved+"/B", "4 ID2")
 	assert.T(t, !StateOf(onDisk).Fast)
 
 	unmarked := treeOf(t, ctl.ID, "ID3", ctl.Origin, "ID2 70", ctl.Journals, "A", ctl.Begun,
-		string(FormatBegun("ID0", "ID2", 1)), ctl.Saved+"/A", "5 ID3")
+		"ID0 ID2 1", ctl.Saved+"/A", "5 ID3")
 	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 70, Groups: []JournalGroup{{"A"}}, Fast: true},
 		StateOf(unmarked))
 	assert.T(t, !IsRecorded(unmarked))
 }
 
 func TestIsServing(t *testing.T) {
-	begun := string(FormatBegun("ID0", "ID2", 1))
+	begun := "ID0 ID2 1"
 	files := []string{ctl.ID, "ID2", ctl.Journals, "A", ctl.Begun, begun}
 	marked := treeOf(t, append(files, ctl.Saved+"/A", "2 ID2")...)
 	assert.T(t, IsRecorded(marked) && !MayServe(marked) && !IsServing(marked))
 	saved := treeOf(t, append(files, ctl.Saved+"/A", "3 ID2")...)
 	assert.T(t, MayServe(saved) && !IsServing(saved))
-	serving := treeOf(t, append(files, ctl.Begun, string(FormatServing([]byte(begun))))...)
+	serving := treeOf(t, append(files, ctl.Begun, begun+" serving")...)
 	assert.T(t, IsServing(serving) && IsRecorded(serving))
 	assert.Equal(t, int64(1), StateOf(serving).First)
 	assert.T(t, !MayGrant(serving))
-	granting := treeOf(t, append(files, ctl.Begun, string(FormatGranting(FormatServing([]byte(begun)))))...)
+	granting := treeOf(t, append(files, ctl.Begun, begun+" serving granting")...)
 	assert.T(t, MayGrant(granting) && IsServing(granting) && IsRecorded(granting))
-	assert.Equal(t, begun+" serving", string(FormatServing(FormatGranting([]byte(begun)))))
+	assert.Equal(t, begun+" serving granting", string(ctl.FormatBegun(FoundingAt(serving, ctl.PhaseGranting))))
 
-	first := treeOf(t, ctl.ID, "ID1", ctl.Journals, "A", ctl.Begun, string(FormatBegun("ID1", "ID1", 1)))
+	first := treeOf(t, ctl.ID, "ID1", ctl.Journals, "A", ctl.Begun, "ID1 ID1 1")
 	assert.T(t, IsServing(first) && MayGrant(first) && IsServing(treeOf(t, ctl.ID, "ID1")))
 	assert.T(t, !IsServing(treeOf(t, ctl.ID, "ID1", ctl.Journals, "A", ctl.Begun, "damaged")))
 }

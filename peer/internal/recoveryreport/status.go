@@ -160,8 +160,7 @@ func DescribeRecovery(
 	r.Complete = !state.Fast && !next.MayLack
 	restored, _ := old.Get(ctl.Restored)
 	if origin, _ := old.Get(ctl.Origin); bytes.Equal(origin, restored) { // no recovery has replaced it
-		_, rev, _ := strings.Cut(string(restored), " ")
-		r.RestoredRev, _ = strconv.ParseInt(rev, 10, 64) // 0 without a restore
+		r.RestoredRev = ctl.ParseOrigin(restored).Rev // 0 without a restore
 	}
 	if before := ReadRecovered(old); before != nil && !recovery.IsRecorded(old) {
 		// That recovery was interrupted, so what it lacked is still missing.

@@ -202,9 +202,6 @@ func TestPageNamesNoOtherOriginAndHasNothingInline(t *testing.T) {
 	for _, file := range files {
 		name := file.Name()
 		text := strings.ReplaceAll(read(name), "http://www.w3.org/2000/svg", "")
-		if name == "openapi.json" { // it names the manual, and is no part of the page
-			text = strings.ReplaceAll(text, "https://github.com/ha/doozer/blob/main/doc/", "")
-		}
 		for _, bad := range []string{
 			"http:", "https:", "//cdn", " style=", " onclick=", " onload=", "<style", "innerHTML", "@import", "eval(",
 		} {

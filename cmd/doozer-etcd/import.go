@@ -244,5 +244,5 @@ const aboutImport = `Copies all keys of an etcd, and then follows its changes un
 Meanwhile, doozer-etcd refuses the writes of clients. When no program writes to
 etcd any more, -finish compares both sides, and lets clients write. Each import
 that is started again continues. The steps are explained at
-https://github.com/ha/doozer/blob/main/doc/etcd-move.md.
+"doozer help doc/etcd-move.md".
 `

@@ -33,7 +33,7 @@ JSON objects, one a line, from a file or from standard input (-), as export and
 output of "consul kv export", "etcdctl get -w json" and ZooKeeper's
 "zkSnapShotToolkit.sh -d" is read, too, and the nodes of a running ZooKeeper, as
 zookeeper://10.0.0.5:2181 or zookeeper://10.0.0.5:2181/app. For keys that have
-no equal, see https://github.com/ha/doozer/blob/main/doc/moving.md.
+no equal, see "doozer help doc/moving.md".
 
     $ doozer import conf.d /config
     3 files written, 0 there already, 0 skipped

@@ -30,6 +30,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/doc"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/proto"
 )
@@ -53,6 +54,7 @@ func (inv *invocation) program() *cli.Program {
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
+		Manual: doc.Pages,
 		Others: map[string]string{
 			"cat":     "get",
 			"rm":      "del",

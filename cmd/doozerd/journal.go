@@ -98,7 +98,7 @@ func findProgram(flag, name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
 		return "", fmt.Errorf("%s needs the program %s, which is neither in %s nor in PATH: install it there, "+
-			"for instance by `go install github.com/ha/doozer/cmd/%[2]s@%[4]s`",
+			"for instance by `go -C cmd/%[2]s install .` in the source of %[4]s",
 			flag, name, filepath.Dir(own), version.Short())
 	}
 	return path, nil

@@ -1,4 +1,5 @@
-# Alert rules for a Doozer cluster. The annotation "cure" says what to do, and "runbook_url" leads to the steps.
+# Alert rules for a Doozer cluster. The annotation "cure" says what to do. "steps" is the command that prints the
+# section of the manual, and "runbook_url" is its address on a machine with the package.
 # The rules expect the names doozer, doozer-backup and doozer-etcd for the Prometheus jobs of these programs.
 #
 # Alerts about the state of the cluster have the words of doozer status, from doozerd_health_info. They look them up
@@ -19,7 +20,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#find-your-case
+          steps: doozer help doc/recover.md#find-your-case
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -35,7 +37,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/operations.md#prometheus-and-grafana
+          steps: doozer help doc/operations.md#prometheus-and-grafana
+          runbook_url: file:///usr/share/doc/doozer/doc/operations.md#prometheus-and-grafana
           summary: "Prometheus knows no node in the job doozer"
           cure: "Start the nodes. If they run, check the service discovery, and the name of the job"
 
@@ -45,7 +48,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#find-your-case
+          steps: doozer help doc/recover.md#find-your-case
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -60,7 +64,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#nodes-wait
+          steps: doozer help doc/recover.md#nodes-wait
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#nodes-wait
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='waits'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -75,7 +80,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-member-is-missing
+          steps: doozer help doc/recover.md#a-member-is-missing
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-missing
           summary: "{{ $labels.instance }} does not answer"
           cure: "if it does not run, start it. If it does, look at its log, and check the secret and the certificates of Prometheus"
 
@@ -84,7 +90,8 @@ groups:
         for: 15s
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-member-is-cut-off
+          steps: doozer help doc/recover.md#a-member-is-cut-off
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-cut-off
           summary: "{{ $labels.instance }} hears no majority, and accepts no writes, while other nodes hear one"
           cure: "Repair the network between this node and the members, in both directions"
 
@@ -93,7 +100,8 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#no-majority
+          steps: doozer help doc/recover.md#no-majority
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#no-majority
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -109,7 +117,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#writes-are-not-saved
+          steps: doozer help doc/recover.md#writes-are-not-saved
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#writes-are-not-saved
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='not-durable'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -124,7 +133,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-journal-fails
+          steps: doozer help doc/recover.md#a-journal-fails
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-journal-fails
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -138,7 +148,8 @@ groups:
         expr: time() - max by (job) (doozerd_recovered_timestamp_seconds) < 3600
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#after-a-recovery
+          steps: doozer help doc/recover.md#after-a-recovery
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#after-a-recovery
           summary: "the cluster lost a majority of its members {{ $value | humanizeDuration }} ago, and continues"
           cure: "find out why the nodes ended. doozer status says whether acknowledged writes can be missing"
 
@@ -147,7 +158,8 @@ groups:
         expr: max by (job, id, addr) (doozerd_member_silent_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 10
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-member-is-missing
+          steps: doozer help doc/recover.md#a-member-is-missing
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-missing
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -163,7 +175,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-node-is-slow
+          steps: doozer help doc/recover.md#a-node-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-is-slow
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -178,7 +191,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-member-is-missing
+          steps: doozer help doc/recover.md#a-member-is-missing
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-missing
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -196,7 +210,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-member-is-missing
+          steps: doozer help doc/recover.md#a-member-is-missing
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-missing
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='slot'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -211,7 +226,8 @@ groups:
         expr: doozerd_certificate_expires_seconds - time() < 7 * 24 * 3600
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/security.md#replace-certificates
+          steps: doozer help doc/security.md#replace-certificates
+          runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
           summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}: new connections will then fail"
           cure: "overwrite the files of the certificate, and find out why it was not renewed"
 
@@ -220,7 +236,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-node-is-slow
+          steps: doozer help doc/recover.md#a-node-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-is-slow
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -235,7 +252,8 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/data-model.md#history
+          steps: doozer help doc/data-model.md#history
+          runbook_url: file:///usr/share/doc/doozer/doc/data-model.md#history
           summary: "the history of {{ $labels.instance }} has reached -histbytes before -hist: it is shorter than intended"
           cure: "raise -histbytes if there is memory. A client or backup that returns after a pause may have missed changes"
 
@@ -249,7 +267,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#the-store-is-full
+          steps: doozer help doc/recover.md#the-store-is-full
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-store-is-full
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='full'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -264,7 +283,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-node-refuses-clients
+          steps: doozer help doc/recover.md#a-node-refuses-clients
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-refuses-clients
           summary: "{{ $labels.instance }} has nearly as many clients or watches as it accepts ({{ $value }}): above the limit it refuses new ones"
           cure: "look for a program that never closes its connections (ss -tn), limit it by -max-clients-host, or raise -max-clients or -max-watches"
 
@@ -272,7 +292,8 @@ groups:
         expr: increase(doozerd_clients_refused_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-node-refuses-clients
+          steps: doozer help doc/recover.md#a-node-refuses-clients
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-refuses-clients
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='refuses'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -286,7 +307,8 @@ groups:
         expr: increase(doozerd_wrong_secrets_total[10m]) > 50
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/troubleshooting.md#tls-and-secrets
+          steps: doozer help doc/troubleshooting.md#tls-and-secrets
+          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#tls-and-secrets
           summary: "{{ $labels.instance }} got {{ $value | humanize }} wrong secrets in 10 minutes: a client has an old one, or is guessing"
           cure: "find the address in the log of the node, and correct the secret there, or block it"
 
@@ -295,7 +317,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/troubleshooting.md#one-machine-is-slow
+          steps: doozer help doc/troubleshooting.md#one-machine-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
           summary: "one write in a hundred takes {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           cure: "if only one node reports this, it may be slow. Otherwise look at the processors and disks of the members. For distant members, raise the threshold"
 
@@ -304,7 +327,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#find-your-case
+          steps: doozer help doc/recover.md#find-your-case
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
           summary: "{{ $labels.instance }} cannot confirm reads, or does not know the outcome of writes"
           cure: "usually a member has just died. If it lasts, see DoozerNoQuorum"
 
@@ -315,7 +339,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#the-backup-is-behind
+          steps: doozer help doc/recover.md#the-backup-is-behind
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-backup-is-behind
           summary: "the backup at {{ $labels.instance }} does not run"
           cure: "start it: it continues where its files end"
 
@@ -324,7 +349,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/backup.md#when-the-backup-fails
+          steps: doozer help doc/backup.md#when-the-backup-fails
+          runbook_url: file:///usr/share/doc/doozer/doc/backup.md#when-the-backup-fails
           summary: "the backup at {{ $labels.instance }} fails at: {{ $labels.source }}"
           cure: "disk, space: make room. cluster: no node answers. follow: changes cannot be read. keeper: no snapshot can be made, or old files not deleted. report: the cluster refuses the file of -report"
 
@@ -333,7 +359,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#the-backup-is-behind
+          steps: doozer help doc/recover.md#the-backup-is-behind
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-backup-is-behind
           summary: "the backup at {{ $labels.instance }} is behind, or has made no snapshot for two days"
           cure: "look at its log and its disk"
 
@@ -342,7 +369,8 @@ groups:
         expr: delta(doozer_backup_journal_gaps[1h]) > 0
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/backup.md#when-the-backup-fails
+          steps: doozer help doc/backup.md#when-the-backup-fails
+          runbook_url: file:///usr/share/doc/doozer/doc/backup.md#when-the-backup-fails
           summary: "changes are missing in the backup at {{ $labels.instance }}"
           cure: "the backup continues with a new snapshot. One gap is expected after a restore of the cluster, and after a recovery that lost writes. If the backup was away for too long, raise -hist and -histbytes of the nodes"
 
@@ -353,7 +381,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/etcd.md#a-separate-doozer-etcd
+          steps: doozer help doc/etcd.md#a-separate-doozer-etcd
+          runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#a-separate-doozer-etcd
           summary: "the doozer-etcd at {{ $labels.instance }} does not answer"
           cure: "start it again. Its programs use their other endpoints meanwhile"
 
@@ -362,7 +391,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#find-your-case
+          steps: doozer help doc/recover.md#find-your-case
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
           summary: "the doozer-etcd at {{ $labels.instance }} gets no answer from its cluster: its programs can neither read nor write"
           cure: "see DoozerNoQuorum. If the cluster works, check the address (-a) and the secret"
 
@@ -374,7 +404,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#find-your-case
+          steps: doozer help doc/recover.md#find-your-case
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
           summary: "{{ $value | humanizePercentage }} of the calls at the doozer-etcd {{ $labels.instance }} fail"
           cure: "look at the codes in doozer_etcd_calls_total. ResourceExhausted: the cluster is full, or too many users are active. Unavailable: the cluster does not answer, or an import runs"
 
@@ -387,6 +418,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/ha/doozer/blob/main/doc/troubleshooting.md#one-machine-is-slow
+          steps: doozer help doc/troubleshooting.md#one-machine-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
           summary: "one call in a hundred takes {{ $value | humanizeDuration }} at the doozer-etcd {{ $labels.instance }}"
           cure: "see DoozerWritesSlow. If the nodes are quick, look at the processor of this machine, and for programs that read large ranges"

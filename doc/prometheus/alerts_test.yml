@@ -13,7 +13,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, instance: "a:8080"}
             exp_annotations:
-              runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-node-refuses-clients
+              steps: doozer help doc/recover.md#a-node-refuses-clients
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-refuses-clients
               summary: "a:8080 is full, and has refused clients or watches in the last 5 minutes"
               cure: "its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes"
       - {eval_time: 10m, alertname: DoozerNodeRefuses, exp_alerts: []}
@@ -32,7 +33,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: doozer}
             exp_annotations:
-              runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#find-your-case
+              steps: doozer help doc/recover.md#find-your-case
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
               summary: "down: second"
               cure: start b
 
@@ -73,7 +75,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, instance: cut}
             exp_annotations:
-              runbook_url: https://github.com/ha/doozer/blob/main/doc/recover.md#a-member-is-cut-off
+              steps: doozer help doc/recover.md#a-member-is-cut-off
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-cut-off
               summary: "cut hears no majority, and accepts no writes, while other nodes hear one"
               cure: "Repair the network between this node and the members, in both directions"
       - {eval_time: 12m, alertname: DoozerNodeCutOff, exp_alerts: []}

@@ -99,8 +99,9 @@ func TestAlerts(t *testing.T) {
 			if rule.Labels["severity"] == "" || rule.Annotations["summary"] == "" || rule.Annotations["cure"] == "" {
 				t.Errorf("%s has no severity, no summary or no cure", rule.Alert)
 			}
-			if rule.Annotations["runbook_url"] == "" {
-				t.Errorf("%s does not lead to the manual", rule.Alert)
+			section, isCommand := strings.CutPrefix(rule.Annotations["steps"], "doozer help ")
+			if !isCommand || rule.Annotations["runbook_url"] != "file:///usr/share/doc/doozer/"+section {
+				t.Errorf("%s: steps and runbook_url do not lead to the same section of the manual", rule.Alert)
 			}
 			if !strings.Contains(manual, "`"+rule.Alert+"`") {
 				t.Errorf("operations.md does not list %s", rule.Alert)

@@ -1,10 +1,10 @@
 package health
 
-// runbook is the address of the page that has the steps for each finding.
-const runbook = "https://github.com/ha/doozer/blob/main/doc/recover.md"
+// runbook is the command that prints the page with the steps for each finding.
+const runbook = "doozer help doc/recover.md"
 
-// Steps returns the address of the runbook's section for a finding, or "" if there is nothing to
-// do.
+// Steps returns the command that prints the runbook's section for a finding, or "" if there is
+// nothing to do.
 func (f Finding) Steps() string {
 	section, found := map[string]string{
 		"unreachable":    "no-node-answers",

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"time"
 
@@ -27,6 +28,7 @@ type Program struct {
 	Hint   string            // about flags, after their list
 	Topics []Topic           // more parts of the help and the manual page
 	Others map[string]string // names of verbs in other programs, with the names here
+	Manual fs.FS             // the pages that the help prints; may be nil
 	Out    *bufio.Writer
 	Errs   io.Writer
 

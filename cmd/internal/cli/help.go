@@ -25,8 +25,18 @@ func (p *Program) helpVerb() *Verb {
 	}
 }
 
-// Help explains the verb or topic that words begin with, or else the program.
+// Help explains the verb, topic or page that words begin with, or else the program.
 func (p *Program) Help(out io.Writer, words []string) error {
+	if len(words) > 0 && p.Manual != nil {
+		page := pageAddress.FindStringSubmatch(words[0])
+		switch {
+		case page != nil:
+			return p.printPage(out, page[1], page[2])
+		case words[0] == manualTopic:
+			return p.listPages(out)
+		}
+	}
+
 	text := p.overviewText()
 	if len(words) > 0 {
 		for _, t := range p.allTopics() {
@@ -101,6 +111,9 @@ func (p *Program) topicNames() []string {
 		if t.Name != "" {
 			names = append(names, t.Name)
 		}
+	}
+	if p.Manual != nil {
+		names = append(names, manualTopic)
 	}
 	return names
 }

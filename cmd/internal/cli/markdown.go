@@ -132,7 +132,7 @@ func (m *markdownPage) table(items []Item) {
 }
 
 // manualAddress is how a help names the pages of the manual.
-const manualAddress = "https://github.com/ha/doozer/blob/main/doc/"
+const manualAddress = `"doozer help doc/`
 
 var (
 	// helpWord matches a word with the punctuation around it. A quotation, a JSON object and a
@@ -154,6 +154,7 @@ func (m *markdownPage) inline(text string) string {
 
 func (m *markdownPage) word(word string) string {
 	if page, ok := strings.CutPrefix(word, manualAddress); ok {
+		page = strings.TrimSuffix(page, `"`)
 		return fmt.Sprintf("[%s](../%s)", page, page)
 	}
 

@@ -27,7 +27,7 @@ func TestMarkdownFindsCode(t *testing.T) {
 		"The node's DOOZER_URI, the user's -1":    "The node's `DOOZER_URI`, the user's -1",
 		`{"op":"del","rev":-1} /ctl/cal.`:         "`{\"op\":\"del\",\"rev\":-1}` `/ctl/cal`.",
 		`See "prog get", "prog help flags".`:      "See [`prog get`](#prog-get), [`prog help flags`](#flags).",
-		"See " + manualAddress + "etcd.md.":       "See [etcd.md](../etcd.md).",
+		"See " + manualAddress + `etcd.md".`:      "See [etcd.md](../etcd.md).",
 		"A name . or .. is wrong":                 "A name . or .. is wrong",
 	} {
 		assert.Equal(t, want, m.inline(text))

@@ -1,4 +1,4 @@
-# The settings of the chart. https://github.com/ha/doozer/blob/main/doc/kubernetes.md explains how to use it.
+# The settings of the chart. "doozer help doc/kubernetes.md" explains how to use it.
 
 # 3 or 5. Three nodes survive the loss of one, and five the loss of two.
 replicaCount: 3

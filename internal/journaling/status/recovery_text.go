@@ -17,10 +17,10 @@ import (
 // every ten seconds.
 const maxBehind = time.Minute
 
-// The addresses of the manual's steps, for messages.
+// The commands that print the manual's steps, for messages.
 const (
-	StepsForLostJournals = "https://github.com/ha/doozer/blob/main/doc/recover.md#a-majority-of-the-journals-is-lost"
-	StepsForNewCluster   = "https://github.com/ha/doozer/blob/main/doc/recover.md#begin-a-new-cluster-with-saved-data"
+	StepsForLostJournals = "doozer help doc/recover.md#a-majority-of-the-journals-is-lost"
+	StepsForNewCluster   = "doozer help doc/recover.md#begin-a-new-cluster-with-saved-data"
 )
 
 // HowToContinue says what a person can do when a node waits for members that may have the only copy

@@ -4,29 +4,34 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/doc"
 )
 
-// Images and single programs come without the manual. So a message or a help text names a page by
-// its web address, and that page exists, with the heading if one is named. So do alerts.
+// Images and single programs have the manual only inside doozer. So a message or a help text names
+// a page by the command that prints it, and that page exists, with the heading if one is named.
+// Alerts also name the file of the package.
 func TestMessagesNamePagesByAddress(t *testing.T) {
-	const address = "https://github.com/ha/doozer/blob/main/"
-	pageName := regexp.MustCompile(`[\w:/.-]*doc/[\w/-]+\.md(#[\w-]+)?`)
+	const address = "doozer help doc/"
+	pageName := regexp.MustCompile(`(doozer help )?[\w:/.-]*doc/[\w/-]+\.md(#[\w-]+)?`)
 	count := 0
 	check := func(file, text string) {
+		text = strings.ReplaceAll(text, "runbook_url: file:///usr/share/doc/doozer/doc/", address)
 		for _, name := range pageName.FindAllString(text, -1) {
 			count++
 			path, isAddress := strings.CutPrefix(name, address)
 			path, heading, _ := strings.Cut(path, "#")
-			if _, err := os.Stat(filepath.Join(root, path)); err != nil || !isAddress {
-				t.Errorf("%s names %s: name an existing page below %s", file, name, address)
-			} else if heading != "" && !anchors(page(t, path))[heading] {
+			_, err := fs.Stat(doc.Pages, path)
+			if err != nil || !isAddress {
+				t.Errorf("%s names %s: name an existing page, as in \"%srecover.md\"", file, name, address)
+			} else if heading != "" && !anchors(page(t, "doc/"+path))[heading] {
 				t.Errorf("%s names %s: there is no such heading", file, name)
 			}
 		}

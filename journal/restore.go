@@ -8,18 +8,23 @@ import (
 )
 
 const (
+	// how far a young cluster can be ahead of a correct clock, because it skips revisions
+	maxLead = store.RevsPerSecond
 	// the distance between a restored cluster and a lost one that was ahead of the clock
 	restoreMargin = 1_000_000_000
 	maxRestoreRev = store.MaxRev + 1 // every cluster begins below this
 )
 
-// RestoreRev returns the first revision of a cluster that is restored from a snapshot now. It is
-// higher than any revision of the original cluster.
+// RestoreRev returns the first revision of a cluster that is restored from a snapshot now. With
+// correct clocks, it is higher than any revision of the original cluster and of its successors.
 //
 // Usually it is store.FirstRev(now), as for a new cluster. So each cluster begins above all earlier
 // ones, no matter in which order they are founded and restored. If a clock was wrong, the lost
 // cluster may be above that. Then the restored one begins above the last known revision, plus the
 // revisions that the lost one can have used since, plus restoreMargin.
+//
+// For a snapshot from the first moments of a cluster, the result is a second ahead of the clock. The
+// node waits for that second.
 func (h *Head) RestoreRev(now time.Time) (int64, error) {
 	last := max(h.Last, h.Rev)
 	if last < 0 || last > maxRestoreRev {
@@ -29,8 +34,12 @@ func (h *Head) RestoreRev(now time.Time) (int64, error) {
 	since := max(0, now.Sub(time.Unix(0, h.LastTime)))
 	reached := last + int64(since/(time.Second/store.RevsPerSecond))
 	timeless := h.LastTime == 0
-	if first := store.FirstRev(now); first > reached || timeless && first > last {
+	first := store.FirstRev(now)
+	switch {
+	case first > reached, timeless && first > last:
 		return first, nil
+	case first > 0 && first+maxLead > reached:
+		return first + maxLead, nil
 	}
 
 	rev := reached + restoreMargin

@@ -26,8 +26,10 @@ func TestRestoreRev(t *testing.T) {
 		{1000, -time.Hour, line - 3_600_000_000},
 		{line - 1, 0, line},
 		{line - 1, time.Hour, line + 3_600_000_000},
-		{line, 0, line + 1_000_000_000},
-		{line, time.Hour, line + 4_600_000_000},
+		{line, 0, line + 1_000_000},
+		{line, time.Hour, line + 3_601_000_000},
+		{line + 1_000_000, 0, line + 1_001_000_000},
+		{line + 1_000_000, time.Hour, line + 4_601_000_000},
 		{line - 1, -time.Hour, line + 999_999_999},
 	} {
 		rev, err := (&Head{Rev: 500, Last: c.last, LastTime: heard.UnixNano()}).RestoreRev(heard.Add(c.after))

@@ -24,6 +24,7 @@ import (
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
+	"github.com/ha/doozer/store"
 )
 
 // options are the settings of the command line.
@@ -54,6 +55,7 @@ type options struct {
 	empty      []settings.Setting // lines of the settings file without a value, which do not count
 
 	restoreJournal string        // only write the journal of a new cluster, from this snapshot or backup
+	restoreAbove   int64         // a restored cluster begins above this revision
 	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
 }
 
@@ -99,6 +101,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.names, "b", "",
 		"the `URI` of a name service, a cluster that knows where others are. The node registers there. Without -a it joins the cluster of -c, "+
 			"or begins it if there is none (default: DOOZER_BOOT_URI)")
+	fs.Int64Var(&opt.restoreAbove, "restore-above", 0,
+		"with -restore or -restore-journal: begin above this `revision`, if the old cluster was ahead of the clock")
 	fs.StringVar(&opt.restore, "restore", "",
 		"begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
@@ -205,6 +209,10 @@ func (opt *options) validate() error {
 		return fmt.Errorf("-logformat: %.100q is neither text nor json", opt.logFormat)
 	case cfg.HistoryBytes < 1:
 		return errors.New("-histbytes: at least 1 byte")
+	case opt.restoreAbove != 0 && opt.restore == "" && opt.restoreJournal == "":
+		return errors.New("-restore-above needs -restore or -restore-journal")
+	case opt.restoreAbove < 0 || opt.restoreAbove > store.MaxRev/2: // the cluster needs revisions of its own
+		return fmt.Errorf("-restore-above: %d is not within 0 and %d", opt.restoreAbove, int64(store.MaxRev/2))
 	case opt.restore != "" && len(cfg.Attach) > 0:
 		return errors.New("-restore begins a new cluster, and -a attaches to one that is there: give one of them")
 	case opt.restoreJournal != "" && (opt.restore != "" || opt.check):

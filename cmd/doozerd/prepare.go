@@ -124,6 +124,7 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if err != nil {
 		return err
 	}
+	rev = max(rev, opt.restoreAbove+1)
 
 	p.cfg.Restore = &peer.Restore{Rev: rev, FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
 	if opt.restored != nil {

@@ -108,6 +108,7 @@ func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	alone := &options{
 		peer: opt.peer, restore: opt.restoreJournal, snapshot: snapshot, restored: new(restoredTree),
 		given: map[string]bool{"c": true}, level: max(opt.level, slog.LevelWarn), logFormat: opt.logFormat,
+		restoreAbove: opt.restoreAbove,
 	}
 	maps.Copy(alone.given, opt.given)
 	cfg := &alone.peer

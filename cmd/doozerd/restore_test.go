@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -72,6 +73,8 @@ func TestRestoreBad(t *testing.T) {
 	for args, says := range map[string]string{
 		"-restore " + t.TempDir():              "is a folder: doozer-backup restore makes a snapshot of it",
 		"-restore " + path + "x":               "no such file",
+		"-restore-above 7":                     "needs -restore or -restore-journal",
+		"-restore-above -1 -restore " + path:   "is not within 0 and",
 		"-restore restore_test.go":             "not a file of a journal",
 		"-a 127.0.0.1:1 -restore " + path:      "give one of them",
 		"-c a/b -restore " + path:              "the cluster's name",
@@ -109,4 +112,16 @@ func TestCheckReadsTheSnapshot(t *testing.T) {
 		assert.Equal(t, status, checked, args, said)
 		assert.Equal(t, out, said)
 	}
+}
+
+// -restore-above puts a restored cluster above one that was ahead of the clock.
+func TestRestoreAbove(t *testing.T) {
+	above := store.FirstRev(time.Now().Add(24 * time.Hour))
+	n := startNode(t, "-restore", saved(t, time.Now()), "-restore-above", fmt.Sprint(above))
+	defer n.stop()
+	cl, err := client.Dial(t.Context(), n.addr())
+	assert.Equal(t, nil, err)
+	defer cl.Close()
+	_, rev, err := cl.Get(t.Context(), "/a")
+	assert.Equal(t, []any{above + 1, nil}, []any{rev, err})
 }

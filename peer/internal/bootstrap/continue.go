@@ -123,7 +123,7 @@ func (s *seeker) continueCluster(
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
 	}
-	first, err := firstAbove(next.Above, s.cfg.clockRev(), s.me.Load().Alpha)
+	first, err := firstAbove(next, s.cfg.clockRev(), s.me.Load().Alpha)
 	if err != nil {
 		return nil, err
 	}
@@ -147,6 +147,9 @@ func (s *seeker) continueCluster(
 		return nil, fmt.Errorf("%s offers another state than it did", next.From.Addr)
 	}
 
+	if err := s.cfg.awaitClock(ctx, first); err != nil {
+		return nil, err
+	}
 	now := me.Clock.FoundingTime(clock.PassedIn(v))
 	report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
 	own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})

@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"errors"
 	"iter"
 	"slices"
 	"strings"
@@ -187,24 +186,4 @@ func (s *recoveredTree) continueStore(limits store.Config) (*store.Store, error)
 		return nil, err
 	}
 	return r.Store(s.first, s.first)
-}
-
-// A recovered cluster begins at the time's revision if that leaves a distance to the highest known
-// one, because nodes that are gone may have used more. Otherwise a clock is wrong, or two clusters
-// followed quickly.
-const (
-	minDistance  = store.RevsPerSecond
-	longDistance = 1000 * store.RevsPerSecond
-)
-
-// firstAbove returns the revision above which a recovered cluster begins. clock is that of a new
-// cluster.
-func firstAbove(above, clock, alpha int64) (int64, error) {
-	if clock >= above+minDistance {
-		return clock, nil
-	}
-	if first := above + longDistance; first < store.MaxRev-2*alpha {
-		return first, nil
-	}
-	return 0, errors.New("no revisions are left for another cluster")
 }

@@ -260,20 +260,6 @@ func TestLostIsBounded(t *testing.T) {
 	assert.Equal(t, "990 995", lines[len(lines)-1])
 }
 
-func TestFirstAbove(t *testing.T) {
-	const clock = 30_000_000_000_000
-	for above, want := range map[int64]int64{
-		clock - 5_000_000:     clock,
-		clock - 10:            clock - 10 + longDistance, // a recovered cluster that follows at once
-		clock + 7:             clock + 7 + longDistance,  // the clock is wrong
-		store.MaxRev - 10_000: 0,
-	} {
-		first, err := firstAbove(above, clock, 512)
-		assert.Equal(t, want, first)
-		assert.Equal(t, want == 0, err != nil)
-	}
-}
-
 // TestForkedRecoveredTree: the founder makes the first tree from its store without copying the
 // files. It must be the tree that it makes from the files alone.
 func TestForkedRecoveredTree(t *testing.T) {

@@ -49,6 +49,9 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
+	if err := cfg.awaitClock(ctx, r.Rev); err != nil {
+		return nil, err
+	}
 	var settings ctl.SettingCounts
 	st.View().Walk(store.MustCompileGlob(ctl.Dir+"/**"), func(path string, _ []byte, _ int64) bool {
 		settings.Add(path)

@@ -57,6 +57,8 @@
 //   - writer.go, segment_file.go, recover.go, durable_mark.go, lock.go: appending, and how a
 //     journal continues after any failure.
 //   - supersede.go: how it continues after a recovery that was interrupted.
+//   - salvage.go, salvage_snapshot.go: the readable parts of damaged files, as one tree.
+//   - other_formats.go: files that are mistaken for snapshots.
 //   - verify.go, prune.go, restore.go: checking, dropping old files, and the first revision of a
 //     restored cluster.
 package journal

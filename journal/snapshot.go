@@ -103,7 +103,12 @@ func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	if _, ok := parseSegment(filepath.Base(name)); ok {
 		return nil, fmt.Errorf("%s is %w", name, ErrSegment)
 	}
-	return beginSnapshot(newScanner(r, name, 0))
+	sc := newScanner(r, name, 0)
+	err := sc.checkFormat()
+	if err != nil {
+		return nil, err
+	}
+	return beginSnapshot(sc)
 }
 
 func beginSnapshot(sc *scanner) (*SnapshotReader, error) {

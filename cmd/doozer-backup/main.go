@@ -121,7 +121,8 @@ func exitStatus(err error) int {
 		return exitDeclined
 	case errors.Is(err, journal.ErrLocked):
 		return exitLocked
-	case isAny(err, errDamaged, errUnwell, journal.ErrNotWhole), errors.As(err, new(*journal.Damage)):
+	case isAny(err, errDamaged, errUnwell, journal.ErrNotWhole), errors.As(err, new(*journal.Damage)),
+		errors.As(err, new(*journal.FormatError)):
 		return exitDamage
 	case isAny(err, journal.ErrMissing, journal.ErrNotJournal, journal.ErrSegment, errNoFolder):
 		return exitMissing

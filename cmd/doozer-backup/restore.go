@@ -21,33 +21,40 @@ func restoreVerb() verb {
 		journal: true, moment: true,
 		help: `Writes the tree of the journal in DIR to the file SNAP (- is standard output),
 with its users, groups, quotas and /ctl/lease, and without nodes and sessions.
-"doozerd -restore SNAP" begins a new cluster with it. For a node with a journal,
-"doozerd -restore-journal" takes SNAP, or DIR itself.
+"doozerd -restore-journal" writes SNAP, or DIR itself, to the journal of a node,
+which then begins a new cluster. A node without a journal takes "-restore SNAP".
 
     $ doozer-backup restore -d /var/lib/doozer -o prod.snap
     revision 49541 of 2026-10-01T12:00:00Z: 812 files, 9034 bytes
     also: 3 users, 1 group, 2 quotas, /ctl/lease
     left out: members, sessions and their locks, the mode of writes
-    next: doozerd -restore prod.snap
+    next: doozerd -restore-journal prod.snap, with the node's -config or flags
 
 - The new cluster begins above every revision that the old one can have used.
   Each file gets a new revision, so clients with an old one cannot overwrite
   changes that they have not seen.
+- Damage is an error, unless older files replace the damaged one. -salvage takes
+  the newest readable version of each file, and prints what is missing.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var to destination
 			to.addFlags(fs)
-			from := fs.String("from", "",
-				"take the files of the snapshot in `FILE`; DIR only says which revisions are used")
-			return func(ctx context.Context, e *env, _ []string) error { return e.restoreTree(ctx, *from, &to) }
+			var src restoreSource
+			fs.BoolVar(&src.salvage, "salvage", false, "restore damaged files as far as they are readable")
+			fs.StringVar(&src.from, "from", "",
+				"take the files of the snapshot in `FILE`; DIR, if given, only says which revisions are used")
+			return func(ctx context.Context, e *env, _ []string) error { return e.restoreTree(ctx, src, &to) }
 		},
 	}
 }
 
 // restoreTree writes the snapshot for a new cluster. Its files come from the journal, or from
-// another snapshot if from names one.
-func (e *env) restoreTree(ctx context.Context, from string, to *destination) error {
-	a, err := e.openArchive()
+// another snapshot.
+func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destination) (err error) {
+	var a *journal.Archive
+	if e.dir != "" || src.from == "" {
+		a, err = e.openArchive()
+	}
 	if err != nil {
 		return err
 	}
@@ -57,24 +64,19 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 	if err := e.checkOutput(to); err != nil {
 		return err
 	}
-	end, at, err := a.End()
-	if err != nil {
-		return err
-	}
 
-	var t *journal.Tree
-	switch {
-	case from == "":
-		t, err = e.readTree(ctx, a, nil)
-	case e.rev != 0 || !e.at.IsZero():
-		err = usageError("-from does not go together with -rev and -at: a snapshot shows one revision")
-	default:
-		t, err = journal.LoadSnapshot(from)
-	}
+	t, err := e.readToRestore(ctx, a, src)
 	if err != nil {
 		return err
 	}
 	h := t.Head
+	end, at := max(h.Last, h.Rev), recordTime(max(h.LastTime, h.Time))
+	if a != nil {
+		end, at, err = a.End()
+	}
+	if err != nil {
+		return err
+	}
 	if h.Last = max(h.Last, end); h.Last == end && !at.IsZero() {
 		h.LastTime = at.UnixNano()
 	}
@@ -100,7 +102,7 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 		e.printMessage("the cluster got to revision %d, at %s", h.Last, showTime(at))
 	}
 	if to.path != "-" {
-		e.printMessage("next: doozerd -restore %s", to.path)
+		e.printMessage("next: doozerd -restore-journal %s, with the node's -config or flags", to.path)
 	}
 	return nil
 }
@@ -119,25 +121,41 @@ func (e *env) reportSettings(t *journal.Tree) {
 	}
 }
 
-// inheritedFiles yields files, and then those below /ctl that a restored cluster needs: the first
-// cluster from which it descends, the format of its names, its settings, and the lifetimes of files.
+// inheritedFiles yields files together with those below /ctl that a restored cluster needs. It keeps
+// the order of a walk, by which a salvage tells which paths a damaged part had.
 func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
+	var own []store.File
+	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
+		if l.isInherited(f.Path) {
+			own = append(own, f)
+		}
+	}
 	return func(yield func(store.File, error) bool) {
+		rest := own
 		for f, err := range fs {
+			for ; len(rest) > 0 && journal.ComparePaths(rest[0].Path, f.Path) < 0; rest = rest[1:] {
+				if !yield(rest[0], nil) {
+					return
+				}
+			}
 			if !yield(f, err) {
 				return
 			}
 		}
-		for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
-			path := f.Path
-			file, isLink := strings.CutPrefix(path, ctl.Links)
-			inherited := path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) ||
-				strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
-			if inherited && !yield(f, nil) {
+		for _, f := range rest {
+			if !yield(f, nil) {
 				return
 			}
 		}
 	}
+}
+
+// isInherited reports whether a restored cluster needs a file below /ctl: the first cluster from
+// which it descends, the format of its names, its settings, and the lifetimes of files.
+func (l *lives) isInherited(path string) bool {
+	file, isLink := strings.CutPrefix(path, ctl.Links)
+	return path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) ||
+		strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
 }
 
 // isSameFile reports whether two paths lead to the same file or folder.

@@ -103,6 +103,10 @@ It runs until it is interrupted.
 				if err := settings.CheckNewFolder(cfg.dir); err != nil {
 					return cli.Usagef("%v", err)
 				}
+				remote := settings.CheckLocal(cfg.dir) // an earlier release has created the folder
+				if remote != nil && cfg.childLog == "" {
+					e.warn("%v", remote)
+				}
 				if err := cfg.validate(); err != nil {
 					return err
 				}

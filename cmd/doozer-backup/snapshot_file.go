@@ -1,11 +1,10 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -89,24 +89,12 @@ func readSnapshot(path string, p journal.Progress) files {
 			_, err = f.Seek(0, io.SeekStart)
 			s = journal.Salvage(p.Reader(f), path)
 		}
-		if errors.Is(err, journal.ErrNotJournal) && beginsAsJSON(f) {
-			err = fmt.Errorf(`%s has JSON, and is no snapshot: "doozer import" writes JSON into a cluster, one object a line (%w)`,
-				path, err)
-		}
 		if err != nil {
 			yield(store.File{}, err)
 			return
 		}
 		s.Files()(yield)
 	}
-}
-
-// beginsAsJSON reports whether a file begins with a JSON object or array, as exports do.
-func beginsAsJSON(f *os.File) bool {
-	begin := make([]byte, 64)
-	n, _ := f.ReadAt(begin, 0) // an empty file, or a pipe, has none
-	begin = bytes.TrimSpace(bytes.TrimPrefix(begin[:n], []byte("\ufeff")))
-	return bytes.HasPrefix(begin, []byte("{")) || bytes.HasPrefix(begin, []byte("["))
 }
 
 // hasSalvage reports whether at least one file can be read from a snapshot without a head.
@@ -150,6 +138,9 @@ func (e *env) checkOutput(to *destination) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		_, err = os.Stat(filepath.Dir(to.path))
+		if err != nil {
+			return cmp.Or(settings.CheckLocal(to.path), err)
+		}
 	case err == nil && !to.force:
 		return usageError(to.path + " is there already: -force overwrites it")
 	}

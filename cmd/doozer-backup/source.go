@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/journal"
@@ -40,7 +42,7 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	info, err := os.Stat(s.dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%w: %w", errNoFolder, err)
+		return nil, fmt.Errorf("%w: %w", errNoFolder, cmp.Or(settings.CheckLocal(s.dir), err))
 	case err != nil:
 		return nil, err
 	case !info.IsDir():

@@ -108,12 +108,15 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 	bar := e.startProgress("verifying", size)
 	defer bar.done()
 	var t findings
+	var others error // of files in other formats, which may well be intact
 	n := 0
 	for _, path := range paths {
 		for _, err := range readSnapshot(path, bar.journalProgress(ctx)) {
 			switch {
 			case err == nil:
 				n++
+			case errors.As(err, new(*journal.FormatError)):
+				others = errors.Join(others, err)
 			case isDamage(err), errors.Is(err, journal.ErrNotJournal):
 				t.printFinding(e, err, false)
 			default:
@@ -122,6 +125,9 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 		}
 	}
 	bar.done()
+	if others != nil {
+		return others
+	}
 	return t.printTotals(e, fmt.Sprintf("%s, %s, %d bytes", cli.Plural(len(paths), "snapshot", "snapshots"),
 		cli.Plural(n, "file", "files"), size))
 }

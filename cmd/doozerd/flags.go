@@ -56,6 +56,7 @@ type options struct {
 
 	restoreJournal string        // only write the journal of a new cluster, from this snapshot or backup
 	restoreAbove   int64         // a restored cluster begins above this revision
+	salvage        bool          // restore what is readable of a damaged source
 	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
 }
 
@@ -108,6 +109,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
 		"write the tree of the backup or snapshot at this `path` to the node's empty journal, and exit. "+
 			"The next ordinary start begins a new cluster with it")
+	fs.BoolVar(&opt.salvage, "salvage", false,
+		"with -restore-journal: restore a damaged backup or snapshot as far as it is readable, and say what is missing")
 	fs.StringVar(&cfg.Recover, "recover", "",
 		"keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
 			"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
@@ -217,6 +220,8 @@ func (opt *options) validate() error {
 		return errors.New("-restore begins a new cluster, and -a attaches to one that is there: give one of them")
 	case opt.restoreJournal != "" && (opt.restore != "" || opt.check):
 		return errors.New("-restore-journal does not go together with -restore or -check")
+	case opt.salvage && opt.restoreJournal == "":
+		return errors.New(`-salvage goes with -restore-journal; for -restore, run "doozer-backup restore -salvage"`)
 	case opt.given["members"] && cfg.Members < 1:
 		return errors.New("-members: at least 1")
 	case len(cfg.Attach) > 0 && cfg.Members == 0 &&

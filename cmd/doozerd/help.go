@@ -21,7 +21,7 @@ func flagTopics() []topic {
 			"the cluster",
 			[]string{
 				"a", "members", "l", "advertise", "w", "hosts", "c", "b", "recover", "journal-socket", "fast-writes",
-				"restore", "restore-journal", "restore-above", "prefer", "open-reads", "open-writes",
+				"restore", "restore-journal", "restore-above", "salvage", "prefer", "open-reads", "open-writes",
 			},
 		},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},

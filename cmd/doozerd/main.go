@@ -56,7 +56,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile))
 	case opt.restoreJournal != "":
 		if err := restoreJournal(ctx, opt, stdout, stderr); err != nil {
-			return reportFailure(stderr, fmt.Errorf("-restore-journal: %w", err), 1)
+			return reportFailure(stderr, fmt.Errorf("-restore-journal: %w", opt.adviseSalvage(err)), 1)
 		}
 		return 0
 	}

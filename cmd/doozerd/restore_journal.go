@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"time"
@@ -54,7 +53,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 		return fmt.Errorf("a program writes the journal in %s: stop it first, such as the service doozer-journal", dir)
 	}
 
-	snapshot, done, err := openSavedTree(ctx, opt.restoreJournal, stderr)
+	snapshot, done, err := openSavedTree(ctx, opt, stderr)
 	if err != nil {
 		return err
 	}
@@ -79,7 +78,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	default:
 		return cmp.Or(failed, err)
 	}
-	if info, err := os.Stat(opt.restoreJournal); err != nil || !info.IsDir() { // else doozer-backup has said it
+	if opt.backupArgs() == nil { // else doozer-backup has said it
 		fmt.Fprint(stderr, alone.restored)
 	}
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
@@ -116,43 +115,6 @@ func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	var err error
 	cfg.Secrets, err = access.New(rand.Text(), rand.Text())
 	return alone, err
-}
-
-// openSavedTree opens a snapshot. For a folder, doozer-backup makes one, and says on stderr what it
-// has. done releases it, and returns an error if doozer-backup has failed by itself.
-func openSavedTree(ctx context.Context, path string, stderr io.Writer) (snapshot *os.File, done func() error, err error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	if !info.IsDir() {
-		snapshot, err = os.Open(path)
-		return snapshot, func() error { return nil }, err
-	}
-
-	program, err := findBackup()
-	if err != nil {
-		return nil, nil, err
-	}
-	snapshot, into, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer into.Close()
-	cmd := exec.CommandContext(ctx, program, "restore", "-d", path, "-o", "-")
-	cmd.Stdout, cmd.Stderr = into, stderr
-	if err := children.Start(cmd); err != nil {
-		snapshot.Close()
-		return nil, nil, err
-	}
-	return snapshot, func() error {
-		snapshot.Close() // it may still be writing
-		err := children.Wait(cmd)
-		if cmd.ProcessState.ExitCode() > 0 {
-			return fmt.Errorf("the backup in %s cannot be read: %w", path, err)
-		}
-		return nil
-	}, nil
 }
 
 // becomeOwnerOf makes root continue as the owner of a folder, so that the node's user can read what

@@ -15,3 +15,6 @@ func RestoredSettings(c ctl.SettingCounts) []string {
 	}
 	return []string{also, "left out: members, sessions and their locks, the mode of writes"}
 }
+
+// SalvageAdvice follows the error of a restore that has met damage.
+const SalvageAdvice = "If you have no other copy, restore what is readable: add -salvage"

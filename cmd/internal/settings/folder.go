@@ -9,13 +9,30 @@ import (
 // shellWord finds what only a shell replaces in a path.
 var shellWord = regexp.MustCompile(`^~|\$[A-Za-z_{]\w*}?`)
 
-// CheckNewFolder returns an error if a folder does not exist, and its path has ~ or a variable that
-// no shell has replaced. A program would create a folder of that very name, and would not find its
-// data when it is started from elsewhere. A folder that exists stays in use, since it has the data.
-func CheckNewFolder(path string) error {
-	word := shellWord.FindString(path)
-	if _, err := os.Lstat(path); word == "" || err == nil {
+// remotePlace matches a URL, or a place as scp and rsync name it.
+var remotePlace = regexp.MustCompile(`^([\w+.-]+:/+|[\w.-]+@[\w.-]+:)`)
+
+// CheckLocal returns an error if a path looks like a place on another machine.
+func CheckLocal(path string) error {
+	if !remotePlace.MatchString(path) {
 		return nil
+	}
+	return fmt.Errorf("%q names a folder on this machine, since Doozer writes to no bucket or other host: "+
+		"use a local folder, and copy snapshots from there (doozer help doc/backup.md#copy-the-backup-off-site)",
+		remotePlace.FindString(path)+"...") // the rest can have a password
+}
+
+// CheckNewFolder returns an error if a folder does not exist, and its path is a URL, or has ~ or a
+// variable that no shell has replaced. A program would create a folder of that very name, and the
+// data would not be where it is expected. A folder that exists stays in use, since it has the data.
+func CheckNewFolder(path string) error {
+	_, err := os.Lstat(path)
+	word := shellWord.FindString(path)
+	switch {
+	case err == nil:
+		return nil
+	case word == "":
+		return CheckLocal(path)
 	}
 	return fmt.Errorf("only a shell replaces %s in %s: write the whole path, as in /var/lib/doozer", word, path)
 }

@@ -120,6 +120,18 @@ func TestRestoreJournalFromSnapshot(t *testing.T) {
 	_, errs, status = runs(t, env, "", "doozer", "wait-durable", fmt.Sprint(lost))
 	assert.T(t, status == 4 && strings.Contains(errs, "was lost"), status, errs)
 
+	t.Run("damaged", func(t *testing.T) {
+		saved, err := os.ReadFile(snapshot)
+		assert.Equal(t, nil, err)
+		saved[len(saved)/2] ^= 1 // in /app/large
+		damaged := filepath.Join(t.TempDir(), "damaged.snap")
+		assert.Equal(t, nil, os.WriteFile(damaged, saved, 0o600))
+		args := []string{"-l", "127.0.0.1:0", "-recover", t.TempDir(), "-restore-journal", damaged}
+		_, errs, status := runs(t, env, "", "doozerd", args...)
+		assert.T(t, status == 1 && strings.Contains(errs, "add -salvage"), errs)
+		_, errs, status = runs(t, env, "", "doozerd", append(args, "-salvage")...)
+		assert.T(t, status == 0 && strings.Contains(errs, "it lacks 1 of") && strings.Contains(errs, ": 1 file,"), errs)
+	})
 	t.Run("full disk", func(t *testing.T) {
 		errs, status := restore(smallDisk(t, 100))
 		assert.T(t, status == 1 && strings.Contains(errs, "no space left on device. Move "), errs)

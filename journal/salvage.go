@@ -1,0 +1,249 @@
+package journal
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// Salvaged is a tree that was put together from the readable parts of damaged files. If it has
+// losses, the cluster may never have had that tree: files can be missing, outdated, or back after
+// their deletion.
+type Salvaged struct {
+	*Tree
+	Losses []error // for people; each unreadable part is among them as a *Hole, *Gap or *Damage
+}
+
+// SalvageSnapshot is LoadSnapshot for a snapshot that may be damaged.
+func SalvageSnapshot(path string) (*Salvaged, error) {
+	info, err := os.Stat(path)
+	if err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is no regular file: a salvage has to read the snapshot twice", path)
+	}
+	whole, damage := LoadSnapshot(path)
+	switch {
+	case damage == nil:
+		return &Salvaged{Tree: whole}, nil
+	case !isContentError(damage):
+		return nil, damage
+	}
+	r, err := Disk{}.readRemains(path, nil)
+	if err != nil {
+		return nil, err
+	}
+	s := newSalvager(0)
+	s.takeSnapshot(r)
+	return s.finish(damage)
+}
+
+// Salvage is At for a folder that may be damaged. It takes the newest readable version of each
+// file, from any snapshot or record up to the revision. It fails as At does if no file is readable.
+func (a *Archive) Salvage(rev int64, p Progress) (*Salvaged, error) {
+	whole, damage := a.At(rev, p)
+	switch {
+	case damage == nil:
+		return &Salvaged{Tree: whole}, nil
+	case !errors.Is(damage, ErrMissing):
+		return nil, damage
+	}
+	latest, err := a.Latest()
+	if err != nil || rev > latest {
+		return nil, cmp.Or(err, damage)
+	}
+
+	s := newSalvager(a.First())
+	s.holes = []error{fmt.Errorf("%s: %w: files that have not changed since revision %d are missing",
+		a.Dir, ErrNoSnapshot, a.First())}
+	for _, snap := range a.Snapshots {
+		if snap.Rev > rev {
+			break
+		}
+		r, err := a.disk.readRemains(snap.Path, p)
+		if err == nil && !r.hasAll() {
+			err = s.applyRecords(a, snap.Rev, p)
+		}
+		if err == nil && r.head != nil {
+			err = snap.checkName(r.head)
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.takeSnapshot(r)
+		s.Head.Rev = snap.Rev
+	}
+	err = s.applyRecords(a, rev, p)
+	if err != nil {
+		return nil, err
+	}
+	s.fillHeadFrom(a.Segments)
+	return s.finish(damage)
+}
+
+// LossesAfter returns the signs that the folder had changes after the revision of Latest.
+func (a *Archive) LossesAfter(latest int64) (losses []error) {
+	isWritten := InUse(a.Dir) // then the last record may be unfinished
+	for _, err := range a.Records(latest+1, math.MaxInt64) {
+		if err != nil && !isWritten {
+			losses = append(losses, err)
+		}
+	}
+	if a.durable > latest {
+		losses = append(losses, fmt.Errorf("%s: revision %d was on disk", a.Dir, a.durable))
+	}
+	return losses
+}
+
+// salvager moves a tree forward through snapshots and records, past their damage.
+type salvager struct {
+	partOfTree
+	holes []error // why files may be missing, while the others are right
+	gaps  []error // why files may also be outdated
+}
+
+func newSalvager(rev int64) *salvager {
+	return &salvager{partOfTree: partOfTree{Head: &Head{Rev: rev}, Files: make(map[string]store.File)}}
+}
+
+// applyRecords applies all readable records up to a revision.
+func (s *salvager) applyRecords(a *Archive, rev int64, p Progress) error {
+	if s.Head.Rev >= rev {
+		return nil
+	}
+	c := &cursor{from: s.Head.Rev + 1, to: rev, progress: p}
+	c.yield = func(r *Record, loss error) bool {
+		if loss == nil {
+			s.applyRecord(r)
+		} else {
+			s.gaps = append(s.gaps, loss)
+		}
+		return true
+	}
+	_, err := a.readRecords(c)
+	if c.at < rev {
+		s.gaps = append(s.gaps, &Gap{After: c.at, UpTo: rev})
+	}
+	s.Head.Rev = rev
+	return err
+}
+
+// takeSnapshot replaces the tree by a snapshot of its revision. It keeps the files that fall into
+// the holes of the snapshot.
+func (s *salvager) takeSnapshot(r *remains) {
+	if len(s.Files) == 0 {
+		s.gaps = nil // no file can be outdated
+	}
+	wasWhole, readable := len(s.Files) > 0 && len(s.holes) == 0, len(r.files)
+	for path, f := range s.Files {
+		if r.mayLack(path) {
+			r.files[path] = f
+		}
+	}
+	s.Files, s.Head, s.holes = r.files, cmp.Or(r.head, s.Head), nil
+	if len(r.holes) == 0 || len(s.gaps) == 0 && (wasWhole || r.hasAll()) {
+		s.gaps = nil
+		return
+	}
+
+	for _, hole := range r.holes {
+		s.holes = append(s.holes, hole)
+	}
+	if r.foot != nil {
+		s.holes = append(s.holes, fmt.Errorf("%s: it lacks %d of its %d files, and older data has %d in their place",
+			r.holes[0].Path, r.foot.Files-int64(readable), r.foot.Files, len(r.files)-readable))
+	}
+}
+
+// fillHeadFrom takes the cluster and the time from the newest segment that can tell them, if no
+// snapshot could.
+func (s *salvager) fillHeadFrom(segments []Segment) {
+	for _, seg := range slices.Backward(segments) {
+		h, err := seg.Head()
+		if err == nil && h.Rev <= s.Head.Rev {
+			s.Head.Cluster, s.Head.Id = cmp.Or(s.Head.Cluster, h.Cluster), cmp.Or(s.Head.Id, h.Id)
+			s.Head.Time = cmp.Or(s.Head.Time, h.Time)
+			return
+		}
+	}
+}
+
+// finish returns the tree in a state with which a cluster can begin, or damage if it is empty.
+func (s *salvager) finish(damage error) (*Salvaged, error) {
+	if len(s.Files) == 0 {
+		return nil, damage
+	}
+	s.fillHeadFromFiles()
+	losses := slices.Concat(s.holes, s.gaps, s.dropConflicts())
+	if len(losses) > 0 {
+		s.replaceLostCtl()
+	}
+	return &Salvaged{Tree: s.tree(), Losses: losses}, nil
+}
+
+// fillHeadFromFiles derives what an unreadable head would have said.
+func (s *salvager) fillHeadFromFiles() {
+	h := s.Head
+	h.Cluster = cmp.Or(h.Cluster, string(s.Files[ctl.Name].Value))
+	h.Id = cmp.Or(h.Id, string(s.Files[ctl.ID].Value))
+	var changed int64
+	for _, f := range s.Files {
+		h.Rev, changed = max(h.Rev, f.Rev), max(changed, origin.TimeOf(f.Fields))
+		c := Change{Path: f.Path, Value: f.Value, Fields: f.Fields, Created: f.Created}
+		if c.needsFormats() {
+			h.Version = max(h.Version, formatsVersion)
+		}
+	}
+	h.Time = cmp.Or(h.Time, changed)
+}
+
+// dropConflicts resolves paths that are both a file and a directory, because a deletion is lost.
+// The newer file stays.
+func (s *salvager) dropConflicts() (losses []error) {
+	deleted := make(map[string]bool)
+	for _, f := range s.Files {
+		for dir := path.Dir(f.Path); dir != "/"; dir = path.Dir(dir) {
+			above, isFile := s.Files[dir]
+			if isFile && above.Rev > f.Rev {
+				deleted[f.Path] = true
+			} else if isFile {
+				deleted[dir] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(deleted)) {
+		s.deleteFile(name)
+		losses = append(losses, fmt.Errorf("%s is left out: a newer file shows that it was deleted", name))
+	}
+	return losses
+}
+
+// replaceLostCtl adds the cluster's own files that other files depend on. Without the format, their
+// names could be invalid. Without its session, a lock would never be released.
+func (s *salvager) replaceLostCtl() {
+	add := func(path, value string) {
+		if s.Files[path].Path == "" {
+			s.setFile(store.File{Path: path, Value: []byte(value), Rev: s.Head.Rev})
+		}
+	}
+	if s.Head.Version >= formatsVersion {
+		add(ctl.Format, ctl.FormatText(store.Format, store.Format))
+	}
+	for path, f := range s.Files {
+		if !strings.HasPrefix(path, ctl.Links+"/") {
+			continue
+		}
+		session := ctl.Sessions + "/" + string(f.Value)
+		if store.IsSession(session) && store.CheckPath(session) == nil { // a lifetime is no name
+			add(session, "")
+		}
+	}
+}

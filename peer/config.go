@@ -404,6 +404,9 @@ type Restore struct {
 	FromID  string
 	FromRev int64
 
+	// FromTime is the time of FromRev, which the status shows. The zero time means unknown.
+	FromTime time.Time
+
 	// Files yields the files, in any order. Their field Rev is ignored. Files under /ctl are left
 	// out, except those of sessions: all sessions have ended with the lost cluster, and the new one
 	// deletes their files. The first error ends the iteration, and the node does not start.

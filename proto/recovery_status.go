@@ -80,6 +80,9 @@ type Recovered struct {
 	// RestoredRev is set if the recovered cluster was itself restored from saved data: the last
 	// revision of that data. Later writes are missing, whatever Complete says.
 	RestoredRev int64 `json:"restored_rev,omitempty"`
+
+	// RestoredTime is the time of RestoredRev, if it is known.
+	RestoredTime time.Time `json:"restored_time,omitzero"`
 }
 
 // RecoverSource is a node that took part in a recovery, with the state that it had.

@@ -127,6 +127,9 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	rev = max(rev, opt.restoreAbove+1)
 
 	p.cfg.Restore = &peer.Restore{Rev: rev, FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
+	if s.Head.ChangeTime() != 0 {
+		p.cfg.Restore.FromTime = time.Unix(0, s.Head.ChangeTime())
+	}
 	if opt.restored != nil {
 		p.cfg.Restore.Files = opt.restored.count(s)
 	}

@@ -94,6 +94,9 @@ const (
 	// this file.
 	Restored = Recovery + "/restored"
 
+	// RestoredTime is the time of the revision in Restored, in RFC 3339, if the saved data had one.
+	RestoredTime = Recovery + "/restored-time"
+
 	// Last is the latest recovery, as JSON: when it happened, its sources, and the last revision
 	// that was recovered.
 	Last = Recovery + "/last"

@@ -155,13 +155,17 @@ func IsLate(behindMS int64) bool { return behindMS > maxBehind.Milliseconds() }
 
 func lastLine(r *proto.Recovered) string {
 	state := fmt.Sprintf("revision %d", r.Rev)
-	if !r.Time.IsZero() {
+	if !r.Time.IsZero() && r.RestoredRev == 0 { // the time of a restore would be taken for that of its data
 		state += " of " + r.Time.Format(time.RFC3339)
 	}
 	line := fmt.Sprintf("the cluster was recovered at %s: it continues from %s", r.At.Format(time.RFC3339), state)
 	if r.RestoredRev > 0 {
-		return line + fmt.Sprintf(". Its data was restored from revision %d of an earlier cluster, whose later writes are missing",
+		line += fmt.Sprintf(". Its data was restored from revision %d of an earlier cluster, whose later writes are missing",
 			r.RestoredRev)
+		if !r.RestoredTime.IsZero() {
+			line += ": all after " + r.RestoredTime.Format(time.RFC3339)
+		}
+		return line
 	}
 	if r.Complete {
 		return line + ". No write that was acknowledged in the durable mode is missing"

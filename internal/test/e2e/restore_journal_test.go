@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -116,6 +117,9 @@ func TestRestoreJournalFromSnapshot(t *testing.T) {
 	assert.T(t, strings.Contains(errs, "left out: members, sessions"), errs)
 	h.start(0)
 	h.continues(t, id)
+	savedAt := regexp.MustCompile(`revision \d+ of (\S+): 2 files`).FindStringSubmatch(errs)[1]
+	told, _, _ := runs(t, env, "", "doozer", "status")
+	assert.T(t, strings.Contains(told, "later writes are missing: all after "+savedAt), told)
 	set(t, h.c, "/ctl/backup/a", client.Missing, fmt.Sprint(set(t, h.c, "/app/later", client.Missing, "")))
 	_, errs, status = runs(t, env, "", "doozer", "wait-durable", fmt.Sprint(lost))
 	assert.T(t, status == 4 && strings.Contains(errs, "was lost"), status, errs)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -17,10 +18,11 @@ import (
 // Restore holds the files of a lost cluster, with which a new one begins. The fields are those of
 // peer.Restore.
 type Restore struct {
-	Rev     int64
-	FromID  string
-	FromRev int64
-	Files   iter.Seq2[store.File, error]
+	Rev      int64
+	FromID   string
+	FromRev  int64
+	FromTime time.Time
+	Files    iter.Seq2[store.File, error]
 }
 
 // CheckRestore returns an error if cfg.Restore is wrong for a cluster with this alpha. It does not
@@ -70,6 +72,10 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 		files = append(files, store.File{Path: ctl.Origin, Value: origin})
 		if cfg.Recover != "" {
 			files = append(files, store.File{Path: ctl.Restored, Value: origin})
+		}
+		if cfg.Recover != "" && !r.FromTime.IsZero() {
+			saved := r.FromTime.UTC().AppendFormat(nil, time.RFC3339)
+			files = append(files, store.File{Path: ctl.RestoredTime, Value: saved})
 		}
 	}
 

@@ -161,11 +161,13 @@ func DescribeRecovery(
 	restored, _ := old.Get(ctl.Restored)
 	if origin, _ := old.Get(ctl.Origin); bytes.Equal(origin, restored) { // no recovery has replaced it
 		r.RestoredRev = ctl.ParseOrigin(restored).Rev // 0 without a restore
+		saved, _ := old.Get(ctl.RestoredTime)
+		r.RestoredTime, _ = time.Parse(time.RFC3339, string(saved)) // zero without the file
 	}
 	if before := ReadRecovered(old); before != nil && !recovery.IsRecorded(old) {
 		// That recovery was interrupted, so what it lacked is still missing.
 		r.Complete = r.Complete && before.Complete
-		r.RestoredRev = before.RestoredRev
+		r.RestoredRev, r.RestoredTime = before.RestoredRev, before.RestoredTime
 	}
 	return r
 }
@@ -199,6 +201,9 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 	}
 	if len(r.Missing) > 0 {
 		args = append(args, "missing_journals", strings.Join(r.Missing, ","))
+	}
+	if !r.RestoredTime.IsZero() {
+		args = append(args, "restored_time", r.RestoredTime.Format(time.RFC3339))
 	}
 	if r.RestoredRev > 0 {
 		log.Warn("the cluster continues with restored data: later writes of the old cluster are missing",

@@ -278,10 +278,22 @@ func (c *Client) followNodes(ctx context.Context) error {
 		}
 		id, addr := nodeID(ev.Path), nodeAddr(ev.Value)
 		c.conns.nodes.setAddr(id, addr)
-		if addr == "" {
+		if addr == "" || c.usesLeavingNode(ctx, id) {
 			c.conns.moveFromLeavingNode(id)
 		}
 	}
+}
+
+// usesLeavingNode reports whether the client is connected to the node id, and that node is about to
+// stop. A member that keeps its slot stays registered. It writes its address again when its clients
+// are to move.
+func (c *Client) usesLeavingNode(ctx context.Context, id string) bool {
+	cn := c.conns.current.Load()
+	if cn.id != id {
+		return false
+	}
+	r := cn.readLocal(ctx, ctl.NodeFile(id, ctl.Leaving))
+	return r.err == nil && r.rev > 0
 }
 
 // listNodes asks a node for the addresses of all nodes, by id.

@@ -34,8 +34,8 @@ func TestStoppedMemberRefusesLocalWrites(t *testing.T) {
 	})
 }
 
-// An outage can leave any revision in the journals, so each one has the address of a member that
-// sends its clients away.
+// Programs parse the address of a member, and an outage can leave any revision in the journals. So
+// each revision has the whole address of a member that sends its clients away.
 func TestStoppedMemberKeepsItsAddress(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes, _ := recoverableCluster(t, 10*time.Second)
@@ -47,13 +47,7 @@ func TestStoppedMemberKeepsItsAddress(t *testing.T) {
 		for rev := from; rev <= st.View().Rev(); rev++ {
 			v, err := st.At(rev)
 			assert.Equal(t, nil, err)
-			assert.Equal(t, stopped.Started.Addr, registry.Addr(v, stopped.ID))
-
-			var shown ctl.Node
-			for entry := range registry.Names(v, ctl.Nodes+"/"+stopped.ID) {
-				shown.Set(entry, registry.Entry(v, stopped.ID, entry))
-			}
-			assert.Equal(t, stopped.Started.Addr, shown.Addr)
+			assert.Equal(t, stopped.Started.Addr, registry.Entry(v, stopped.ID, ctl.Addr))
 		}
 	})
 }

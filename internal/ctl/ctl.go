@@ -150,8 +150,8 @@ const (
 	Reads    = "reads"     // NewestReads, if its reads in the durable mode wait for the disks, and show no older state
 )
 
-// FullAddr is an entry of a member that is stopped while recovery is on. It has the address, while
-// Addr has the host alone for a moment: that makes Go clients move to other nodes.
+// FullAddr is an entry that only members of version 1.1.0 write, when they are stopped. It has the
+// address, while Addr has the host alone for a moment. Their journals can end at that moment.
 const FullAddr = "full-addr"
 
 // WholeAddr returns the address of a node from its entries Addr and FullAddr.

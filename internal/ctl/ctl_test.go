@@ -84,3 +84,15 @@ func TestNode(t *testing.T) {
 	n.Set(Addr, NoAddr)
 	assert.Equal(t, UnknownAddr, n.Addr)
 }
+
+// A member of version 1.1.0 that is stopped writes its host alone.
+func TestAddressWithoutPort(t *testing.T) {
+	for host, full := range map[string]string{"10.0.0.1": "10.0.0.1:8046", "::1": "[::1]:8046"} {
+		var shown Node
+		shown.Set(Addr, host)
+		shown.Set(FullAddr, full)
+		assert.Equal(t, full, shown.Addr)
+		assert.Equal(t, full, WholeAddr(host, full))
+		assert.Equal(t, "", WholeAddr("", full))
+	}
+}

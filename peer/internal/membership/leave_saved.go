@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"net"
 	"slices"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/store"
 )
 
 // How a member ends while recovery is on. It keeps its slot, so the members and their journals stay
@@ -49,22 +47,9 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 }
 
 // sendClientsAway lets the Go clients of this node move at once, also those that write nothing.
-// They leave a node whose entry ctl.Addr is deleted, or has no port. Without the entry this node
-// would be no member. So it writes its host alone, and then its address again. An outage can keep
-// the first of these writes only, so that one also puts the address into ctl.FullAddr.
+// They watch the entries ctl.Addr, and look for ctl.Leaving when that of their node is written.
+// The value stays the same: other programs parse it, and without it this node would be no member.
 func (k *Keeper) sendClientsAway(ctx context.Context) error {
-	host, _, err := net.SplitHostPort(k.Me.Addr)
-	if err != nil {
-		return err
-	}
-	_ = k.writeSteps(ctx, []store.Step{ // after an error it may still be applied
-		k.checkSelf(store.Clobber),
-		{Kind: store.Set, Path: ctl.NodeFile(k.Me.ID, ctl.Addr), Value: []byte(host), Rev: store.Clobber},
-		{Kind: store.Set, Path: ctl.NodeFile(k.Me.ID, ctl.FullAddr), Value: []byte(k.Me.Addr), Rev: store.Clobber},
-	})
-
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handoverStepTime)
-	defer cancel()
 	return k.setOwnEntry(ctx, ctl.Addr, []byte(k.Me.Addr))
 }
 

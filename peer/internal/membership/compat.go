@@ -1,7 +1,12 @@
 package membership
 
 import (
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
 
@@ -47,4 +52,24 @@ func keepFormat(v store.View, steps []store.Step) (checks []store.Step) {
 		}
 	}
 	return checks
+}
+
+// awaitedMember returns a stopped member whose slot this spare has to take, or "", and when to look
+// again. A member of version 1.1.0 whose stop would cost quorum waits for the missing member, but
+// gives no slot to a spare. So the spare takes it, later than a newer member would have acted.
+func (k *Keeper) awaitedMember(v store.View) (id consensus.ID, again time.Duration) {
+	leaving, members := leavingMembers(v), len(registry.Members(v))
+	stopped := slices.DeleteFunc(slices.Clone(leaving), func(id consensus.ID) bool {
+		return !registry.HasStopped(v, id)
+	})
+	switch {
+	case !isSpare(v, k.Me.ID) || members-len(leaving) > members/2 || len(stopped) == 0 || len(stopped) == len(leaving):
+		k.shortSince = 0
+		return "", 0
+	case k.shortSince == 0:
+		k.shortSince = k.Now()
+	case k.Now()-k.shortSince >= int64(2*spareDelay):
+		id = stopped[0]
+	}
+	return id, soon
 }

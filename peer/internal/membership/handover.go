@@ -33,17 +33,23 @@ import (
 //  4. The last member waits for -drain, and while a node copies its tree, longer.
 //
 // While recovery is on, the journals have the tree, too, and each slot has a journal. So a member
-// keeps its slot, and the node that returns with the journal takes it over. Two rules replace those
-// above:
+// keeps its slot, and the node that returns with the journal takes it over. These rules replace
+// those above:
 //
-//  5. If members stay, and need this one for a majority because another one is missing, it waits
-//     for that one, for up to half of -drain.
-//  6. It ends when a majority of the journals has the writes that it voted for: see leave_saved.go.
+//  5. If its end would cost quorum, a spare first takes the slot of a missing member. If none is
+//     missing, as in a cluster of one, the spare takes this member's slot: see spares.go.
+//  6. No node ends while the journal groups change: a recovery would need a majority of both, and
+//     its disk may never return. A member completes the change, or undoes it. Rules 5 and 6 take up
+//     to three quarters of -drain.
+//  7. Without a spare, if members stay and need this one for a majority because another one is
+//     missing, it waits for that one, for up to half of -drain.
+//  8. It ends when a majority of the journals has the writes that it voted for: see leave_saved.go.
 //
 // A member counts only if it has applied the announcement that this node leaves: a member that was
 // heard just before may have failed since, for the same reason that stops this node.
 //
-// handover_sim_test.go checks these rules under random stops, kills, pauses and restarts.
+// handover_sim_test.go checks rules 1 to 4 under random stops, kills, pauses and restarts. Package
+// nodesim checks the others.
 
 // handoverStepTime limits one step of a node that leaves: without a majority, the next check must
 // not wait.
@@ -70,6 +76,7 @@ type observation struct {
 
 	recoverable bool // the journals of the members can replace their memory
 	stays       bool // another member is in touch with a majority, and not about to end
+	plan        sparePlan
 }
 
 // departure is a node's way out of its cluster.
@@ -78,6 +85,7 @@ type departure struct {
 	drain  time.Duration
 	begun  int64
 	looked int64                 // the time of the latest observation
+	heard  int64                 // the latest time at which it was a healthy member, or heard one
 	until  int64                 // the node waits for no other after it
 	before map[consensus.ID]bool // the other members at the first observation, silent ones included
 }
@@ -92,6 +100,9 @@ const (
 	handedOver                     // the others can continue without this node
 	noTakeover                     // no other node can continue or has joined: this node may hold the last copy
 	keepSlot                       // end as a member: the journals have the tree
+	promoteSpare                   // take the next step of sparePlan.change
+	endChange                      // leave one journal group
+	endAlone                       // end without a slot: the members have lost quorum, and the journals have the tree
 )
 
 // handoverStep is an action with its details.
@@ -108,13 +119,16 @@ func (d *departure) next(o *observation) handoverStep {
 		d.before = o.otherMembers(d.self)
 	}
 	others := o.healthyOthers(d.self)
+	if len(others) > 0 || o.healthy[d.self] {
+		d.heard = o.now
+	}
 	d.extendDeadline(o, len(others) == 0 && o.healthy[d.self])
 	s := d.chooseStep(o, others)
 	limit := d.until
 	if len(others) > 0 { // they can continue soon
 		limit += int64(copyGrace)
 	}
-	if s.do != handedOver && s.do != keepSlot && o.now >= limit {
+	if s.do != handedOver && s.do != keepSlot && s.do != endAlone && o.now >= limit {
 		return handoverStep{do: noTakeover}
 	}
 	return s
@@ -138,6 +152,10 @@ func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) han
 	switch announced := o.leaving[d.self] > 0; {
 	case o.recoverable && has:
 		return d.chooseEnd(o, others)
+	case o.recoverable && len(others) == 0 && o.now-max(d.begun, d.heard) >= int64(sparePatience):
+		return handoverStep{do: endAlone}
+	case announced && o.plan.changing && d.hasTimeForChange(o):
+		return handoverStep{why: whyGroups}
 	case announced && o.settled:
 		return handoverStep{do: handedOver}
 	case !announced:
@@ -163,7 +181,11 @@ func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) hand
 		}
 	}
 
+	awaitsLink := o.plan.registered && waited < sparePatience // the spare may have only just started
+	needsSpare := rest <= members/2 && (o.plan.hasSpare || awaitsLink)
 	switch {
+	case (needsSpare || o.plan.changing) && o.leaving[d.self] > 0 && d.hasTimeForChange(o):
+		return d.chooseChange(o)
 	case waited >= d.drain/2 || alone && waited >= endedMoment:
 	case o.leaving[d.self] == 0:
 		return handoverStep{do: announceLeaving}
@@ -174,6 +196,38 @@ func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) hand
 		return handoverStep{why: fmt.Sprintf("%d of %d members would be left", rest, members)}
 	}
 	return handoverStep{do: keepSlot}
+}
+
+// Why a node waits under rules 5 and 6.
+const (
+	whySpare  = "the cluster would lose its quorum, so a spare takes a slot first"
+	whyGroups = "a change of the members is not on disk yet"
+)
+
+// hasTimeForChange reports whether the node may still wait for a change of the journal groups. The
+// rest of -drain is for its clients and its last writes.
+func (d *departure) hasTimeForChange(o *observation) bool {
+	return time.Duration(o.now-d.begun) < d.drain-d.drain/4
+}
+
+// chooseChange returns the step of a member that needs a spare, or whose journal groups change.
+func (d *departure) chooseChange(o *observation) handoverStep {
+	waited, p := time.Duration(o.now-d.begun), &o.plan
+	s := handoverStep{why: whySpare}
+	if p.changing {
+		s.why = whyGroups
+	}
+
+	switch {
+	case o.pending || !o.healthy[d.self]:
+	case p.complete || p.abandoned:
+		s.do = endChange
+	case p.change.spare != "" && (p.joint || !p.changing && waited >= min(spareDelay, d.drain/8)):
+		s.do = promoteSpare
+	case p.unused && p.change.slot.ID == "" && waited >= min(sparePatience, d.drain/4):
+		s.do = endChange
+	}
+	return s
 }
 
 // chooseRelease decides whether a member can leave its slot free.

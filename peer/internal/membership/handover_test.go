@@ -113,6 +113,37 @@ func TestDepartureWithJournals(t *testing.T) {
 	}
 }
 
+// A member uses a spare only if its end would cost quorum, and leaves one journal group behind.
+func TestDepartureWithSpares(t *testing.T) {
+	change := spareChange{slot: registry.Slot{ID: "C"}, spare: "S"}
+	ready := sparePlan{hasSpare: true, change: change}
+	joint := func(p sparePlan) sparePlan {
+		p.changing, p.joint = true, true
+		return p
+	}
+	for name, c := range map[string]struct {
+		slots           string
+		plan            sparePlan
+		now, soon, late handoverAction // at once, after 1 s, and after 7 s
+	}{
+		"not needed":  {"A1 B C", ready, keepSlot, keepSlot, keepSlot},
+		"needed":      {"A1 B C*", ready, keepWaiting, promoteSpare, promoteSpare},
+		"no link":     {"A1", sparePlan{registered: true}, keepWaiting, keepWaiting, keepSlot},
+		"begun":       {"A1 B C*", joint(ready), promoteSpare, promoteSpare, promoteSpare},
+		"complete":    {"A1 B S", joint(sparePlan{complete: true}), endChange, endChange, endChange},
+		"abandoned":   {"A1 B C*", joint(sparePlan{unused: true, abandoned: true}), endChange, endChange, endChange},
+		"unused":      {"A1 B C", joint(sparePlan{unused: true}), keepWaiting, keepWaiting, endChange},
+		"not on disk": {"A1 B S", sparePlan{changing: true}, keepWaiting, keepWaiting, keepWaiting},
+	} {
+		o := observationFrom(c.slots)
+		o.recoverable, o.stays, o.plan = true, true, c.plan
+		assert.Equal(t, c.now, after(0, c.slots, o).do, name)
+		assert.Equal(t, c.soon, after(time.Second, c.slots, o).do, name)
+		assert.Equal(t, c.late, after(7*time.Second, c.slots, o).do, name)
+		assert.Equal(t, keepSlot, after(8*time.Second, c.slots, o).do, name)
+	}
+}
+
 // A member that is stopped together with others goes when those that were faster are back.
 func TestDepartureReplaced(t *testing.T) {
 	assert.Equal(t, keepWaiting, after(time.Second, "A B -", observationFrom("A2 B -")).do)

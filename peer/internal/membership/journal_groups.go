@@ -80,7 +80,8 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
-	again, err := k.keepGroups(ctx, old)
+	awaited, recheck := k.awaitedMember(k.Store.View())
+	again, err := k.keepGroups(ctx, cmp.Or(old, awaited))
 	if err != nil {
 		return 0, err
 	}
@@ -93,7 +94,7 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	if has && early == 0 {
 		k.markJoined() // although the journal groups may have to change
 	}
-	return cmp.Or(early, again), nil
+	return cmp.Or(early, recheck, again), nil
 }
 
 // replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It

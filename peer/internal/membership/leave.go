@@ -18,8 +18,9 @@ import (
 
 // The times of a node that leaves.
 const (
-	leaveLook   = 5 * time.Millisecond   // between two checks of the cluster
-	leaveMoment = 100 * time.Millisecond // a shorter wait is not worth a line in the log
+	leaveLook      = 5 * time.Millisecond   // between two checks of the cluster
+	leaveMoment    = 100 * time.Millisecond // a shorter wait is not worth a line in the log
+	unregisterTime = 3 * time.Second        // the members may have ended meanwhile
 )
 
 // errLastCopy ends a departure in which no other node took over the data.
@@ -28,10 +29,13 @@ var errLastCopy = errors.New("no other node has taken over: unless one that is s
 // errKeepsSlot ends a departure of a member while recovery is on.
 var errKeepsSlot = errors.New("this node keeps its slot")
 
+// errNoQuorum ends a departure of a node without a slot while recovery is on.
+var errNoQuorum = errors.New("no majority of the members answers")
+
 // Leave hands over this node's slot, and deletes its entries. Then it calls moveClients with the
 // time that is left, so that clients do not notice the node's end. While recovery is on, a member
-// keeps its slot and its entries. Leave does nothing if there is no time, or no other node. The
-// rules, and how long this may take, are in handover.go.
+// keeps its slot and its entries, unless the quorum needs a spare in that slot. Leave does nothing
+// if there is no time, or no other node. The rules, and how long this may take, are in handover.go.
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
@@ -77,7 +81,7 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 	k.awaitStop(ctx)
 	waits := waitLog{log: k.Log, longest: k.Drain}
 	for ctx.Err() == nil {
-		o, v, ok := k.observe(ctx)
+		o, c, ok := k.observe(ctx)
 		if !ok && k.Now()-begun < int64(k.Drain) {
 			continue // the loop is busy
 		}
@@ -91,16 +95,19 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 			return nil
 		case keepSlot:
 			return errKeepsSlot
+		case endAlone:
+			return errNoQuorum
 		case noTakeover:
 			if k.Copies.Refuse() { // and no node has asked for the tree since
 				return errLastCopy
 			}
 			continue
-		case keepWaiting:
+		case keepWaiting, promoteSpare, endChange:
+			k.changeGroups(ctx, c, o, next.do)
 			waits.note(o.now, next.why)
 			wait.ForChange(ctx, k.Changed, leaveLook)
 		default:
-			if err := k.takeLeaveStep(ctx, v, o, next); err != nil {
+			if err := k.takeLeaveStep(ctx, c.View, o, next); err != nil {
 				waits.note(o.now, "no majority of the members answers")
 				k.Log.Debug("leaving: trying again", "err", err)
 				wait.ForChange(ctx, k.Changed, leaveLook)
@@ -134,18 +141,36 @@ func (w *waitLog) note(now int64, why string) {
 // node takes no slot.
 func (k *Keeper) awaitStop(ctx context.Context) { wait.ForChange(ctx, k.stopped, k.Drain) }
 
-// observe returns the state of the cluster, and the tree at the same moment.
-func (k *Keeper) observe(ctx context.Context) (*observation, store.View, bool) {
+// observe returns the state of the cluster, and what it was derived from.
+func (k *Keeper) observe(ctx context.Context) (*observation, *Cluster, bool) {
 	ctx, cancel := context.WithTimeout(ctx, handoverStepTime)
 	defer cancel()
 	c, ok := k.Node.Cluster(ctx)
 	if !ok {
-		return nil, c.View, false
+		return nil, nil, false
 	}
 	o := observe(c.View, k.Me.ID, &c.Info, k.Me.Alpha)
 	o.copied, o.pending = k.Copies.Last(o.now), len(c.Configs) > 1
 	o.settled = !o.pending && departureApplied(&c.Info, c.Configs[0].From)
-	return o, c.View, true
+	o.plan = planSpares(&c, k.Me.ID)
+	return o, &c, true
+}
+
+// changeGroups carries out an action if it is about the journal groups. The next observation shows
+// the result.
+func (k *Keeper) changeGroups(ctx context.Context, c *Cluster, o *observation, do handoverAction) {
+	ctx, cancel := context.WithTimeout(ctx, sparePatience)
+	defer cancel()
+	var err error
+	switch do {
+	case promoteSpare:
+		err = k.advanceChange(ctx, c.View, o.plan.change)
+	case endChange:
+		err = k.takeGroupsStep(ctx, c.View, endOfChange(c), "")
+	}
+	if err != nil {
+		k.Log.Debug("leaving: trying again", "err", err)
+	}
 }
 
 // takeLeaveStep carries out a step that writes.
@@ -179,6 +204,8 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 // unregisterSelf deletes this node's entries. This tells its clients to move. The members delete
 // the entries that it cannot.
 func (k *Keeper) unregisterSelf(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, unregisterTime)
+	defer cancel()
 	for ctx.Err() == nil {
 		steps := deletionOf(k.Store.View(), k.Me.ID)
 		if len(steps) == 0 {

@@ -13,7 +13,8 @@
 //     (replace.go)
 //   - one member acts for all, and the others stand by (turns.go)
 //   - a node that stops hands over its slot (leave.go, by the rules in handover.go); while
-//     recovery is on, it keeps the slot (leave_saved.go)
+//     recovery is on, it keeps the slot (leave_saved.go), and first gives a slot to a spare if its
+//     end would cost quorum (spares.go)
 package membership
 
 import (
@@ -106,8 +107,9 @@ type Keeper struct {
 	probe   journalProbe
 
 	// Only keepMembership uses these.
-	returned bool // no predecessor is left that this node replaces
-	groups   groupsWatch
+	returned   bool // no predecessor is left that this node replaces
+	groups     groupsWatch
+	shortSince int64 // see awaitedMember; 0: no stop would cost quorum
 }
 
 // New returns a Keeper. If the limit of the tree is a default that leaves too little room, it

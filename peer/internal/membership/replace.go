@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ha/doozer/consensus"
@@ -23,12 +24,12 @@ func (k *Keeper) replaceMember(ctx context.Context, id consensus.ID) bool {
 		return false
 	}
 	slot, has := registry.SlotOf(c.View, id)
-	spare := bestSpare(&c, id)
+	spare := bestSpare(c.View, c.Followers, id)
 	if !has || spare == "" {
 		return false
 	}
 
-	err := k.writeSteps(ctx, replacement(c.View, slot, spare))
+	err := k.writeSteps(ctx, replacement(c.View, spareChange{slot, spare, true}))
 	switch {
 	case err == nil:
 		k.Log.Warn("replaced a silent member", "node", id, "slot", slot.Path, "addr", registry.Addr(c.View, id),
@@ -39,16 +40,42 @@ func (k *Keeper) replaceMember(ctx context.Context, id consensus.ID) bool {
 	return err == nil
 }
 
+// advanceChange writes the next step of a change, if one is possible in v. Unlike ChangeMembers it
+// does not wait for the journals, so a member that stops can choose again after each step.
+func (k *Keeper) advanceChange(ctx context.Context, v store.View, change spareChange) error {
+	steps := replacement(v, change)
+	late, ok := errors.AsType[*GroupsError](checkMembers(v, steps))
+	switch {
+	case ok && late.Next.Do == recovery.AddGroup:
+		return k.takeGroupsStep(ctx, v, late.Next, "")
+	case ok:
+		return nil
+	}
+
+	err := k.writeChecked(ctx, v, steps)
+	if err == nil {
+		k.Log.Info("gave a slot to a spare, so that the cluster keeps its quorum",
+			"slot", change.slot.Path, "from", change.slot.ID,
+			"node", change.spare, "addr", registry.Addr(v, change.spare))
+	}
+	return err
+}
+
+// isSpare reports whether a node has a journal and no slot, and does not leave.
+func isSpare(v store.View, id consensus.ID) bool {
+	return recovery.JournalOf(v, id) != "" && !registry.HasSlot(v, id) && registry.Entry(v, id, ctl.Leaving) == ""
+}
+
 // bestSpare returns the node that is to replace the member old, or "". That is a node with the
 // journal of old, since the groups need not change for it. Otherwise it is the one whose journal
 // has saved most.
-func bestSpare(c *Cluster, old consensus.ID) (best consensus.ID) {
-	v, most := c.View, int64(0)
+func bestSpare(v store.View, followers []consensus.MemberInfo, old consensus.ID) (best consensus.ID) {
+	most := int64(0)
 	taken := recovery.JournalsOf(v, registry.Members(v))
-	for _, f := range c.Followers {
+	for _, f := range followers {
 		journal := recovery.JournalOf(v, f.ID)
 		switch saved := recovery.SavedBy(v, journal); {
-		case f.Suspect || journal == "" || registry.HasSlot(v, f.ID) || registry.Entry(v, f.ID, ctl.Leaving) != "":
+		case f.Suspect || !isSpare(v, f.ID):
 		case journal == recovery.JournalOf(v, old):
 			return f.ID
 		case saved > most && !slices.Contains(taken, journal):
@@ -58,10 +85,11 @@ func bestSpare(c *Cluster, old consensus.ID) (best consensus.ID) {
 	return best
 }
 
-// replacement returns the steps that give a slot to a spare, and delete the entries of the node in
-// it. They fail if that node has given a sign of life since v, or the spare has taken another slot,
-// has begun to leave, or is no longer registered.
-func replacement(v store.View, slot registry.Slot, spare consensus.ID) []store.Step {
+// replacement returns the steps that write the slot of a change. They fail if a member that seemed
+// to have ended has given a sign of life since v, or the spare has taken another slot, has begun to
+// leave, or is no longer registered.
+func replacement(v store.View, change spareChange) []store.Step {
+	slot, spare := change.slot, change.spare
 	_, registered := v.Get(ctl.NodeFile(spare, ctl.Addr))
 	steps := []store.Step{
 		{Kind: store.Set, Path: slot.Path, Value: []byte(spare), Rev: slot.Rev},
@@ -72,6 +100,9 @@ func replacement(v store.View, slot registry.Slot, spare consensus.ID) []store.S
 		if other != slot {
 			steps = append(steps, store.Step{Kind: store.Check, Path: other.Path, Rev: other.Rev})
 		}
+	}
+	if !change.ended {
+		return steps // its journal counts, and its clients need it, until it deletes its entries itself
 	}
 	return append(steps, deletionOf(v, slot.ID)...)
 }

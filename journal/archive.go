@@ -71,9 +71,11 @@ func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
 	m := newMerger(segs, c.progress)
 	m.borrows, m.skims = c.borrows, c.skims
 	defer m.closeAll()
+	holes := holeFinder{Archive: a}
 	for {
 		p, err := m.nextRecord()
 		c.bad = append(c.bad, p.bad...)
+		c.inHole = p.rec != nil && p.rec.Rev-p.rec.Step > c.at && holes.isHole(c.at, c.bad, p.rec)
 		if err == nil && p.rec == nil && c.at < c.to {
 			c.reportEnd(after)
 		}
@@ -96,6 +98,7 @@ type cursor struct {
 	covered int64     // no change up to here is missing
 	broken  bool      // there was a gap, so covered no longer grows
 	bad     []*Damage // damage after at
+	inHole  bool      // that damage is in a batch that was never synced
 }
 
 func (c *cursor) takeRecord(r *Record, begun *Segment) bool {
@@ -123,9 +126,10 @@ func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 		return true
 	}
 
-	gap := &Gap{After: c.at, UpTo: after, Stated: begun != nil && begun.After == after && begun.statesGap(c.at)}
+	stated := c.inHole || begun != nil && begun.After == after && begun.statesGap(c.at)
+	gap := &Gap{After: c.at, UpTo: after, Stated: stated}
 	for _, d := range bad {
-		d.Cut = gap.Stated && d.Tail && !d.unread
+		d.Cut = c.inHole || stated && d.Tail && !d.unread
 		if !c.yield(nil, d) {
 			return false
 		}

@@ -16,11 +16,12 @@ type borrowedRecord struct {
 
 // The numbers of the fields of Record and Change.
 const (
-	recordRev     = 1
-	recordTime    = 2
-	recordChanges = 3
-	recordStep    = 4
-	recordID      = 5
+	recordRev      = 1
+	recordTime     = 2
+	recordChanges  = 3
+	recordStep     = 4
+	recordID       = 5
+	recordUnsynced = 6
 
 	changePath    = 1
 	changeValue   = 2
@@ -34,7 +35,7 @@ const (
 // decode replaces the record by a copy of msg.
 func (b *borrowedRecord) decode(msg []byte) error {
 	b.msg = append(b.msg[:0], msg...)
-	b.Rev, b.Time, b.Step, b.Id = 0, 0, 0, ""
+	b.Rev, b.Time, b.Step, b.Unsynced, b.Id = 0, 0, 0, 0, ""
 	changes := 0
 	for rest := b.msg; len(rest) > 0; {
 		f := firstField(rest)
@@ -48,6 +49,8 @@ func (b *borrowedRecord) decode(msg []byte) error {
 			b.Time = f.value
 		case recordStep:
 			b.Step = f.value
+		case recordUnsynced:
+			b.Unsynced = f.value
 		case recordID:
 			b.Id = string(f.bytesIn(rest))
 		case recordChanges:

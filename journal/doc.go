@@ -16,6 +16,9 @@
 // segment can be used with a snapshot of the revision after which it begins, such as
 // 0000000000164769.snap.
 //
+// Damage counts as an unfinished write only if no later bytes prove that it had been synced
+// (torn.go). Otherwise LoadLatest returns ErrLost.
+//
 // A read error never counts as a missing file, nor as the end of one. If it hides the end of the
 // journal, LoadLatest returns ErrLost, and the writer continues with a snapshot.
 //
@@ -37,6 +40,7 @@
 //   - keep.less: an empty file. The journal has the lower default limits of a member's journal.
 //   - reserve: holds space for a recovery, in the journal of a member. Its content means nothing.
 //   - status.json: the state that "doozer-backup status" prints.
+//   - verify.now: an empty file. It asks the running tool to verify the folder.
 //   - lock: locked by the running tool.
 //   - lock.turn, lock.reserved: locked by the tool of a member, if its node has started it, and if
 //     it runs by itself.
@@ -59,6 +63,7 @@
 //   - supersede.go: how it continues after a recovery that was interrupted.
 //   - salvage.go, salvage_snapshot.go: the readable parts of damaged files, as one tree.
 //   - other_formats.go: files that are mistaken for snapshots.
+//   - torn.go, scrub.go: unfinished writes and damage, and the search for it in the background.
 //   - verify.go, prune.go, restore.go: checking, dropping old files, and the first revision of a
 //     restored cluster.
 package journal

@@ -35,6 +35,8 @@ type Damage struct {
 	unread bool // the disk cannot read it, so it may be intact
 }
 
+func (d *Damage) isUnread() bool { return d.unread }
+
 // hidesEnd returns errHiddenEnd if err is a *Damage that a read error has caused, or else nil.
 func hidesEnd(err error) error {
 	if d, ok := err.(*Damage); ok && d.unread {
@@ -55,7 +57,7 @@ func (d *Damage) Error() string {
 // Gap is a range of revisions whose changes are missing.
 type Gap struct {
 	After, UpTo int64
-	Stated      bool // the journal itself records the gap, and that it contains nothing durable
+	Stated      bool // the journal itself shows that the gap contains nothing durable
 }
 
 // Error names the revisions.

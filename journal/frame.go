@@ -113,6 +113,7 @@ type scanner struct {
 
 	skims   bool          // messages are not checked, so they may be damaged
 	skipper *blockSkipper // from which r reads; may be nil
+	reread  int64         // the latest offset of frameAt
 }
 
 const readBytes = 64 << 10
@@ -153,7 +154,36 @@ func (s *scanner) nextFrame() (kind byte, msg []byte, err error) {
 	if s.skipper != nil {
 		s.skipper.explain(d)
 	}
+	if s.wasWrittenMeanwhile(d) {
+		return s.frameAt(d.Offset)
+	}
 	return 0, nil, d
+}
+
+// wasWrittenMeanwhile reports whether an intact frame is now where a segment seemed damaged. The
+// writer can overtake a reader that has buffered the zeros after the content.
+func (s *scanner) wasWrittenMeanwhile(d *Damage) bool {
+	if s.seq == 0 || s.skipper == nil || d.Tail || d.unread || d.Offset <= s.reread {
+		return false
+	}
+	f, ok := s.skipper.src.(io.ReaderAt)
+	if !ok {
+		return false
+	}
+	again := scanner{r: io.NewSectionReader(f, d.Offset, d.Len), seq: s.seq, at: d.Offset}
+	frame, _, _, _ := again.readFrame() // after an error the damage stands
+	return frame != nil
+}
+
+// frameAt is nextFrame from an earlier offset.
+func (s *scanner) frameAt(offset int64) (kind byte, msg []byte, err error) {
+	_, err = s.skipper.src.Seek(offset, io.SeekStart)
+	if err != nil {
+		return 0, nil, fmt.Errorf("%s: offset %d: %w", s.path, offset, err)
+	}
+	*s.skipper = blockSkipper{src: s.skipper.src}
+	s.at, s.reread, s.buf, s.head, s.eof = offset, offset, s.buf[:0], 0, false
+	return s.nextFrame()
 }
 
 // atZeros reports whether a segment has only zeros from here on, which segmentFile has written

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
 )
@@ -103,6 +104,18 @@ func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
 	}
 	return d.writeID(dir, id, cmp.Or(mode, 0o600))
 }
+
+// HasID reports false if the file with the id of the journal is missing, damaged or unreadable.
+func (j *Journal) HasID(id string) bool {
+	found, err := j.disk.ReadID(j.dir)
+	if err == nil {
+		return found == id
+	}
+	return !errors.Is(err, ErrNoID) && !errors.Is(err, errBadID) && !errors.Is(err, syscall.EIO)
+}
+
+// RewriteID replaces that file. The condition of KeepID applies.
+func (j *Journal) RewriteID(id string) error { return j.disk.writeID(j.dir, id, j.cfg.Mode) }
 
 func (d Disk) writeID(dir, id string, mode fs.FileMode) error {
 	if err := fsenv.WriteFile(d.FS(), filepath.Join(dir, idName+tempSuffix), []byte(id+"\n"), mode); err != nil {

@@ -33,7 +33,7 @@ type Head struct {
 	Rev           int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"`                           // in a snapshot: its revision; in a segment: the revision after which it has every change
 	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                         // when that revision was received, in nanoseconds since 1970, by the writer's clock: for the age of the file
 	Gap           bool                   `protobuf:"varint,6,opt,name=gap,proto3" json:"gap,omitempty"`                           // in a segment: the changes between the previous segment and rev are missing
-	Last          int64                  `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`                         // in a snapshot: the highest known revision of the cluster; in a segment after a gap: the last durable revision
+	Last          int64                  `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`                         // in a snapshot: the highest known revision of the cluster; in a segment: the last durable revision, or 0
 	LastTime      int64                  `protobuf:"varint,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"` // when last was received
 	Changed       int64                  `protobuf:"varint,15,opt,name=changed,proto3" json:"changed,omitempty"`                  // the time of the change of that revision, in nanoseconds since 1970; 0: unknown, and time stands in
 	unknownFields protoimpl.UnknownFields
@@ -139,8 +139,9 @@ type Record struct {
 	Rev           int64                  `protobuf:"varint,1,opt,name=rev,proto3" json:"rev,omitempty"`
 	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"` // when it was received, in nanoseconds since 1970, by the writer's clock. It is the time of the revision only if no change has one in its fields
 	Changes       []*Change              `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
-	Step          int64                  `protobuf:"varint,4,opt,name=step,proto3" json:"step,omitempty"` // the distance from the previous record, or from the start of the segment; there is no change in between
-	Id            string                 `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`      // the id of the cluster from here on, if it continues the one before. Then changes has all files below /ctl
+	Step          int64                  `protobuf:"varint,4,opt,name=step,proto3" json:"step,omitempty"`         // the distance from the previous record, or from the start of the segment; there is no change in between
+	Id            string                 `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`              // the id of the cluster from here on, if it continues the one before. Then changes has all files below /ctl
+	Unsynced      int64                  `protobuf:"varint,6,opt,name=unsynced,proto3" json:"unsynced,omitempty"` // the distance from the revision that was durable when this record was written; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +209,13 @@ func (x *Record) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *Record) GetUnsynced() int64 {
+	if x != nil {
+		return x.Unsynced
+	}
+	return 0
 }
 
 // Change is the change of one file.
@@ -447,13 +455,14 @@ const file_journal_proto_rawDesc = "" +
 	"\x03gap\x18\x06 \x01(\bR\x03gap\x12\x12\n" +
 	"\x04last\x18\a \x01(\x03R\x04last\x12\x1b\n" +
 	"\tlast_time\x18\b \x01(\x03R\blastTime\x12\x18\n" +
-	"\achanged\x18\x0f \x01(\x03R\achanged\"\x84\x01\n" +
+	"\achanged\x18\x0f \x01(\x03R\achanged\"\xa0\x01\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03rev\x18\x01 \x01(\x03R\x03rev\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x120\n" +
 	"\achanges\x18\x03 \x03(\v2\x16.doozer.journal.ChangeR\achanges\x12\x12\n" +
 	"\x04step\x18\x04 \x01(\x03R\x04step\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\tR\x02id\"\xa0\x01\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x1a\n" +
+	"\bunsynced\x18\x06 \x01(\x03R\bunsynced\"\xa0\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x10\n" +

@@ -144,8 +144,8 @@ type recordsEnd struct {
 }
 
 // readAfter calls apply for the records after a revision, up to the first gap. If borrows is set,
-// each is valid until apply returns. Error: ErrLost if they end before revision durable,
-// or at a read error.
+// each is valid until apply returns. Error: ErrLost if they end before revision durable, before
+// one that later bytes name as durable, or at a read error.
 func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record) error) (recordsEnd, error) {
 	var last lastSeen // of all records, also those after a gap, which need another snapshot
 	var changed int64
@@ -155,6 +155,7 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 	c.yield = func(r *Record, err error) bool {
 		if r != nil {
 			last.update(r.Rev, r.Time)
+			durable = max(durable, r.durableBefore())
 			if !c.broken {
 				changed = r.changedAfter(changed)
 				failure = apply(r)
@@ -170,6 +171,7 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 	if err := cmp.Or(failure, err); err != nil {
 		return recordsEnd{}, err
 	}
+	durable = max(durable, a.durableInHeads(rev))
 	if rev < durable {
 		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
 			a.Dir, durable, rev, lost)

@@ -17,7 +17,8 @@ type Retention struct {
 }
 
 // Prune removes the files that r does not keep, and returns their names. The rest begins with a
-// snapshot. Prune reads that first, and removes nothing if it is damaged.
+// snapshot. Prune reads that first, and removes nothing if it is damaged, unless r.Bytes is
+// exceeded and a later one is intact.
 func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error) {
 	last, err := a.newest()
 	if err != nil {
@@ -28,12 +29,15 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	if first == 0 && !a.hasRest(r) {
 		return nil, nil
 	}
-
-	snap := a.Snapshots[first]
-	if err := snap.checkWhole(nil); err != nil {
+	first, err = a.firstWhole(first, r)
+	if err != nil {
 		return nil, fmt.Errorf("nothing is dropped: %v", err) // %v: this must not look like an error of the kept files
 	}
+	if first < 0 {
+		return nil, nil
+	}
 
+	snap := a.Snapshots[first]
 	for _, s := range a.Segments {
 		if s.UpTo > snap.Rev {
 			break
@@ -50,6 +54,21 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 		}
 	}
 	return removed, a.disk.syncDir(a.Dir)
+}
+
+// firstWhole returns the index of the snapshot to keep instead of snapshot i, if that is damaged,
+// and otherwise i. The older files stand in for a damaged snapshot, so they stay while r has room
+// for them. Then the result is -1.
+func (a *Archive) firstWhole(i int, r Retention) (int, error) {
+	for ; ; i++ {
+		err := a.Snapshots[i].checkWhole(nil)
+		if !isContentError(err) || i == len(a.Snapshots)-1 {
+			return i, err
+		}
+		if r.Bytes == 0 || a.Bytes() <= r.Bytes {
+			return -1, nil
+		}
+	}
 }
 
 // hasRest reports whether r has no room for changes from before the first snapshot. No tree needs

@@ -43,7 +43,8 @@ func (j *Journal) findState() error {
 		return err
 	}
 
-	j.highest, j.mark.rev = max(last.rev, a.highestHead()), a.durable
+	j.highest = max(last.rev, a.highestHead())
+	j.mark.rev = max(a.durable, last.durable, a.durableInHeads(last.durable))
 	base, err := j.findBase(a)
 	if err != nil || base == nil {
 		return err

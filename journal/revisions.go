@@ -29,9 +29,14 @@ func (a *Archive) End() (rev int64, at time.Time, err error) {
 }
 
 // Latest returns the revision of the newest tree: that of the last change, or of a newer snapshot.
-// Use At to find out whether the tree is available.
+// Changes after a hole in an unfinished write do not count. Use At to find out whether the tree is
+// available.
 func (a *Archive) Latest() (int64, error) {
 	e, err := a.newest()
+	if err != nil {
+		return 0, err
+	}
+	e.rev, err = a.endBeforeHole(e)
 	if err != nil {
 		return 0, err
 	}
@@ -61,7 +66,9 @@ func (a *Archive) CheckEnd() error {
 // newestRecord is the highest revision in the records of a folder.
 type newestRecord struct {
 	lastSeen
-	hidden error // errHiddenEnd if there may be a higher one
+	hidden  error // errHiddenEnd if there may be a higher one
+	durable int64 // the highest revision that the last records name as durable
+	broken  bool  // records are missing between them
 }
 
 // findNewest finds the record with the highest revision. It reads the newest segment first, and
@@ -75,7 +82,10 @@ func (a *Archive) findNewest() (e newestRecord, err error) {
 		if s.UpTo <= e.rev {
 			continue
 		}
+		previous := s.After
 		hidden, err := s.visitToEnd(nil, func(r *Record) bool {
+			e.durable, e.broken = max(e.durable, r.durableBefore()), e.broken || r.Rev-r.Step > previous
+			previous = r.Rev
 			e.update(r.Rev, r.Time)
 			return true
 		})

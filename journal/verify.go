@@ -144,9 +144,10 @@ func (v *verifier) checkEnd() bool {
 	if v.unread != nil {
 		return v.report(v.unread, false)
 	}
-	return end >= v.durable ||
+	durable := max(v.durable, v.durableInHeads(end))
+	return end >= durable ||
 		v.report(fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
-			v.Dir, v.durable, end, ErrLost), false)
+			v.Dir, durable, end, ErrLost), false)
 }
 
 var errDiffers = errors.New("differs from what the changes make of the one before it")

@@ -119,7 +119,7 @@ func (j *Journal) Rev() int64 { return j.last }
 func (j *Journal) Cluster() (name, id string) { return j.head.Cluster, j.head.Id }
 
 // Append adds a record to the next Commit. Its revision must be higher than those before it, and
-// its time is in nanoseconds since 1970. Append keeps r, and sets its Step.
+// its time is in nanoseconds since 1970. Append keeps r, and sets its Step and Unsynced.
 func (j *Journal) Append(r *Record) error {
 	if j.last == 0 {
 		return errors.New("cannot append: the journal has not begun")
@@ -137,6 +137,7 @@ func (j *Journal) Append(r *Record) error {
 	}
 
 	r.Step = r.Rev - last
+	r.setDurableBefore(j.provenRev())
 	if err := r.check(last); err != nil {
 		return fmt.Errorf("cannot append: %w", err)
 	}
@@ -295,6 +296,7 @@ func (j *Journal) beginSegment(version uint32) error {
 		Time:    j.lastTime,
 		Changed: j.head.Changed,
 		Gap:     j.head.Gap,
+		Last:    j.provenRev(),
 	}
 	if head.Gap {
 		head.Last = j.mark.rev

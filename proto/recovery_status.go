@@ -58,6 +58,18 @@ type OwnJournal struct {
 	Free     int64  `json:"free_bytes"`        // free space on its disk
 	Version  string `json:"version,omitempty"` // of the program; "": an earlier release
 	Problem  string `json:"problem,omitempty"` // why it is not written now
+
+	Verification
+}
+
+// Verification is what a journal or a backup has found by reading its own files again. Earlier
+// releases leave it zero.
+type Verification struct {
+	Verified   time.Time `json:"verified,omitzero"`    // the end of the last pass since the writer's start
+	Oldest     int64     `json:"oldest_rev,omitempty"` // from this revision on, all can be restored
+	OldestTime time.Time `json:"oldest_time,omitzero"` // of that revision
+	Damaged    int       `json:"damaged,omitempty"`    // parts of the history; the newest tree needs none of them
+	Repairs    int       `json:"repairs,omitempty"`    // snapshots requested because of damage, since that start
 }
 
 // Recovered describes a recovery: the file /ctl/recovery/last, as JSON.

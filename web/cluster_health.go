@@ -105,7 +105,7 @@ func healthName(s health.State) string { return []string{well, weak, down}[s.Ran
 func describeRecovery(st *proto.Status) (sentences []string) {
 	r := st.Recovery
 	lines := append([]string{status.Awaited("this node", r)}, status.Lines(r, status.AddrFirst)...)
-	for _, line := range append(lines, status.OwnJournal("this node", r)) {
+	for _, line := range append(lines, status.OwnJournal("this node", r), status.OwnVerification("this node", r)) {
 		if line != "" {
 			sentences = append(sentences, strings.ToUpper(line[:1])+line[1:]+".")
 		}

@@ -15,14 +15,15 @@ import (
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
 )
 
 func statusVerb() verb {
 	return verb{
 		name: "status", args: "-d DIR", brief: "print the state of doozer-backup run",
 		journal: true, json: true,
-		help: `Prints the revision up to which everything is on disk, and how far that is
-behind the cluster.
+		help: `Prints the revision up to which everything is on disk, how far that is behind
+the cluster, how far back the files reach, and when they were last verified.
 
     $ doozer-backup status -d /var/lib/doozer
 
@@ -89,6 +90,10 @@ func (e *env) printStatus(h *status.Journal) error {
 	fmt.Fprintf(e.out, "lag        %d revisions, %.1f s\n", h.LagRevs, h.LagSeconds)
 	fmt.Fprintf(e.out, "snapshot   %d, of %s\n", h.Snapshot, showTime(h.SnapshotTime))
 	_, err := fmt.Fprintf(e.out, "gaps       %d, %d of them since it was started\n", h.JournalGaps, h.Gaps)
+	if h.Verification != (proto.Verification{}) {
+		fmt.Fprintf(e.out, "oldest     %d, of %s\n", h.Oldest, showTime(h.OldestTime))
+		_, err = fmt.Fprintf(e.out, "verified   %s\n", status.VerifiedText(h.Verification))
+	}
 	return err
 }
 

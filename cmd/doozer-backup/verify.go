@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 )
 
@@ -25,7 +27,8 @@ and the changes since.
 
 - Lines that begin with "note" are harmless. The changes are known to be
   missing, or are in another file, or may still be written.
-- Exit status 65: there are other lines.
+- Exit status 65: there are other lines. If "doozer-backup run" writes to DIR,
+  it then checks its files at once, and repairs the newest tree.
 `,
 		run: func(ctx context.Context, e *env, args []string) error {
 			if e.dir == "" {
@@ -81,6 +84,10 @@ func verifyJournal(ctx context.Context, e *env) error {
 	}
 
 	bar.done()
+	if t.harms > 0 && journal.InUse(e.dir) {
+		_ = writer.RequestScrub(fsenv.OS{}, e.dir) // without the right to write, its next pass finds the damage
+	}
+
 	var whose string
 	switch id, err := journal.ReadID(e.dir); {
 	case err == nil:

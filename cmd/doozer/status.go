@@ -131,7 +131,8 @@ func (inv *invocation) printStatus(cl *cluster) {
 	for _, n := range cl.nodes {
 		if n.Says != nil {
 			lines = append(lines, status.Awaited(n.Addr, n.Says.Recovery),
-				status.OwnJournal(n.Addr, n.Says.Recovery), describeEtcd(n.Addr, n.Says))
+				status.OwnJournal(n.Addr, n.Says.Recovery), status.OwnVerification(n.Addr, n.Says.Recovery),
+				describeEtcd(n.Addr, n.Says))
 		}
 	}
 	for _, line := range lines {

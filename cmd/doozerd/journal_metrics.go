@@ -24,5 +24,17 @@ func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 		gauge("free_bytes", "Free space on the disk of this node's journal.", func() float64 {
 			return float64(state().Free)
 		}),
+		gauge("verified_timestamp_seconds", "When this node's journal was last verified; 0: not since its start.",
+			func() float64 { return float64(max(0, state().Verified.Unix())) }),
+		gauge("damaged_parts", "Damaged parts of the history in this node's journal, as of the last verification.",
+			func() float64 { return float64(state().Damaged) }),
+		gauge("oldest_revision", "From this revision on, this node's journal can restore all.",
+			func() float64 { return float64(state().Oldest) }),
+		gauge("oldest_timestamp_seconds", "The time to which this node's journal reaches back; 0: unknown.",
+			func() float64 { return float64(max(0, state().OldestTime.Unix())) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "doozerd_own_journal_repairs_total",
+			Help: "Snapshots requested because the newest tree in this node's journal was damaged.",
+		}, func() float64 { return float64(state().Repairs) }),
 	}
 }

@@ -118,8 +118,9 @@
 //   - Files of the journal are removed. The writer checks for that before it reports a batch
 //     (writer/committer.go: checkFiles), and begins again with a snapshot. The journal keeps its id
 //     (writer/follower.go: baseSaved).
-//   - Files are damaged. The writer finds that when it reads them back, and takes a new snapshot of
-//     the node (writer/compactor.go: compactIfDue, reportFailure).
+//   - Files are damaged. The writer reads them again in the background, and takes a new snapshot of
+//     the node (writer/scrubber.go: scrubAll, requestRepair). It also writes a lost id again
+//     (writer/committer.go: keepID).
 //   - The disk has returned to an older state. The tree has a higher report than the journal has
 //     revisions, so the writer begins again with a snapshot (writer/member.go: nextStretch).
 //   - The disk is not mounted. An empty journal would hide the real one, so a new journal waits for

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/proto"
 )
 
 // FileName is the name of the status file in the folder of a journal.
@@ -58,6 +59,8 @@ type Journal struct {
 	Gaps         int                  `json:"gaps"`          // since the writer was started
 	Errors       map[Component]string `json:"errors"`        // of parts that fail now
 	Updated      time.Time            `json:"updated"`       // when all this was so
+
+	proto.Verification
 }
 
 // Component is a part of the writer that can fail on its own. A success clears only the error of
@@ -72,10 +75,14 @@ const (
 	Snapshot Component = "keeper"  // the journal has no new snapshot, or its old files cannot be removed
 	Space    Component = "space"   // the disk is nearly full
 	Report   Component = "report"  // the durable revision cannot be written to the store
+	Verify   Component = "verify"  // the newest tree is damaged, or the files cannot be verified
+	ID       Component = "id"      // the id of a member's journal is lost
 )
 
 // Components returns all components.
-func Components() []Component { return []Component{Disk, Cluster, Watch, Snapshot, Space, Report} }
+func Components() []Component {
+	return []Component{Disk, Cluster, Watch, Snapshot, Space, Report, Verify, ID}
+}
 
 // Read returns the status in the folder of a journal. Its error is ErrIncomplete, or that of the
 // file system.

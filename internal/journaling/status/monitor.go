@@ -110,6 +110,7 @@ func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) proto.OwnJo
 	}
 
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
+	j.Verification = s.Verification
 	switch {
 	case len(s.Errors) > 0:
 		j.Problem = strings.Join(slices.Sorted(maps.Values(s.Errors)), "; ")

@@ -140,6 +140,31 @@ func OwnJournal(node string, s *proto.RecoveryStatus) string {
 	return line
 }
 
+// OwnVerification says when the journal next to a node was verified, and how far back it reaches,
+// as Lines does. It returns "" if the node does not report that.
+func OwnVerification(node string, s *proto.RecoveryStatus) string {
+	if s == nil || s.Own == nil || s.Own.Oldest == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the files of %s reach back to revision %d, of %s; verified: %s",
+		node, s.Own.Oldest, formatTime(s.Own.OldestTime), VerifiedText(s.Own.Verification))
+}
+
+// VerifiedText says when a journal was last verified, and what was found.
+func VerifiedText(v proto.Verification) string {
+	text := "not since the start"
+	if !v.Verified.IsZero() {
+		text = formatTime(v.Verified)
+	}
+	if v.Damaged > 0 {
+		text += fmt.Sprintf("; damaged parts of the history: %d", v.Damaged)
+	}
+	if v.Repairs > 0 {
+		text += fmt.Sprintf("; repairs: %d", v.Repairs)
+	}
+	return text
+}
+
 // Late returns the journals that are behind or silent.
 func Late(s *proto.RecoveryStatus) (late []proto.JournalStatus) {
 	for _, j := range s.Journals {

@@ -24,6 +24,9 @@ type committer struct {
 	measured time.Time // when disk was so
 	written  int64     // since then
 	segment  int64     // the bytes since limitSegment began a segment
+
+	idChecked time.Time // when keepID last read the id
+	idLost    bool      // it was missing or damaged then
 }
 
 // errFresh ends a stretch because a new snapshot of the cluster was requested.
@@ -79,6 +82,7 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 			return err
 		}
 		w.setDurable(w.recs)
+		w.keepID(begun)
 	}
 
 	pause := w.every
@@ -100,6 +104,34 @@ func (w *committer) checkFiles() error {
 		return fmt.Errorf("%w: somebody has removed files of the journal: %w", errFresh, err)
 	}
 	return err
+}
+
+// idEvery is the shortest time between two checks of a journal's id.
+const idEvery = time.Second
+
+// keepID writes the id of a member's journal again if it is missing or damaged. The caller has
+// checked the other files. keepID acts on the second finding, since a folder that is being emptied
+// must not get its id back.
+func (w *committer) keepID(now time.Time) {
+	if w.saved == nil || now.Sub(w.idChecked) < idEvery {
+		return
+	}
+	lostBefore := w.idLost
+	w.idChecked, w.idLost = now, !w.j.HasID(w.saved.journal)
+	if !w.idLost {
+		w.state.markWorking(status.ID)
+	}
+	if !w.idLost || !lostBefore {
+		return
+	}
+
+	err := w.j.RewriteID(w.saved.journal)
+	if err == nil {
+		w.idLost = false
+		w.log.Warn("the id of the journal was removed or damaged, and is written again", "dir", w.dir)
+	} else if w.state.markFailing(status.ID, fmt.Errorf("its id is lost, and cannot be written again: %w", err)) {
+		w.log.Error("cannot write the id of the journal again; trying again", "err", err)
+	}
 }
 
 // commitRetrying commits the appended records. It retries while the disk is full or fails, so that

@@ -30,13 +30,12 @@ type compactor struct {
 	overdue bool // the newest snapshot was old when the tool started
 	toPrune bool // a snapshot was made, and old files have not been removed since
 	uptime  func() time.Duration
-	toCheck bool // the journal was opened without reading all of it
 }
 
 // newCompactor returns the compactor for a follower's folder. uptime is how long this process has
 // run, by the monotonic clock.
 func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compactor {
-	k := &compactor{follower: f, cfg: cfg, uptime: uptime, toCheck: cfg.Member}
+	k := &compactor{follower: f, cfg: cfg, uptime: uptime}
 	var err error
 	if k.ages, err = loadAges(f.storage.FS(), f.dir, uptime); err != nil {
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
@@ -57,8 +56,6 @@ const (
 	compactEvery       = 5 * time.Second
 	compactMemberEvery = time.Second // so that few changes follow the snapshot which a node loads
 	compactPause       = time.Minute // after a failure
-
-	checkAfter = 20 * time.Second // a member's journal is checked when a recovery is over, which needs the processor
 )
 
 func (k *compactor) run(ctx context.Context) {
@@ -116,19 +113,18 @@ func (k *compactor) measure(a *journal.Archive) error {
 	return nil
 }
 
+// isSettled reports whether the journal has a snapshot, and its node is not reading it to recover.
+func (f *follower) isSettled() bool {
+	return f.state.durableRev() > 0 && (f.saved == nil || f.saved.connected.Load())
+}
+
 // compactIfDue saves a snapshot if one is due, and then removes old files.
 func (k *compactor) compactIfDue(ctx context.Context) error {
 	k.tidying.Lock()
 	defer k.tidying.Unlock()
 	durable := k.state.durableRev()
-	if durable == 0 || k.saved != nil && !k.saved.connected.Load() { // the node may be reading the journal, to recover
+	if durable == 0 || !k.isSettled() {
 		return nil
-	}
-	if k.toCheck && k.uptime() >= checkAfter {
-		if _, err := k.storage.LoadLatest(k.dir); err != nil {
-			return err
-		}
-		k.toCheck = false
 	}
 
 	a, err := k.storage.Read(k.dir)
@@ -204,6 +200,7 @@ func (k *compactor) dropOldFiles() error {
 	}
 	if a, err := k.storage.Read(k.dir); err == nil {
 		k.state.gapsIn(a)
+		k.state.setReach(a)
 	}
 	return err
 }

@@ -21,6 +21,7 @@
 //   - cluster_identity.go, interrupted.go: which clusters a journal may follow, also after an
 //     interrupted recovery.
 //   - compactor.go, space.go, mounts.go: snapshots and old files, full disks, and missing disks.
+//   - scrubber.go: verification in the background, and repairs.
 //   - state.go, reports.go, metrics.go: the status file, the report of a backup, and the metrics.
 //   - compat.go: journals and nodes of earlier releases.
 package writer

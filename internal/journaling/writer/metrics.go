@@ -18,6 +18,7 @@ type metrics struct {
 	bytes     prometheus.Counter
 	gaps      prometheus.Counter
 	snapshots prometheus.Counter
+	repairs   prometheus.Counter
 	commits   prometheus.Histogram
 }
 
@@ -33,11 +34,12 @@ func newMetrics(s *state) *metrics {
 		bytes:     counter("written_bytes_total", "Bytes written to the journal's segments."),
 		gaps:      counter("gaps_total", "Times that changes were missing, and a snapshot taken of the cluster."),
 		snapshots: counter("snapshots_total", "Snapshots saved."),
+		repairs:   counter("repairs_total", "Snapshots requested because the newest tree was damaged."),
 		commits: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "commit_duration_seconds",
 			Help: "Time to make a batch durable.", Buckets: prometheus.ExponentialBuckets(0.0002, 2, 16)}),
 	}
 
-	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.commits,
+	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.repairs, m.commits,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	for i, g := range gaugesOf(status.Journal{}) {
 		m.addGauge(g.name, g.help, nil, func() float64 { return gaugesOf(s.get(time.Now()))[i].value })
@@ -66,6 +68,12 @@ func gaugesOf(h status.Journal) []gauge {
 		{"snapshot_timestamp_seconds", "When the newest snapshot's revision was heard of; 0: there is none.",
 			unixSeconds(h.SnapshotTime)},
 		{"journal_gaps", "How often the journal says that changes are missing.", float64(h.JournalGaps)},
+		{"verified_timestamp_seconds", "When all files were last verified; 0: not since the start.",
+			unixSeconds(h.Verified)},
+		{"damaged_parts", "Damaged parts of the history, as of the last verification.", float64(h.Damaged)},
+		{"oldest_revision", "From this revision on, all can be restored.", float64(h.Oldest)},
+		{"oldest_timestamp_seconds", "The time of the oldest revision from which on all can be restored; 0: unknown.",
+			unixSeconds(h.OldestTime)},
 	}
 }
 

@@ -119,6 +119,7 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 	begun := time.Now()
 	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // of the monotonic clock
 	running.Go(func() { k.run(beside) })
+	running.Go(func() { (&scrubber{follower: f}).run(beside) })
 	running.Go(func() { f.publishStatus(beside, cfg.Service) })
 	err := follow(ctx)
 	if err != nil { // else the last status would look like that of a journal that works

@@ -223,6 +223,7 @@ func (f *follower) removeHistory(n int64, full bool) (bool, error) {
 	removed, err := a.Prune(journal.Retention{Bytes: max(1, a.Bytes()-excess)}, time.Time{})
 	if len(removed) > 0 {
 		f.log.Info("removed history to make room", "files", len(removed), "last", removed[len(removed)-1])
+		f.updateReach()
 	}
 	return len(removed) > 0, err
 }

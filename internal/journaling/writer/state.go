@@ -23,7 +23,8 @@ type state struct {
 	behind time.Time // since when the durable revision is below what the cluster had; zero: it is not
 	wanted bool      // of the changes since the last report some are the cluster's users'
 
-	dropped droppedRevs
+	dropped   droppedRevs
+	wholeFrom int64 // journal.Scrubbed.From of the latest pass
 }
 
 // droppedRevs says that all changes in (after, upTo] are renewals, which a backup has dropped.
@@ -149,6 +150,34 @@ func (s *state) readArchive(a *journal.Archive) {
 		}
 	}
 	s.gapsIn(a)
+	s.setReach(a)
+}
+
+// setReach sets how far back a folder reaches.
+func (s *state) setReach(a *journal.Archive) {
+	s.mu.Lock()
+	from := s.wholeFrom
+	s.mu.Unlock()
+
+	head := a.Reach(from)
+	var at time.Time
+	if head.ChangeTime() > 0 {
+		at = time.Unix(0, head.ChangeTime()).UTC()
+	}
+	s.update(func(h *status.Journal) { h.Oldest, h.OldestTime = head.GetRev(), at })
+}
+
+// setScrubbed sets the result of a pass over all files, which has ended at a time.
+func (s *state) setScrubbed(found journal.Scrubbed, at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wholeFrom, s.now.Damaged, s.now.Verified = found.From, len(found.Damage), at.UTC()
+}
+
+// addRepair counts a snapshot that was requested because of damage.
+func (s *state) addRepair() {
+	s.m.repairs.Inc()
+	s.update(func(h *status.Journal) { h.Repairs++ })
 }
 
 // gapsIn counts the gaps in a folder, where changes are known to be missing.

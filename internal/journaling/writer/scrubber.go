@@ -1,0 +1,163 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/journal"
+)
+
+// scrubber reads the files of a journal again and again, so that damage is found while the cluster
+// still has the data. If the newest tree is damaged, it asks the follower for a snapshot of the
+// cluster, which passes the same check of identity as each change. Damaged history cannot be
+// repaired, and is only reported. The scrubber changes and removes no data.
+type scrubber struct {
+	*follower
+	due   time.Time // of the next pass
+	retry backoff   // after a pass that did not finish
+
+	damaged     bool          // the newest tree was damaged when it was last read
+	nextRepair  time.Time     // no snapshot is requested before this
+	repairPause time.Duration // doubles while repairs do not help, because each takes space
+}
+
+const (
+	scrubRate        = 8 << 20   // bytes a second during a pass
+	scrubAverageRate = 256 << 10 // bytes a second that the pauses aim at
+
+	firstScrub     = 20 * time.Second // after a start, which needs the processor and the disk
+	minScrubPause  = 30 * time.Second
+	maxScrubPause  = 24 * time.Hour
+	maxRepairPause = time.Hour
+)
+
+// scrubPause returns the time between two passes over files of a size.
+func scrubPause(bytes int64) time.Duration {
+	return min(max(time.Duration(bytes/scrubAverageRate)*time.Second, minScrubPause), maxScrubPause)
+}
+
+// scrubRequestName is an empty file that makes the next pass begin at once.
+const scrubRequestName = "verify.now"
+
+// RequestScrub asks the running writer of a folder to verify it now.
+func RequestScrub(fsys fsenv.FS, dir string) error {
+	// Root may call this for the folder of a service, so it must not follow a link.
+	f, err := fsys.OpenFile(filepath.Join(dir, scrubRequestName), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, os.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// takeRequest reports whether RequestScrub was called since the last time.
+func (s *scrubber) takeRequest() bool {
+	path := filepath.Join(s.dir, scrubRequestName)
+	_, err := s.storage.FS().ModTime(path)
+	return err == nil && s.storage.FS().Remove(path) == nil
+}
+
+// run verifies the journal whenever that is due, until ctx ends.
+func (s *scrubber) run(ctx context.Context) {
+	s.due = time.Now().Add(firstScrub)
+	for wait.Sleep(ctx, time.Second) {
+		if !s.isSettled() || s.recovering.Load() || !s.takeRequest() && time.Now().Before(s.due) {
+			continue
+		}
+		err := s.runLong(func() error { return s.scrubAll(ctx) })
+		if err != nil && ctx.Err() == nil {
+			s.handleFailure(err)
+		}
+	}
+}
+
+// scrubAll is one pass over all files. Error: journal.ErrLost if the newest tree is damaged.
+func (s *scrubber) scrubAll(ctx context.Context) error {
+	pace := func(bytes int64) error {
+		wait.Sleep(ctx, time.Duration(bytes)*time.Second/scrubRate)
+		return ctx.Err()
+	}
+	a, rev, err := s.scrubNewest(pace)
+	if err != nil { // a read can fail once, and a list of a folder can lack files that have just appeared
+		a, rev, err = s.scrubNewest(pace)
+	}
+	if err != nil {
+		return err
+	}
+	if s.damaged {
+		s.log.Info("the journal is repaired", "rev", rev)
+	}
+	s.damaged, s.repairPause, s.nextRepair = false, 0, time.Time{}
+	s.state.markWorking(status.Verify)
+
+	found, err := a.ScrubHistory(rev, pace)
+	if err != nil {
+		return err
+	}
+	if len(found.Damage) > s.state.get(time.Now()).Damaged {
+		s.log.Warn("older files of the journal are damaged, so some past revisions may be unavailable",
+			"complete_from", found.From, "places", len(found.Damage), "newest", found.Damage[0])
+	}
+	s.state.setScrubbed(found, s.wall.Time())
+	s.updateReach()
+	s.due, s.retry = time.Now().Add(scrubPause(a.Bytes())), 0
+	return nil
+}
+
+// scrubNewest opens the folder, and reads the files of the durable revision.
+func (s *scrubber) scrubNewest(p journal.Progress) (a *journal.Archive, rev int64, err error) {
+	rev = s.state.durableRev()
+	if rev == 0 {
+		return nil, 0, fmt.Errorf("the newest tree is %w: a snapshot is under way", journal.ErrMissing)
+	}
+	a, err = s.storage.Read(s.dir)
+	if err != nil {
+		return nil, 0, err
+	}
+	return a, rev, a.ScrubNewest(rev, p)
+}
+
+// handleFailure reports why a pass has ended early, and plans the next one.
+func (s *scrubber) handleFailure(err error) {
+	s.retry.double()
+	s.due = time.Now().Add(time.Duration(s.retry))
+	switch {
+	case errors.Is(err, journal.ErrLost):
+		s.requestRepair(err)
+	case errors.Is(err, journal.ErrMissing): // newer files have replaced those of the pass
+	case s.state.markFailing(status.Verify, fmt.Errorf("cannot verify its files: %w", err)):
+		s.log.Warn("cannot verify the journal; trying again", "err", err)
+	}
+}
+
+// requestRepair reports damage of the newest tree, and asks for a snapshot of the cluster.
+func (s *scrubber) requestRepair(damage error) {
+	s.damaged = true
+	s.state.markFailing(status.Verify, fmt.Errorf("it is damaged, and needs a snapshot of the cluster: %w", damage))
+	if time.Now().Before(s.nextRepair) {
+		return
+	}
+	s.repairPause = min(max(2*s.repairPause, minScrubPause), maxRepairPause)
+	s.nextRepair = time.Now().Add(s.repairPause)
+
+	s.log.Error("the journal is damaged; it continues with a snapshot of the cluster", "err", damage)
+	s.state.addRepair()
+	wakeReader(s.fresh)
+}
+
+// updateReach notes how far back the journal reaches. After an error the next pass does it.
+func (f *follower) updateReach() {
+	a, err := f.storage.Read(f.dir)
+	if err == nil {
+		f.state.setReach(a)
+	}
+}

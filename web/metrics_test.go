@@ -213,7 +213,9 @@ func TestMetricsAreDocumented(t *testing.T) {
 	list, err := os.ReadFile("../doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
 	got := regexp.MustCompile("(?m)^doozerd_.*$").FindAllString(string(list), -1)
-	got = slices.DeleteFunc(got, func(line string) bool { return strings.HasPrefix(line, "doozerd_dns_") })
+	got = slices.DeleteFunc(got, func(line string) bool { // their own packages check these
+		return strings.HasPrefix(line, "doozerd_dns_") || strings.HasPrefix(line, "doozerd_own_journal_")
+	})
 	slices.Sort(want)
 	slices.Sort(got)
 	assert.T(t, slices.Equal(want, got),

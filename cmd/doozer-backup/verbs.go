@@ -149,7 +149,8 @@ const aboutDisk = `To show a revision, a journal needs an older snapshot and all
 - After a crash or a failed sync it asks the cluster for the missing changes. If
   the history no longer has them, it continues with a new snapshot.
 - Damage costs the revisions up to the next snapshot. An older snapshot and the
-  changes since replace a damaged one. "verify" finds damage.
+  changes since replace a damaged one. "verify" finds damage. So does "run", in
+  the background, and repairs the newest tree with a snapshot of the cluster.
 - A folder belongs to one cluster, also after a restore. "run" refuses others.
 `
 

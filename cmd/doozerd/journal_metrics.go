@@ -28,7 +28,7 @@ func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 			func() float64 { return float64(max(0, state().Verified.Unix())) }),
 		gauge("damaged_parts", "Damaged parts of the history in this node's journal, as of the last verification.",
 			func() float64 { return float64(state().Damaged) }),
-		gauge("oldest_revision", "From this revision on, this node's journal can restore all.",
+		gauge("oldest_revision", "Each revision since this one can be restored from this node's journal.",
 			func() float64 { return float64(state().Oldest) }),
 		gauge("oldest_timestamp_seconds", "The time to which this node's journal reaches back; 0: unknown.",
 			func() float64 { return float64(max(0, state().OldestTime.Unix())) }),

@@ -144,6 +144,25 @@ groups:
             {{ . | first | label "cure" }}
             {{- else -}} look at the log and the disk of that journal: journalctl -u doozer-journal {{- end }}
 
+      - alert: DoozerJournalDamaged
+        expr: increase(doozerd_own_journal_repairs_total[1h]) > 0 or delta(doozerd_own_journal_damaged_parts[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/backup.md#damage
+          runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
+          summary: "the journal of {{ $labels.instance }} has found damage in its files"
+          cure: "it repairs the newest tree by itself, but past revisions can be lost. Check the disk, and replace it if this happens again"
+
+      - alert: DoozerJournalUnverified
+        expr: time() - doozerd_own_journal_verified_timestamp_seconds > 2 * 86400
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/backup.md#damage
+          runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
+          summary: "the journal of {{ $labels.instance }} has not verified its files for three days, or in the day since its start"
+          cure: "look at its log, and run doozer-backup verify"
+
       - alert: DoozerRecovered
         expr: time() - max by (job) (doozerd_recovered_timestamp_seconds) < 3600
         labels: {severity: warning}
@@ -352,7 +371,7 @@ groups:
           steps: doozer help doc/backup.md#when-the-backup-fails
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#when-the-backup-fails
           summary: "the backup at {{ $labels.instance }} fails at: {{ $labels.source }}"
-          cure: "disk, space: make room. cluster: no node answers. follow: changes cannot be read. keeper: no snapshot can be made, or old files not deleted. report: the cluster refuses the file of -report"
+          cure: "disk, space: make room. cluster: no node answers. follow: changes cannot be read. keeper: no snapshot can be made, or old files not deleted. report: the cluster refuses the file of -report. verify: its files are damaged, or cannot be read"
 
       - alert: DoozerBackupBehind
         expr: doozer_backup_lag_seconds > 60 or time() - doozer_backup_snapshot_timestamp_seconds > 2 * 86400
@@ -372,7 +391,26 @@ groups:
           steps: doozer help doc/backup.md#when-the-backup-fails
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#when-the-backup-fails
           summary: "changes are missing in the backup at {{ $labels.instance }}"
-          cure: "the backup continues with a new snapshot. One gap is expected after a restore of the cluster, and after a recovery that lost writes. If the backup was away for too long, raise -hist and -histbytes of the nodes"
+          cure: "the backup continues with a new snapshot. One gap is expected after a restore of the cluster, a repair of damage, and a recovery that lost writes. If the backup was away for too long, raise -hist and -histbytes of the nodes"
+
+      - alert: DoozerBackupDamaged
+        expr: increase(doozer_backup_repairs_total[1h]) > 0 or delta(doozer_backup_damaged_parts[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/backup.md#damage
+          runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
+          summary: "the backup at {{ $labels.instance }} has found damage in its files"
+          cure: "it repairs the newest tree by itself, but past revisions can be lost. Check the disk, and replace it if this happens again"
+
+      - alert: DoozerBackupUnverified
+        expr: time() - doozer_backup_verified_timestamp_seconds > 2 * 86400
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/backup.md#damage
+          runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
+          summary: "the backup at {{ $labels.instance }} has not verified its files for three days, or in the day since its start"
+          cure: "look at its log, and run doozer-backup verify"
 
   - name: doozer-etcd
     rules:

@@ -108,3 +108,18 @@ tests:
       - expr: count(ALERTS{alertname="DoozerNoTargets", alertstate="firing", severity="critical"})
         eval_time: 8m
         exp_samples: [{labels: "{}", value: 1}]
+
+  - name: damage raises an alert for an hour, and so do files that are not verified for days
+    interval: 1m
+    input_series:
+      - {series: 'doozerd_own_journal_repairs_total{job="doozer", instance="a"}', values: 0x5 1x90}
+      - {series: 'doozer_backup_damaged_parts{job="doozer-backup", instance="b"}', values: 0x5 1x90}
+      - {series: 'doozer_backup_verified_timestamp_seconds{job="doozer-backup", instance="b"}', values: -200000x90}
+      - {series: 'doozerd_own_journal_verified_timestamp_seconds{job="doozer", instance="a"}', values: 0+60x90}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname=~"Doozer(Journal|Backup)Damaged", alertstate="firing"})
+        eval_time: 9m
+        exp_samples: [{labels: "{}", value: 2}]
+      - expr: count by (alertname) (ALERTS{alertname=~"Doozer(Journal|Backup)(Damaged|Unverified)"})
+        eval_time: 80m
+        exp_samples: [{labels: '{alertname="DoozerBackupUnverified"}', value: 1}]

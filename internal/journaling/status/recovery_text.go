@@ -146,7 +146,7 @@ func OwnVerification(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Own == nil || s.Own.Oldest == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the files of %s reach back to revision %d, of %s; verified: %s",
+	return fmt.Sprintf("at %s, the journal reaches back to revision %d, of %s; verified: %s",
 		node, s.Own.Oldest, formatTime(s.Own.OldestTime), VerifiedText(s.Own.Verification))
 }
 

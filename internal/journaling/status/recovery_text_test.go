@@ -83,3 +83,16 @@ func TestOwnJournal(t *testing.T) {
 		"the journal of a:1 has revision 7 on disk, and is 90 s behind; 5.0 GB are free; it is not written now: disk: no space left",
 		OwnJournal("a:1", s))
 }
+
+func TestOwnVerification(t *testing.T) {
+	s := &proto.RecoveryStatus{Own: &proto.OwnJournal{Rev: 9}}
+	assert.Equal(t, "", OwnVerification("a:1", s))
+
+	const reach = "at a:1, the journal reaches back to revision 7, of 2026-12-24T08:00:00Z; verified: "
+	at := time.Date(2026, 12, 24, 8, 0, 0, 0, time.UTC)
+	s.Own.Oldest, s.Own.OldestTime = 7, at
+	assert.Equal(t, reach+"not since the start", OwnVerification("a:1", s))
+	s.Own.Verified, s.Own.Damaged, s.Own.Repairs = at.Add(time.Hour), 2, 1
+	assert.Equal(t, reach+"2026-12-24T09:00:00Z; damaged parts of the history: 2; repairs: 1",
+		OwnVerification("a:1", s))
+}

@@ -71,8 +71,8 @@ func gaugesOf(h status.Journal) []gauge {
 		{"verified_timestamp_seconds", "When all files were last verified; 0: not since the start.",
 			unixSeconds(h.Verified)},
 		{"damaged_parts", "Damaged parts of the history, as of the last verification.", float64(h.Damaged)},
-		{"oldest_revision", "From this revision on, all can be restored.", float64(h.Oldest)},
-		{"oldest_timestamp_seconds", "The time of the oldest revision from which on all can be restored; 0: unknown.",
+		{"oldest_revision", "Each revision since this one can be restored.", float64(h.Oldest)},
+		{"oldest_timestamp_seconds", "The time to which the journal reaches back; 0: unknown.",
 			unixSeconds(h.OldestTime)},
 	}
 }

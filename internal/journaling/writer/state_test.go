@@ -24,19 +24,22 @@ func TestComponentErrors(t *testing.T) {
 
 	h := s.get(time.Now())
 	assert.Equal(t,
-		"cluster: no cluster; disk: no disk; follow: no follow; keeper: no keeper; report: no report; space: no space",
+		"cluster: no cluster; disk: no disk; follow: no follow; id: no id; keeper: no keeper; report: no report; "+
+			"space: no space; verify: no verify",
 		h.ErrorText())
 	s.markWorking(status.Disk)
 	s.markWorking(status.Report)
 	s.setClusterRev(5, "node", time.Now())
 	s.setDurable(5, []*journal.Record{})
 	h = s.get(time.Now())
-	assert.Equal(t, "keeper: no keeper; space: no space", h.ErrorText())
+	assert.Equal(t, "id: no id; keeper: no keeper; space: no space; verify: no verify", h.ErrorText())
 	assert.Equal(t, 0.0, s.failingGauge(status.Disk))
 	assert.Equal(t, 1.0, s.failingGauge(status.Snapshot))
 	s.markWorking(status.Snapshot)
 	s.markWorking(status.Space)
-	assert.Equal(t, "keeper: no keeper; space: no space", h.ErrorText()) // it is as it was
+	s.markWorking(status.ID)
+	s.markWorking(status.Verify)
+	assert.Equal(t, "id: no id; keeper: no keeper; space: no space; verify: no verify", h.ErrorText()) // a copy
 	h = s.get(time.Now())
 	assert.Equal(t, "", h.ErrorText())
 	s.markFailing(status.Disk, errors.New(strings.Repeat("x", 10_000)))

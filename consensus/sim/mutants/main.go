@@ -6,7 +6,7 @@
 //	go run ./consensus/sim/mutants -o consensus/sim/mutants/found.txt RSVP
 //	                                            put their new results into the report
 //
-// A planted bug is an edit of the source. bugs/*.txt list them; mutant.go describes the format. The
+// A planted bug is an edit of the source. bugs/*.txt list them; kit/planted has the format. The
 // go command gets the edited copies by -overlay, so the files themselves do not change. For each
 // bug, schedules run from several starting seeds until the first that fails. As a control, the
 // unchanged code passes the same schedules.
@@ -49,6 +49,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/ha/doozer/internal/test/kit/planted"
 )
 
 func main() {
@@ -68,7 +70,7 @@ func run(ctx context.Context) error {
 	verbose := flag.Bool("v", false, "print each bug when it is done")
 	flag.Parse()
 
-	root, err := moduleRoot(ctx)
+	root, err := planted.ModuleRoot(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,14 +87,14 @@ func run(ctx context.Context) error {
 		rows = rowsOf(string(old))
 	}
 	b := &bench{root: root, starts: *starts, limit: *limit}
-	named := chooseMutants(groups, func(m *mutant) bool {
-		has := func(part string) bool { return strings.Contains(m.name, part) }
+	named := chooseMutants(groups, func(m *planted.Bug) bool {
+		has := func(part string) bool { return strings.Contains(m.Name, part) }
 		return flag.NArg() == 0 || slices.ContainsFunc(flag.Args(), has)
 	})
-	err = b.tryAll(ctx, named, *workers, func(m *mutant, o *outcome) {
-		rows[m.name] = o.row(m, *limit)
+	err = b.tryAll(ctx, named, *workers, func(m *planted.Bug, o *outcome) {
+		rows[m.Name] = o.row(m, *limit)
 		if *verbose {
-			fmt.Fprintln(os.Stderr, rows[m.name])
+			fmt.Fprintln(os.Stderr, rows[m.Name])
 		}
 	})
 	if err != nil {
@@ -108,7 +110,7 @@ func run(ctx context.Context) error {
 
 // tryAll tries the mutants, with that many workers, and passes each outcome to report. The first
 // error ends all of them.
-func (b *bench) tryAll(ctx context.Context, all []*mutant, workers int, report func(*mutant, *outcome)) error {
+func (b *bench) tryAll(ctx context.Context, all []*planted.Bug, workers int, report func(*planted.Bug, *outcome)) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
@@ -123,7 +125,7 @@ func (b *bench) tryAll(ctx context.Context, all []*mutant, workers int, report f
 			reporting.Lock()
 			defer reporting.Unlock()
 			if err != nil {
-				fail(fmt.Errorf("%s: %w", m.name, err))
+				fail(fmt.Errorf("%s: %w", m.Name, err))
 			} else {
 				report(m, o)
 			}

@@ -18,13 +18,14 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/planted"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestMutantsApply: the text that a planted bug replaces occurs once in the code, and the result
 // compiles.
 func TestMutantsApply(t *testing.T) {
-	root, err := moduleRoot(t.Context())
+	root, err := planted.ModuleRoot(t.Context())
 	assert.Equal(t, nil, err)
 	checkers := map[string]*checker{
 		"consensus": newChecker(t, root, "consensus"),
@@ -36,18 +37,18 @@ func TestMutantsApply(t *testing.T) {
 	assert.Equal(t, nil, err)
 	names := make(map[string]bool)
 	for _, g := range groups {
-		for i := range g.mutants {
-			m := &g.mutants[i]
-			assert.T(t, !names[m.name], m.name)
-			names[m.name] = true
-			files, err := m.applyEdits(root)
+		for i := range g.Bugs {
+			m := &g.Bugs[i]
+			assert.T(t, !names[m.Name], m.Name)
+			names[m.Name] = true
+			files, err := m.Apply(root)
 			if err != nil {
-				t.Errorf("%s: %v", m.name, err)
+				t.Errorf("%s: %v", m.Name, err)
 				continue
 			}
 			for name, c := range checkers {
 				if err := c.check(files); err != nil {
-					t.Errorf("%s: %s: %v", m.name, name, err)
+					t.Errorf("%s: %s: %v", m.Name, name, err)
 				}
 			}
 		}
@@ -161,17 +162,19 @@ func (c *checker) check(edited map[string]string) (failure error) {
 
 // TestCheckerFindsErrors: an edit can break its own file, or another one.
 func TestCheckerFindsErrors(t *testing.T) {
-	root, err := moduleRoot(t.Context())
+	root, err := planted.ModuleRoot(t.Context())
 	assert.Equal(t, nil, err)
 	c := newChecker(t, root, "consensus/sim/mutants")
 	for _, tt := range []struct{ old, new, want string }{
 		{`return "conduct"`, `return "other"`, ""},
 		{`return "conduct"`, `return 1`, "cannot use 1"},
-		{`json.Marshal(`, `func(any) ([]byte, error) { return nil, nil }(`, "imported and not used"},
-		{`func moduleRoot(`, `func otherName(`, "undefined: moduleRoot"},
+		{`strconv.Atoi(`, `func(string) (int, error) { return 0, nil }(`, "imported and not used"},
+		{`func findingKind(`, `func otherName(`, "undefined: findingKind"},
 	} {
-		m := mutant{edits: []edit{{"consensus/sim/mutants/run.go", []string{tt.old}, []string{tt.new}}}}
-		files, err := m.applyEdits(root)
+		m := planted.Bug{Edits: []planted.Edit{
+			{File: "consensus/sim/mutants/run.go", Old: []string{tt.old}, New: []string{tt.new}},
+		}}
+		files, err := m.Apply(root)
 		assert.Equal(t, nil, err)
 		err = c.check(files)
 		assert.T(t, (err == nil) == (tt.want == "") && strings.Contains(fmt.Sprint(err), tt.want), tt, err)
@@ -185,18 +188,18 @@ func TestMutantsAreCaught(t *testing.T) {
 		t.Skip("it compiles a copy of consensus for each")
 	}
 	testenv.TrackSources(t, "./probe")
-	root, err := moduleRoot(t.Context())
+	root, err := planted.ModuleRoot(t.Context())
 	assert.Equal(t, nil, err)
 	groups, err := loadBugs()
 	assert.Equal(t, nil, err)
-	quick := chooseMutants(groups, func(m *mutant) bool { return m.quick })
+	quick := chooseMutants(groups, func(m *planted.Bug) bool { return m.Quick })
 	assert.T(t, len(quick) >= 8, len(quick))
 
 	b := &bench{root: root, starts: 1, limit: 400}
-	err = b.tryAll(t.Context(), quick, 2, func(m *mutant, o *outcome) {
-		t.Logf("%s: %d schedules, %s", m.name, o.median(), o.listKinds())
+	err = b.tryAll(t.Context(), quick, 2, func(m *planted.Bug, o *outcome) {
+		t.Logf("%s: %d schedules, %s", m.Name, o.median(), o.listKinds())
 		if len(o.found) == 0 {
-			t.Errorf("%s: not found in %d schedules", m.name, b.limit)
+			t.Errorf("%s: not found in %d schedules", m.Name, b.limit)
 		}
 	})
 	assert.Equal(t, nil, err)
@@ -247,24 +250,24 @@ func TestReport(t *testing.T) {
 		"never":   {starts: 3},
 	}
 
-	edits := []edit{{file: "a.go"}}
-	groups := []group{
-		{"Control", []mutant{{name: "none"}}},
-		{"Words", []mutant{
-			{name: "soon", edits: edits},
-			{name: "late", script: "TestX", edits: edits},
-			{name: "by hand", script: "TestY", edits: edits},
-			{name: "never", edits: edits},
-			{name: "not tried", edits: edits},
+	edits := []planted.Edit{{File: "a.go"}}
+	groups := []planted.Group{
+		{Part: "Control", Bugs: []planted.Bug{{Name: "none"}}},
+		{Part: "Words", Bugs: []planted.Bug{
+			{Name: "soon", Edits: edits},
+			{Name: "late", Script: "TestX", Edits: edits},
+			{Name: "by hand", Script: "TestY", Edits: edits},
+			{Name: "never", Edits: edits},
+			{Name: "not tried", Edits: edits},
 		}},
 	}
 
 	b := &bench{starts: 3, limit: 6000}
 	rows := make(map[string]row)
 	for _, g := range groups {
-		for _, m := range g.mutants {
-			if o, ok := outcomes[m.name]; ok {
-				rows[m.name] = o.row(&m, b.limit)
+		for _, m := range g.Bugs {
+			if o, ok := outcomes[m.Name]; ok {
+				rows[m.Name] = o.row(&m, b.limit)
 			}
 		}
 	}
@@ -293,31 +296,15 @@ func TestFoundListsAllBugs(t *testing.T) {
 	rows := rowsOf(string(text))
 
 	for _, g := range groups {
-		for _, m := range g.mutants {
-			if _, ok := rows[m.name]; !ok {
+		for _, m := range g.Bugs {
+			if _, ok := rows[m.Name]; !ok {
 				t.Errorf("found.txt lacks %[1]q: go run ./consensus/sim/mutants -o consensus/sim/mutants/found.txt %[1]q",
-					m.name)
+					m.Name)
 			}
-			delete(rows, m.name)
+			delete(rows, m.Name)
 		}
 	}
 	for name := range rows {
 		t.Errorf("found.txt has %q, which cannot be planted any more", name)
-	}
-}
-
-// TestParse tests each kind of line in a list of bugs, and wrong lines.
-func TestParse(t *testing.T) {
-	g, err := parseBugs("part P\n\nbug  b 1\nrule r 1\nquick\ntest TestX\nin   a/b.go\n-\told {\n-\n-x\n+new\nin   c.go\n-gone\n\nbug b2\n")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, group{"P", []mutant{
-		{name: "b 1", rule: "r 1", quick: true, script: "TestX", edits: []edit{
-			{"a/b.go", []string{"\told {", "", "x"}, []string{"new"}}, {"c.go", []string{"gone"}, nil},
-		}},
-		{name: "b2"},
-	}}, g)
-	for _, text := range []string{"rule r", "bug b\n-x", "bug b\nin a.go\nwhat", "in a.go"} {
-		_, err := parseBugs(text)
-		assert.NotEqual(t, nil, err, text)
 	}
 }

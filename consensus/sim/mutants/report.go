@@ -11,6 +11,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/ha/doozer/internal/test/kit/planted"
 )
 
 // median returns the median of all starts, or 0 if half of them or more found nothing.
@@ -34,8 +36,8 @@ func (o *outcome) listKinds() string {
 type row struct{ median, most, name, by string }
 
 // row returns the line for m.
-func (o *outcome) row(m *mutant, limit int) row {
-	r := row{withCommas(o.median()), "-", m.name, o.listKinds()}
+func (o *outcome) row(m *planted.Bug, limit int) row {
+	r := row{withCommas(o.median()), "-", m.Name, o.listKinds()}
 	if len(o.found) == o.starts {
 		r.most = withCommas(slices.Max(o.found))
 	}
@@ -48,7 +50,7 @@ func (o *outcome) row(m *mutant, limit int) row {
 	}
 
 	if o.script {
-		r.by = strings.TrimPrefix(r.by+", `"+m.script+"`", ", ")
+		r.by = strings.TrimPrefix(r.by+", `"+m.Script+"`", ", ")
 	}
 	r.by = cmp.Or(r.by, "-")
 	return r
@@ -58,32 +60,32 @@ func (o *outcome) row(m *mutant, limit int) row {
 const notFound = "none"
 
 // report returns the whole text, in the order of groups. It leaves out bugs without a row.
-func (b *bench) report(groups []group, rows map[string]row) string {
-	var planted, chance, script int
+func (b *bench) report(groups []planted.Group, rows map[string]row) string {
+	var tried, chance, script int
 	var text bytes.Buffer
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, g := range groups {
-		fmt.Fprintf(table, "\n%s\n\nmedian\tmost\tplanted bug\tfound by\n", g.part)
-		for i := range g.mutants {
-			m := &g.mutants[i]
-			r, ok := rows[m.name]
+		fmt.Fprintf(table, "\n%s\n\nmedian\tmost\tplanted bug\tfound by\n", g.Part)
+		for i := range g.Bugs {
+			m := &g.Bugs[i]
+			r, ok := rows[m.Name]
 			if !ok {
 				continue
 			}
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", r.median, r.most, r.name, r.by)
 			switch {
-			case len(m.edits) == 0:
+			case len(m.Edits) == 0:
 				continue
 			case r.median != notFound:
 				chance++
 			case r.by != "-":
 				script++
 			}
-			planted++
+			tried++
 		}
 		_ = table.Flush() // writing to a buffer cannot fail
 	}
-	return fmt.Sprintf(head, b.starts, withCommas(b.limit), planted, chance, script, planted-chance-script) +
+	return fmt.Sprintf(head, b.starts, withCommas(b.limit), tried, chance, script, tried-chance-script) +
 		text.String()
 }
 

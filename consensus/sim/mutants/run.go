@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/ha/doozer/internal/test/kit/planted"
 )
 
 // bench builds and runs mutants.
@@ -27,18 +28,9 @@ type outcome struct {
 	script bool           // its script found it
 }
 
-// moduleRoot returns the root of the module with the working directory.
-func moduleRoot(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
-	if err != nil {
-		return "", fmt.Errorf("where the module is: %w", err)
-	}
-	return strings.TrimSpace(string(out)), nil
-}
-
 // tryMutant plants m, and runs schedules from every start until one fails. It stops when half of
 // the starts found nothing, because then there is no median.
-func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
+func (b *bench) tryMutant(ctx context.Context, m *planted.Bug) (*outcome, error) {
 	out := &outcome{by: make(map[string]int)}
 	dir, err := os.MkdirTemp("", "mutant")
 	if err != nil {
@@ -46,7 +38,7 @@ func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
 	}
 	defer os.RemoveAll(dir)
 
-	overlay, err := b.writeOverlay(dir, m)
+	overlay, err := m.WriteOverlay(b.root, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -77,41 +69,17 @@ func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
 		}
 	}
 
-	if m.script != "" {
+	if m.Script != "" {
 		out.script, err = b.runScript(ctx, overlay, m)
 	}
 	return out, err
 }
 
-// writeOverlay writes m's files, and an overlay file for the go command, whose path it returns.
-func (b *bench) writeOverlay(dir string, m *mutant) (string, error) {
-	files, err := m.applyEdits(b.root)
-	if err != nil {
-		return "", err
-	}
-
-	replace := make(map[string]string)
-	for path, text := range files {
-		to := filepath.Join(dir, strconv.Itoa(len(replace))+".go")
-		if err := os.WriteFile(to, []byte(text), 0o600); err != nil {
-			return "", err
-		}
-		replace[path] = to
-	}
-
-	text, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		return "", err
-	}
-	overlay := filepath.Join(dir, "overlay.json")
-	return overlay, os.WriteFile(overlay, text, 0o600)
-}
-
 // runScript reports whether m's script fails. Any other failure is an error.
-func (b *bench) runScript(ctx context.Context, overlay string, m *mutant) (bool, error) {
-	out, err := b.runCommand(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.script+"$", "./consensus",
+func (b *bench) runScript(ctx context.Context, overlay string, m *planted.Bug) (bool, error) {
+	out, err := b.runCommand(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.Script+"$", "./consensus",
 		"./consensus/sim")
-	failed := strings.Contains(string(out), "--- FAIL: "+m.script)
+	failed := strings.Contains(string(out), "--- FAIL: "+m.Script)
 	if err != nil && !failed {
 		return false, fmt.Errorf("%w\n%s", err, out)
 	}

@@ -161,7 +161,7 @@ sim:
 
 # Check that the simulator finds planted bugs.
 mutants:
-	$(GO) $(TEST) ./consensus/sim/mutants
+	$(GO) $(TEST) ./consensus/sim/mutants ./internal/test/nodesim/mutants
 
 # Test doozer-etcd with Patroni and PostgreSQL, and with the storage tests of Kubernetes. This needs Debian's packages patroni and
 # postgresql, and takes a quarter of an hour.

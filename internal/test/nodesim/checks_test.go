@@ -68,6 +68,10 @@ func TestChecksFindFalsifiedHistories(t *testing.T) {
 			g := o.grants[0]
 			o.grants = append(o.grants, consistency.Grant{Holder: 9, Token: g.Token + 1, From: g.From, Until: g.Until})
 		}},
+		{"a recovery returned the lock", func(o *observed) {
+			h := o.heads[0]
+			o.queues = []recoveredQueue{{resumed: h.rev + 1, entries: tree{"earlier": {Rev: h.token - 1}}}}
+		}},
 		{"the watcher on u missed", func(o *observed) {
 			o.records[0].Changes = slices.DeleteFunc(o.records[0].Changes, isWrite)
 		}},

@@ -21,6 +21,10 @@
 // In a third of them the servers are in zones or regions, and in a third the rates of the nodes'
 // clocks are wrong (distance.go).
 //
+// Most seeds have one round of faults. More than half of the rounds aim (schedule_aimed.go): they cut
+// the power right after an acknowledgement, a grant of the lock or a change of the journal groups.
+// The command in the folder mutants plants bugs, and measures how soon fresh seeds find them.
+//
 // The same seed gives the same steps, and the same operations for each client. A run is no exact
 // replay: goroutines are scheduled by chance, and nodes draw their ids and pauses themselves. So a
 // failure may take several runs to return. It prints the seed, the steps with their times, and a
@@ -34,7 +38,7 @@
 //
 //   - The history of each file is linearizable.
 //   - No recovery has dropped a durable write, or in the durable mode anything that a client saw.
-//   - The lock had one holder at a time, and its tokens rose.
+//   - The lock had one holder at a time, and its tokens rose. No recovery undid a grant (lock.go).
 //   - A watch missed no change, unless it ended with "too late". It ended at each recovery in the
 //     fast mode, and in the durable mode only if the journals could lack history (watches.go).
 //   - The history of each node has the same changes, as far as it goes back, and none that a recovery

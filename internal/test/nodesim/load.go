@@ -1,7 +1,6 @@
 package nodesim
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -22,10 +21,12 @@ type load struct {
 	stop      context.CancelFunc // ends the operations and the locks, but not the watches
 	running   sync.WaitGroup
 
-	keys   consistency.Keyring
-	ops    consistency.Notes[consistency.Op]
-	grants consistency.Notes[consistency.Grant]
-	served atomic.Int64 // how many seconds had a write that was acknowledged
+	keys    consistency.Keyring
+	ops     consistency.Notes[consistency.Op]
+	grants  consistency.Notes[consistency.Grant]
+	heads   consistency.Notes[head]
+	release chan struct{} // the holder of the lock receives from it, and releases the lock early
+	served  atomic.Int64  // how many seconds had a write that was acknowledged
 }
 
 // pace is the longest pause between two operations of a client.
@@ -36,7 +37,7 @@ const pace = 200 * time.Millisecond
 func (w *world) startLoad() error {
 	l := &w.load
 	ctx, stop := context.WithCancel(context.Background())
-	l.stop = stop
+	l.stop, l.release = stop, make(chan struct{})
 	if err := w.createLastingSessions(); err != nil {
 		return err
 	}
@@ -84,9 +85,22 @@ func (w *world) operate(ctx context.Context, id int, connect func() (*client.Cli
 	for wait.Sleep(ctx, time.Duration(pauses.Int64N(int64(pace)))) {
 		if c, err := connect(); err == nil {
 			limited, cancel := context.WithTimeout(ctx, requestTime)
-			_ = drawer.Do(limited, c, &w.load.keys, w.now, &w.load.ops) // the history has what counts
+			var done consistency.Notes[consistency.Op]
+			_ = drawer.Do(limited, c, &w.load.keys, w.now, &done) // the history has what counts
 			cancel()
+			for _, o := range done.Take() {
+				w.noteOp(o)
+			}
 		}
+	}
+}
+
+// noteOp adds an operation that has just returned to the history.
+func (w *world) noteOp(o consistency.Op) {
+	o.Durable = o.Durable || w.modes.isDurableSince(o.Call)
+	w.load.ops.Add(o)
+	if o.Durable && o.Verb != consistency.Get && o.Out == consistency.Done {
+		w.moments.announce(awaitWrite)
 	}
 }
 
@@ -129,7 +143,7 @@ func (w *world) sendWrite(h *host) {
 		if o.Returns = w.now(); err != nil {
 			o.Out, o.At, o.Returns = consistency.Unknown, 0, consistency.Never
 		}
-		w.load.ops.Add(o)
+		w.noteOp(o)
 	})
 }
 
@@ -142,42 +156,4 @@ func (w *world) countServed(ctx context.Context) {
 		}
 		cancel()
 	}
-}
-
-// competeForLock takes the lock again and again, until ctx ends. Sometimes it keeps the lock for
-// longer than a session lives without renewals.
-func (w *world) competeForLock(ctx context.Context, id int, c *client.Client) {
-	times := rand.New(rand.NewPCG(^w.seed, uint64(id)))
-	for wait.Sleep(ctx, pace) {
-		s, err := c.NewSession(ctx)
-		if err != nil {
-			continue
-		}
-		for err == nil {
-			longest := []time.Duration{time.Second, time.Second, 20 * time.Second}[times.IntN(3)]
-			err = w.holdLock(ctx, id, s, 1+time.Duration(times.Int64N(int64(longest))))
-		}
-
-		limited, cancel := context.WithTimeout(ctx, requestTime)
-		_ = s.Close(limited) // otherwise it ends with its lease
-		cancel()
-	}
-}
-
-// holdLock takes the lock, keeps it for a time or until it is lost, and notes the grant.
-func (w *world) holdLock(ctx context.Context, id int, s *client.Session, d time.Duration) error {
-	lock, err := s.Lock(ctx, "/sim/lock")
-	if err != nil {
-		return err
-	}
-	g := consistency.Grant{Holder: id, Token: lock.Token(), From: w.now()}
-	if lock.Err() == nil {
-		wait.ForChange(ctx, lock.Done(), d)
-		g.Until = w.now()
-		w.load.grants.Add(g)
-	}
-
-	limited, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	return cmp.Or(lock.Unlock(limited), ctx.Err())
 }

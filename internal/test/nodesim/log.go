@@ -11,7 +11,8 @@ import (
 
 // sharedLog has the lines of all processes, and the steps, in the order of their times.
 type sharedLog struct {
-	now func() time.Duration
+	now    func() time.Duration
+	notice func(line string) // receives each line of a process
 
 	mu   sync.Mutex
 	text []byte
@@ -51,6 +52,7 @@ type processLog struct {
 func (p processLog) Write(line []byte) (int, error) {
 	if p.life.Err() == nil {
 		p.to.add(p.who, string(line))
+		p.to.notice(string(line))
 	}
 	return len(line), nil
 }

@@ -17,10 +17,13 @@ import (
 
 // observed is everything that the clients have seen in a run.
 type observed struct {
-	fast         bool // the mode of the cluster
+	fast         bool // the fast mode was on, at least for a time
+	changesMode  bool
 	keepsWatches bool // see scenario.keepsWatches
 	ops          []consistency.Op
 	grants       []consistency.Grant
+	heads        []head
+	queues       []recoveredQueue
 	records      []consistency.Record // of the watchers
 	histories    []consistency.Record // of the nodes, after the last step
 	past         []pastRead
@@ -29,12 +32,7 @@ type observed struct {
 }
 
 // takeOps moves the operations of the load to w.seen.
-func (w *world) takeOps() {
-	for _, o := range w.load.ops.Take() {
-		o.Durable = o.Durable || !w.layout.fast
-		w.seen.ops = append(w.seen.ops, o)
-	}
-}
+func (w *world) takeOps() { w.seen.ops = append(w.seen.ops, w.load.ops.Take()...) }
 
 // collect ends all faults and the load. It then completes w.seen with the watchers' records, and
 // with the last state of each node and journal.
@@ -45,7 +43,7 @@ func (w *world) collect() error {
 	w.load.stop()
 	w.load.running.Wait()
 	w.takeOps()
-	w.seen.fast, w.seen.grants = w.layout.fast, w.load.grants.Take()
+	w.seen.fast, w.seen.grants, w.seen.heads = w.modes.wasFast(), w.load.grants.Take(), w.load.heads.Take()
 
 	call := w.now()
 	last, err := w.write(consistency.Tree+"last", "last")
@@ -137,6 +135,7 @@ func (o *observed) check() error {
 		consistency.CheckLost(lost, 0),
 		consistency.CheckComparisons(o.ops, o.rollbacks),
 		consistency.CheckGrants(o.grants),
+		o.checkQueues(),
 		o.checkWatches(kept),
 		o.checkWatchEnds(),
 		o.checkHistories(),

@@ -36,9 +36,44 @@ func readMembership(ctx context.Context, c *client.Client) (m membership, err er
 // entry returns an entry of a node, or "".
 func (m membership) entry(id, name string) string { return m.files[ctl.NodeFile(id, name)].Value }
 
-// addSlot is "doozer members add".
+// beginChange changes the members or the mode. It waits for the result, unless the step runs in the
+// background.
+func (w *world) beginChange(s step) error {
+	var change func() error
+	switch s.action {
+	case addSlot:
+		w.slots++
+		change = w.addSlot
+	case removeMember:
+		w.slots--
+		change = w.removeSurplus
+	case replaceMember:
+		change = w.replaceMember
+	default:
+		change = func() error { return w.setMode(s.action == useFastMode) }
+	}
+	if !s.background {
+		return change()
+	}
+
+	result := make(chan error, 1)
+	w.change = result
+	go func() { result <- change() }()
+	return nil
+}
+
+// awaitChange returns the result of the change that runs in the background.
+func (w *world) awaitChange() error {
+	result := w.change
+	if result == nil {
+		return nil
+	}
+	w.change = nil
+	return <-result
+}
+
+// addSlot is "doozer members add", unless there are as many slots as the operator wants.
 func (w *world) addSlot() error {
-	w.slots++
 	return w.administer(func(ctx context.Context, c *client.Client) error {
 		m, err := readMembership(ctx, c)
 		if err != nil || len(m.slots) >= w.slots {

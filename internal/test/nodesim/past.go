@@ -111,6 +111,7 @@ func (w *world) readDropped(h *host) error {
 		return err
 	}
 	for _, r := range w.seen.rollbacks {
+		w.readQueue(h, r)
 		for later := int64(1); later <= 1024; later *= 2 {
 			w.readAt(h, r.LastKept()+later)
 		}

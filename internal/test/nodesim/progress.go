@@ -62,6 +62,31 @@ func (w *world) expectNoService(h *host) error {
 	return nil
 }
 
+// expectNoStale writes a file at the node on a host. Each other node has to show that write, or give
+// no answer. So it finds a second cluster, also one whose writes all wait for the disks.
+func (w *world) expectNoStale(h *host) error {
+	path := fmt.Sprint("/sim/fresh/", int64(w.now()))
+	err := w.askWithin(3*time.Second, h, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Durable().Set(ctx, path, client.Clobber, nil)
+		return err
+	})
+	if err != nil {
+		return nil // other steps check the progress
+	}
+
+	for _, name := range w.layout.withNodes() {
+		var rev int64
+		err := w.askWithin(300*time.Millisecond, w.hosts[name], func(ctx context.Context, c *client.Client) (err error) {
+			_, rev, err = c.Get(ctx, path)
+			return err
+		})
+		if err == nil && rev == client.Missing {
+			return fmt.Errorf("two clusters serve: %c lacks a write that %c has acknowledged", name, h.name)
+		}
+	}
+	return nil
+}
+
 // expectJournals waits until the journals on some hosts are the ones that count.
 func (w *world) expectJournals(hosts string) error {
 	var want []string
@@ -283,6 +308,7 @@ func (w *world) renewLifetime() error {
 // lifetime begins again with each recovery.
 func (w *world) expectExpired() error {
 	l := w.lifetime
+	fastest := slices.Max(append([]int64{100}, w.layout.clockRates...)) // a lifetime runs at the rate of a node's clock
 	latest := l.length*17/16 + 3*time.Second + time.Duration(1+l.starts)*2*time.Second
 	for ; ; time.Sleep(250 * time.Millisecond) {
 		served := time.Duration(w.load.served.Load()-l.served) * time.Second
@@ -296,11 +322,11 @@ func (w *world) expectExpired() error {
 		switch lived := w.now() - l.asked; {
 		case err != nil:
 			return err
-		case rev == client.Missing && lived < l.length:
+		case rev == client.Missing && lived < l.length*100/time.Duration(fastest):
 			return fmt.Errorf("a lifetime ended after %v; want %v", lived, l.length)
 		case rev == client.Missing:
 			return nil
-		case w.layout.fast && cluster != l.cluster:
+		case w.modes.wasFast() && cluster != l.cluster:
 			l.cluster, l.served = cluster, w.load.served.Load()
 		case served > latest || lived > latest+10*w.patience:
 			return fmt.Errorf("a lifetime has not ended after %v of service; want %v", served, l.length)

@@ -61,7 +61,7 @@ func TestRandomFaults(t *testing.T) {
 
 // The same, with the same faults each time.
 func TestFixedSeeds(t *testing.T) {
-	for seed := range uint64(2) {
+	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRandom(t, seed) })
 	}
 }

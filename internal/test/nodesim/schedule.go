@@ -14,20 +14,18 @@ type draft struct {
 
 	roundBegins int // an index of steps
 	slots       int
+	fast        bool // the mode that the operator has chosen last
 	// How many more journals may be lost in this round. The guarantees assume that a majority keeps
 	// what it has reported.
 	spareJournals int
 }
-
-// rounds is the number of rounds in a random scenario.
-const rounds = 3
 
 // draw returns the scenario of a seed. It is a pure function.
 func draw(seed uint64) scenario {
 	d := &draft{rand: rand.New(rand.NewPCG(seed, 1))}
 	d.patience = 100 * time.Second // the members may first have to replace a dead one, after a minute
 	d.drawLayout()
-	for range rounds {
+	for range oneOf(d, 1, 1, 1, 2, 3) { // many short runs find more than a few long ones
 		d.drawRound()
 	}
 	d.drawDistances()
@@ -43,38 +41,38 @@ func (d *draft) drawLayout() {
 		shortTimeout:   d.oneIn(2),
 		smallRetention: d.oneIn(3),
 	}
+	if d.oneIn(8) {
+		d.layout.spares = 5 - d.layout.members
+	}
 	d.layout.followerAlone = d.layout.follower && d.oneIn(2)
 	d.layout.founderAlone = d.oneIn(8)
 	if d.oneIn(2) {
 		d.layout.idOrder = d.some(d.layout.withJournals(), len(journalHosts))
 	}
-	d.slots = d.layout.members
+	d.slots, d.fast = d.layout.members, d.layout.fast
 }
 
 func (d *draft) drawRound() {
-	l := d.layout
 	d.roundBegins, d.spareJournals = len(d.steps), (d.slots-1)/2
 	d.add(mark.on(""))
-	withLifetime := d.oneIn(4)
+	withLifetime := d.oneIn(8)
 	if withLifetime {
 		d.add(setLifetime.on("").by(10 * time.Second))
 	}
-	if d.oneIn(3) {
-		d.drawMemberChange()
-	}
-
-	oneOf(d, d.drawStorm, d.drawStorm, d.drawStorm, d.drawStorm, d.drawOutages, d.drawOutages, d.drawRestarts,
-		d.drawRestarts, d.drawStall, d.drawLargeTree)()
+	oneOf(d, d.aimAtWrite, d.aimAtGrant, d.aimAtGrant, d.aimAtChange, d.aimAtChange, d.aimAtChange, d.aimAtChange,
+		d.drawUnaimed, d.drawUnaimed, d.drawUnaimed, d.drawUnaimed)()
+	l := d.layout
+	fast := l.fast || has(d.steps, useFastMode)
 
 	// A majority is enough. In the fast mode, a member that runs may wait for one that does not.
-	if left := d.some(l.withJournals(), d.spareJournals); left != "" && !l.fast && d.oneIn(2) {
+	if left := d.some(l.withJournals(), d.spareJournals); left != "" && !fast && d.oneIn(2) {
 		d.add(heal.on(without(l.servers(), left)), expectServing.on(without(l.withJournals(), left)))
 	}
-	d.add(heal.on(l.servers()), expectServing.on(l.withJournals()), expectWhole.on(""))
+	d.add(heal.on(l.servers()), expectServing.on(l.withJournals()), awaitChange.on(""), expectWhole.on(""))
 
 	d.add(readPast.on(l.withNodes()), readDropped.on(l.withJournals()), expectTimes.on(l.withNodes()))
 	// A history survives as far as the journals have it, and can be read.
-	if !l.fast && !l.smallRetention && !has(d.steps[d.roundBegins:], failReads, fillDisk, shrinkDisk) {
+	if !fast && !l.smallRetention && !has(d.steps[d.roundBegins:], failReads, fillDisk, shrinkDisk) {
 		d.add(expectWatch.on(""))
 	}
 	if withLifetime {
@@ -82,27 +80,64 @@ func (d *draft) drawRound() {
 	}
 }
 
-// drawMemberChange changes the members. The faults of the round follow at once.
-func (d *draft) drawMemberChange() {
+// drawUnaimed adds faults at random times. They may follow a change by the operator at once.
+func (d *draft) drawUnaimed() {
+	switch {
+	case len(d.layout.withJournals()) >= 5 && d.oneIn(2):
+		d.resize(oneOf(d, 1, 3, 5))
+	case d.oneIn(3):
+		d.add(d.drawChange())
+	}
+	oneOf(d, d.drawStorm, d.drawStorm, d.drawStorm, d.drawStorm, d.drawOutages, d.drawOutages, d.drawRestarts,
+		d.drawRestarts, d.drawStall, d.drawLargeTree)()
+}
+
+// drawChange returns a change of the members or of the mode, which the caller has to add.
+func (d *draft) drawChange() step {
 	hasSpare := d.slots < len(d.layout.withJournals())
 	switch {
+	case hasSpare && !d.oneIn(3): // the only change whose majorities need not meet
+		return replaceMember.on("")
 	case hasSpare && d.oneIn(2):
-		d.add(replaceMember.on(""))
-	case hasSpare:
-		d.add(addSlot.on(""))
-		d.slots++
-	case d.slots > 1:
-		d.add(removeMember.on(""))
-		d.slots--
-		d.spareJournals = (d.slots - 1) / 2
+		return d.stepTowards(d.slots + 1)
+	case d.slots > 1 && d.oneIn(2):
+		return d.stepTowards(d.slots - 1)
 	}
+	return d.switchMode()
+}
+
+// switchMode returns the step that changes the mode, which the caller has to add.
+func (d *draft) switchMode() step {
+	d.fast = !d.fast
+	if d.fast {
+		return useFastMode.on("")
+	}
+	return useDurableMode.on("")
+}
+
+// resize adds or removes members, one right after the other.
+func (d *draft) resize(slots int) {
+	for d.slots != slots {
+		d.add(d.stepTowards(slots))
+	}
+}
+
+// stepTowards returns the step that adds or removes one slot, which the caller has to add.
+func (d *draft) stepTowards(slots int) step {
+	if slots > d.slots {
+		d.slots++
+		return addSlot.on("")
+	}
+	d.slots--
+	d.spareJournals = min(d.spareJournals, (d.slots-1)/2)
+	return removeMember.on("")
 }
 
 // drawStorm adds faults of all kinds, which overlap.
 func (d *draft) drawStorm() {
 	for range 3 + d.rand.IntN(8) {
 		d.drawFault()
-		d.add(sleep(d.upTo(4 * time.Second)))
+		d.add(oneOf(d, passTime, passTime, awaitWrite).on("").by(d.upTo(4 * time.Second)))
 	}
 }
 

@@ -18,7 +18,7 @@ func TestDrawIsPure(t *testing.T) {
 // Random scenarios have every kind of step that is within the assumptions.
 func TestDrawHasAllActions(t *testing.T) {
 	var all []step
-	for seed := range uint64(200) {
+	for seed := range uint64(500) {
 		all = append(all, draw(seed).steps...)
 	}
 
@@ -27,7 +27,8 @@ func TestDrawHasAllActions(t *testing.T) {
 		killJournal, pauseJournal, fillDisk, shrinkDisk, slowDisk, breakDisk, failReads, setClock,
 		addSlot, removeMember, replaceMember, deleteJournals,
 		expectServing, expectWhole, expectList, expectQuota, expectTimes, expectWatch, expectExpired,
-		readPast, readDropped,
+		readPast, readDropped, useFastMode, useDurableMode, expectNoStale,
+		awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding,
 	} {
 		assert.Tf(t, has(all, a), "no scenario has %q; want some", a)
 	}

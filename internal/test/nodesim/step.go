@@ -16,6 +16,8 @@ type step struct {
 	action action
 	hosts  string        // their names
 	time   time.Duration // for the actions that say so
+
+	background bool // see inBackground
 }
 
 // action is what a step does.
@@ -30,6 +32,12 @@ func (s step) by(d time.Duration) step {
 	return s
 }
 
+// inBackground returns a change by the operator that runs during the next steps, until awaitChange.
+func (s step) inBackground() step {
+	s.background = true
+	return s
+}
+
 // sleep returns a step that lets time pass.
 func sleep(d time.Duration) step { return step{action: passTime, time: d} }
 
@@ -37,6 +45,9 @@ func (s step) String() string {
 	text := strings.TrimSpace(string(s.action) + " " + s.hosts)
 	if s.time != 0 {
 		text += " " + s.time.String()
+	}
+	if s.background {
+		text += " in the background"
 	}
 	return text
 }
@@ -55,6 +66,15 @@ const (
 	resume       action = "resume"            // the service and the writer
 	setClock     action = "set the clock of"  // ahead by a time
 	heal         action = "end the faults of" // also of the whole network; it starts the services
+)
+
+// Steps that wait for a moment, at most for a time, so that the next step falls right after it.
+const (
+	awaitWrite    action = "await an acknowledged write for" // a durable one, of the load
+	awaitGrant    action = "await a grant of the lock for"   // its holder releases it now
+	awaitGroups   action = "await a change of the groups for"
+	awaitSlot     action = "await a new member for"
+	awaitFounding action = "await a recovered cluster for" // before its first commit
 )
 
 // Faults of the network.
@@ -87,6 +107,9 @@ const (
 	removeMember   action = "remove a member" // the last one, with its slot
 	removeSlotOf   action = "remove the member on"
 	replaceMember  action = "replace a member" // the first one, by a spare
+	useFastMode    action = "turn the fast mode on"
+	useDurableMode action = "turn the durable mode on"
+	awaitChange    action = "await the change" // that runs in the background
 	deleteJournals action = "delete " + ctl.Journals
 	growTree       action = "grow the tree" // on small disks, until a write fails
 	shrinkTree     action = "shrink the tree"
@@ -112,6 +135,7 @@ const (
 	expectNoGap     action = "expect no gap in the journal of"
 	deleteMany      action = "expect a large deletion in the slow journal of"
 	expectNoService action = "expect no service at"
+	expectNoStale   action = "expect no stale read after a write at"
 	expectJournals  action = "expect one group, with the journals of"
 	expectList      action = "expect a list at"  // of files that have not changed
 	expectQuota     action = "expect over quota" // for a growing tree, before a write fails otherwise
@@ -159,13 +183,13 @@ func (w *world) do(s step) error {
 		b.cutPower()
 		memdisk.Exchange(a.disk, b.disk)
 
-	case addSlot:
-		return w.addSlot()
-	case removeMember:
-		w.slots--
-		return w.removeSurplus()
-	case replaceMember:
-		return w.replaceMember()
+	case awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding:
+		w.awaitMoment(s)
+
+	case addSlot, removeMember, replaceMember, useFastMode, useDurableMode:
+		return w.beginChange(s)
+	case awaitChange:
+		return w.awaitChange()
 	case deleteJournals:
 		w.deleteJournals()
 	case growTree:
@@ -305,6 +329,8 @@ func (w *world) doOn(h *host, s step) error {
 		return w.deleteMany(h)
 	case expectNoService:
 		return w.expectNoService(h)
+	case expectNoStale:
+		return w.expectNoStale(h)
 	case startWriter:
 		return w.startWriter(h)
 	case expectList:

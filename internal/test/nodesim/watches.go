@@ -11,13 +11,14 @@ import (
 )
 
 // This file checks which watches end with "too late". It does not ask the cluster which recoveries
-// were lossless: the mode of a scenario never changes, so all of them are, or none.
+// were lossless: unless a scenario changes the mode, all of them are, or none.
 
 // keepsWatches reports whether no watch of the load may end. Each recovery is lossless then, and
 // some journal has the history.
 func (s scenario) keepsWatches() bool {
 	return !s.layout.fast && !s.layout.smallRetention &&
-		!has(s.steps, failReads, failSnapshots, fillDisk, growTree, skipSyncs, outrunHistory, damageJournal)
+		!has(s.steps, failReads, failSnapshots, fillDisk, growTree, skipSyncs, outrunHistory, damageJournal,
+			useFastMode)
 }
 
 // checkWatchEnds finds watches that have ended without a reason, and those that have crossed a
@@ -30,7 +31,7 @@ func (o *observed) checkWatchEnds() (wrong consistency.Problems) {
 		crosses := func(back consistency.Rollback) bool {
 			return r.From <= back.Resumed() && len(r.Changes) > 0 && r.Changes[len(r.Changes)-1].Rev > back.Resumed()
 		}
-		if o.fast && slices.ContainsFunc(o.rollbacks, crosses) {
+		if o.fast && !o.changesMode && slices.ContainsFunc(o.rollbacks, crosses) {
 			wrong.Add("%s has crossed a recovery that may have lost writes, from revision %d", r.Name, r.From)
 		}
 	}

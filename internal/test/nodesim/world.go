@@ -38,8 +38,11 @@ type world struct {
 	desk     *process       // of the operator, and of the clients that reach every host
 	admin    *client.Client // the operator's
 	load     load
+	moments  moments
 
-	slots        int // how many the operator wants
+	slots        int        // how many the operator wants
+	change       chan error // the result of the step that runs in the background; nil: there is none
+	modes        modes
 	marks        []marked
 	timesSpoiled bool // see setClock
 	lifetime     lifetime
@@ -68,7 +71,7 @@ func run(t *testing.T, s scenario, seed uint64) (o outcome) {
 		defer w.close()
 		o.steps, o.failure = w.play(s.steps)
 		o.log, o.seen = w.log.String(), w.seen
-		o.seen.keepsWatches = s.keepsWatches()
+		o.seen.keepsWatches, o.seen.changesMode = s.keepsWatches(), has(s.steps, useFastMode, useDurableMode)
 	})
 	if o.failure == nil {
 		o.failure = cmp.Or(checkDigests(o.log, s.steps), o.seen.check())
@@ -86,8 +89,9 @@ func newWorld(s scenario, seed uint64) *world {
 		began:    time.Now(),
 		hosts:    make(map[rune]*host),
 		slots:    l.members,
+		modes:    newModes(l.fast),
 	}
-	w.log = &sharedLog{now: w.now}
+	w.log = &sharedLog{now: w.now, notice: w.moments.noticeLine}
 	for _, name := range l.servers() + clientHosts + "x" {
 		h := &host{world: w, name: name, net: w.net.AddHost(ipOf(name)), disk: memdisk.New(w.rand.Uint64())}
 		h.repairDisk()
@@ -134,7 +138,7 @@ func (w *world) begin() (err error) {
 	}
 	if w.layout.founderAlone {
 		for w.slots = 1; w.slots < w.layout.members; {
-			if err := w.addSlot(); err != nil {
+			if err := w.do(addSlot.on("")); err != nil {
 				return err
 			}
 		}
@@ -184,7 +188,12 @@ const requestTime = 15 * time.Second
 
 // ask calls do with a new connection to the node on a host.
 func (w *world) ask(h *host, do func(context.Context, *client.Client) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+	return w.askWithin(requestTime, h, do)
+}
+
+// askWithin is ask with a time limit.
+func (w *world) askWithin(limit time.Duration, h *host, do func(context.Context, *client.Client) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	c, err := w.dialNode(ctx, h)
 	if err != nil {

@@ -198,11 +198,25 @@ def check_early_refusal() -> None:
         assert _threads.run_blocking(_http.exchange(Refusing(), "PUT", "/", {}, b"")).status == 413
 
 
+def check_own_requests(url: str) -> None:
+    """The calls of Client.nodes block, and return their results."""
+    nodes = doozer.Client(url).nodes
+    Node.requests[:] = []
+    Node.answers[:] = [{"status": 200, "ETag": '"7"'}, {"status": 200, "type": "text/event-stream", "body": "id: 1\n\nid: 2\n\n"}]
+    assert nodes.ask("PUT", "/v1/files/a", {"ttl": 600}, b"on").rev == 7
+    assert Node.requests[0][0] == "/v1/files/a?ttl=600"
+    stream = nodes.open("/v1/watch", {}, {}, 60, 60)
+    assert list(stream.events) == [{"id": "1"}, {"id": "2"}]
+    stream.close()
+
+
 def main() -> None:
     ignore_stalls()
     url = serve(Node)
     file = {"status": 200, "ETag": '"1"'}
 
+    if "ON_LOOP" not in globals():  # see on_loop.py
+        check_own_requests(url)
     for case in CASES["paths"]:
         if "target" in case:
             Node.answers[:], Node.requests[:] = [file], []

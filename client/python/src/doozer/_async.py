@@ -80,6 +80,7 @@ class AsyncClient(BaseClient, _Closing):
     ) -> None:
         self._tasks = Tasks()
         super().__init__(urls, secret, tls, timeout, self._tasks)
+        self.nodes = self._nodes
         self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
 
     async def _begin_session(self) -> BaseSession:

@@ -9,6 +9,7 @@ import ssl
 import threading
 from collections.abc import Iterator, Sequence
 
+from ._blocking_nodes import BlockingNodes
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Difference, View, _Files
@@ -38,6 +39,7 @@ class Client(BaseClient):
         timeout: float = 10.0,
     ) -> None:
         super().__init__(urls, secret, tls, timeout, Threads())
+        self.nodes: BlockingNodes = BlockingNodes(self._nodes)
 
     async def _begin_session(self) -> BaseSession:
         return self.session()

@@ -97,7 +97,7 @@ class BaseClient(ABC):
         if not isinstance(timeout, numbers.Real) or not timeout > 0:
             raise ValueError("timeout is a number of seconds above 0")
         self._runtime: Runtime = runtime
-        self.nodes: Nodes = Nodes(urls, secret, tls, runtime)
+        self._nodes: Nodes = Nodes(urls, secret, tls, runtime)
         self.timeout: float = timeout
 
     @abstractmethod
@@ -111,7 +111,7 @@ class BaseClient(ABC):
     async def _read_file(self, path: str, query: Query) -> tuple[Answer, int]:
         """Return the answer about a file, and the file's revision."""
         try:
-            answer = await self.nodes.ask("GET", file_url("/v1/files", path), query, timeout=self.timeout)
+            answer = await self._nodes.ask("GET", file_url("/v1/files", path), query, timeout=self.timeout)
         except NotFound as why:
             raise NotFound(f"{path}: {why.detail}", why.code, why.status) from None
         if answer.rev is None:
@@ -132,7 +132,7 @@ class BaseClient(ABC):
         after, rev = None, None
         while True:
             try:
-                answer = await self.nodes.ask("GET", file_url("/v1/files", path), {"after": after, "rev": rev}, timeout=self.timeout)
+                answer = await self._nodes.ask("GET", file_url("/v1/files", path), {"after": after, "rev": rev}, timeout=self.timeout)
             except NotFound:
                 return entries
             if answer.rev is not None:
@@ -146,12 +146,12 @@ class BaseClient(ABC):
     async def _set(self, path: str, value: Value, rev: int | None, durable: bool, ttl: float | None) -> int:
         query: Query = {"durable": 1 if durable else None, "ttl": None if ttl is None else lifetime_text(ttl)}
         url = file_url("/v1/files", path)
-        answer = await self.nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
+        answer = await self._nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
         return int(answer.json()["rev"])
 
     async def _delete(self, path: str, rev: int | None) -> int:
         url = file_url("/v1/files", path)
-        answer = await self.nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=rev is None)
+        answer = await self._nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=rev is None)
         return int(answer.json()["rev"])
 
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
@@ -159,7 +159,7 @@ class BaseClient(ABC):
         headers = {"Content-Type": "application/json"}
         if isinstance(steps, NotedSteps):
             headers["Doozer-Note"] = base64.b64encode(steps.note).decode()
-        answer = await self.nodes.ask("POST", "/v1/txn", None, body, headers, timeout or self.timeout, repeatable)
+        answer = await self._nodes.ask("POST", "/v1/txn", None, body, headers, timeout or self.timeout, repeatable)
         return int(answer.json()["rev"])
 
     async def _walk(self, glob: str, timeout: float | None = None) -> Walk:
@@ -169,7 +169,7 @@ class BaseClient(ABC):
         whole: Query = {"values": 1, "limit": MAX_WALK}
         while True:
             try:
-                answer = await self.nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev, **whole}, timeout=timeout)
+                answer = await self._nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev, **whole}, timeout=timeout)
             except DoozerError as why:
                 if why.status != 400 or not whole:
                     raise

@@ -190,7 +190,7 @@ class Saver:
     """Keeps the file of a mirror up to date, in a job of its own: a slow or full disk neither delays nor ends the mirror."""
 
     def __init__(self, path: str, client: BaseClient, glob: str, snapshot: Callable[[], Saved]) -> None:
-        self._file = CopyFile(path, Owner(client.nodes.addresses, glob, client.nodes.user))
+        self._file = CopyFile(path, Owner(client._nodes.addresses, glob, client._nodes.user))
         self._client, self._runtime, self._snapshot = client, client._runtime, snapshot
         self._wake, self._closed = Flag(self._runtime), Flag(self._runtime)
         self._job: Job | None = None

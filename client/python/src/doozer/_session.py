@@ -76,7 +76,7 @@ class BaseSession:
         """
         for _ in range(2):
             self._renewed = _now()
-            told = (await self.client.nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
+            told = (await self.client._nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
             self.name, self._lease = told["session"], told["lease_ms"] / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
@@ -135,7 +135,7 @@ class BaseSession:
         """Renew the session. If the cluster has ended it, it ends for this program, too."""
         begun = _now()
         try:
-            answer = await self.client.nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=max(0.01, min(self._lease / 6, self._left)))
+            answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=max(0.01, min(self._lease / 6, self._left)))
         except NotFound:
             self._end()
         else:
@@ -160,7 +160,7 @@ class BaseSession:
         self._check()
         url, body = file_url("/v1/files", path), encode(value)
         try:
-            answer = await self.client.nodes.ask("PUT", url, {"session": self.name}, body, timeout=self.client.timeout)
+            answer = await self.client._nodes.ask("PUT", url, {"session": self.name}, body, timeout=self.client.timeout)
         except NotFound as why:
             await self._check_lost(why)
             raise
@@ -227,7 +227,7 @@ class BaseSession:
             try:
                 query: Query = {"session": self.name, "wait": wait or None}
                 timeout = min(cut, wait + self.client.timeout)
-                told = (await self.client.nodes.ask("POST", url, query, value, timeout=timeout, attempts=attempts)).json()
+                told = (await self.client._nodes.ask("POST", url, query, value, timeout=timeout, attempts=attempts)).json()
                 if told["held"]:  # otherwise the session has a place in the queue, or the lock is not on disk yet
                     return int(told["token"])
             except NotFound as lost:
@@ -286,7 +286,7 @@ class BaseSession:
     async def _find_place(self, path: str, timeout: float) -> int | None:
         """Return the token of this session's place in a queue, or None if it has none, or may not have one."""
         try:
-            answer = await self.client.nodes.ask("GET", file_url("/v1/files", f"{path}/{self.name}-http"), timeout=timeout)
+            answer = await self.client._nodes.ask("GET", file_url("/v1/files", f"{path}/{self.name}-http"), timeout=timeout)
         except DoozerError as why:
             if why.status // 100 != 4:
                 raise
@@ -324,7 +324,7 @@ class BaseSession:
 
     async def _delete(self, timeout: float) -> None:
         with contextlib.suppress(DoozerError):  # then the cluster ends the session after its lease
-            await self.client.nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=timeout)
+            await self.client._nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=timeout)
 
 
 class BaseLock:
@@ -358,7 +358,7 @@ async def read_leader(client: BaseClient, path: str, known: int | None) -> Leade
     """Return the leader of an election, after a while or when it is not the one with the token known."""
     query: Query = {} if known is None else {"token": known, "wait": WAIT}
     timeout = client.timeout + (0 if known is None else WAIT)
-    answer = await client.nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout)
+    answer = await client._nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout)
     told = answer.json()["leader"]
     if told is None:
         return None

@@ -99,7 +99,7 @@ class BaseWatch:
         query = {"glob": self._glob, "rev": None if self._last else self._rev}
         headers = {"Last-Event-ID": self._last} if self._last else {}
         headers.update({"Doozer-Seen": str(self._seen), **self._until})
-        nodes = self._client.nodes
+        nodes = self._client._nodes
         limit = max(timeout, nodes.round_time) if self._last else timeout
         self._stream = await nodes.open("/v1/watch", query, headers, limit, SILENCE, self._attempts)
         self._is_new, self._is_level, self._waits, self._opened = True, False, False, time.monotonic()
@@ -140,14 +140,14 @@ class BaseWatch:
 
     async def _check_node(self) -> None:
         """Leave a node that has no new revision for 10 s if the cluster has: it is cut off from the others."""
-        answer = await self._client.nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout)
+        answer = await self._client._nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout)
         self.problem = None
         if answer.json()["rev"] > int(self._last.partition(".")[0]):
             self._leave_node("the node is behind the others")
 
     def _leave_far_node(self) -> None:
         """End a stream that has sent its backlog if the client has found a nearer node. The next one begins at once."""
-        choice = self._client.nodes.choice
+        choice = self._client._nodes.choice
         if self._stream is not None and self._is_level and not self.has_more:
             choice.look_around()
             if choice.is_too_far(self._stream.node):

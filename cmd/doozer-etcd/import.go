@@ -122,9 +122,6 @@ func (im *importer) run(ctx context.Context) error {
 	if _, _, err := im.checkSource(ctx); err != nil { // before the import refuses the writes of clients
 		return err
 	}
-	if err := im.checkLeases(ctx); err != nil {
-		return err
-	}
 	left, err := im.source.accounts(ctx)
 	if err != nil {
 		return err
@@ -182,9 +179,6 @@ func (im *importer) copyAndFollow(ctx context.Context) error {
 func (im *importer) printDifferences(ctx context.Context) error {
 	rev, s, err := im.checkSource(ctx)
 	if err != nil {
-		return err
-	}
-	if err := im.checkLeases(ctx); err != nil {
 		return err
 	}
 

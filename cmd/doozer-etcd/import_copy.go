@@ -293,23 +293,3 @@ func (im *importer) grant(ctx context.Context, id, ttl int64) error {
 	}
 	return err
 }
-
-// checkLeases lists all leases of the source that are too long for the cluster.
-func (im *importer) checkLeases(ctx context.Context) error {
-	ttls, err := im.source.leases(ctx)
-	if err != nil {
-		return err
-	}
-	maps.DeleteFunc(ttls, func(_, ttl int64) bool { return ttl <= maxTTL })
-	for _, id := range slices.Sorted(maps.Keys(ttls)) {
-		const line = "does not fit: lease %x: it lives for %d s, and may live for %d\n"
-		if _, err := fmt.Fprintf(im.out, line, id, ttls[id], maxTTL); err != nil {
-			return err
-		}
-	}
-	if len(ttls) > 0 {
-		return fmt.Errorf("no key was written, because of %s of more than a year: give the keys shorter ones, or none",
-			cli.Plural(len(ttls), "lease", "leases"))
-	}
-	return nil
-}

@@ -21,11 +21,11 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// The limits of a lease in seconds. A shorter one gets minTTL, as in etcd. A longer one is refused:
-// programs use leases as dates of expiry, and do not read the time in the answer.
+// The limits of a lease in seconds. A shorter one gets minTTL, as in etcd. A longer one is refused,
+// also as in etcd.
 const (
-	minTTL = 2                                    // that of etcd with its default settings
-	maxTTL = int64(ctl.MaxLifetime / time.Second) // the file of a session has a lifetime
+	minTTL = 2                                           // that of etcd with its default settings
+	maxTTL = int64(ctl.MaxSessionLifetime / time.Second) // the file of a session has a lifetime
 )
 
 // session returns the name of the session that is a lease.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -192,26 +191,30 @@ func TestRevokedRevision(t *testing.T) {
 func TestLongLeases(t *testing.T) {
 	t.Parallel()
 	ctx, c := patientContext(t), dialClient(t, startServer(t, startNode(t)))
-	for _, ttl := range []int64{7 * 24 * 3600, maxTTL} {
+	for _, ttl := range []int64{7 * 24 * 3600, 315_360_000, 9_000_000_000} {
 		lease, err := c.Grant(ctx, ttl)
 		assert.T(t, err == nil && lease.TTL == ttl, lease, err)
 		renewed, err := c.KeepAliveOnce(ctx, lease.ID)
 		assert.T(t, err == nil && renewed.TTL == ttl, renewed, err)
 		left, err := c.TimeToLive(ctx, lease.ID)
 		assert.T(t, err == nil && left.GrantedTTL == ttl && left.TTL > ttl-3600, left, err)
+		_, err = c.Put(ctx, "key", "", clientv3.WithLease(lease.ID))
+		assert.Equal(t, nil, err)
+		_, err = c.Revoke(ctx, lease.ID)
+		assert.Equal(t, nil, err)
 	}
 	_, err := c.Grant(ctx, maxTTL+1)
 	assert.Equal(t, rpctypes.ErrLeaseTTLTooLarge, err)
 }
 
-// TestImportOfTooLongLease checks that an import names such a lease before it writes.
-func TestImportOfTooLongLease(t *testing.T) {
+// TestImportOfLongLease checks that an import keeps a lease of ten years.
+func TestImportOfLongLease(t *testing.T) {
 	t.Parallel()
-	etcd, node := startEtcd(t), startNode(t)
-	lease, err := dialClient(t, etcd).Grant(patientContext(t), maxTTL+1)
+	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
+	lease, err := dialClient(t, etcd).Grant(ctx, 315_360_000)
 	assert.Equal(t, nil, err)
-	for _, flag := range []string{"-dry-run", "-finish"} {
-		out, err := importAll(t, "-endpoints", etcd, "-a", node, flag)
-		assert.T(t, err != nil && strings.Contains(out, fmt.Sprintf("does not fit: lease %x", lease.ID)), out, err)
-	}
+	out, err := importAll(t, "-endpoints", etcd, "-a", node, "-finish")
+	assert.Equal(t, nil, err, out)
+	left, err := dialClient(t, startServer(t, node)).TimeToLive(ctx, lease.ID)
+	assert.T(t, err == nil && left.GrantedTTL == lease.TTL, left, err)
 }

@@ -16,6 +16,10 @@ const (
 	MaxLifetime = 366 * 24 * time.Hour
 )
 
+// MaxSessionLifetime replaces MaxLifetime for the file of a session. It is the longest lease that
+// etcd grants. Nodes up to 1.1.0 do not end a session whose lifetime is above MaxLifetime.
+const MaxSessionLifetime = 9_000_000_000 * time.Second
+
 // FormatLifetime returns the content of a file in Links for a file with a lifetime, such as "for
 // 10m0s".
 func FormatLifetime(d time.Duration) []byte { return []byte(lifetimeWord + d.String()) }
@@ -27,7 +31,7 @@ func ParseLifetime(text string) (d time.Duration, ok bool) {
 		return 0, false
 	}
 	d, err := time.ParseDuration(number)
-	return d, err == nil && CheckLifetime(d) == nil
+	return d, err == nil && d >= MinLifetime && d <= MaxSessionLifetime
 }
 
 // CheckLifetime returns an error unless a file can have that lifetime.

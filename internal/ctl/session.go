@@ -1,6 +1,8 @@
 package ctl
 
 import (
+	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +21,9 @@ const MaxLabel = 200
 // the label.
 func (s *Session) Text() []byte {
 	text := strconv.AppendInt(nil, s.Deadline.UnixNano(), 10)
+	if s.Deadline.After(time.Unix(0, math.MaxInt64)) { // the longest leases end after the year 2262
+		text = fmt.Appendf(nil, "%d%09d", s.Deadline.Unix(), s.Deadline.Nanosecond())
+	}
 	if s.Label != "" {
 		text = append(append(text, ' '), s.Label...)
 	}
@@ -31,6 +36,10 @@ func ParseSession(text string) (s Session) {
 	first, label, _ := strings.Cut(text, " ")
 	if ns, err := strconv.ParseInt(first, 10, 64); err == nil {
 		s.Deadline = time.Unix(0, ns)
+	}
+	late, err := strconv.ParseUint(first, 10, 64)
+	if err == nil && late > math.MaxInt64 {
+		s.Deadline = time.Unix(int64(late/1e9), int64(late%1e9))
 	}
 	s.Label = label
 	return s

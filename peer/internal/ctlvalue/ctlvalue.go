@@ -106,8 +106,10 @@ func checkID(id string) error {
 // checkLink checks the link to a file. It refuses sessions for users: their end would not reach the
 // table of users, which looks for writes of their files.
 func checkLink(file, text string) error {
-	switch _, isLifetime := ctl.ParseLifetime(text); {
+	switch lifetime, isLifetime := ctl.ParseLifetime(text); {
+	case isLifetime && store.IsSession(file):
 	case isLifetime:
+		return ctl.CheckLifetime(lifetime)
 	case strings.HasPrefix(file, ctl.Users+"/"):
 		return errors.New("a user cannot belong to a session")
 	case !isSession(text):

@@ -66,6 +66,7 @@ func TestWrongValues(t *testing.T) {
 			"16 characters",
 		},
 		"/ctl/name":                         {[]string{"local\n", "", "a/b"}, "A-Z a-z"},
+		"/ctl/link/b":                       {[]string{"for 8785h"}, "at most a year"},
 		"/ctl/link/a":                       {[]string{"s\n", "", "for 1ms", "for 1m\n"}, "name of a session"},
 		"/ctl/ns/local/x":                   {[]string{"", "a b", "doozer:?ca=a"}, "host:port"},
 		"/ctl/node/" + someID + "/addr":     {[]string{"", "10.0.0.1:8046\n", "a:http"}, "host:port"},

@@ -44,12 +44,12 @@ func (f *limitedFile) isOver(now, rev, age, grace int64) bool {
 	if rev != f.rev {
 		f.rev, f.seen = rev, now
 	}
-	end := min(f.seen, now-age) + f.lifetime + grace
+	left := f.lifetime + grace - max(now-f.seen, age) // the time of the end could overflow
 	f.next = now + f.lifetime/looksPerLife
-	if now < end {
-		f.next = min(f.next, end)
+	if left > 0 {
+		f.next = now + min(f.lifetime/looksPerLife, left)
 	}
-	return now >= end
+	return left <= 0
 }
 
 // fileTable has all files with a lifetime, by path, and a queue with the order in which to look at

@@ -175,3 +175,8 @@ func TestNoLifetimes(t *testing.T) {
 		assert.T(t, looks <= 1, looks)
 	})
 }
+
+func TestLongestLeaseDoesNotOverflow(t *testing.T) {
+	f, now := &limitedFile{lifetime: int64(ctl.MaxSessionLifetime)}, int64(10*ctl.MaxLifetime)
+	assert.T(t, !f.isOver(now, 1, 0, 0) && f.next > now, f)
+}

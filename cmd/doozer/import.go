@@ -109,14 +109,11 @@ const standardInput = "standard input"
 func (im *importer) readDump(in io.ReadCloser, name string) error {
 	defer in.Close()
 	contents, err := foreign.Read(in, name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case contents.HasText:
-	case name == standardInput: // a filter in a pipeline may select nothing
+	}
+	if !contents.HasText { // so is the export of an empty tree, and the output of some filters
 		contents.Caveat = name + " is empty: has the export failed?"
-	default:
-		return validate.Error(name + " is empty: has the export failed?")
 	}
 	im.takeContents(contents)
 	return nil

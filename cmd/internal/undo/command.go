@@ -128,6 +128,7 @@ func (cmd *Command) BackToSaved(
 func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*goal) error) (int64, error) {
 	cmd.paths = paths
 	var goals []*goal
+	var absent []error
 	for _, root := range cmd.Roots(paths) {
 		g := &goal{root: root}
 		err := cmd.readNow(ctx, g)
@@ -136,11 +137,23 @@ func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*g
 		}
 		if err == nil && len(g.is)+len(g.was) == 0 && root != "/" && slices.Contains(paths, root) {
 			err = cmd.checkHasExisted(ctx, root)
+			if errors.Is(err, client.ErrNoEnt) {
+				absent = append(absent, err)
+				continue
+			}
 		}
 		if err != nil {
 			return 0, err
 		}
 		goals = append(goals, g)
+	}
+
+	// A script may have one list of paths for clusters that have only some of them.
+	if len(absent) > 0 && len(goals) == 0 {
+		return 0, absent[0]
+	}
+	for _, err := range absent {
+		cmd.report("%v", err)
 	}
 	return cmd.reachGoals(ctx, goals)
 }

@@ -3,7 +3,6 @@ package quantity
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -90,10 +89,15 @@ func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 var pastPattern = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)[t ]|(today|yesterday) )?` +
 	`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(z|utc|[+-]\d\d(?::?\d\d)?))?$`)
 
+// namesUTC matches the values of TZ that mean UTC: its names, which a machine without zone files
+// does not know, and POSIX's form with the offset 0 and no summer time.
+var namesUTC = regexp.MustCompile(`^(?i:(Etc/)?(UTC|UCT|GMT([+-]?0)?|Universal|Greenwich|Zulu|Z))$|` +
+	`^([A-Za-z]{3,}|<[A-Za-z0-9+-]{3,}>)[+-]?0+(:0+){0,2}$`)
+
 // checkTZ returns an error if the local zone is UTC only because Go has not understood TZ.
 func checkTZ(tz string, local *time.Location) error {
 	name := strings.TrimPrefix(tz, ":")
-	if local.String() != "UTC" || slices.Contains([]string{"", "UTC", "UTC0", "GMT0"}, name) {
+	if local.String() != "UTC" || name == "" || namesUTC.MatchString(name) {
 		return nil
 	}
 	return fmt.Errorf("TZ=%.40q %s", tz, noZone)

@@ -110,6 +110,12 @@ func TestParsePastInZone(t *testing.T) {
 		{"1h [Mars/Olympus]", "", "2026-12-01T01:00:00Z"},
 		{"01:00", "CET-1CEST", `TZ="CET-1CEST" is not the name of a time zone`},
 		{"01:00", ":UTC", "2026-12-01T01:00:00Z"},
+		{"01:00", "UTC+0", "2026-12-01T01:00:00Z"},
+		{"01:00", "GMT-00:00", "2026-12-01T01:00:00Z"},
+		{"01:00", "<+00>0", "2026-12-01T01:00:00Z"},
+		{"01:00", "Etc/UTC", "2026-12-01T01:00:00Z"},
+		{"01:00", "GMT0BST", "is not the name of a time zone"},
+		{"01:00", "UTC+0:30", "is not the name of a time zone"},
 		{"01:00+01", "CET-1CEST", "2026-12-01T00:00:00Z"},
 		{"1h", "CET-1CEST", "2026-12-01T01:00:00Z"},
 	} {

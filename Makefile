@@ -49,7 +49,7 @@ export PATH  := $(CHECKERS)/bin:$(PATH)
 $(PARTS) $(REST_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The released commits.
-RELEASED := e4814d0 98bc8ec3 41324522
+RELEASED := e4814d0 98bc8ec3 41324522 d319c6ce
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
@@ -72,7 +72,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 
@@ -213,6 +213,10 @@ outages: product
 # need root. BENCHFLAGS='-without regions' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
 bench: build
 	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
+
+# Measure only the tables that compare Doozer with etcd.
+bench-peers: build
+	./bin/doozer-bench -peers -o doc/bench.md $(BENCHFLAGS)
 
 # Measure Doozer and etcd across zones and regions, as root.
 bench-regions: build

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -17,9 +18,21 @@ const (
 	firstRelease  = "e4814d0e27cb593278e676c99f4f3ac3c4ca901d"
 	secondRelease = "98bc8ec3a691593944940760558a87ff256b4a97" // the first with journals for members, and users
 	release100    = "413245224e227abfc6880d9d595f58e50b2d0744"
+	release110    = "d319c6ce362c76c0b9641f620708d8ac4485da37"
 )
 
-var releases = []string{firstRelease, secondRelease, release100}
+var releases = []string{firstRelease, secondRelease, release100, release110}
+
+// forReleasesFrom runs a test with the doozerd of a release, and with that of each later one.
+func forReleasesFrom(t *testing.T, first string, test func(t *testing.T, old string)) {
+	t.Parallel()
+	for _, commit := range releases[slices.Index(releases, first):] {
+		t.Run(commit[:8], func(t *testing.T) {
+			t.Parallel()
+			test(t, released(t, commit))
+		})
+	}
+}
 
 // previous returns the doozerd of the first release.
 func previous(t *testing.T) (program string) {

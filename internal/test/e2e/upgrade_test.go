@@ -93,12 +93,15 @@ func upgradeAndBack(t *testing.T, old string) {
 	verify(t, u.load, u.record, u.members...)
 }
 
-// After a power cut, a cluster of release 1.0.0 continues from its journals with this release, with
-// both releases mixed, and with 1.0.0 again.
+// After a power cut, a cluster of an earlier release continues from its journals with this release,
+// with both releases mixed, and with the earlier one again.
 func TestUpgradeAfterPowerCut(t *testing.T) {
 	testenv.SkipIfShort(t)
-	t.Parallel()
-	old, dir := released(t, release100), t.TempDir()
+	forReleasesFrom(t, release100, upgradeAfterPowerCut)
+}
+
+func upgradeAfterPowerCut(t *testing.T, old string) {
+	dir := t.TempDir()
 	m := newMachines(t, 3)
 	written := map[string]int64{}
 	for round, programs := range [][]string{
@@ -126,12 +129,15 @@ func TestUpgradeAfterPowerCut(t *testing.T) {
 	}
 }
 
-// A cluster with journals is upgraded node by node, and goes back. Nodes of the earlier release
-// free their slots when they stop, and these keep them. No recovery is necessary.
+// A cluster with journals is upgraded node by node, and goes back. Nodes of 1.0.0 free their slots
+// when they stop, and later ones keep them. No recovery is necessary.
 func TestUpgradeWithJournals(t *testing.T) {
 	testenv.SkipIfShort(t)
-	t.Parallel()
-	old, dir := released(t, release100), t.TempDir()
+	forReleasesFrom(t, release100, upgradeWithJournals)
+}
+
+func upgradeWithJournals(t *testing.T, old string) {
+	dir := t.TempDir()
 	m := newMachines(t, 3)
 	m.programs = []string{old, old, old}
 	for i := range m.programs {

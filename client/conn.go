@@ -52,6 +52,7 @@ type conn struct {
 	wg      sync.WaitGroup
 
 	wrongUpTo int64         // see Client.JournalWrongUpTo
+	discards  int64         // see Client.JournalDiscards
 	distance  time.Duration // how long it took to connect: see link
 
 	spread    atomic.Int64 // a time.Duration: see noteSpread

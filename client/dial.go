@@ -189,7 +189,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 		return cn.wrapError(r.err)
 	}
 
-	cn.id, cn.wrongUpTo = string(r.value), r.at
+	cn.id, cn.wrongUpTo, cn.discards = string(r.value), r.at, r.changed
 	if err := d.checkJournal(cn, r.path); err != nil {
 		return err
 	}

@@ -168,6 +168,10 @@ type Config struct {
 	// ClientKeys requires a certificate from clients, too.
 	ClientKeys bool
 
+	// Command is how an operator calls doozerd with the settings of this node. Messages that name a
+	// command begin with it. The default is "doozerd".
+	Command string
+
 	// Version is the version of the program, for /ctl/node/<id>/version.
 	Version string
 
@@ -249,6 +253,7 @@ func (cfg *Config) setDefaults() {
 
 	setDefault(&cfg.Prefer, PreferWrites)
 	setDefault(&cfg.Alpha, consensus.DefaultAlpha)
+	setDefault(&cfg.Command, "doozerd")
 	setDefault(&cfg.Version, "unknown")
 	if cfg.Secrets == nil {
 		cfg.Secrets = access.Open()
@@ -346,6 +351,7 @@ func (cfg *Config) bootstrap() *bootstrap.Config {
 		FastWrites:    cfg.FastWrites,
 		ReadersEnd:    cfg.readersEnd(),
 		OpenReads:     cfg.OpenReads,
+		Command:       cfg.Command,
 		Log:           cfg.Log,
 		Waiting:       cfg.Waiting,
 		WhyWaiting:    cfg.WhyWaiting,
@@ -411,6 +417,11 @@ type Restore struct {
 	// out, except those of sessions: all sessions have ended with the lost cluster, and the new one
 	// deletes their files. The first error ends the iteration, and the node does not start.
 	Files iter.Seq2[store.File, error]
+
+	// Unstarted says that this node only writes the journal of Config.Recover, and that no client
+	// reaches it. A node that starts with that journal later begins one cluster together with a
+	// majority of its Config.Attach, whose journals are empty or restored from the same files.
+	Unstarted bool
 }
 
 // CheckRestore makes a cluster with cfg.Restore as Run does, but only returns the error that Run

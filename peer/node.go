@@ -38,6 +38,7 @@ type node struct {
 	feed         server.JournalFeed // of the journal next to this node
 	members      *membership.Keeper
 	recovery     *recoveryreport.Reporter
+	contacts     *contacts
 	inbox        *inbox
 	exec         *executor
 	now          func() int64 // nanoseconds by the monotonic clock
@@ -92,6 +93,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		firstCommit: start.FirstCommit,
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
+		contacts:    newContacts(),
 		copies:      snapshot.NewCopies(now),
 		lost:        past.LostIn(st.View()), // it changes only between two clusters
 	}
@@ -218,6 +220,9 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 
 	defer context.AfterFunc(n.life.ctx, func() { conn.Close() })()
 	hello, err := handshake.Answer(conn, req, n.me)
+	if err == nil || errors.Is(err, handshake.ErrOtherCluster) {
+		n.noteCaller(hello)
+	}
 	switch {
 	case n.me.IsExpected(hello, err):
 		return
@@ -259,7 +264,7 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 	}
 	if err != nil && hello != nil { // in both of these cases
 		n.inbox.call(func(l *loop) { l.noteReplaced(id, hello) })
-		n.giveUpIfContinued(addr)
+		n.contacts.note(addr, false)
 	}
 
 	n.inbox.call(func(l *loop) { l.dialEnded(id) })

@@ -49,14 +49,14 @@ func Run(ctx context.Context, cfg Config) error {
 
 	claim := new(journal.Claim)
 	defer claim.Release()
-	var memory *store.Store    // the tree of the node that gave up
-	var rejoin *recovery.State // of the cluster for which it gave up, if the next node only attaches
-	var wrongUpTo int64        // the writer of the journal may not have heard it from that node
+	var memory *store.Store       // the tree of the node that gave up
+	var rejoin *recovery.State    // of the cluster for which it gave up, if the next node only attaches
+	var wrongUpTo, discards int64 // the writer of the journal may not have heard them from that node
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
-		source.Rejoin, source.WrongUpTo = rejoin, wrongUpTo
+		source.Rejoin, source.WrongUpTo, source.Discards = rejoin, wrongUpTo, discards
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -65,7 +65,7 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 
-		wrongUpTo = source.WrongUpTo
+		wrongUpTo, discards = source.WrongUpTo, source.Discards
 		memory, source.Memory = nil, nil // they would keep a second tree in memory
 		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
@@ -177,6 +177,7 @@ func openInstance(
 		Wall:    n.wall,
 
 		JournalWrongUpTo: source.WrongUpTo,
+		JournalDiscards:  source.Discards,
 	}
 
 	cfg.limitConns(&srv)
@@ -219,7 +220,7 @@ func (in *instance) serve(ctx context.Context) error {
 	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers,
 		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
-		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run} {
+		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 

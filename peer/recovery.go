@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -132,9 +133,11 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 		return l.hearsQuorum()
 	})
 
+	state := n.ownReply().State
 	return &proto.Offer{
-		Quorum: quorum && !n.isFounding(), Member: member, Highest: v.Applied(),
-		State: handshake.EncodeState(recovery.StateOf(v)), FirstKept: n.st.FirstKept(),
+		Quorum: quorum && !n.isFounding(), Member: member, Highest: n.st.View().Applied(),
+		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(),
+		Known: slices.Concat([]string{n.me.Addr}, bootstrap.RegisteredAddrs(v), slices.Collect(maps.Keys(n.contacts.current()))),
 	}
 }
 
@@ -212,23 +215,6 @@ func (l *loop) giveUpIfOver() {
 
 // giveUp ends this node for a reason, so that the next one of its process looks for the cluster.
 func (n *node) giveUp(why error) { n.life.fail(fmt.Errorf("%w: %w", errGivenUp, why)) }
-
-// giveUpIfContinued ends this node if the node at an address is in a cluster that continues this
-// one. This node may have been cut off since before recovery was turned on. Then its tree has no
-// journal groups, and nothing else tells it that its cluster is over. A node that takes no part in
-// recoveries keeps its tree until this moment, too.
-func (n *node) giveUpIfContinued(addr string) {
-	hello, err := n.me.Ask(n.life.ctx, addr)
-	if err != nil || hello.Offer == nil || !hello.Offer.Quorum {
-		return // the next attempt to link to the member asks again
-	}
-
-	// This node may only be behind, and not know the founding record of its own cluster yet.
-	v, next := n.st.View(), handshake.DecodeState(hello.Offer.State)
-	if next.Cluster != recovery.ClusterOf(v) && recovery.StateOf(v).IsContinuedBy(next) {
-		n.life.fail(continuedError{addr: addr, state: next})
-	}
-}
 
 // noteSaved notes that the journal next to this node is on disk up to revision rev. The next turn
 // of the loop tells the other nodes, because clients may wait for rev at any of them; the caller

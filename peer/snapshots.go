@@ -172,7 +172,7 @@ func (n *node) reattach(ctx context.Context) {
 		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree),
 			errors.Is(err, handshake.ErrOtherCluster), errors.Is(err, snapshot.ErrMalformed):
 			n.remoteErrors.Warn("cannot attach anew", "to", addr, "err", err)
-			n.giveUpIfContinued(addr) // a recovered cluster may be at no address of a member
+			n.contacts.note(addr, false) // a recovered cluster may be at no address of a member
 		default:
 			n.cfg.Log.Debug("cannot attach anew", "to", addr, "err", err)
 		}

@@ -30,7 +30,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 
 // status returns what the loop knows of the status. It completes the part about recovery.
 func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
-	recovery.Awaits = l.survivor.awaits
+	recovery.Awaits, recovery.Conflicts = l.survivor.awaits, l.contacts.listConflicts()
 	info := l.machine.Info()
 	s := &proto.Status{
 		ID:       l.me.ID,

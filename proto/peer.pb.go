@@ -108,8 +108,9 @@ type Hello struct {
 	Offers        *TreeState `protobuf:"bytes,26,opt,name=offers,proto3" json:"offers,omitempty"`                                     // of a sender without a tree: the state that it offers
 	Base          *Base      `protobuf:"bytes,27,opt,name=base,proto3" json:"base,omitempty"`                                         // in requests for a snapshot: a tree that the sender has; older releases ignore it
 	// The sender's clocks, in nanoseconds since 1970: see peer/internal/clock. Older releases send neither.
-	Clock         int64 `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"` // that of its machine
-	Time          int64 `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`   // the time of its cluster; 0 if it knows none yet
+	Clock         int64     `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"`      // that of its machine
+	Time          int64     `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`        // the time of its cluster; 0 if it knows none yet
+	Decision      *Decision `protobuf:"bytes,42,opt,name=decision,proto3" json:"decision,omitempty"` // of an operator, for the receiver; older releases ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -333,6 +334,82 @@ func (x *Hello) GetTime() int64 {
 	return 0
 }
 
+func (x *Hello) GetDecision() *Decision {
+	if x != nil {
+		return x.Decision
+	}
+	return nil
+}
+
+// Decision is an operator's command to one node. The command repeats it until it has taken effect.
+type Decision struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Journal       string                 `protobuf:"bytes,1,opt,name=journal,proto3" json:"journal,omitempty"` // the id of the journal next to that node
+	Tree          string                 `protobuf:"bytes,2,opt,name=tree,proto3" json:"tree,omitempty"`       // the node gives up a tree of the cluster with this id, unless it has quorum
+	Follow        string                 `protobuf:"bytes,3,opt,name=follow,proto3" json:"follow,omitempty"`   // it follows the cluster with this id, whatever that lacks
+	Force         *TreeState             `protobuf:"bytes,4,opt,name=force,proto3" json:"force,omitempty"`     // it continues without a majority, from this state or a newer one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Decision) Reset() {
+	*x = Decision{}
+	mi := &file_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Decision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Decision) ProtoMessage() {}
+
+func (x *Decision) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Decision.ProtoReflect.Descriptor instead.
+func (*Decision) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Decision) GetJournal() string {
+	if x != nil {
+		return x.Journal
+	}
+	return ""
+}
+
+func (x *Decision) GetTree() string {
+	if x != nil {
+		return x.Tree
+	}
+	return ""
+}
+
+func (x *Decision) GetFollow() string {
+	if x != nil {
+		return x.Follow
+	}
+	return ""
+}
+
+func (x *Decision) GetForce() *TreeState {
+	if x != nil {
+		return x.Force
+	}
+	return nil
+}
+
 // Base names a tree from a journal. If it is an earlier state of the other node's tree, that node sends only the changes since.
 type Base struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -344,7 +421,7 @@ type Base struct {
 
 func (x *Base) Reset() {
 	*x = Base{}
-	mi := &file_peer_proto_msgTypes[1]
+	mi := &file_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +433,7 @@ func (x *Base) String() string {
 func (*Base) ProtoMessage() {}
 
 func (x *Base) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[1]
+	mi := &file_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +446,7 @@ func (x *Base) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Base.ProtoReflect.Descriptor instead.
 func (*Base) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{1}
+	return file_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Base) GetCluster() string {
@@ -395,13 +472,14 @@ type Offer struct {
 	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                           // the state that the sender offers; of a sender with a tree: the state of that tree
 	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                            // the time of the latest revision of that state, in nanoseconds since 1970; 0 if unknown
 	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"` // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
+	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                           // the addresses of the nodes that the sender knows; older releases send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_peer_proto_msgTypes[2]
+	mi := &file_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +491,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[2]
+	mi := &file_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +504,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{2}
+	return file_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Offer) GetQuorum() bool {
@@ -471,6 +549,13 @@ func (x *Offer) GetFirstKept() int64 {
 	return 0
 }
 
+func (x *Offer) GetKnown() []string {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
 // TreeState identifies a state of the tree. package recovery explains the fields.
 type TreeState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -481,14 +566,18 @@ type TreeState struct {
 	Sets          []string               `protobuf:"bytes,5,rep,name=sets,proto3" json:"sets,omitempty"`                       // the ids of a set's journals, separated by spaces
 	Fast          bool                   `protobuf:"varint,6,opt,name=fast,proto3" json:"fast,omitempty"`                      // older releases do not send it
 	Saved         []int64                `protobuf:"varint,7,rep,packed,name=saved,proto3" json:"saved,omitempty"`             // of each journal in any of the sets, in the order of their ids; 0: unknown
-	MayLack       bool                   `protobuf:"varint,8,opt,name=may_lack,json=mayLack,proto3" json:"may_lack,omitempty"` // older releases do not send it
+	MayLack       bool                   `protobuf:"varint,8,opt,name=may_lack,json=mayLack,proto3" json:"may_lack,omitempty"` // older releases do not send it, nor the following fields
+	Durable       int64                  `protobuf:"varint,9,opt,name=durable,proto3" json:"durable,omitempty"`
+	Line          []byte                 `protobuf:"bytes,10,opt,name=line,proto3" json:"line,omitempty"` // as in /ctl/recovery/line
+	Digest        string                 `protobuf:"bytes,11,opt,name=digest,proto3" json:"digest,omitempty"`
+	Claimed       bool                   `protobuf:"varint,12,opt,name=claimed,proto3" json:"claimed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TreeState) Reset() {
 	*x = TreeState{}
-	mi := &file_peer_proto_msgTypes[3]
+	mi := &file_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +589,7 @@ func (x *TreeState) String() string {
 func (*TreeState) ProtoMessage() {}
 
 func (x *TreeState) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[3]
+	mi := &file_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +602,7 @@ func (x *TreeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeState.ProtoReflect.Descriptor instead.
 func (*TreeState) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{3}
+	return file_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TreeState) GetRoot() string {
@@ -572,6 +661,34 @@ func (x *TreeState) GetMayLack() bool {
 	return false
 }
 
+func (x *TreeState) GetDurable() int64 {
+	if x != nil {
+		return x.Durable
+	}
+	return 0
+}
+
+func (x *TreeState) GetLine() []byte {
+	if x != nil {
+		return x.Line
+	}
+	return nil
+}
+
+func (x *TreeState) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *TreeState) GetClaimed() bool {
+	if x != nil {
+		return x.Claimed
+	}
+	return false
+}
+
 // Msg is one message of consensus. consensus.Message documents which fields each
 // kind uses, and the meaning of lo and hi.
 type Msg struct {
@@ -591,7 +708,7 @@ type Msg struct {
 
 func (x *Msg) Reset() {
 	*x = Msg{}
-	mi := &file_peer_proto_msgTypes[4]
+	mi := &file_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +720,7 @@ func (x *Msg) String() string {
 func (*Msg) ProtoMessage() {}
 
 func (x *Msg) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[4]
+	mi := &file_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +733,7 @@ func (x *Msg) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Msg.ProtoReflect.Descriptor instead.
 func (*Msg) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{4}
+	return file_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Msg) GetKind() uint32 {
@@ -699,7 +816,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_peer_proto_msgTypes[5]
+	mi := &file_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +828,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[5]
+	mi := &file_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +841,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{5}
+	return file_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Frame) GetMsgs() []*Msg {
@@ -801,7 +918,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +930,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +943,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{6}
+	return file_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotChunk) GetApplied() int64 {
@@ -924,7 +1041,7 @@ type Shared struct {
 
 func (x *Shared) Reset() {
 	*x = Shared{}
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1053,7 @@ func (x *Shared) String() string {
 func (*Shared) ProtoMessage() {}
 
 func (x *Shared) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1066,7 @@ func (x *Shared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shared.ProtoReflect.Descriptor instead.
 func (*Shared) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{7}
+	return file_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Shared) GetFiles() int64 {
@@ -976,7 +1093,7 @@ type Missed struct {
 
 func (x *Missed) Reset() {
 	*x = Missed{}
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1105,7 @@ func (x *Missed) String() string {
 func (*Missed) ProtoMessage() {}
 
 func (x *Missed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1118,7 @@ func (x *Missed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missed.ProtoReflect.Descriptor instead.
 func (*Missed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{8}
+	return file_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Missed) GetGaps() []*Gap {
@@ -1023,7 +1140,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1152,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1165,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{9}
+	return file_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Gap) GetAfter() int64 {
@@ -1089,7 +1206,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1218,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1231,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{10}
+	return file_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Change) GetPath() string {
@@ -1187,7 +1304,7 @@ type Learned struct {
 
 func (x *Learned) Reset() {
 	*x = Learned{}
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1316,7 @@ func (x *Learned) String() string {
 func (*Learned) ProtoMessage() {}
 
 func (x *Learned) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1329,7 @@ func (x *Learned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Learned.ProtoReflect.Descriptor instead.
 func (*Learned) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{11}
+	return file_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Learned) GetApplied() int64 {
@@ -1261,7 +1378,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1390,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1403,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{12}
+	return file_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Membership) GetFrom() int64 {
@@ -1318,7 +1435,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1447,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1460,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{13}
+	return file_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *File) GetPath() string {
@@ -1393,7 +1510,7 @@ var File_peer_proto protoreflect.FileDescriptor
 const file_peer_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"peer.proto\x12\x06doozer\"\xe9\x05\n" +
+	"peer.proto\x12\x06doozer\"\x97\x06\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1422,10 +1539,16 @@ const file_peer_proto_rawDesc = "" +
 	"\x06offers\x18\x1a \x01(\v2\x11.doozer.TreeStateR\x06offers\x12 \n" +
 	"\x04base\x18\x1b \x01(\v2\f.doozer.BaseR\x04base\x12\x14\n" +
 	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
-	"\x04time\x18) \x01(\x03R\x04time\"2\n" +
+	"\x04time\x18) \x01(\x03R\x04time\x12,\n" +
+	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\"y\n" +
+	"\bDecision\x12\x18\n" +
+	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x12\n" +
+	"\x04tree\x18\x02 \x01(\tR\x04tree\x12\x16\n" +
+	"\x06follow\x18\x03 \x01(\tR\x06follow\x12'\n" +
+	"\x05force\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05force\"2\n" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
-	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\xad\x01\n" +
+	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\xc3\x01\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +
@@ -1433,7 +1556,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05state\x12\x12\n" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x1d\n" +
 	"\n" +
-	"first_kept\x18\x06 \x01(\x03R\tfirstKept\"\xba\x01\n" +
+	"first_kept\x18\x06 \x01(\x03R\tfirstKept\x12\x14\n" +
+	"\x05known\x18\a \x03(\tR\x05known\"\x9a\x02\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1442,7 +1566,12 @@ const file_peer_proto_rawDesc = "" +
 	"\x04sets\x18\x05 \x03(\tR\x04sets\x12\x12\n" +
 	"\x04fast\x18\x06 \x01(\bR\x04fast\x12\x14\n" +
 	"\x05saved\x18\a \x03(\x03R\x05saved\x12\x19\n" +
-	"\bmay_lack\x18\b \x01(\bR\amayLack\"\xb9\x01\n" +
+	"\bmay_lack\x18\b \x01(\bR\amayLack\x12\x18\n" +
+	"\adurable\x18\t \x01(\x03R\adurable\x12\x12\n" +
+	"\x04line\x18\n" +
+	" \x01(\fR\x04line\x12\x16\n" +
+	"\x06digest\x18\v \x01(\tR\x06digest\x12\x18\n" +
+	"\aclaimed\x18\f \x01(\bR\aclaimed\"\xb9\x01\n" +
 	"\x03Msg\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02lo\x18\x02 \x01(\x03R\x02lo\x12\x12\n" +
@@ -1529,45 +1658,48 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_peer_proto_goTypes = []any{
 	(Stage)(0),            // 0: doozer.Stage
 	(*Hello)(nil),         // 1: doozer.Hello
-	(*Base)(nil),          // 2: doozer.Base
-	(*Offer)(nil),         // 3: doozer.Offer
-	(*TreeState)(nil),     // 4: doozer.TreeState
-	(*Msg)(nil),           // 5: doozer.Msg
-	(*Frame)(nil),         // 6: doozer.Frame
-	(*SnapshotChunk)(nil), // 7: doozer.SnapshotChunk
-	(*Shared)(nil),        // 8: doozer.Shared
-	(*Missed)(nil),        // 9: doozer.Missed
-	(*Gap)(nil),           // 10: doozer.Gap
-	(*Change)(nil),        // 11: doozer.Change
-	(*Learned)(nil),       // 12: doozer.Learned
-	(*Membership)(nil),    // 13: doozer.Membership
-	(*File)(nil),          // 14: doozer.File
+	(*Decision)(nil),      // 2: doozer.Decision
+	(*Base)(nil),          // 3: doozer.Base
+	(*Offer)(nil),         // 4: doozer.Offer
+	(*TreeState)(nil),     // 5: doozer.TreeState
+	(*Msg)(nil),           // 6: doozer.Msg
+	(*Frame)(nil),         // 7: doozer.Frame
+	(*SnapshotChunk)(nil), // 8: doozer.SnapshotChunk
+	(*Shared)(nil),        // 9: doozer.Shared
+	(*Missed)(nil),        // 10: doozer.Missed
+	(*Gap)(nil),           // 11: doozer.Gap
+	(*Change)(nil),        // 12: doozer.Change
+	(*Learned)(nil),       // 13: doozer.Learned
+	(*Membership)(nil),    // 14: doozer.Membership
+	(*File)(nil),          // 15: doozer.File
 }
 var file_peer_proto_depIdxs = []int32{
 	0,  // 0: doozer.Hello.stage:type_name -> doozer.Stage
-	3,  // 1: doozer.Hello.offer:type_name -> doozer.Offer
-	4,  // 2: doozer.Hello.has:type_name -> doozer.TreeState
-	4,  // 3: doozer.Hello.offers:type_name -> doozer.TreeState
-	2,  // 4: doozer.Hello.base:type_name -> doozer.Base
-	4,  // 5: doozer.Offer.state:type_name -> doozer.TreeState
-	5,  // 6: doozer.Frame.msgs:type_name -> doozer.Msg
-	13, // 7: doozer.SnapshotChunk.configs:type_name -> doozer.Membership
-	14, // 8: doozer.SnapshotChunk.files:type_name -> doozer.File
-	12, // 9: doozer.SnapshotChunk.learned:type_name -> doozer.Learned
-	8,  // 10: doozer.SnapshotChunk.shared:type_name -> doozer.Shared
-	9,  // 11: doozer.SnapshotChunk.missed:type_name -> doozer.Missed
-	11, // 12: doozer.SnapshotChunk.changes:type_name -> doozer.Change
-	10, // 13: doozer.Missed.gaps:type_name -> doozer.Gap
-	13, // 14: doozer.Learned.configs:type_name -> doozer.Membership
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	4,  // 1: doozer.Hello.offer:type_name -> doozer.Offer
+	5,  // 2: doozer.Hello.has:type_name -> doozer.TreeState
+	5,  // 3: doozer.Hello.offers:type_name -> doozer.TreeState
+	3,  // 4: doozer.Hello.base:type_name -> doozer.Base
+	2,  // 5: doozer.Hello.decision:type_name -> doozer.Decision
+	5,  // 6: doozer.Decision.force:type_name -> doozer.TreeState
+	5,  // 7: doozer.Offer.state:type_name -> doozer.TreeState
+	6,  // 8: doozer.Frame.msgs:type_name -> doozer.Msg
+	14, // 9: doozer.SnapshotChunk.configs:type_name -> doozer.Membership
+	15, // 10: doozer.SnapshotChunk.files:type_name -> doozer.File
+	13, // 11: doozer.SnapshotChunk.learned:type_name -> doozer.Learned
+	9,  // 12: doozer.SnapshotChunk.shared:type_name -> doozer.Shared
+	10, // 13: doozer.SnapshotChunk.missed:type_name -> doozer.Missed
+	12, // 14: doozer.SnapshotChunk.changes:type_name -> doozer.Change
+	11, // 15: doozer.Missed.gaps:type_name -> doozer.Gap
+	14, // 16: doozer.Learned.configs:type_name -> doozer.Membership
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -1581,7 +1713,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,18 @@ type RecoveryStatus struct {
 	Last   *Recovered `json:"last,omitempty"` // the latest recovery; nil if there was none
 
 	Backups []BackupStatus `json:"backups,omitempty"` // those that report to /ctl/backup
+
+	Conflicts []Conflict `json:"conflicts,omitempty"` // that this node has with others now
+}
+
+// Conflict is a node of another cluster that this node is in touch with. Each has durable data that
+// the other lacks, so neither follows the other until an operator decides.
+type Conflict struct {
+	Addr    string `json:"addr"`             // of the other node
+	Cluster string `json:"cluster"`          // the id of its cluster
+	Own     string `json:"own"`              // the id of this node's cluster
+	Serves  bool   `json:"serves,omitempty"` // the other cluster has quorum
+	Loss    bool   `json:"loss,omitempty"`   // the other node has writes that a recovery of this cluster has lost
 }
 
 // BackupStatus is the state of a backup, by its latest report.
@@ -95,6 +107,10 @@ type Recovered struct {
 
 	// RestoredTime is the time of RestoredRev, if it is known.
 	RestoredTime time.Time `json:"restored_time,omitzero"`
+
+	// LostAt is a node that has appeared after the recovery, with durable writes that the cluster
+	// lacks. Complete is false then.
+	LostAt *RecoverSource `json:"lost_at,omitempty"`
 }
 
 // RecoverSource is a node that took part in a recovery, with the state that it had.

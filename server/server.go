@@ -69,6 +69,10 @@ type Config struct {
 	// revision or before it, its tree differs from the cluster's. 0: nothing like that is known.
 	JournalWrongUpTo int64
 
+	// JournalDiscards is for that client, too. The node has given up the tree in the journal, whose
+	// cluster began at this revision. 0: it has not.
+	JournalDiscards int64
+
 	// Saved receives the reports of the tool that writes the journal: the tree of a cluster is on
 	// disk up to a revision. It must not block. nil: SAVED is refused.
 	Saved func(rev int64, cluster string)

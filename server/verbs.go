@@ -105,7 +105,7 @@ func (c *conn) allows(needs access.Level) bool {
 func (c *conn) serveSelf(i int32) error {
 	r := reply{flags: valid | done, value: []byte(c.cfg.Node.ID()), path: c.nameJournal()}
 	if r.path == c.cfg.Journal {
-		r.at = c.cfg.JournalWrongUpTo
+		r.at, r.changed = c.cfg.JournalWrongUpTo, c.cfg.JournalDiscards
 	}
 	c.finish(i, &r)
 	return nil

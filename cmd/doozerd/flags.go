@@ -58,6 +58,11 @@ type options struct {
 	restoreAbove   int64         // a restored cluster begins above this revision
 	salvage        bool          // restore what is readable of a damaged source
 	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
+	restoreAlone   bool          // the restored journal does not wait for the nodes in -a
+
+	follow      string // only tell the running node to follow the cluster with this id
+	forceQuorum bool   // only tell it to continue without a majority
+	yes         bool   // these two ask no question
 }
 
 const webPort = "8080"
@@ -67,6 +72,7 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs := flag.NewFlagSet("doozerd", flag.ContinueOnError)
 	fs.SetOutput(io.Discard) // it would follow each error with all there is to know
 	opt.addClusterFlags(fs)
+	opt.addDecisionFlags(fs)
 	opt.addLimitFlags(fs)
 	opt.addAccessFlags(fs)
 	opt.addEtcdFlags(fs)
@@ -108,9 +114,12 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		"begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
 		"write the tree of the backup or snapshot at this `path` to the node's empty journal, and exit. "+
-			"The next ordinary start begins a new cluster with it")
+			"The next ordinary start begins a new cluster with it, together with a majority of the nodes in -a. "+
+			"Their journals have to be empty, or restored from the same files")
 	fs.BoolVar(&opt.salvage, "salvage", false,
 		"with -restore-journal: restore a damaged backup or snapshot as far as it is readable, and say what is missing")
+	fs.BoolVar(&opt.restoreAlone, "restore-alone", false,
+		"with -restore-journal: let the node begin the cluster alone, without waiting for the nodes in -a. Use it on one machine only")
 	fs.StringVar(&cfg.Recover, "recover", "",
 		"keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
 			"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
@@ -222,6 +231,8 @@ func (opt *options) validate() error {
 		return errors.New("-restore-journal does not go together with -restore or -check")
 	case opt.salvage && opt.restoreJournal == "":
 		return errors.New(`-salvage goes with -restore-journal; for -restore, run "doozer-backup restore -salvage"`)
+	case opt.restoreAlone && opt.restoreJournal == "":
+		return errors.New("-restore-alone needs -restore-journal")
 	case opt.given["members"] && cfg.Members < 1:
 		return errors.New("-members: at least 1")
 	case len(cfg.Attach) > 0 && cfg.Members == 0 &&
@@ -256,7 +267,7 @@ func (opt *options) validate() error {
 
 	dns := opt.dns.Config
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
-	return cmp.Or(opt.placePage(), opt.placeEtcd(), dns.Check(), cfg.Check())
+	return cmp.Or(opt.validateDecision(), opt.placePage(), opt.placeEtcd(), dns.Check(), cfg.Check())
 }
 
 // placePage sets the page's address from -w, or else from the host of -l.

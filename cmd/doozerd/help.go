@@ -21,9 +21,12 @@ func flagTopics() []topic {
 			"the cluster",
 			[]string{
 				"a", "members", "l", "advertise", "w", "hosts", "c", "b", "recover", "journal-socket", "fast-writes",
-				"restore", "restore-journal", "restore-above", "salvage", "prefer", "open-reads", "open-writes",
+				"prefer", "open-reads", "open-writes",
 			},
 		},
+		{"emergencies", []string{
+			"force-quorum", "follow", "yes", "restore-journal", "restore-alone", "restore-above", "salvage", "restore",
+		}},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
 		{"etcd's clients", []string{"etcd", "etcdcerts", "etcdflags"}},
 		{"limits", []string{"max-bytes", "max-clients", "max-clients-host", "max-watches", "hist", "histbytes"}},

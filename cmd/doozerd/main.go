@@ -64,6 +64,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportFailure(stderr, err, 1)
 	}
 
+	if opt.follow != "" || opt.forceQuorum {
+		if err := decide(ctx, opt, stdout); err != nil {
+			return reportFailure(stderr, err, 1)
+		}
+		return 0
+	}
+
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
 	log := redact.NewLog(stderr, opt.logFormat, level)

@@ -132,6 +132,7 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	}
 	if opt.restored != nil {
 		p.cfg.Restore.Files = opt.restored.count(s)
+		p.cfg.Restore.Unstarted = !opt.restoreAlone
 	}
 	if !opt.given["c"] {
 		p.cfg.Cluster = s.Head.Cluster

@@ -26,9 +26,8 @@ import (
 )
 
 // -restore-journal begins a restored cluster that no client or node can reach, and ends it when its
-// journal has the tree. That cluster has one member, and free slots for the others. So the next
-// ordinary start recovers it from this journal alone, and the other nodes join it. No setting
-// changes, and a crash at any moment is one that recoveries already handle.
+// journal has the tree. The next ordinary start recovers that cluster, with the nodes in -a as its
+// members. No setting changes, and a crash at any moment is one that recoveries already handle.
 
 // These errors end the node that restores a journal.
 var (
@@ -109,6 +108,7 @@ func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 		given: map[string]bool{"c": true}, level: max(opt.level, slog.LevelWarn), logFormat: opt.logFormat,
 		restoreAbove: opt.restoreAbove,
 	}
+	alone.restoreAlone = opt.restoreAlone
 	maps.Copy(alone.given, opt.given)
 	cfg := &alone.peer
 	cfg.Addr, cfg.Advertise, cfg.Attach, cfg.Drain, cfg.ClientKeys = "127.0.0.1:0", "", nil, 0, false

@@ -57,10 +57,14 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		return nil, err
 	}
 
+	if err := refuseStoredDecisions(beside); err != nil {
+		return nil, err
+	}
+
 	beside, empty := withoutEmpty(beside)
 	opt, err := buildOptions(append(settings.Args(beside), args...))
 	if err == nil {
-		opt.empty = empty
+		opt.empty, opt.peer.Command = empty, commandFor(opt, settings.Given(fs))
 	} else {
 		err = settings.Blame(beside, err, func(fewer []settings.Setting) error {
 			_, err := buildOptions(append(settings.Args(fewer), args...))

@@ -19,6 +19,22 @@ tests:
               cure: "its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes"
       - {eval_time: 10m, alertname: DoozerNodeRefuses, exp_alerts: []}
 
+  - name: two clusters are one critical alert, although clients are served
+    interval: 1m
+    input_series:
+      - {series: 'doozerd_health_info{job="doozer", instance="a", state="at risk", cause="conflict", why="met", cure="decide"}', values: 1x5}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: DoozerAtRisk, exp_alerts: []}
+      - eval_time: 1m
+        alertname: DoozerTwoClusters
+        exp_alerts:
+          - exp_labels: {severity: critical, job: doozer}
+            exp_annotations:
+              steps: doozer help doc/recover.md#two-clusters-have-met
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#two-clusters-have-met
+              summary: "at risk: met"
+              cure: decide
+
   - name: an outage is critical, with the words of a node that waits, also when these change
     interval: 15s
     input_series:

@@ -97,6 +97,15 @@ const (
 	// RestoredTime is the time of the revision in Restored, in RFC 3339, if the saved data had one.
 	RestoredTime = Recovery + "/restored-time"
 
+	// Line has the forks that lead to this cluster: see Fork.
+	Line = Recovery + "/line"
+
+	// Digest identifies the files of the latest restore, if that has only written a journal.
+	Digest = Recovery + "/digest"
+
+	// Claimed stops a cluster of one until an operator decides: see Claim.
+	Claimed = Recovery + "/claimed"
+
 	// Last is the latest recovery, as JSON: when it happened, its sources, and the last revision
 	// that was recovered.
 	Last = Recovery + "/last"
@@ -129,7 +138,7 @@ func FormatDurable(on bool) []byte {
 // that name.
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
-		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended,
+		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended, Line, Digest, Claimed,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

@@ -94,10 +94,11 @@ func Assess(f Facts) Verdict {
 		return Verdict{waiting([]Wait{{f.Status.Addr, ForJournals(f.Status.Recovery.Closed)}})}
 	case !HearsMajority(f.Status):
 		// Journals and backups cannot report without a majority, so their silence means nothing.
-		return collect(f.noMajority(), f.failedJournals())
+		return collect(f.noMajority(), f.conflicts(), f.failedJournals())
 	}
 
-	found := collect(f.notDurable(), f.silentMembers(), f.cutMembers(), f.emptySlots(), f.failedJournals(),
+	found := collect(f.conflicts(),
+		f.notDurable(), f.silentMembers(), f.cutMembers(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())
 	if len(found) == 0 {

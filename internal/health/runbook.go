@@ -11,6 +11,7 @@ func (f Finding) Steps() string {
 		"waits":          "nodes-wait",
 		"no-majority":    "no-majority",
 		"not-durable":    "writes-are-not-saved",
+		"conflict":       "two-clusters-have-met",
 		"stuck":          "a-node-is-stuck",
 		"silent":         "a-member-is-missing",
 		"slot":           "a-member-is-missing",

@@ -14,6 +14,9 @@ const ForCluster = "its cluster"
 // ForMoment begins what a node waits for if nothing is missing, and it continues by itself.
 const ForMoment = "a moment: "
 
+// ForDecision begins what a node waits for if only an operator can end the wait.
+const ForDecision = "a decision: "
+
 // ForJournals returns what a recovered node waits for, given why it refuses clients.
 func ForJournals(closed string) string { return "the journals: " + closed }
 
@@ -45,6 +48,9 @@ func waiting(nodes []Wait) Finding {
 		clauses = append(clauses, w.String())
 		if strings.HasPrefix(w.For, ForMoment) { // the others wait for this node
 			cure = "Look again in a few seconds, and restart no node that runs"
+		}
+		if strings.HasPrefix(w.For, ForDecision) {
+			cure = "Decide as the node says, and delete no journal"
 		}
 	}
 	return Finding{Down, "waits", "no clients are served yet: " + list(clauses, "; "), cure}

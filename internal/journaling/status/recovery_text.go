@@ -192,6 +192,9 @@ func lastLine(r *proto.Recovered) string {
 		}
 		return line
 	}
+	if r.LostAt != nil {
+		return line + fmt.Sprintf(". Durable changes are missing: %s had them, up to revision %d", r.LostAt.Addr, r.LostAt.Rev)
+	}
 	if r.Complete {
 		return line + ". No write that was acknowledged in the durable mode is missing"
 	}

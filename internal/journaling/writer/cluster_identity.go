@@ -162,7 +162,8 @@ func readCluster(read fileReader) (lineage.Cluster, error) {
 type savedTree struct {
 	cluster lineage.Cluster
 	rev     int64
-	isNone  bool // the journal has never had one
+	digest  string // the content of ctl.Digest
+	isNone  bool   // the journal has never had one
 }
 
 func (t savedTree) place() lineage.Place { return t.cluster.Place(t.rev) }
@@ -195,12 +196,12 @@ func (d *treeOnDisk) load() savedTree {
 	}
 	files := make(map[string]store.File)
 	for f := range latest.Files() {
-		if slices.Contains(lineage.Files, f.Path) {
+		if slices.Contains(lineage.Files, f.Path) || f.Path == ctl.Digest {
 			files[f.Path] = f
 		}
 	}
 	cluster := lineage.Parse(func(path string) ([]byte, int64) { return files[path].Value, files[path].Rev })
-	d.stamp, d.tree = stamp, savedTree{cluster: cluster, rev: latest.Head.Rev}
+	d.stamp, d.tree = stamp, savedTree{cluster: cluster, rev: latest.Head.Rev, digest: string(files[ctl.Digest].Value)}
 	return d.tree
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/journal"
 )
 
 // A recovery that was interrupted can leave its cluster in a minority of the journals. The next
@@ -47,8 +48,14 @@ func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
 	}
 
 	m.log.Info("replaces an interrupted recovery by a snapshot", "id", next.ID, "rev", rev, "had", m.j.Highest())
+	return m.supersede(ctx, own.place().Rev, next.Began, head)
+}
+
+// supersede continues the journal with a snapshot of its node. The arguments are those of
+// journal.Journal.Supersede.
+func (m *member) supersede(ctx context.Context, kept, began int64, head *journal.Head) error {
 	m.tidying.Lock()
-	err = m.runLong(func() error { return m.j.Supersede(own.place().Rev, next.Began, head, FilesAt(ctx, m.c, rev)) })
+	err := m.runLong(func() error { return m.j.Supersede(kept, began, head, FilesAt(ctx, m.c, head.Rev)) })
 	m.tidying.Unlock()
 	if errors.Is(err, client.ErrLost) {
 		return err
@@ -58,8 +65,8 @@ func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
 		return fmt.Errorf("%w: %w", errStopped, err)
 	}
 
-	m.who.setCluster(head.Cluster, next.ID, rev)
-	m.state.setCluster(head.Cluster, next.ID, rev)
+	m.who.setCluster(head.Cluster, head.Id, head.Rev)
+	m.state.setCluster(head.Cluster, head.Id, head.Rev)
 	m.state.addSnapshot(head)
 	m.based.Store(true)
 	return nil

@@ -49,7 +49,6 @@ func newMember(f *follower, cfg *Config, id string) *member {
 	f.state.m.addJournal(id, f.state)
 	dialing := cfg.Client
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
-	dialing.Admit = f.who.admitNode
 	return &member{follower: f, dial: func(ctx context.Context) (*client.Client, error) {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
@@ -90,9 +89,12 @@ func (m *member) followNodes(ctx, work context.Context) error {
 	for {
 		c, err := m.dial(ctx)
 		if err == nil {
-			m.why, m.met = "", true
 			m.c, m.saved.tell = c, c.ReportSaved
-			err = m.followNode(ctx, work)
+			err = m.admitOwnNode(ctx)
+			if err == nil {
+				m.why, m.met = "", true
+				err = m.followNode(ctx, work)
+			}
 			c.Close()
 		}
 

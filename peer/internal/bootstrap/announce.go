@@ -1,10 +1,10 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -78,6 +77,16 @@ func canBeRecovered(v store.View) bool {
 	return len(groups) > 0
 }
 
+// RegisteredAddrs returns the addresses of the nodes in a tree.
+func RegisteredAddrs(v store.View) (addrs []string) {
+	for id := range registry.Nodes(v) {
+		if addr := registry.Addr(v, id); addr != "" && addr != ctl.NoAddr {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
 // unregisteredSeeds returns the seeds at which no node is registered.
 func unregisteredSeeds(v store.View, seeds []string) []string {
 	for id := range registry.Nodes(v) {
@@ -100,15 +109,31 @@ func hearsMajority(info consensus.Info, ok bool) bool {
 // announceTo sends a hello to all addresses, so that a node without a tree learns where one is. It
 // reports whether all of them have a tree.
 func announceTo(ctx context.Context, me *handshake.Identity, addrs []string) bool {
-	var calls sync.WaitGroup
-	var have atomic.Int64
-	for _, addr := range addrs {
-		calls.Go(func() {
-			if hello, err := me.Ask(ctx, addr); err == nil && hello.Stage == proto.Stage_TREE {
-				have.Add(1)
+	return !slices.ContainsFunc(askEach(ctx, me, addrs), func(w seedReply) bool { return !w.hasTree() })
+}
+
+// AskAll asks the nodes at some addresses at the same time, and returns a reply for each.
+func AskAll(ctx context.Context, me *handshake.Identity, addrs []string) []recovery.Reply {
+	round := askEach(ctx, me, addrs)
+	replies := repliesOf(round)
+	for i, w := range round {
+		replies[i].Quorum = w.Offer.GetQuorum() // also while recovery is off
+	}
+	return replies
+}
+
+func askEach(ctx context.Context, me *handshake.Identity, addrs []string) []seedReply {
+	round := make([]seedReply, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() {
+			if hello, err := me.Ask(ctx, addr); err == nil {
+				round[i] = replyIn(hello, addr)
+			} else {
+				round[i] = seedReply{Addr: addr, Problem: cmp.Or(dialError(err), err)}
 			}
 		})
 	}
-	calls.Wait()
-	return int(have.Load()) == len(addrs)
+	asking.Wait()
+	return round
 }

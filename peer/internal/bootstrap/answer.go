@@ -161,6 +161,7 @@ func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (said *proto.H
 	switch {
 	case err == nil:
 		s.callers.note(said)
+		s.noteDecision(said.Decision)
 	case !me.IsExpected(said, err):
 		s.strange.Warn("refused a peer", "from", conn.RemoteAddr(), "err", err)
 	}

@@ -13,6 +13,9 @@
 //   - the files of a lost cluster (restore.go)
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //
+// A node takes no tree that lacks its durable data (decision.go), unless an operator says so
+// (operator.go).
+//
 // Members announce themselves at seed addresses where no member is, so that a node that begins
 // there finds them (announce.go).
 package bootstrap
@@ -48,6 +51,7 @@ type Config struct {
 	Rejoin          *recovery.State // of the cluster for which a node without MeetsOthers gave up; nil: none
 	FastWrites      bool            // a new cluster begins in the fast mode
 	ReadersEnd      time.Duration   // how long a member may read from memory after a majority of the others has ended
+	Command         string
 	OpenReads       bool
 	Log             *slog.Logger
 	Waiting         func(whom string)
@@ -58,6 +62,10 @@ type Config struct {
 	// WrongUpTo is set by FindTree if the node's own tree has turned out to differ from the cluster's.
 	// A journal that ends at this revision or before it must not be continued.
 	WrongUpTo int64
+
+	// Discards is set by FindTree if the node gives up the tree in its journal. It is the revision at
+	// which the cluster of that tree began.
+	Discards int64
 
 	beginRefusing func() // see refuseClientsOnWait; nil: the node does not
 }

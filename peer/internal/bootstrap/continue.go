@@ -34,7 +34,15 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		s.logOffer(o)
 	}
 
-	offer := new(proto.Offer) // without a state while it is read
+	own.memoryOnly, own.decision = s.cfg.Recover == "", s.currentDecision()
+	if s.original.journal == own.journal {
+		own.original = s.original.addr
+	}
+	if own.original != "" {
+		o = new(offer) // as a twin it would keep the original from counting
+	}
+
+	offer := &proto.Offer{Known: s.knownAddrs()} // without a state while it is read
 	switch {
 	case o != nil:
 		offer.Highest, offer.Time, offer.State = o.highest, o.time, handshake.EncodeState(o.state)
@@ -93,10 +101,13 @@ func (s *seeker) releaseOffer() {
 }
 
 // knownAddrs returns the addresses that this node asks: the seeds, the members in the tree that it
-// offers, and the nodes that have asked it.
+// offers, and the nodes that have asked it. A node with a restored journal asks only the seeds.
 func (s *seeker) knownAddrs() []string {
 	addrs := slices.Clone(s.seeds)
 	if o := s.reader.current; o != nil {
+		if o.state.IsUnbound() {
+			return addrs
+		}
 		for _, addr := range o.known {
 			if !slices.Contains(addrs, addr) {
 				addrs = append(addrs, addr)
@@ -137,7 +148,7 @@ func (s *seeker) continueCluster(
 
 	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev,
 		"from", next.From.Addr,
-		"members", addrsOf(members), "of", len(next.Members), "first", first)
+		"members", addrsOf(members), "of", len(next.Members)+len(next.Absent), "first", first)
 	st, err := s.offeredBy(ctx, next.From)
 	if err != nil {
 		return nil, err
@@ -150,10 +161,14 @@ func (s *seeker) continueCluster(
 	if err := s.cfg.awaitClock(ctx, first); err != nil {
 		return nil, err
 	}
+	if next.Shared && !slices.EqualFunc(next.From.State.Groups, recovery.StateOf(v).Groups, slices.Equal) {
+		return nil, fmt.Errorf("%s offers other journal groups than it did", next.From.Addr)
+	}
+
 	now := me.Clock.FoundingTime(clock.PassedIn(v))
 	report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
 	own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
-	return continueTree(treeIn(st), first, members, own, !next.MayLack).build(s.cfg.Limits, me, now)
+	return continueTree(treeIn(st), first, members, own, next).build(s.cfg.Limits, me, now)
 }
 
 // offeredBy returns the tree that a node offers, which may be this one.
@@ -182,6 +197,9 @@ func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) 
 		default:
 			members = append(members, founder{id, round[i].Addr, journal})
 		}
+	}
+	for _, addr := range next.Absent { // the node that comes there later replaces this member
+		members = append(members, founder{handshake.NewID(), addr, handshake.NewID()})
 	}
 	return members
 }

@@ -42,6 +42,7 @@ type seedReply struct {
 
 	// For a recovery: see recovering.go.
 	Answered bool
+	Tree     string       // as in the hello
 	Journal  string       // the id of the journal next to the node; "": none
 	Offer    *proto.Offer // nil: the node has no part in recoveries
 }
@@ -54,7 +55,8 @@ func (w seedReply) describeProblem() string {
 	return w.Addr + ": " + strings.TrimPrefix(w.Problem.Error(), w.Addr+": ")
 }
 
-// nextAction is what a node without a tree does next. One field is set.
+// nextAction is what a node without a tree does next. One of the fields up to WaitFor is set, or
+// Rivals.
 type nextAction struct {
 	AttachTo  []string                   // copy the tree from one of these addresses
 	FoundWith []seedReply                // found a cluster with all of these
@@ -62,6 +64,10 @@ type nextAction struct {
 	AskAgain  bool                       // ask once more, soon
 	AtOnce    bool                       // ask once more, at once
 	WaitFor   string                     // wait, and log the reason
+	Rivals    []recovery.Reply           // nodes with other data, about which an operator has to decide
+
+	CanForce bool              // an operator can end the wait by forcing a quorum
+	Decision recovery.Decision // by which the node attaches
 }
 
 // decideFounding decides by the replies of the seeds in this round and in the one before, both in

@@ -25,7 +25,7 @@ func serveIn(t *testing.T, st *store.Store, mode string) {
 func recoverTree(t *testing.T, st *store.Store, fromMajority bool) *store.Store {
 	members := foundersOf("A")
 	me := identityOf(members[0])
-	next := continueTree(treeOf(st.View()), st.View().Applied()+1000, members, registry.NewFiles(me), fromMajority)
+	next := continueTree(treeOf(st.View()), st.View().Applied()+1000, members, registry.NewFiles(me), &recovery.RecoveredCluster{MayLack: !fromMajority})
 	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 	return o.Store

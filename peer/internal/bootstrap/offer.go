@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -21,6 +22,7 @@ type offer struct {
 	state   recovery.State    // without any data: the zero State
 	time    int64             // when the latest revision of that state came, in nanoseconds since 1970; 0: unknown
 	highest int64             // the highest revision that the node knows of
+	began   int64             // the revision at which the cluster in the journal began
 	tree    *store.Store      // with this state; nil without any data
 	known   []string          // the addresses of the members in this state
 	hosts   map[string]string // by journal, the address of the node that was next to it
@@ -47,6 +49,7 @@ func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, 
 	}
 	if onDisk != nil {
 		o.highest, o.short = onDisk.Head.Last, onDisk.Shortened
+		o.began = lineage.Of(onDisk.Store.View()).Began
 		o.addTree(onDisk.Store, onDisk.Head.ChangeTime())
 	}
 	o.addTree(memory, time.Now().UnixNano()) // until a moment ago
@@ -91,6 +94,9 @@ func loadJournal(disk journal.Disk, dir, cluster string, limits store.Config) (*
 // noteMembers stores where the members were, and the nodes next to the journals that count.
 func (o *offer) noteMembers(v store.View) {
 	o.known, o.hosts = nil, make(map[string]string)
+	if claim, ok := recovery.ClaimOn(v); ok {
+		o.known = append(o.known, claim.Addr)
+	}
 	for id := range registry.Nodes(v) {
 		addr := registry.Addr(v, id)
 		if addr == "" || addr == ctl.NoAddr {

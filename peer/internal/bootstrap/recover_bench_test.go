@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -40,7 +41,7 @@ func BenchmarkRecover100MB(b *testing.B) {
 	b.Run("continue", func(b *testing.B) {
 		for range b.N {
 			me := identityOf(members[0])
-			next := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me), true)
+			next := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me), new(recovery.RecoveredCluster))
 			_, err := next.build(store.Config{}, me, time.Now())
 			must(b, err)
 		}

@@ -51,7 +51,7 @@ func TestRecoverAll(t *testing.T) {
 	v := untilTogether(t, nodes...)
 	assert.Equal(t, newest, valueOf(v, "/user"))
 	assert.Equal(t, 3, membersIn(v, nodes...))
-	assert.Equal(t, recovery.StateOf(st.View()), recovery.StateOf(v))
+	assertCountsAs(t, recovery.StateOf(st.View()), v)
 	for _, n := range nodes {
 		assert.Equal(t, n.host.journal, n.me.Journal)
 		assert.Equal(t, n.host.journal, recovery.JournalOf(v, n.me.ID))
@@ -292,6 +292,9 @@ func TestRejoinWithoutReading(t *testing.T) {
 		Offer:    &proto.Offer{Quorum: true, State: handshake.EncodeState(recovery.StateOf(v))},
 	}
 
+	// A founding from this cluster may lack what the journal has.
+	assert.Equal(t, nextAction{WaitFor: state.waitFor}, decideNext(state, 1, nil, []seedReply{living}))
+	living.Offer.State.Line = nil
 	assert.Equal(t, []string{a.host.addr}, decideNext(state, 1, nil, []seedReply{living}).AttachTo)
 	living.Offer.State.Cluster = "another"
 	assert.Equal(t, nextAction{WaitFor: state.waitFor}, decideNext(state, 1, nil, []seedReply{living}))

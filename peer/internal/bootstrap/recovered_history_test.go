@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -19,7 +20,7 @@ func continueWithHistory(t *testing.T, st *store.Store, first int64) *store.Stor
 	t.Helper()
 	members := foundersOf("A")
 	me := identityOf(members[0])
-	next := continueTree(treeIn(st), first, members, registry.NewFiles(me), true)
+	next := continueTree(treeIn(st), first, members, registry.NewFiles(me), new(recovery.RecoveredCluster))
 	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 

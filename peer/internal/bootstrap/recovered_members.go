@@ -24,6 +24,15 @@ func firstGroup(v store.View, own string) recovery.JournalGroup {
 	return slices.Compact(journals)
 }
 
+// groupOf returns the journals of some members.
+func groupOf(members []founder) (group recovery.JournalGroup) {
+	for _, m := range members {
+		group = append(group, m.journal)
+	}
+	slices.Sort(group)
+	return group
+}
+
 // withAbsent returns a member for each journal of a group, in this order. If no process has
 // answered for a journal, the member has a new id, and the address that the journal's node had. So
 // its host can claim the slot later.

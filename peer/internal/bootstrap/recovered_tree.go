@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -58,7 +59,7 @@ func (t oldTree) hasUsersFilesAbove(rev int64) bool {
 // isRenewed reports whether a recovered cluster has no file of the old tree at this path.
 func isRenewed(path string) bool {
 	switch path {
-	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err:
+	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err, ctl.Line, ctl.Claimed:
 		return true
 	}
 	top, _ := ctl.CutTop(path)
@@ -79,17 +80,16 @@ type recoveredTree struct {
 // have answered, and their journals are in the journal groups. The other journals of these groups
 // get placeholders as members, so a majority stays as large. own are files of the founder, such as
 // those by which it registers.
-// fromMajority says that a majority of each journal group has offered its data.
 func continueTree(
 	old oldTree,
 	first int64,
 	members []founder,
 	own []store.File,
-	fromMajority bool,
+	plan *recovery.RecoveredCluster,
 ) *recoveredTree {
 	v := old.view
 	state := recovery.StateOf(v)
-	groups := state.Groups
+	groups, fromMajority := state.Groups, !plan.MayLack
 	next := &recoveredTree{first: first, from: state.Rev, added: slices.Clone(own)}
 	next.lossy = !fromMajority || !hasAllWrites(v)
 	if len(groups) == 0 {
@@ -100,7 +100,15 @@ func continueTree(
 			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
 	}
 
-	members = withAbsent(v, recovery.Union(groups), members)
+	switch {
+	case plan.Regroups:
+		groups = []recovery.JournalGroup{groupOf(members)}
+		next.added = append(next.added, store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber})
+	case plan.Shared:
+		members = withAbsent(v, slices.Sorted(maps.Keys(plan.Members)), members)
+	default:
+		members = withAbsent(v, recovery.Union(groups), members)
+	}
 	for _, m := range members {
 		if !slices.ContainsFunc(own, func(f store.File) bool { return f.Path == ctl.NodeFile(m.id, ctl.Addr) }) {
 			next.added = append(next.added, m.files()...)
@@ -113,7 +121,13 @@ func continueTree(
 	}
 
 	id := handshake.NewID()
+	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, To: id, Kind: ctl.ForkRecovered}
+	fork.Durable = max(state.Durable, plan.Durable)
+	if plan.Forced {
+		fork.Kind = ctl.ForkForced
+	}
 	next.added = append(next.added,
+		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork))},
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: ctl.FormatLost(past.LostIn(v).With(state.Rev, first))})

@@ -54,7 +54,7 @@ func identityOf(m founder) *handshake.Identity {
 func continueAt(t *testing.T, old store.View, first int64, members []founder) *snapshot.State {
 	t.Helper()
 	me := identityOf(members[0])
-	next := continueTree(treeOf(old), first, members, registry.NewFiles(me), true)
+	next := continueTree(treeOf(old), first, members, registry.NewFiles(me), new(recovery.RecoveredCluster))
 	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 	_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: 512}, o.Consensus)
@@ -113,7 +113,7 @@ func TestRecoveredClusterKeepsFiles(t *testing.T) {
 	state := recovery.StateOf(before)
 	assert.T(t, state.Fast) // no journal has reported the mode
 	state.Fast = false
-	assert.Equal(t, state, recovery.StateOf(v)) // it counts as the cluster that it continues
+	assertCountsAs(t, state, v)
 
 	assert.Equal(t, slots(before), slots(v))
 	members := registry.Members(v)
@@ -153,7 +153,7 @@ func TestRecoveredClustersInARow(t *testing.T) {
 
 	st = continueAt(t, first, 2_000_000, foundersOf("B", "C")).Store
 	set(t, st, ctl.Sessions+"/odd", "") // above the revision from which the recovered cluster continues
-	assert.Equal(t, recovery.StateOf(first), recovery.StateOf(st.View()))
+	assertCountsAs(t, recovery.StateOf(first), st.View())
 
 	st = continueAt(t, st.View(), 3_000_000, foundersOf("A", "C")).Store
 	third := st.View()
@@ -270,13 +270,13 @@ func TestForkedRecoveredTree(t *testing.T) {
 	me := identityOf(next[0])
 	var trees []map[string]store.File
 	for _, tree := range []oldTree{treeOf(old.View()), treeIn(old)} {
-		s := continueTree(tree, 5000, next, registry.NewFiles(me), true)
+		s := continueTree(tree, 5000, next, registry.NewFiles(me), new(recovery.RecoveredCluster))
 		assert.Equal(t, tree.store, s.old)
 		o, err := s.build(store.Config{}, me, time.Now())
 		assert.Equal(t, nil, err)
 		files := make(map[string]store.File)
 		for f := range treeOf(o.Store.View()).files {
-			if f.Path == ctl.ID { // drawn for each tree
+			if f.Path == ctl.ID || f.Path == ctl.Line { // the id is drawn for each tree
 				f.Value = nil
 			}
 			files[f.Path] = f
@@ -371,7 +371,7 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 			at := st.View().Applied() + 1
 			assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: at, Mutation: m}}, at, nil))
 		}
-		next := continueTree(treeOf(st.View()), 5000, []founder{me}, nil, !c.fromOthers)
+		next := continueTree(treeOf(st.View()), 5000, []founder{me}, nil, &recovery.RecoveredCluster{MayLack: c.fromOthers})
 		o, err := next.build(store.Config{}, identityOf(me), time.Now())
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.want, recovery.HasAllLocks(o.Store.View()), name)
@@ -379,4 +379,13 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		again := continueAt(t, o.Store.View(), 9000, []founder{me}).Store // before this one has served clients
 		assert.Equal(t, c.again, recovery.HasAllLocks(again.View()), name)
 	}
+}
+
+// assertCountsAs checks that the first tree of a recovered cluster counts as the state that it
+// continues, and has a fork from that state.
+func assertCountsAs(t *testing.T, old recovery.State, v store.View) {
+	t.Helper()
+	fork := ctl.Fork{From: old.Cluster, Last: old.Rev, Durable: old.Durable, To: recovery.ClusterOf(v), Kind: ctl.ForkRecovered}
+	old.Line, old.Durable = append(slices.Clone(old.Line), fork), 0
+	assert.Equal(t, old, recovery.StateOf(v))
 }

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,12 +25,16 @@ type ownState struct {
 	waitFor string // why the node has no offer yet; "": it has
 	cluster string // the id of the cluster in the journal, while that is read
 	damaged bool   // the journal does not count
+
+	original   string            // the address of the node whose journal this one has a copy of; "": none is known
+	memoryOnly bool              // the node is started without a journal
+	decision   recovery.Decision // of an operator
 }
 
 // decideNext decides by the replies in this round and in the one before. Those of the seeds come
 // first, in their order. One reply of this round is that of the node itself.
 func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
-	if addr := holderOf(own, now); addr != "" {
+	if addr := cmp.Or(own.original, holderOf(own, now)); addr != "" {
 		return nextAction{
 			WaitFor: fmt.Sprintf("another journal: %s has the same one, %s: stop the node with the copy, and delete the copy",
 				addr, own.journal),
@@ -46,8 +51,21 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 	if !recovery.HasData(replies) && !slices.ContainsFunc(replies, isInRecoverableCluster) {
 		return decideFounding(own.id, seedsOnly(seeds, before), seedsOnly(seeds, now))
 	}
+
+	for i := range replies {
+		replies[i].Seed = i < seeds
+	}
+	if own.memoryOnly {
+		own.decision.Follow = recovery.ServedByMost(recovery.ReplyOf(own.id, replies), replies)
+	}
+	for i := range replies {
+		if replies[i].ID == own.id {
+			replies[i].Decision = own.decision
+		}
+	}
 	next := recovery.Decide(own.id, repliesOf(before), replies)
-	return nextAction{AttachTo: next.AttachTo, Continue: next.Continue, AtOnce: next.AskAgain, WaitFor: next.WaitFor}
+	return nextAction{AttachTo: next.AttachTo, Continue: next.Continue, AtOnce: next.AskAgain, WaitFor: next.WaitFor,
+		Rivals: next.Rivals, CanForce: next.CanForce, Decision: own.decision}
 }
 
 // holderOf returns the address of a node that has a tree, and the same journal as this node, or "".
@@ -80,7 +98,8 @@ func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.S
 // that.
 func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 	for _, r := range replies {
-		if r.Quorum && (own.damaged || own.cluster != "" && r.State.Cluster == own.cluster) {
+		_, left := r.State.Line.ForkFrom(own.cluster)
+		if r.Quorum && (own.damaged || own.cluster != "" && r.State.Cluster == own.cluster && !left) {
 			addrs = append(addrs, r.Addr)
 		}
 	}
@@ -100,7 +119,8 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 			if w.Offer.Time != 0 {
 				r.Time = time.Unix(0, w.Offer.Time)
 			}
-			if w.Offer.State != nil { // otherwise the node still reads its journal
+			r.Reading = w.Offer.State == nil
+			if !r.Reading {
 				r.Journal = w.Journal
 			}
 		}
@@ -127,14 +147,14 @@ func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 			return waitForOffer
 		}
 	}
-	if slices.Contains(slices.Collect(maps.Values(next.Members)), "") {
+	if slices.Contains(slices.Collect(maps.Values(next.Members)), "") || next.Forced || next.Absent != nil {
 		return waitForStart
 	}
 	return 0
 }
 
 // explainWait completes the reason to wait for a recovery: it names the nodes next to journals, as
-// far as they are known, the addresses that do not answer, and what an operator can do.
+// far as they are known, and the addresses that do not answer.
 func explainWait(reason string, hosts map[string]string, now []seedReply) string {
 	at := max(0, strings.Index(reason, "missing: "))
 	for _, journal := range slices.Sorted(maps.Keys(hosts)) {
@@ -158,10 +178,6 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 			reason += fmt.Sprintf("; %s still runs, and has a tree: its log says whether it waits, and what to do",
 				w.Addr)
 		}
-	}
-
-	if strings.Contains(reason, "missing: ") {
-		reason += "; " + operatorsDecision
 	}
 	return reason
 }
@@ -188,5 +204,8 @@ func copiedJournals(now []seedReply) (text string) {
 	return text
 }
 
-const operatorsDecision = "start the missing nodes with their journals; only if these are lost, decide to continue without them: " +
-	status.StepsForLostJournals
+// howToForce says what an operator can do if nodes are missing. command begins the command for that.
+func howToForce(command string) string {
+	return "start the missing nodes; only if they are lost for good, continue without them, on a machine with data: " +
+		command + " -force-quorum; see " + status.StepsForLostJournals
+}

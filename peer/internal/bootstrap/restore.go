@@ -3,6 +3,8 @@ package bootstrap
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"iter"
@@ -23,6 +25,8 @@ type Restore struct {
 	FromRev  int64
 	FromTime time.Time
 	Files    iter.Seq2[store.File, error]
+
+	Unstarted bool
 }
 
 // CheckRestore returns an error if cfg.Restore is wrong for a cluster with this alpha. It does not
@@ -67,7 +71,9 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	id := handshake.NewID()
 	members := []founder{self}
 	files := cfg.firstFiles(me, id, members)
+	fork := ctl.Fork{From: ctl.NoCluster, Last: r.FromRev, To: id, Kind: ctl.ForkRestored}
 	if handshake.ValidID(r.FromID) { // not every cluster had an id
+		fork.From = r.FromID
 		origin := ctl.FormatOrigin(ctl.Source{Cluster: r.FromID, Rev: r.FromRev})
 		files = append(files, store.File{Path: ctl.Origin, Value: origin})
 		if cfg.Recover != "" {
@@ -78,6 +84,12 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 			files = append(files, store.File{Path: ctl.RestoredTime, Value: saved})
 		}
 	}
+	if cfg.Recover != "" {
+		files = append(files, store.File{Path: ctl.Line, Value: ctl.FormatLine([]ctl.Fork{fork})})
+	}
+	if r.Unstarted {
+		files = append(files, store.File{Path: ctl.Digest, Value: digestOf(st.View(), root)})
+	}
 
 	// By the first cluster from which this one descends, nodes and journals of the lost one
 	// recognize it.
@@ -87,6 +99,19 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 		begun = []store.File{{Path: ctl.Begun, Value: ctl.FormatBegun(record)}}
 	}
 	return beginCluster(st, me, append(files, begun...), me.Clock.FoundingTime(0))
+}
+
+// digestOf identifies the restored files of a line of clusters. It leaves out the revisions, which
+// depend on the time of the restore.
+func digestOf(v store.View, root string) []byte {
+	sum := sha256.New()
+	fmt.Fprintln(sum, root)
+	v.Walk(store.MustCompileGlob("/**"), func(path string, value []byte, _ int64) bool {
+		fmt.Fprintln(sum, path, len(value))
+		sum.Write(value)
+		return true
+	})
+	return hex.AppendEncode(nil, sum.Sum(nil))
 }
 
 // buildTree builds a store from the files that belong to users, and counts them. root is the first

@@ -52,6 +52,11 @@ type seeker struct {
 	journal atomic.Pointer[string] // the id of the journal next to this node, also while it is read; "": none
 	ready   time.Time              // when this node could first continue the cluster
 
+	// See decision.go.
+	decided  atomic.Pointer[timedDecision]
+	refused  atomic.Pointer[recovery.State] // of the latest tree that this node has fetched and refused
+	original founder                        // the node whose journal this one has a copy of
+
 	logged   string // the latest reason to wait that was logged
 	loggedAt time.Time
 }
@@ -59,8 +64,8 @@ type seeker struct {
 // findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there.
 // It continues until ctx ends, and answers other nodes at l meanwhile. It stores the address at
 // which the node can be dialed in me, and the id of its journal. A node without seeds answers only
-// once its journal names other journals. Until then it may be about to found or restore a cluster
-// of its own, which no caller may prevent. l can be nil for such a node.
+// once its journal names other journals, or it waits for an operator. Until then it may be about to
+// found or restore a cluster of its own, which no caller may prevent. l can be nil for such a node.
 func findCluster(
 	ctx context.Context,
 	cfg *Config,
@@ -114,6 +119,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		}
 
 		s.learnAddr(now)
+		s.noteHolder(own, now)
 		if !slices.ContainsFunc(now, seedReply.hasTree) {
 			s.reader.readAtOnce(ctx)
 		}
@@ -137,7 +143,9 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		case next.FoundWith != nil:
 			return s.foundCluster(next.FoundWith)
 		case next.Continue != nil:
-			o, err := s.continueCluster(ctx, next.Continue, now)
+			o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
+				return s.continueCluster(ctx, next.Continue, now)
+			})
 			if err == nil {
 				return o, nil
 			}
@@ -145,19 +153,14 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 				news = nil // the attempt itself can cause news
 			}
 		case next.AttachTo != nil:
-			o, err := s.takeTree(ctx, next.AttachTo, now)
+			o, err := s.takeTree(ctx, next, now)
 			if err == nil {
 				return o, nil
 			}
 			news, next.WaitFor = nil, err.Error()
 		case own.waitFor == "" && recovery.HasData(repliesOf(now)):
-			next.WaitFor = explainWait(next.WaitFor, s.reader.current.hosts, now)
-			if s.reader.current.memory {
-				next.WaitFor += "; do not stop this node: the newest changes are in its memory, and not in its journal"
-			}
-			if s.cfg.Recover == "" {
-				next.WaitFor += "; this node is started without -recover: its own journal, if it has one, does not count"
-			}
+			s.answer()
+			next.WaitFor = s.explainRecovery(next, now)
 		}
 
 		s.logWait(next.WaitFor)
@@ -165,6 +168,32 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// explainRecovery returns why a node waits that has read its journal, while some nodes have data.
+func (s *seeker) explainRecovery(next nextAction, round []seedReply) string {
+	o, command := s.reader.current, s.cfg.Command
+	if s.cfg.Recover == "" {
+		command = ""
+	}
+	if next.WaitFor == "" {
+		return describeRivals(o.state, next.Rivals, command)
+	}
+
+	why := explainWait(next.WaitFor, o.hosts, round)
+	if next.CanForce {
+		why += "; " + howToForce(s.cfg.Command)
+	}
+	if next.Rivals != nil {
+		why = describeRivals(o.state, next.Rivals, command) + "; its own cluster waits for " + why
+	}
+	if o.memory {
+		why += "; do not stop this node: the newest changes are in its memory, and not in its journal"
+	}
+	if s.cfg.Recover == "" {
+		why += "; this node is started without -recover: its own journal, if it has one, does not count"
+	}
+	return why
 }
 
 // news returns a channel that gets an element when this node has read its journal, or another node
@@ -259,6 +288,7 @@ func replyIn(h *proto.Hello, addr string) seedReply {
 		Version:  handshake.Version(h),
 		Stage:    h.Stage,
 		Answered: true,
+		Tree:     h.Tree,
 		Journal:  h.Journal,
 		Offer:    h.Offer,
 	}
@@ -281,6 +311,7 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 		return seedReply{Addr: addr, Problem: cmp.Or(noConn, err)}
 	}
 
+	s.addKnownLine(hello.GetOffer().GetState())
 	w := replyIn(hello, addr)
 	w.Problem = checkFounder(me, hello)
 	if claimed {
@@ -345,15 +376,17 @@ func (s *seeker) checkOwnAddr() error {
 	return nil
 }
 
-// takeTree gets the tree from one of the addresses, which have answered in a round. Meanwhile no
+// takeTree gets the tree from one of next.AttachTo, which have answered in a round. Meanwhile no
 // cluster is founded with this node.
-func (s *seeker) takeTree(ctx context.Context, addrs []string, round []seedReply) (*snapshot.State, error) {
+func (s *seeker) takeTree(ctx context.Context, next nextAction, round []seedReply) (*snapshot.State, error) {
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
 	}
 	s.setStage(proto.Stage_TAKING)
-	addrs = s.prepareOwnTree(ctx, addrs, round)
-	o, err := attachOnce(ctx, s.cfg, s.me.Load(), addrs, s.ownTree())
+	addrs := s.prepareOwnTree(ctx, next.AttachTo, round)
+	o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
+		return attachOnce(ctx, s.cfg, s.me.Load(), addrs, s.ownTree())
+	})
 	if err != nil {
 		s.setStage(proto.Stage_NONE)
 	}

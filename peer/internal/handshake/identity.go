@@ -277,6 +277,10 @@ func EncodeState(s recovery.State) *proto.TreeState {
 		Sets:    recovery.Lines(s.Groups),
 		Fast:    s.Fast,
 		MayLack: s.MayLack,
+		Durable: s.Durable,
+		Line:    ctl.FormatLine(s.Line),
+		Digest:  s.Digest,
+		Claimed: s.Claimed,
 	}
 	if len(s.Saved) > 0 {
 		for _, journal := range recovery.Union(s.Groups) {
@@ -299,6 +303,10 @@ func DecodeState(t *proto.TreeState) recovery.State {
 		Groups:  recovery.ParseGroups(t.Sets),
 		Fast:    t.Fast,
 		MayLack: t.MayLack,
+		Durable: t.Durable,
+		Line:    ctl.ParseLine(t.Line),
+		Digest:  t.Digest,
+		Claimed: t.Claimed,
 	}
 
 	for i, journal := range recovery.Union(s.Groups) {

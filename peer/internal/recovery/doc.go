@@ -9,14 +9,15 @@
 //   - journal: a copy of the tree on disk. doozer-backup writes it, and follows only the node next
 //     to it.
 //   - journal group, or group: the journals of the members, a line in /ctl/recovery/journals. While
-//     it changes there are two, and their union counts as a third one.
+//     it changes there are two, S and S': a joint configuration.
 //   - durable: a majority of each group has reported that it has the entry on disk. The nodes next
 //     to the journals send these reports to each other: at once to nodes whose clients wait, and to
 //     others with the next message. About once a second they are also in the log.
 //   - free: a process that has no tree. It offers the newest state of its journal, or the tree that
 //     it had before.
 //   - recovered cluster: a cluster with a new id that continues a state of an older one, above all
-//     revisions that its founder knows.
+//     revisions that its founder knows. It is a new epoch.
+//   - line: the clusters from which one descends, each with the last revision that was kept of it.
 //   - survivor: a member that still has its tree, and hears no majority.
 //   - founding record: /ctl/recovery/begun names the cluster, and the revision with which it began.
 //     Without this record its tree counts as the state that it continues.
@@ -37,14 +38,16 @@
 // # Rules
 //
 // Let K be a cluster with the founding record, and X the newest state of it that is offered. Of two
-// clusters, the one that began later is newer, whatever their revisions are. Only clusters that
-// descend from the same first one are compared. The simulation in this package breaks each rule,
-// with a script of a schedule in which that does harm.
+// clusters on one line, the one that began later is newer, whatever their revisions are. Clusters
+// whose lines have parted are not compared: see "Two clusters". The simulation in this package
+// breaks each rule, with a script of a schedule in which that does harm.
 //
 //  1. In two consecutive rounds the same free processes answer, next to a majority of each group in
 //     X. Then the first of them founds a recovered cluster from X: see Decide.
 //  2. Its members are next to all journals of X. If no process has answered for a journal, its
-//     member has a new id that no process has, and counts for the majority.
+//     member has a new id that no process has, and counts for the majority. If no majority of these
+//     is free, they are next to S ∩ S', provided that both groups allow that by rule 3. Either way,
+//     each quorum of them shares a journal with each majority of S, of S' and of S ∪ S'.
 //  3. Members are next to the journals of one group S, and at least half as many: ⌊members/2⌋ >=
 //     ⌊S/2⌋. See Change.
 //  4. S' follows S by way of [S, S']. It allows members once that is on disk at a majority of S. S
@@ -154,6 +157,42 @@
 // true counts in a state that also has the reports of a majority: every write before it is in that
 // state, or durable. A survivor knows the others as of the last 3 s. So a change of the mode needs
 // that time until this argument holds for it.
+//
+// # Two clusters
+//
+// People break the assumptions: they restore, copy, empty and roll back disks. Then two clusters
+// can exist, and no node can know which one counts. So none guesses (follow.go):
+//
+//   - A node follows another cluster only if that has everything which the node's tree shows to be
+//     durable. The revision at which the other line left its own decides. Within the assumptions
+//     this always holds, since nothing durable is missed. If that record has expired, a node whose
+//     journal the other cluster lists saves a snapshot, and follows.
+//   - A node with quorum never gives up its tree for another cluster. A cluster of one always has
+//     quorum. It stops, and keeps its data, when a cluster of several with quorum lists its member.
+//   - Two nodes are in conflict if neither may follow the other. A journal counts for no recovery
+//     with which it is in conflict. No cluster is founded next to one that serves or could: see
+//     Rivals. An operator settles a conflict, for one journal at a time.
+//   - A node without a journal also follows a cluster of the same root that most of its seeds serve.
+//
+// Reports reach a tree about a second after the write. So outside the assumptions a node can follow
+// without knowing that its last writes were durable. They then stay in the history of its journal.
+//
+// # Restores
+//
+// A restored journal is unbound at first, and asks only its seeds. It founds a recovered cluster
+// when a majority of them is free in two rounds, each empty or restored from the same files, and no
+// node answers with other data (restore.go). The new group has a journal for every seed, with a
+// made-up id for an absent one. So by rule 6 the cluster serves only when a majority of the seeds
+// has it on disk. These journals are bound: they follow another founder only once its cluster
+// serves. Two majorities of the same seeds share a journal, so only one cluster ever does.
+//
+// # A forced quorum
+//
+// On an operator's command, all survivors that reach each other give up their trees. The one with
+// the lowest journal founds a cluster from the newest state, with these survivors as the only group
+// (force.go). That recovery counts as one that may have lost writes and locks. The operator vouches
+// that K is over. Journals of K that return within reach are rivals, or follow. If a majority of
+// them returns out of reach, two clusters serve until they meet.
 //
 // # Progress
 //

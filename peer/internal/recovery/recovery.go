@@ -38,13 +38,21 @@ func Union(groups []JournalGroup) JournalGroup {
 	return slices.Compact(all)
 }
 
-// withUnion returns the groups of which a recovered cluster needs a majority: those of the state
-// from which it continues, and that of its own members.
-func withUnion(groups []JournalGroup) []JournalGroup {
-	if len(groups) < 2 {
-		return groups
+// memberJournals returns the journals of the members of a cluster that continues a state with these
+// groups. Each quorum of them shares a journal with each majority of each group. They are all
+// journals. If have holds no majority of these, the journals that both groups share can be enough.
+func memberJournals(groups []JournalGroup, have map[string]string) JournalGroup {
+	all := Union(groups)
+	if len(groups) != 2 || all.hasMajority(have) {
+		return all
 	}
-	return append(slices.Clone(groups), Union(groups))
+	shared := slices.DeleteFunc(slices.Clone(all), func(journal string) bool {
+		return !slices.Contains(groups[0], journal) || !slices.Contains(groups[1], journal)
+	})
+	if groups[0].allows(shared) && groups[1].allows(shared) && shared.hasMajority(have) {
+		return shared
+	}
+	return all
 }
 
 // State describes a state of the tree. The zero State stands for no tree.
@@ -62,21 +70,30 @@ type State struct {
 	// may have been empty before, so it does not show that no later state was durable. Only
 	// the offers of free processes say so.
 	MayLack bool
+
+	Durable int64        // Cluster is known to be durable up to this revision; 0: it may never have served
+	Line    lineage.Line // the forks that lead to the cluster of the tree; older releases offer none
+	Digest  string       // the content of ctl.Digest
+	Claimed bool         // the cluster has stopped, because another one lists its only member
 }
 
 // Compare returns a positive number if s is newer than other, and a negative one if it is older. Of
 // two states with the same revisions, the one with fewer groups is newer: a recovered cluster has
-// turned recovery on, which replaces the groups of GroupsBefore.
+// turned recovery on, which replaces the groups of GroupsBefore. So is the one with fewer journals,
+// which an operator has forced. Beyond that, all nodes only have to choose the same one.
 func (s State) Compare(other State) int {
-	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev),
-		cmp.Compare(len(other.Groups), len(s.Groups)))
+	own, others := Union(s.Groups), Union(other.Groups)
+	return cmp.Or(s.compareRevs(other), cmp.Compare(len(other.Groups), len(s.Groups)),
+		cmp.Compare(len(others), len(own)), slices.Compare(own, others))
 }
 
-// IsContinuedBy reports whether next is a state of a cluster that continues the one of s.
-func (s State) IsContinuedBy(next State) bool {
-	later := lineage.Cluster{ID: next.Cluster, Root: next.Root, Began: next.First}
-	return later.Continues(lineage.Place{ID: s.Cluster, Rev: s.First, Earlier: []string{s.Root}})
+func (s State) compareRevs(other State) int {
+	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev))
 }
+
+// IsContinuedBy reports whether next is a state of a later cluster with the same root. That does
+// not mean that it has the data of s: see Reply.Following.
+func (s State) IsContinuedBy(next State) bool { return s.Tip().Precedes(next.Tip()) }
 
 // MayBeFollowedBy reports whether a node that offered s may send the state next instead. The node
 // may know more of the same cluster by now. If the node has joined another cluster, the decision to
@@ -95,7 +112,7 @@ func (s State) HasGoneBack(journal string, old State) bool {
 		(old.First < s.First || old.First == s.First && old.Rev < reported)
 }
 
-// Reply is the result of asking a node. Without an answer, only Addr and Problem are set.
+// Reply is the result of asking a node. Without an answer, only Addr, Seed and Problem are set.
 type Reply struct {
 	Addr    string
 	ID      string // of the process
@@ -106,26 +123,39 @@ type Reply struct {
 	Member  bool   // the process that asks is a member of its cluster
 	State   State  // the latest state that it can offer; with a tree, the state of that tree
 	Highest int64  // the highest revision that it knows of, of any cluster
+	Seed    bool   // Addr is a seed of the node that asks
+	Reading bool   // it still reads its journal, so Journal and State are unknown
+
+	Decision Decision // only in the reply of a node to itself
 
 	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
 }
 
-// Action is what a node without a tree does next. One field is set.
+// Action is what a node without a tree does next. One of the first four fields is set, or Rivals.
 type Action struct {
 	AttachTo []string          // copy the tree from one of these addresses
 	Continue *RecoveredCluster // found this cluster
 	AskAgain bool              // ask once more, at once
 	WaitFor  string            // wait, and log the reason
+	Rivals   []Reply           // nodes with other data, about which an operator has to decide
+
+	CanForce bool // with WaitFor: an operator can end the wait by forcing a quorum
 }
 
 // RecoveredCluster is a cluster that continues an older one.
 type RecoveredCluster struct {
 	From    Reply             // the node that offers the newest state; it may still have its tree
 	Above   int64             // the revisions of the new cluster are higher
+	Durable int64             // one of the nodes knows that state to be durable up to this revision
 	Members map[string]string // process ids, by journal; empty where none has answered
 	// durable writes may be lost, because too few journals have data: a person has replaced some
 	MayLack bool
 	Back    []Reply // of free processes whose journals do not count, because they have gone back
+
+	Shared   bool     // Members has only the journals that both groups share
+	Regroups bool     // the journals of the members replace the groups of the old state
+	Absent   []string // with Regroups: the addresses of further members, whose journals are unknown
+	Forced   bool     // an operator has decided to continue without a majority
 }
 
 // HasData reports whether a node without a tree offers any. Then no empty cluster may be founded.
@@ -136,84 +166,139 @@ func HasData(replies []Reply) bool {
 // Decide decides by the replies of all nodes in this round and in the one before. One of them is
 // the node itself.
 func Decide(self string, before, now []Reply) Action {
-	own := rootOf(self, now)
-	latest := latestFounding(own, now)
-	var living, mine, strange []string
+	own := ReplyOf(self, now)
+	now = withoutStrays(own, now)
+	if addrs := treesToCopy(own, now); addrs != nil {
+		return Action{AttachTo: addrs}
+	}
+	own.Decision.Follow = "" // it counts only for a cluster that has quorum
+	if rivals := Rivals(own, now); rivals != nil {
+		return Action{Rivals: rivals}
+	}
+	if own.Decision.Force != nil {
+		if plan, err := PlanForce(own, now); err == nil {
+			return plan.found(own, before, now)
+		}
+	}
+
+	offers := offersFor(own, now)
+	newest := newestOffer(own, offers)
+	switch others := holdersOfOtherData(own, now); {
+	case own.State.IsUnbound() && len(others) > 0:
+		return Action{Rivals: others}
+	case newest.State.IsUnbound():
+		return startRestored(own, before, now)
+	case newest.State.Root == "" && HasData(now):
+		return Action{WaitFor: "a node with a restored journal, which begins the cluster: see its log"}
+	case newest.State.Root == "":
+		return Action{WaitFor: "no node that answers has a state to continue from"}
+	case newest.State.Claimed:
+		return Action{CanForce: true, WaitFor: "a decision: the cluster " + newest.State.Cluster +
+			" has stopped, because another one lists its only member, and that one does not serve now: start its nodes"}
+	}
+
+	next := continueNewest(self, newest, before, offers)
 	for _, r := range now {
-		related := own == "" || r.State.Root == "" || r.State.Root == own
+		if next.CanForce && r.Quorum && InConflict(own, r) { // a cluster of one, which may be the right one
+			next.Rivals = append(next.Rivals, r)
+		}
+	}
+	return next
+}
+
+// ReplyOf returns the reply of a process, or one without data.
+func ReplyOf(id string, replies []Reply) Reply {
+	if i := slices.IndexFunc(replies, func(r Reply) bool { return r.ID == id }); i >= 0 {
+		return replies[i]
+	}
+	return Reply{ID: id}
+}
+
+// treesToCopy returns the addresses of the nodes whose tree own takes: those of a cluster with
+// quorum, or else of one that was founded with own as a member.
+func treesToCopy(own Reply, replies []Reply) []string {
+	var living, mine []string
+	for _, r := range replies {
 		switch {
-		case r.Problem != nil || !r.HasTree:
-		case r.State.Root == own && r.State.First < latest:
-			// it has missed the end of its cluster, or that recovery is on
-		case r.Quorum && !related:
-			strange = append(strange, r.Addr)
+		case r.Problem != nil || !r.HasTree || !own.MayFollow(r.State):
+		case own.State.Root != "" && isOutdated(r.State, replies):
 		case r.Quorum:
 			living = append(living, r.Addr)
 		case r.Member:
 			mine = append(mine, r.Addr)
 		}
 	}
-
-	switch {
-	case living != nil:
-		return Action{AttachTo: living}
-	case mine != nil:
-		return Action{AttachTo: mine}
-	case strange != nil:
-		return Action{
-			WaitFor: fmt.Sprintf("a decision: the journal next to this node has the data of another cluster than %s; correct -a, or move the journal away if it is from an earlier installation",
-				strings.Join(strange, ", ")),
-		}
+	if living != nil {
+		return living
 	}
-	return continueNewest(self, before, offersOf(own, now))
+	return mine
 }
 
-// rootOf returns the first cluster of the data that a node has itself.
-func rootOf(self string, replies []Reply) string {
-	for _, r := range replies {
-		if r.ID == self {
-			return r.State.Root
-		}
-	}
-	return ""
+// isOutdated reports whether a free process offers a successor of a tree. The node with the tree
+// has then missed the end of its cluster, or that recovery is on.
+func isOutdated(tree State, replies []Reply) bool {
+	return slices.ContainsFunc(replies, func(r Reply) bool {
+		return r.Problem == nil && !r.HasTree && r.State.First > tree.First &&
+			tree.Tip().CoverageBy(r.State.Tip()) != lineage.Uncovered
+	})
 }
 
-// latestFounding returns the highest State.First that nodes without a tree offer, of clusters that
-// descend from root.
-func latestFounding(root string, replies []Reply) (first int64) {
-	for _, r := range replies {
-		if r.Problem == nil && !r.HasTree && root != "" && r.State.Root == root {
-			first = max(first, r.State.First)
-		}
-	}
-	return first
-}
-
-// offersOf returns the replies whose data descends from the first cluster root, and those without
-// data. If root is empty, the newest state that a node offers decides which cluster that is: one
-// without a tree, if any offers a state.
-func offersOf(root string, replies []Reply) []Reply {
+// offersFor returns the replies whose data is of the same line as that of own, and those without
+// data. If own has none, the newest state decides which line that is: that of a node without a
+// tree, if any offers one.
+func offersFor(own Reply, replies []Reply) []Reply {
 	offers := slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return r.Problem != nil })
 	free := slices.DeleteFunc(slices.Clone(offers), func(r Reply) bool { return r.HasTree })
 	for _, sources := range [][]Reply{free, offers} { // a survivor may have the only copy
-		if root == "" && len(sources) > 0 {
-			root = slices.MaxFunc(sources, compareOffers).State.Root
+		if own.State.Root == "" {
+			own = newestOffer(own, sources)
 		}
 	}
-	return slices.DeleteFunc(offers, func(r Reply) bool { return r.State.Root != "" && r.State.Root != root })
+	return slices.DeleteFunc(offers, func(r Reply) bool { return haveParted(own, r) })
 }
 
-func compareOffers(a, b Reply) int { return a.State.Compare(b.State) }
+// newestOffer returns the offer with the newest state, and of equal ones the easiest to get. It
+// returns own if there are only empty and unbound journals.
+func newestOffer(own Reply, offers []Reply) Reply {
+	all := offers
+	offers = slices.DeleteFunc(slices.Clone(all), func(r Reply) bool {
+		return r.State.Root == "" || r.State.IsUnbound() || r.State.isOvertaken(all)
+	})
+	if len(offers) == 0 {
+		return own
+	}
+	return slices.MaxFunc(offers, func(a, b Reply) int {
+		return cmp.Or(a.State.Compare(b.State), cmp.Compare(costOf(own.ID, b), costOf(own.ID, a)))
+	})
+}
+
+// highestRev returns the highest revision that any of the nodes knows of.
+func highestRev(replies []Reply) (rev int64) {
+	for _, r := range replies {
+		rev = max(rev, r.Highest)
+	}
+	return rev
+}
+
+// knownDurable returns up to which revision any of the nodes knows a state to be durable. Each of
+// them would forget that when it takes the next tree.
+func knownDurable(s State, replies []Reply) (rev int64) {
+	for _, r := range replies {
+		if last := r.State.Tip().LastDurable(); last.Cluster == s.Cluster {
+			rev = max(rev, min(last.Rev, s.Rev))
+		}
+	}
+	return rev
+}
+
+// awaitFounder is the action of a node that leaves the founding to the node next to a journal.
+func awaitFounder(journal string) Action {
+	return Action{WaitFor: "the node with the journal " + journal + ", which founds the cluster"}
+}
 
 // continueNewest continues the newest cluster, if enough of the nodes are there. A node that still
 // has its tree offers data like the others, but counts for no majority.
-func continueNewest(self string, before, offers []Reply) Action {
-	slices.SortStableFunc(offers, func(a, b Reply) int { return cmp.Compare(costOf(self, a), costOf(self, b)) })
-	if len(offers) == 0 || slices.MaxFunc(offers, compareOffers).State.Root == "" {
-		return Action{WaitFor: "no node that answers has a state to continue from"}
-	}
-
-	newest := slices.MaxFunc(offers, compareOffers) // the first of equal ones
+func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	groups := newest.State.Groups
 	if len(groups) == 0 {
 		return Action{
@@ -227,27 +312,33 @@ func continueNewest(self string, before, offers []Reply) Action {
 	for _, r := range back {
 		free[r.Journal] = ""
 	}
+	for _, r := range offers {
+		if !r.MayFollow(newest.State) {
+			free[r.Journal] = ""
+		}
+	}
 
-	groups = withUnion(groups)
-	all := Union(groups)
+	all := memberJournals(groups, free)
+	groups = append(slices.Clone(groups), all)
 	for _, group := range groups {
 		if !group.hasMajority(free) {
-			return Action{WaitFor: reasonToWait(group, free, offers, back)}
+			return Action{WaitFor: reasonToWait(group, free, offers, back), CanForce: true}
 		}
 	}
 
 	founder := all[slices.IndexFunc(all, func(journal string) bool { return free[journal] != "" })]
 	if free[founder] != self {
-		return Action{WaitFor: "the node with the journal " + founder + ", which founds the cluster"}
+		return awaitFounder(founder)
 	}
 	if lacksMajority(groups, freeInBoth(before, free)) {
 		return Action{AskAgain: true}
 	}
 
-	next := &RecoveredCluster{From: newest, Members: make(map[string]string), Back: back}
+	next := &RecoveredCluster{From: newest, Above: highestRev(offers), Members: make(map[string]string), Back: back}
+	next.Durable = knownDurable(newest.State, offers)
+	next.Shared = len(all) < len(Union(groups))
 	filled := maps.Clone(free)
 	for _, r := range offers {
-		next.Above = max(next.Above, r.Highest)
 		if r.State.Root == "" || r.State.MayLack {
 			filled[r.Journal] = ""
 		}
@@ -338,68 +429,4 @@ func reasonToWait(group JournalGroup, free map[string]string, replies, back []Re
 		why += "; " + DescribeBack(r)
 	}
 	return why
-}
-
-// A survivor is a node that still has its tree, while its cluster may never agree on anything
-// again. Its votes count as long as it keeps its place as a member. So survivors can continue the
-// cluster with all writes once a majority of the members meets. If a survivor gives up its place,
-// nodes without a tree can continue the cluster with the state that it offers, and without the
-// members that they do not reach.
-
-// Witness is a node that a survivor reaches.
-type Witness struct {
-	Journal string // next to it; "": none
-	State   State  // that it offers; the zero State if it has the survivor's tree, or an older release
-	Ahead   bool   // it has the survivor's tree, and has applied more, which the survivor is about to learn
-}
-
-// Choice is what a survivor does.
-type Choice uint8
-
-// The choices. The first one is also that of a node that hears a majority.
-const (
-	KeepTree Choice = iota // the others cannot continue the cluster, and clients can still read from this tree
-	// the others could continue, but a member that this node does not hear may have the only copy
-	// of a write
-	AwaitMembers
-	GiveUp // the others can continue the cluster with this tree
-)
-
-// Choose returns what a survivor does that has heard no majority for long, or knows that a majority
-// of the members has ended. cluster is the id of its own cluster, and own is the state of its tree.
-// The others can continue if the journals next to this node and to those that it reaches are a
-// majority of each group.
-//
-// In the fast mode, a member that is not heard can have the only copy of a write. In the durable
-// mode, a majority of the journals has that write, too. The newest state says which mode was on. A
-// cluster that no state names never served clients, so it has no writes.
-func Choose(cluster string, own State, journal string, there []Witness, ended bool) Choice {
-	newest, journals, behind := own, []string{journal}, false
-	for _, w := range there {
-		journals, behind = append(journals, w.Journal), behind || w.Ahead
-		if w.State.Root == own.Root && w.State.Compare(newest) > 0 {
-			newest = w.State
-		}
-	}
-
-	switch {
-	case !Suffice(own.Groups, journals):
-		return KeepTree
-	case ended || newest.Cluster != cluster:
-		return GiveUp
-	case newest.Fast:
-		return AwaitMembers
-	case behind: // the mode may have changed since
-		return KeepTree
-	}
-	return GiveUp
-}
-
-// Suffice reports whether these journals are a majority of each group.
-func Suffice(groups []JournalGroup, journals []string) bool {
-	have := make(map[string]string)
-	for _, journal := range journals {
-		have[journal] = journal // "" is none
-	}
-	return len(groups) > 0 && !lacksMajority(withUnion(groups), have)
 }

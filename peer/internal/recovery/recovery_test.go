@@ -19,6 +19,8 @@ func TestDecide(t *testing.T) {
 		Rev:     160,
 		Groups:  []JournalGroup{{"A", "B", "C"}, {"B", "C", "D"}},
 	}
+	replacing := changing
+	replacing.Groups = []JournalGroup{{"A", "B", "C"}, {"A", "B", "D"}}
 
 	empty := State{Root: "c0", Cluster: "c2", First: 90, Rev: 9000, Groups: []JournalGroup{{"A"}}}
 	free := func(journal string, s State) Reply {
@@ -45,7 +47,7 @@ func TestDecide(t *testing.T) {
 			Action{WaitFor: "no node that answers has a state to continue from"},
 		},
 		{"a minority", []Reply{free("A", state), silent, silent},
-			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
+			Action{CanForce: true, WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
 		{"a majority", []Reply{free("A", state), free("B", empty), silent},
 			Action{
 				Continue: &RecoveredCluster{
@@ -76,8 +78,12 @@ func TestDecide(t *testing.T) {
 					Members: map[string]string{"A": "A1", "B": "", "C": "C1", "D": "D1"},
 				},
 			}},
+		{"the journals that both Sets share", []Reply{free("A", replacing), free("B", state), silent},
+			Action{Continue: &RecoveredCluster{
+				From: free("A", replacing), Above: 160, Members: map[string]string{"A": "A1", "B": "B1"}, Shared: true,
+			}}},
 		{"a majority of one Set only", []Reply{free("A", changing), free("B", state), silent},
-			Action{WaitFor: "a majority of the journals B, C, D; missing: C, D"}},
+			Action{CanForce: true, WaitFor: "a majority of the journals B, C, D; missing: C, D"}},
 		{
 			"a cluster with a quorum",
 			[]Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true}},
@@ -115,7 +121,9 @@ func TestDecide(t *testing.T) {
 			"a living cluster that is another one",
 			[]Reply{free("A", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
 			Action{
-				WaitFor: "a decision: the journal next to this node has the data of another cluster than at-X; correct -a, or move the journal away if it is from an earlier installation",
+				Rivals:   []Reply{{Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
+				WaitFor:  "a majority of the journals A, B, C; missing: B, C",
+				CanForce: true,
 			},
 		},
 		{
@@ -149,9 +157,9 @@ func TestDecide(t *testing.T) {
 				},
 			}},
 		{"a survivor does not count", []Reply{free("A", state), survivor},
-			Action{WaitFor: "a majority of the journals A, B, C; missing: B; in use by a node that still runs: C"}},
+			Action{CanForce: true, WaitFor: "a majority of the journals A, B, C; missing: B; in use by a node that still runs: C"}},
 		{"two nodes with the same journal", []Reply{free("A", state), free("B", state), twin},
-			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
+			Action{CanForce: true, WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
 	} {
 		self := "A1"
 		assert.Equal(t, c.want, Decide(self, c.replies, c.replies), c.name)

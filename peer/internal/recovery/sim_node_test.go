@@ -155,7 +155,8 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 			}
 		}
 
-		if m.tree.of != n.tree.of && w.quorum(m) && n.tree.state().IsContinuedBy(m.tree.state()) {
+		if m.tree.of != n.tree.of && w.quorum(m) && !w.quorum(n) && n.tree.state().Cluster != m.tree.state().Cluster &&
+			(recovery.Reply{Journal: n.host.journal, State: n.tree.state()}).MayFollow(m.tree.state()) {
 			w.giveUp(n, "it was continued by "+m.tree.of.id)
 			return true
 		}
@@ -355,6 +356,12 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 		})
 	}
 
+	for _, r := range round {
+		if recovery.InConflict(recovery.ReplyOf(n.id, round), r) {
+			w.fail("%s is in conflict with %s, so an operator has to decide", n, r.Addr)
+		}
+	}
+
 	next := recovery.Decide(n.id, before, n.round)
 	switch {
 	case next.AskAgain:
@@ -460,7 +467,9 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 
 	id := fmt.Sprint("cluster", w.clusters)
 	state := from.state()
+	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, Durable: max(state.Durable, next.Durable), To: id, Kind: ctl.ForkRecovered}
 	files := append(memberFiles(members, slots),
+		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork))},
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", state.Cluster, state.Rev)})
 	if off {
@@ -489,7 +498,7 @@ func (w *simWorld) planted(round []recovery.Reply) []recovery.Reply {
 		}
 		round[i].State.Groups = groups
 		if w.byRevision {
-			round[i].State.First = 0
+			round[i].State.First, round[i].State.Cluster, round[i].State.Line = 0, "", nil
 		}
 		if w.rewound {
 			round[i].State.Saved = nil

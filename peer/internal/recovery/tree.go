@@ -89,6 +89,12 @@ func StateOf(v store.View) State {
 	if record, ok := FoundingOf(v); ok {
 		s.Root, s.Cluster, s.First = record.Root, record.Cluster, record.First
 	}
+	digest, _ := v.Get(ctl.Digest)
+	s.Line, s.Digest = lineage.ParseLine(v.Get), string(digest)
+	_, s.Claimed = ClaimOn(v)
+	if IsOn(v) && IsServing(v) {
+		s.Durable = max(1, Durable(v))
+	}
 	if !IsRecorded(v) {
 		s.Rev = lineage.Of(v).FromRev
 		return s // its journals have reported nothing about the cluster that it continues
@@ -104,6 +110,12 @@ func StateOf(v store.View) State {
 		}
 	}
 	return s
+}
+
+// ClaimOn returns the claim for which the cluster of a tree has stopped.
+func ClaimOn(v store.View) (c ctl.Claim, ok bool) {
+	text, _ := v.Get(ctl.Claimed)
+	return ctl.ParseClaim(text, ClusterOf(v))
 }
 
 // isFast reports whether this state, or a later one of the same cluster, can lack writes on the

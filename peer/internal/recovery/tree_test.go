@@ -6,6 +6,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/store"
 )
 
@@ -30,7 +31,8 @@ func TestStateOf(t *testing.T) {
 	groups := []JournalGroup{{"A", "B"}, {"B", "C"}}
 	marked := treeOf(t, ctl.ID, "ID2", ctl.Origin, "ID1 7", ctl.Journals, string(FormatGroups(groups)), ctl.Begun,
 		"ID0 ID2 1")
-	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 4, Groups: groups, Fast: true}, StateOf(marked))
+	line := lineage.Line{{From: "ID1", Last: 7, To: "ID2", Kind: ctl.ForkRestored}}
+	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 4, Groups: groups, Fast: true, Line: line}, StateOf(marked))
 	assert.T(t, IsRecorded(marked))
 
 	// The report of B is from before the founding record, and that of C is about another cluster.

@@ -164,7 +164,7 @@ func DescribeRecovery(
 		saved, _ := old.Get(ctl.RestoredTime)
 		r.RestoredTime, _ = time.Parse(time.RFC3339, string(saved)) // zero without the file
 	}
-	if before := ReadRecovered(old); before != nil && !recovery.IsRecorded(old) {
+	if before := ReadRecovered(old); before != nil && !recovery.IsServing(old) {
 		// That recovery was interrupted, so what it lacked is still missing.
 		r.Complete = r.Complete && before.Complete
 		r.RestoredRev, r.RestoredTime = before.RestoredRev, before.RestoredTime

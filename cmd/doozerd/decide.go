@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"golang.org/x/term"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/peer"
+)
+
+// This file has the commands by which an operator decides for the node that runs on this machine.
+
+// addDecisionFlags adds their flags.
+func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
+	fs.BoolVar(&opt.forceQuorum, "force-quorum", false,
+		"continue a cluster that has lost most of its journals for good, and exit. The running node with these settings "+
+			"and all survivors that it reaches become the only members. It shows what may be lost, and asks")
+	fs.StringVar(&opt.follow, "follow", "",
+		"make the running node with these settings give up its data and join the cluster with this `id`, and exit. "+
+			"Its journal keeps the old tree as a snapshot. It asks first")
+	fs.BoolVar(&opt.yes, "yes", false, "answer the question of -force-quorum or -follow with yes")
+}
+
+// validateDecision checks the combinations of these flags with others.
+func (opt *options) validateDecision() error {
+	switch decides := opt.follow != "" || opt.forceQuorum; {
+	case !decides && opt.yes:
+		return errors.New("-yes needs -force-quorum or -follow")
+	case !decides:
+	case opt.follow != "" && opt.forceQuorum, opt.check, opt.restore != "", opt.restoreJournal != "":
+		return errors.New("give only one of -force-quorum, -follow, -check, -restore and -restore-journal")
+	case opt.peer.Recover == "":
+		return errors.New("-force-quorum and -follow need the settings of a node with a journal: give its -config, or its flags")
+	}
+	return nil
+}
+
+// refuseStoredDecisions refuses these flags in the environment and in the settings file, where they
+// would count at each start.
+func refuseStoredDecisions(stored []settings.Setting) error {
+	for _, s := range stored {
+		if s.Flag == "force-quorum" || s.Flag == "follow" || s.Flag == "yes" {
+			return fmt.Errorf("%s: -%s is for the command line only", s.From, s.Flag)
+		}
+	}
+	return nil
+}
+
+// decide runs -follow or -force-quorum.
+func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
+	cfg := opt.peer
+	if cfg.Keys, err = opt.openKeys(); err != nil {
+		return err
+	}
+	confirm := func(plan string) (bool, error) {
+		if _, err := io.WriteString(stdout, plan); err != nil || opt.yes {
+			return opt.yes, err
+		}
+		if !term.IsTerminal(int(os.Stdin.Fd())) {
+			return false, fmt.Errorf("%w: without a terminal, confirm with -yes", peer.ErrDeclined)
+		}
+		return cli.Confirm(ctx, os.Stdin, stdout, "Continue?")
+	}
+
+	if opt.forceQuorum {
+		if err := peer.ForceQuorum(ctx, cfg, confirm); err != nil {
+			return fmt.Errorf("-force-quorum: %w", err)
+		}
+		_, err = fmt.Fprintln(stdout, "The cluster serves. Start new nodes as usual, with empty journals.")
+		return err
+	}
+	if err := peer.Follow(ctx, cfg, opt.follow, confirm); err != nil {
+		return fmt.Errorf("-follow: %w", err)
+	}
+	_, err = fmt.Fprintf(stdout, "The node serves the cluster %s.\n", opt.follow)
+	return err
+}
+
+// commandFor returns how an operator calls doozerd with the settings by which a command finds this
+// node. typed has the flags of the command line, which the settings file does not replace.
+func commandFor(opt *options, typed map[string]bool) string {
+	words := []string{"doozerd"}
+	for _, name := range []string{"config", "recover", "tlscert", "tlskey", "tlsca", "l", "advertise", "a", "members", "c"} {
+		value := opt.values[name]
+		if value == "" || !opt.given[name] || opt.file != "" && name != "config" && !typed[name] {
+			continue
+		}
+		switch name {
+		case "a":
+			value = strings.Join(opt.peer.Attach, ",")
+		case "config", "recover", "tlscert", "tlskey", "tlsca":
+			if path, err := filepath.Abs(value); err == nil {
+				value = path
+			}
+		}
+		words = append(words, "-"+name, quoteForShell(value))
+	}
+	return strings.Join(words, " ")
+}
+
+// quoteForShell returns a word as a POSIX shell has to get it.
+func quoteForShell(word string) string {
+	isSpecial := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/.,:_-", r)
+	}
+	if !strings.ContainsFunc(word, isSpecial) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

@@ -1,0 +1,67 @@
+package ctl
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Fork is the beginning of a cluster from a state of an earlier one. It is an entry of the file
+// Line.
+type Fork struct {
+	From    string // the id of the earlier cluster
+	Last    int64  // its last revision that was kept
+	Durable int64  // up to this revision the founder knew it to be durable; 0: it may never have served
+	To      string // the id of the later cluster
+	Kind    ForkKind
+}
+
+// ForkKind says how a cluster began.
+type ForkKind string
+
+// The kinds of forks.
+const (
+	ForkRecovered ForkKind = "recovered" // by a majority of the journals
+	ForkForced    ForkKind = "forced"    // by fewer journals, on an operator's command
+	ForkRestored  ForkKind = "restored"  // from saved files
+)
+
+// NoCluster is Fork.From for saved files that name no cluster.
+const NoCluster = "-"
+
+// ParseLine reads the content of Line. It skips entries that it cannot read.
+func ParseLine(text []byte) (forks []Fork) {
+	for entry := range strings.Lines(string(text)) {
+		var f Fork
+		if _, err := fmt.Sscan(entry, &f.From, &f.Last, &f.Durable, &f.To, &f.Kind); err == nil {
+			forks = append(forks, f)
+		}
+	}
+	return forks
+}
+
+// FormatLine is the inverse of ParseLine.
+func FormatLine(forks []Fork) (text []byte) {
+	for _, f := range forks {
+		text = fmt.Appendln(text, f.From, f.Last, f.Durable, f.To, f.Kind)
+	}
+	return text
+}
+
+// Claim says that another cluster lists the only member of this one as its own. It is the content
+// of the file Claimed.
+type Claim struct {
+	Cluster string // the id of the cluster that has stopped
+	By      string // the id of the other one
+	Addr    string // of a node of the other one
+}
+
+// ParseClaim reads the content of Claimed. ok is false if that is no claim on the given cluster.
+func ParseClaim(text []byte, cluster string) (c Claim, ok bool) {
+	if _, err := fmt.Sscan(string(text), &c.Cluster, &c.By, &c.Addr); err != nil || c.Cluster != cluster {
+		return Claim{}, false
+	}
+	return c, true
+}
+
+// FormatClaim is the inverse of ParseClaim.
+func FormatClaim(c Claim) []byte { return fmt.Appendf(nil, "%s %s %s", c.Cluster, c.By, c.Addr) }

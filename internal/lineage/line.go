@@ -1,0 +1,154 @@
+package lineage
+
+import (
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// This file says whether a cluster has everything that a tree shows to be durable. Revisions alone
+// cannot say that: a cluster that begins from an old disk or a backup has the highest ones.
+
+// Line has the forks that lead to a cluster, the oldest first, without a gap. It begins at the
+// first cluster, at the latest restore, or where the record has expired.
+type Line []ctl.Fork
+
+// maxForks limits a Line. Older forks expire.
+const maxForks = 64
+
+// ParseLine returns the line of the cluster that has some files. get is as for Parse. Founders of
+// older releases add nothing to ctl.Line, so their forks come from ctl.Origin and ctl.Continues.
+func ParseLine(get func(path string) (value []byte, rev int64)) (line Line) {
+	c := Parse(get)
+	forks := make(map[string]ctl.Fork) // by To
+	text, _ := get(ctl.Continues)
+	for _, r := range ctl.ParseContinues(text, c.ID) {
+		forks[r.To] = ctl.Fork{From: r.From, Last: r.Last, To: r.To, Kind: ctl.ForkRecovered}
+	}
+	if c.From != "" {
+		f := ctl.Fork{From: c.From, Last: c.FromRev, To: c.ID, Kind: ctl.ForkRestored}
+		if c.Recovered {
+			f.Kind = ctl.ForkRecovered
+		}
+		forks[c.ID] = f
+	}
+	text, _ = get(ctl.Line)
+	for _, f := range ctl.ParseLine(text) {
+		forks[f.To] = f
+	}
+
+	for f, ok := forks[c.ID]; ok && len(line) < maxForks; f, ok = forks[f.From] {
+		line = append(line, f)
+	}
+	slices.Reverse(line)
+	return line
+}
+
+// With returns the line with a further fork. That replaces the fork of an interrupted founding from
+// the same cluster, and inherits what that one knew and what an operator has decided.
+func (l Line) With(next ctl.Fork) Line {
+	if last := len(l) - 1; last >= 0 && l[last].From == next.From {
+		next.Durable = max(next.Durable, l[last].Durable)
+		if l[last].Kind == ctl.ForkForced {
+			next.Kind = ctl.ForkForced
+		}
+		l = l[:last]
+	}
+	return append(slices.Clone(l[max(0, len(l)-maxForks+1):]), next)
+}
+
+// ForkFrom returns the fork at which the line has left a cluster.
+func (l Line) ForkFrom(cluster string) (f ctl.Fork, ok bool) {
+	i := slices.IndexFunc(l, func(f ctl.Fork) bool { return f.From == cluster })
+	if i < 0 {
+		return ctl.Fork{}, false
+	}
+	return l[i], true
+}
+
+// IsForcedSince reports whether an operator has forced a fork of l that the other line lacks.
+func (l Line) IsForcedSince(other Line) bool {
+	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.Kind == ctl.ForkForced && !slices.Contains(other, f) })
+}
+
+func (l Line) beginsWithRestore() bool { return len(l) > 0 && l[0].Kind == ctl.ForkRestored }
+
+// Tip is the end of a line, as one tree shows it.
+type Tip struct {
+	Root    string // the first cluster
+	Cluster string // the latest one with a founding record. Line goes on from it during a founding
+	First   int64  // the revision with which Cluster began
+	Durable int64  // Cluster is known to be durable up to this revision; 0: it may never have served
+	Line    Line
+}
+
+// LastDurable returns the newest state that the tree shows to be durable. Its revision is 0 if
+// there is none. Until a cluster serves, that is the state which its founder knew.
+func (t Tip) LastDurable() ctl.Source {
+	last := ctl.Source{Cluster: t.Cluster, Rev: t.Durable}
+	for _, f := range slices.Backward(t.Line) {
+		if last.Rev > 0 || f.Kind == ctl.ForkRestored {
+			break
+		}
+		last = ctl.Source{Cluster: f.From, Rev: f.Durable}
+	}
+	return last
+}
+
+// IsAtRestore reports whether no cluster is known to have served after the restored one.
+func (t Tip) IsAtRestore() bool {
+	return t.Line.beginsWithRestore() && t.LastDurable().Cluster == t.Line[0].To
+}
+
+// Precedes reports whether next is of a cluster with the same root that began later.
+func (t Tip) Precedes(next Tip) bool {
+	later := Cluster{ID: next.Cluster, Root: next.Root, Began: next.First}
+	return later.Continues(Place{ID: t.Cluster, Rev: t.First, Earlier: []string{t.Root}})
+}
+
+// Coverage says whether a cluster has everything that a tree shows to be durable.
+type Coverage uint8
+
+// The answers of Tip.CoverageBy.
+const (
+	Uncovered Coverage = iota // it lacks some of that, or does not come after the tree's cluster
+	Covered                   // it has all of that
+	Expired                   // it comes later, and its line does not reach back far enough
+)
+
+// CoverageBy judges by the revision at which the line of next has left that of t. A restore covers
+// nothing before it, since a backup can lack files.
+func (t Tip) CoverageBy(next Tip) Coverage {
+	if next.Cluster != t.Cluster && !t.Precedes(next) {
+		return Uncovered
+	}
+
+	last := t.LastDurable()
+	f, left := next.Line.ForkFrom(last.Cluster)
+	switch {
+	case left && (f.Last < last.Rev || f.Kind == ctl.ForkRestored):
+		return Uncovered
+	case left, next.Cluster == t.Cluster:
+		return Covered
+	case next.Line.beginsWithRestore():
+		return Uncovered
+	case last.Rev == 0:
+		return Covered
+	}
+
+	for _, f := range next.Line {
+		if _, shared := t.Line.ForkFrom(f.From); shared || f.From == t.Root {
+			return Uncovered // the lines have parted at an earlier cluster
+		}
+	}
+	return Expired
+}
+
+// ShowsLossIn reports whether a recovery in a line has dropped a revision that t shows to be
+// durable.
+func (t Tip) ShowsLossIn(line Line) bool {
+	return slices.ContainsFunc(line, func(f ctl.Fork) bool {
+		own, _ := t.Line.ForkFrom(f.From)
+		return f.Kind != ctl.ForkRestored && (f.Last < own.Durable || f.From == t.Cluster && f.Last < t.Durable)
+	})
+}

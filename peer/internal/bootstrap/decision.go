@@ -1,0 +1,134 @@
+package bootstrap
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/peer/internal/snapshot"
+	"github.com/ha/doozer/proto"
+)
+
+// This file keeps a node without a tree from giving up its data, and takes an operator's decisions.
+// Package recovery has the rules, and operator.go the commands.
+
+// decisionLife is how long a decision counts after the command has last sent it. So none outlives
+// its command for long, and none survives a restart.
+const decisionLife = 5 * time.Second
+
+// timedDecision is a decision with the time of its arrival.
+type timedDecision struct {
+	recovery.Decision
+	at time.Time
+}
+
+// noteDecision takes the decision in a hello, if it is for this node's journal.
+func (s *seeker) noteDecision(d *proto.Decision) {
+	if d.GetJournal() == "" || d.Journal != s.me.Load().Journal {
+		return
+	}
+	next := &timedDecision{recovery.Decision{Follow: d.Follow}, time.Now()}
+	if d.Force != nil {
+		next.Force = new(handshake.DecodeState(d.Force))
+	}
+	if before := s.decided.Swap(next); before == nil || time.Since(before.at) > decisionLife {
+		s.cfg.Log.Warn("an operator has decided", "follow", d.Follow, "force_quorum", d.Force != nil)
+	}
+}
+
+// currentDecision returns the decision that counts now.
+func (s *seeker) currentDecision() recovery.Decision {
+	if d := s.decided.Load(); d != nil && time.Since(d.at) <= decisionLife {
+		return d.Decision
+	}
+	return recovery.Decision{}
+}
+
+// guardedTree calls get for a tree, and returns that if the node may take it. The decision by an
+// offer is not enough: another node can have the address by now, and older releases offer no line.
+func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.State, error)) (*snapshot.State, error) {
+	o := s.reader.current
+	own, inJournal := recovery.Reply{Decision: decision}, int64(0)
+	if o != nil {
+		own.Journal, own.State, inJournal = o.journal, o.state, o.began
+	}
+	unread, fromMemory := o == nil, o != nil && o.memory // get may free the memory of o
+
+	tree, err := get()
+	if err != nil {
+		return nil, err
+	}
+	v := tree.Store.View()
+	if unread && recovery.ClusterOf(v) != s.reader.inside {
+		s.reader.inside = "" // it joins no cluster before it has read the journal
+		return nil, errors.New(readsJournal)
+	}
+
+	next := recovery.StateOf(v)
+	if inJournal != s.cfg.Discards || !fromMemory {
+		s.cfg.Discards = 0 // an earlier node of this process has set it, and it is done or out of date
+	}
+	switch own.Following(next) {
+	case recovery.Refused:
+		s.refused.Store(&next)
+		return nil, fmt.Errorf("%sthe cluster %s lacks data of this node", health.ForDecision, next.Cluster)
+	case recovery.Discarding:
+		s.cfg.Discards = inJournal
+		s.cfg.Log.Warn("follows another cluster, whose tree replaces that of this node",
+			"cluster", recovery.ClusterOf(v), "had", own.State.Cluster, "rev", own.State.Rev)
+	}
+	return tree, nil
+}
+
+// addKnownLine completes the offer of an older release by the line in a tree that this node has
+// refused, so that it does not fetch that tree in each round.
+func (s *seeker) addKnownLine(state *proto.TreeState) {
+	if known := s.refused.Load(); known != nil && state != nil && len(state.Line) == 0 && state.Cluster == known.Cluster {
+		state.Line = handshake.EncodeState(*known).Line
+	}
+}
+
+// noteHolder notes whether this node has a copy of a journal: a node with a tree has the same one,
+// at the address that the journal itself names. The copy then stays out, also when the original
+// restarts.
+func (s *seeker) noteHolder(own ownState, round []seedReply) {
+	o := s.reader.current
+	for _, w := range round {
+		if o != nil && holderOf(own, []seedReply{w}) != "" && w.Addr == o.hosts[own.journal] {
+			s.original = founder{addr: w.Addr, journal: own.journal}
+		}
+	}
+}
+
+// describeRivals returns the reason to wait for a node with the state own. command begins the
+// command that settles it.
+func describeRivals(own recovery.State, rivals []recovery.Reply, command string) string {
+	other := rivals[0]
+	var addrs []string
+	for _, r := range rivals {
+		if r.State.Cluster == other.State.Cluster {
+			addrs = append(addrs, r.Addr)
+		}
+	}
+	slices.Sort(addrs)
+
+	data := "data"
+	if own.IsUnbound() {
+		data = "restored data"
+	}
+	why := fmt.Sprintf("%sthis node has the %s of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
+		health.ForDecision, data, strings.Join(addrs, ", "), own.Cluster, other.State.Cluster)
+	switch {
+	case !other.Quorum && (!other.HasTree || own.IsUnbound()):
+		return why + "; stop the nodes whose data is not to count, until the others serve"
+	case command == "":
+		return why + " until most nodes in -a serve one cluster of the same origin; a restart discards it"
+	}
+	return why + "; if -a is right and their data is to count, save this node's as a snapshot and join them with: " +
+		command + " -follow " + other.State.Cluster
+}

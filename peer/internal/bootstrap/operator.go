@@ -1,0 +1,225 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/proto"
+)
+
+// Operator runs the commands by which a person decides for the node on this machine. A command
+// changes no file. It asks the nodes as another node would, shows its plan, and then repeats the
+// decision until the node serves. The nodes check it again by their own rounds.
+type Operator struct {
+	Config  *Config                         // of that node
+	Me      *handshake.Identity             // of the command
+	Confirm func(plan string) (bool, error) // asks the person
+}
+
+// ErrDeclined reports that the person has not confirmed a plan.
+var ErrDeclined = errors.New("nothing was changed")
+
+// The limits of a command.
+const (
+	repeatPause    = 200 * time.Millisecond
+	commandTimeout = 5 * time.Minute // after the confirmation; a large tree has to be copied and saved
+	maxSurveyed    = 1024            // addresses; further ones are not asked
+)
+
+// survey has the answers of all nodes that a command has reached.
+type survey struct {
+	own     recovery.Reply // of the node on this machine
+	replies []recovery.Reply
+	byAddr  map[string]seedReply
+}
+
+// Follow makes the node give up its data, and join the cluster with an id.
+func (op Operator) Follow(ctx context.Context, cluster string) error {
+	s, err := op.surveyNodes(ctx)
+	if err != nil {
+		return err
+	}
+	own := s.own
+	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && r.State.Cluster == cluster })
+	switch {
+	case own.Quorum && own.State.Cluster == cluster:
+		return nil
+	case own.Quorum:
+		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and gives up no data: "+
+			"type the command on the machine of the node that waits", own.Addr, own.State.Cluster)
+	case i < 0:
+		return fmt.Errorf("no node that answers serves the cluster %.40q: the log of this node has the present id", cluster)
+	}
+
+	plan := fmt.Sprintf("The node at %s has %s.\nIt will give that up, and join the cluster %s of %s.\n"+
+		"Its journal saves the old tree first, as %s.\n", own.Addr, describeState(own), cluster, s.replies[i].Addr,
+		journal.DiscardedPattern(op.Config.Recover))
+	return op.carryOut(ctx, s, plan, []recovery.Reply{own}, cluster, nil)
+}
+
+// ForceQuorum makes the node and all survivors that it reaches continue without the other members.
+func (op Operator) ForceQuorum(ctx context.Context) error {
+	s, err := op.surveyNodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range s.replies {
+		if errors.Is(r.Problem, handshake.ErrRefused) {
+			return fmt.Errorf("a node runs, and cannot be asked: %w", r.Problem)
+		}
+	}
+	plan, err := recovery.PlanForce(s.own, s.replies)
+	if err != nil {
+		return err
+	}
+	return op.carryOut(ctx, s, describeForce(plan, s.replies), plan.Survivors, "", handshake.EncodeState(plan.From.State))
+}
+
+// describeState says what a node has.
+func describeState(r recovery.Reply) string {
+	text := fmt.Sprintf("revision %d of the cluster %s", r.State.Rev, r.State.Cluster)
+	if !r.Time.IsZero() {
+		text += ", from " + r.Time.UTC().Format(time.RFC3339)
+	}
+	return text
+}
+
+// describeForce says what a forced quorum keeps, and what it may lose.
+func describeForce(p *recovery.ForcePlan, replies []recovery.Reply) string {
+	var b strings.Builder
+	b.WriteString("These nodes will be the only members:\n")
+	for _, r := range p.Survivors {
+		fmt.Fprintf(&b, "  %s has %s\n", r.Addr, describeState(r))
+	}
+	fmt.Fprintf(&b, "They will continue from revision %d, which %s has.\n", p.From.State.Rev, p.From.Addr)
+	for _, r := range replies {
+		if r.Problem != nil {
+			fmt.Fprintf(&b, "No answer from %s\n", seedReply{Addr: r.Addr, Problem: r.Problem}.describeProblem())
+		}
+	}
+	if len(p.Lost) > 0 {
+		fmt.Fprintf(&b, "These journals are given up: %s.\n", strings.Join(p.Lost, ", "))
+		b.WriteString("Writes after that revision are lost, even acknowledged ones. A backup may have them.\n")
+	}
+	b.WriteString("If the other machines run or return out of reach of these nodes, two clusters can serve.\n")
+	return b.String()
+}
+
+// carryOut asks the person, and then sends a decision to some nodes until the own one serves. follow
+// and force are as in proto.Decision.
+func (op Operator) carryOut(
+	ctx context.Context, s *survey, plan string, nodes []recovery.Reply, follow string, force *proto.TreeState,
+) error {
+	for _, r := range nodes {
+		if len(s.byAddr[r.Addr].Offer.GetKnown()) == 0 {
+			return fmt.Errorf("the node at %s is of a release without this command: upgrade it first", r.Addr)
+		}
+	}
+	if yes, err := op.Confirm(plan); err != nil || !yes {
+		return cmp.Or(err, ErrDeclined)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer cancel()
+	for _, r := range nodes {
+		d := &proto.Decision{Journal: r.Journal, Tree: s.byAddr[r.Addr].Tree, Follow: follow, Force: force}
+		sending.Go(func() { op.repeatDecision(ctx, r.Addr, d) })
+	}
+
+	for wait.Sleep(ctx, repeatPause) {
+		hello, err := op.Me.Ask(ctx, s.own.Addr)
+		state := handshake.DecodeState(hello.GetOffer().GetState())
+		switch {
+		case err != nil || !hello.GetOffer().GetQuorum() || len(state.Groups) > 0 && state.Durable == 0:
+		case follow != "" && state.Cluster != follow:
+			return fmt.Errorf("the node serves the cluster %s now", state.Cluster)
+		case op.journalIsOf(ctx, state.Cluster):
+			return nil
+		}
+	}
+	return fmt.Errorf("the node does not serve yet, and its log says why; the command can be repeated: %w", ctx.Err())
+}
+
+// journalIsOf reports whether the journal has a tree of a cluster. Until then, a restart of the node
+// would undo the decision.
+func (op Operator) journalIsOf(ctx context.Context, cluster string) bool {
+	a, err := journal.DiskOf(ctx).Read(op.Config.Recover)
+	return err == nil && a.LatestID() == cluster
+}
+
+// repeatDecision sends a decision to a node until ctx ends.
+func (op Operator) repeatDecision(ctx context.Context, addr string, d *proto.Decision) {
+	for more := true; more; more = wait.Sleep(ctx, repeatPause) {
+		mine := op.Me.Hello()
+		mine.Want, mine.Decision = handshake.NoLink, d
+		if conn, _, err := handshake.Dial(ctx, addr, op.Me, mine); err == nil {
+			conn.Close()
+		}
+	}
+}
+
+// surveyNodes asks the node on this machine, its seeds, and all nodes that any of them knows.
+func (op Operator) surveyNodes(ctx context.Context) (*survey, error) {
+	cfg := op.Config
+	id, err := journal.DiskOf(ctx).ReadID(cfg.Recover)
+	if err != nil {
+		return nil, fmt.Errorf("type the command on the machine of a node, with its settings: %w", err)
+	}
+
+	s := &survey{byAddr: make(map[string]seedReply)}
+	local := localAddr(cfg.Addr)
+	for next := slices.Concat([]string{cmp.Or(cfg.Advertise, local)}, cfg.seeds(), []string{local}); len(next) > 0; {
+		next = s.askNew(ctx, op.Me, next)
+	}
+
+	own := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Journal == id })
+	if own < 0 {
+		why := cmp.Or(s.replies[0].Problem, errors.New("the journal is still being read, is damaged, or is a copy"))
+		return nil, fmt.Errorf("no node answers with the journal in %s; it has to run, and this command needs its secret: %w",
+			cfg.Recover, why)
+	}
+	s.own = s.replies[own]
+	// A certificate need not name the local address.
+	s.replies = slices.DeleteFunc(s.replies, func(r recovery.Reply) bool { return r.Addr == local && r.Problem != nil })
+	return s, nil
+}
+
+// askNew asks those of the addresses that the survey lacks, and returns the ones that they know.
+func (s *survey) askNew(ctx context.Context, me *handshake.Identity, addrs []string) (known []string) {
+	var fresh []string
+	for _, addr := range addrs {
+		if _, asked := s.byAddr[addr]; !asked && len(s.byAddr) < maxSurveyed {
+			s.byAddr[addr], fresh = seedReply{}, append(fresh, addr)
+		}
+	}
+
+	round := askEach(ctx, me, fresh)
+	for _, w := range round {
+		s.byAddr[w.Addr] = w
+		known = append(known, w.Offer.GetKnown()...)
+	}
+	s.replies = append(s.replies, repliesOf(round)...)
+	return known
+}
+
+// localAddr returns an address at which a program of the same machine reaches a listener.
+func localAddr(listen string) string {
+	if host, port, err := net.SplitHostPort(listen); err == nil && hostport.IsWildcard(host) {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return listen
+}

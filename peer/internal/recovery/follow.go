@@ -1,0 +1,159 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+)
+
+// This file decides whether a node may replace its data by that of another cluster. See "Two
+// clusters" in the comment of the package.
+
+// Tip returns the part of a state that package lineage judges.
+func (s State) Tip() lineage.Tip {
+	return lineage.Tip{Root: s.Root, Cluster: s.Cluster, First: s.First, Durable: s.Durable, Line: s.Line}
+}
+
+// Lists reports whether a journal is in one of the groups.
+func (s State) Lists(journal string) bool { return slices.Contains(Union(s.Groups), journal) }
+
+// IsLone reports whether the cluster has a single journal.
+func (s State) IsLone() bool { return len(Union(s.Groups)) == 1 }
+
+// HasSeveral reports whether the cluster has more than one journal.
+func (s State) HasSeveral() bool { return len(Union(s.Groups)) > 1 }
+
+// Decision is a command of an operator to one node. The zero Decision is none.
+type Decision struct {
+	Follow string // the id of a cluster that the node is to follow, whatever that lacks
+	Force  *State // the survivors are to continue without a majority, from this state or a newer one
+}
+
+// Following says on which terms a node may take the tree of a cluster.
+type Following uint8
+
+// The terms.
+const (
+	Refused    Following = iota // the node keeps its data
+	Freely                      // the cluster has everything that the node knows to be durable
+	Discarding                  // the journal keeps its tree as a snapshot, and begins again
+)
+
+// Following returns on which terms the node of r may take a tree with the state next.
+//
+// A node of an older release offers no line, and the oldest ones no state. So the caller has to ask
+// again when it has fetched the tree.
+func (r Reply) Following(next State) Following {
+	own := r.State
+	if own.Root == "" || next.Root == "" {
+		return Freely
+	}
+
+	coverage := own.Tip().CoverageBy(next.Tip())
+	stopped := own.Claimed && own.Lists(r.Journal) && next.Cluster != own.Cluster
+	fork, _ := next.Line.ForkFrom(own.Cluster)
+	switch {
+	case coverage == lineage.Covered && !stopped:
+		if fork.Kind == ctl.ForkForced && fork.Last < own.Rev {
+			return Discarding // its last writes may have been acknowledged, although it lacks the reports
+		}
+		return Freely
+	case next.Cluster == own.Cluster:
+		return Refused // a founding from an older state of this cluster
+	case next.Cluster == r.Decision.Follow:
+		return Discarding
+	case stopped:
+		return Refused
+	case own.yieldsToSameRestore(next):
+		return Discarding
+	case coverage == lineage.Expired && (next.Lists(r.Journal) || len(next.Line) == 0):
+		return Discarding
+	}
+	return Refused
+}
+
+// MayFollow reports whether the node of r may take a tree with the state next.
+func (r Reply) MayFollow(next State) bool { return r.Following(next) != Refused }
+
+// InConflict reports whether neither of two nodes may follow the other. An operator has to decide
+// then.
+func InConflict(a, b Reply) bool { return !a.MayFollow(b.State) && !b.MayFollow(a.State) }
+
+// haveParted is InConflict, unless the only reason is a line that has expired.
+func haveParted(a, b Reply) bool {
+	x, y := a.State.Tip(), b.State.Tip()
+	return InConflict(a, b) && x.CoverageBy(y) != lineage.Expired && y.CoverageBy(x) != lineage.Expired
+}
+
+// ProvesLoss reports whether a node that is in conflict with a cluster has durable writes which a
+// recovery of that cluster should have kept.
+func (r Reply) ProvesLoss(cluster State) bool {
+	return r.State.Tip().ShowsLossIn(cluster.Line) || cluster.Lists(r.Journal) && r.State.IsContinuedBy(cluster)
+}
+
+// Claims reports whether the cluster of r makes the node lone stop serving, which is of another
+// cluster. called says that r has called for a member at the address of lone.
+func (r Reply) Claims(lone Reply, called bool) bool {
+	return lone.State.IsLone() && lone.State.Lists(lone.Journal) &&
+		r.Quorum && r.State.HasSeveral() && (called || r.State.Lists(lone.Journal))
+}
+
+// ServedByMost returns the id of the cluster that most seeds serve, if that has the same root as
+// the tree of own, or "". A node without a journal follows that cluster by itself.
+func ServedByMost(own Reply, replies []Reply) string {
+	seeds, serving := 0, make(map[string]int)
+	for _, r := range replies {
+		if !r.Seed || r.ID == own.ID {
+			continue
+		}
+		seeds++
+		if r.Quorum && r.State.Root == own.State.Root {
+			serving[r.State.Cluster]++
+		}
+	}
+	for cluster, count := range serving {
+		if count > seeds/2 {
+			return cluster
+		}
+	}
+	return ""
+}
+
+// withoutStrays leaves out each cluster of one that is in conflict with a serving cluster of
+// several, unless an operator has chosen it.
+func withoutStrays(own Reply, replies []Reply) []Reply {
+	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
+		return r.ID != own.ID && r.State.IsLone() && r.State.Cluster != own.Decision.Follow &&
+			slices.ContainsFunc(replies, func(q Reply) bool { return q.Quorum && q.State.HasSeveral() && InConflict(q, r) })
+	})
+}
+
+// Rivals returns the nodes next to which own must found no cluster, since two would serve then.
+// Those with quorum come first.
+func Rivals(own Reply, replies []Reply) (rivals []Reply) {
+	for _, r := range replies {
+		switch {
+		case r.Problem != nil || !InConflict(own, r):
+		case r.State.IsLone() && own.State.HasSeveral() && !r.State.Line.IsForcedSince(own.State.Line):
+			// One old or empty disk must not keep a majority from its recovery.
+		case r.Quorum:
+			rivals = slices.Insert(rivals, 0, r)
+		case own.State.Line.IsForcedSince(r.State.Line):
+		case r.State.Root == own.State.Root && couldRecover(r.State, replies):
+			rivals = append(rivals, r)
+		}
+	}
+	return rivals
+}
+
+// couldRecover reports whether enough nodes answer to continue a state without an operator.
+func couldRecover(s State, replies []Reply) bool {
+	var journals []string
+	for _, r := range replies {
+		if r.MayFollow(s) && (r.HasTree || !s.HasGoneBack(r.Journal, r.State)) {
+			journals = append(journals, r.Journal)
+		}
+	}
+	return !s.Claimed && !s.IsUnbound() && Suffice(s.Groups, journals)
+}

@@ -1,0 +1,82 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file decides how the survivors continue on an operator's command when a majority of the
+// journals is lost. See "A forced quorum" in the comment of the package.
+
+// ForcePlan is what a forced quorum does.
+type ForcePlan struct {
+	From      Reply    // the node with the newest state
+	Survivors []Reply  // the nodes that become the members, in the order of their journals
+	Lost      []string // the journals of the old members that do not take part
+}
+
+// ErrNoNeedToForce reports that a cluster serves, or can continue by itself.
+var ErrNoNeedToForce = errors.New("nothing has to be forced")
+
+// PlanForce returns how the node own and the others that answer would continue. The command shows
+// this plan, and the founder makes it again from its own rounds.
+func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
+	if i := slices.IndexFunc(replies, func(r Reply) bool { return r.Reading }); i >= 0 {
+		return nil, fmt.Errorf("%s still reads its journal, which may be the newest", replies[i].Addr)
+	}
+	if own.State.Root == "" || own.Journal == "" {
+		return nil, errors.New("this node has no journal with data: type the command on a machine that has one")
+	}
+	if rivals := Rivals(own, replies); len(rivals) > 0 {
+		return nil, fmt.Errorf("%s is of another cluster, %s, and both would serve", rivals[0].Addr, rivals[0].State.Cluster)
+	}
+
+	offers := offersFor(own, replies)
+	p := &ForcePlan{From: newestOffer(own, offers)}
+	newest := p.From.State
+	switch i := slices.IndexFunc(offers, func(r Reply) bool { return r.Quorum }); {
+	case len(newest.Groups) == 0:
+		return nil, errors.New("recovery is off in this cluster, so it can only be restored")
+	case !own.MayFollow(newest):
+		return nil, fmt.Errorf("%s has a later cluster, %s: type the command there", p.From.Addr, newest.Cluster)
+	case i >= 0:
+		return nil, fmt.Errorf("%w: the cluster has quorum at %s", ErrNoNeedToForce, offers[i].Addr)
+	case couldRecover(newest, offers):
+		return nil, fmt.Errorf("%w: a majority of the journals answers", ErrNoNeedToForce)
+	}
+
+	p.Lost = Union(newest.Groups)
+	for _, r := range offers {
+		twin := slices.IndexFunc(p.Survivors, func(s Reply) bool { return s.Journal == r.Journal })
+		switch {
+		case r.Journal == "" || r.State.Root == "" || !r.MayFollow(newest):
+		case twin < 0:
+			p.Survivors, p.Lost = append(p.Survivors, r), without(p.Lost, r.Journal)
+		case p.Survivors[twin].ID != r.ID:
+			return nil, fmt.Errorf("%s and %s have the same journal: stop the node with the copy",
+				p.Survivors[twin].Addr, r.Addr)
+		}
+	}
+	slices.SortFunc(p.Survivors, func(a, b Reply) int { return strings.Compare(a.Journal, b.Journal) })
+	return p, nil
+}
+
+// found founds the cluster of the plan when all survivors have given up their trees.
+func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
+	if p.From.State.compareRevs(*own.Decision.Force) < 0 {
+		return Action{WaitFor: "the node with the state that the operator has confirmed"}
+	}
+	next := &RecoveredCluster{
+		From: p.From, Above: highestRev(now), Members: make(map[string]string),
+		Durable: knownDurable(p.From.State, now), MayLack: true, Regroups: true, Forced: true,
+	}
+	for _, r := range p.Survivors {
+		if r.HasTree {
+			return Action{WaitFor: r.Addr + ", which has to give up its place in the old cluster"}
+		}
+		next.Members[r.Journal] = r.ID
+	}
+	return foundWithAll(own, p.Survivors[0].Journal, before, next)
+}

@@ -1,0 +1,77 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file decides how restored journals begin one cluster. See "Restores" in the comment of the
+// package.
+
+// isUnstarted reports whether a state has only restored files: no client is known to have seen it.
+func (s State) isUnstarted() bool { return s.Digest != "" && s.Tip().IsAtRestore() }
+
+// IsUnbound reports whether a journal is as the restore has written it: it has taken part in no
+// founding.
+func (s State) IsUnbound() bool { return len(s.Line) == 1 && s.isUnstarted() }
+
+// yieldsToSameRestore reports whether a restored journal may follow a cluster that began with the
+// same files. A journal that is bound to a founder counts for no other one.
+func (s State) yieldsToSameRestore(next State) bool {
+	return s.isUnstarted() && s.Digest == next.Digest && (s.IsUnbound() || !next.isUnstarted())
+}
+
+// isOvertaken reports whether s is of a founding that has lost against another one with the same
+// files. It is not the newest state then, whatever its revisions are.
+func (s State) isOvertaken(offers []Reply) bool {
+	return slices.ContainsFunc(offers, func(r Reply) bool {
+		return s.yieldsToSameRestore(r.State) && !r.MayFollow(s)
+	})
+}
+
+// holdersOfOtherData returns the nodes whose data keeps the restored node own from a founding.
+func holdersOfOtherData(own Reply, replies []Reply) []Reply {
+	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return own.MayFollow(r.State) })
+}
+
+// startRestored founds the first cluster of the restored node own, with a member for each seed. All
+// nodes that answer are empty, or restored from the same files.
+func startRestored(own Reply, before, now []Reply) Action {
+	free := freeProcesses(now)
+	next := &RecoveredCluster{From: own, Above: highestRev(now), Members: make(map[string]string), Regroups: true}
+	founder := own.Journal
+	for _, r := range now {
+		switch {
+		case !r.Seed && r.ID != own.ID:
+		case r.Reading:
+			return Action{WaitFor: r.Addr + ", which reads its journal"}
+		case free[r.Journal] == "":
+			next.Absent = append(next.Absent, r.Addr)
+		default:
+			next.Members[r.Journal] = r.ID
+			if r.State.IsUnbound() {
+				founder = min(founder, r.Journal)
+			}
+		}
+	}
+
+	if len(next.Members) <= len(next.Absent) {
+		return Action{CanForce: true, WaitFor: fmt.Sprintf(
+			"a majority of the nodes in -a, to begin the restored cluster: start %s with an empty journal, or one restored from the same files",
+			strings.Join(next.Absent, ", "))}
+	}
+	return foundWithAll(own, founder, before, next)
+}
+
+// foundWithAll founds a cluster with a new group if own is next to the journal founder, and all
+// members were free in the round before, too.
+func foundWithAll(own Reply, founder string, before []Reply, next *RecoveredCluster) Action {
+	switch {
+	case founder != own.Journal:
+		return awaitFounder(founder)
+	case len(freeInBoth(before, next.Members)) < len(next.Members):
+		return Action{AskAgain: true}
+	}
+	return Action{Continue: next}
+}

@@ -1,0 +1,65 @@
+package recovery
+
+// A survivor is a node that still has its tree, while its cluster may never agree on anything
+// again. Its votes count as long as it keeps its place as a member. So survivors can continue the
+// cluster with all writes once a majority of the members meets. If a survivor gives up its place,
+// nodes without a tree can continue the cluster with the state that it offers, and without the
+// members that they do not reach.
+
+// Witness is a node that a survivor reaches.
+type Witness struct {
+	Journal string // next to it; "": none
+	State   State  // that it offers; the zero State if it has the survivor's tree, or an older release
+	Ahead   bool   // it has the survivor's tree, and has applied more, which the survivor is about to learn
+}
+
+// Choice is what a survivor does.
+type Choice uint8
+
+// The choices. The first one is also that of a node that hears a majority.
+const (
+	KeepTree Choice = iota // the others cannot continue the cluster, and clients can still read from this tree
+	// the others could continue, but a member that this node does not hear may have the only copy
+	// of a write
+	AwaitMembers
+	GiveUp // the others can continue the cluster with this tree
+)
+
+// Choose returns what a survivor does that has heard no majority for long, or knows that a majority
+// of the members has ended. cluster is the id of its own cluster, and own is the state of its tree.
+// The others can continue if the journals next to this node and to those that it reaches are a
+// majority of each group.
+//
+// In the fast mode, a member that is not heard can have the only copy of a write. In the durable
+// mode, a majority of the journals has that write, too. The newest state says which mode was on. A
+// cluster that no state names never served clients, so it has no writes.
+func Choose(cluster string, own State, journal string, there []Witness, ended bool) Choice {
+	newest, journals, behind := own, []string{journal}, false
+	for _, w := range there {
+		journals, behind = append(journals, w.Journal), behind || w.Ahead
+		if w.State.Root == own.Root && w.State.Compare(newest) > 0 {
+			newest = w.State
+		}
+	}
+
+	switch {
+	case !Suffice(own.Groups, journals):
+		return KeepTree
+	case ended || newest.Cluster != cluster:
+		return GiveUp
+	case newest.Fast:
+		return AwaitMembers
+	case behind: // the mode may have changed since
+		return KeepTree
+	}
+	return GiveUp
+}
+
+// Suffice reports whether these journals are a majority of each group.
+func Suffice(groups []JournalGroup, journals []string) bool {
+	have := make(map[string]string)
+	for _, journal := range journals {
+		have[journal] = journal // "" is none
+	}
+	return len(groups) > 0 && !lacksMajority(groups, have) && memberJournals(groups, have).hasMajority(have)
+}

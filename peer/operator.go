@@ -1,0 +1,47 @@
+package peer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ha/doozer/peer/internal/bootstrap"
+	"github.com/ha/doozer/proto"
+)
+
+// ErrDeclined reports that the operator has not confirmed the plan of Follow or ForceQuorum.
+var ErrDeclined = bootstrap.ErrDeclined
+
+// Follow makes a running node give up its data, and join the cluster with an id. The journal keeps
+// the old tree as a snapshot. A node with quorum refuses.
+//
+// cfg is the node's configuration, and the caller has to run on the node's machine. confirm gets a
+// description of the plan, before anything changes. Follow returns when the node serves.
+func Follow(ctx context.Context, cfg Config, cluster string, confirm func(plan string) (bool, error)) error {
+	op, err := cfg.newOperator(confirm)
+	if err != nil {
+		return err
+	}
+	return op.Follow(ctx, cluster)
+}
+
+// ForceQuorum continues a cluster that has lost a majority of its journals. A running node and all
+// survivors that it reaches become the only members, with the newest state among them. Writes that
+// only the other members had are lost. It refuses while a majority of the journals answers. The
+// arguments are as for Follow.
+func ForceQuorum(ctx context.Context, cfg Config, confirm func(plan string) (bool, error)) error {
+	op, err := cfg.newOperator(confirm)
+	if err != nil {
+		return err
+	}
+	return op.ForceQuorum(ctx)
+}
+
+func (cfg Config) newOperator(confirm func(plan string) (bool, error)) (bootstrap.Operator, error) {
+	if cfg.Recover == "" {
+		return bootstrap.Operator{}, errors.New("the settings name no journal")
+	}
+	cfg.setDefaults()
+	me := cfg.newIdentity("this command")
+	me.Stage = proto.Stage_TAKING // no node founds a cluster with it, or asks it back
+	return bootstrap.Operator{Config: cfg.bootstrap(), Me: me, Confirm: confirm}, cfg.validate()
+}

@@ -1,0 +1,254 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/peer/internal/bootstrap"
+	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/peer/internal/recoveryreport"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// What a node with a tree does when it meets a node of another cluster. It asks that node each
+// second for as long as they are in touch, and package recovery decides by the answer:
+//
+//   - Without quorum, it gives up its tree for a cluster that it may follow.
+//   - As a cluster of one, it stops serving if a cluster with quorum lists it as a member.
+//   - If neither may follow the other, it reports a conflict.
+
+const (
+	meetEvery    = time.Second
+	contactLife  = 15 * time.Second // after the last hello; longer than the pause between announcements
+	maxContacts  = 64               // further nodes are not asked
+	claimTimeout = time.Second      // for the journal to save that a cluster of one has stopped
+)
+
+var errDecided = fmt.Errorf("%w: an operator has decided so", errGivenUp)
+
+// contacts are the nodes of other clusters that this node has met lately. Any goroutine may use it.
+type contacts struct {
+	added chan struct{} // cap 1: there is news
+
+	mu        sync.Mutex
+	byAddr    map[string]contact
+	conflicts []proto.Conflict
+}
+
+// contact is a node that may be of another cluster.
+type contact struct {
+	seen   time.Time
+	called time.Time // when it last called for a member at this node's address
+}
+
+func newContacts() *contacts {
+	return &contacts{added: make(chan struct{}, 1), byAddr: make(map[string]contact)}
+}
+
+// note notes a node at an address. called is as in recovery.Reply.Claims.
+func (c *contacts) note(addr string, called bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry, known := c.byAddr[addr]
+	if !known && len(c.byAddr) >= maxContacts {
+		return
+	}
+	if !known || called && entry.called.IsZero() {
+		select {
+		case c.added <- struct{}{}:
+		default:
+		}
+	}
+
+	entry.seen = time.Now()
+	if called {
+		entry.called = entry.seen
+	}
+	c.byAddr[addr] = entry
+}
+
+// current returns the contacts that have not expired.
+func (c *contacts) current() map[string]contact {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.byAddr, func(_ string, entry contact) bool { return time.Since(entry.seen) > contactLife })
+	return maps.Clone(c.byAddr)
+}
+
+func (c *contacts) setConflicts(conflicts []proto.Conflict) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.conflicts = conflicts
+}
+
+// listConflicts returns the conflicts of the latest round. The caller must not change them.
+func (c *contacts) listConflicts() []proto.Conflict {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.conflicts
+}
+
+// noteCaller looks at the hello of a node that has proved the secret.
+func (n *node) noteCaller(h *proto.Hello) {
+	cluster := recovery.ClusterOf(n.st.View())
+	switch d := h.Decision; {
+	case d != nil:
+		if d.Journal == n.me.Journal && d.Tree == cluster && !n.hasQuorum(n.life.ctx) {
+			n.life.fail(errDecided)
+		}
+	case h.Tree != "" && h.Tree != cluster:
+		n.contacts.note(h.Addr, h.Want != "" && h.Want != handshake.NoLink)
+	case h.Offers != nil:
+		caller := recovery.Reply{Journal: h.Journal, State: handshake.DecodeState(h.Offers)}
+		if recovery.InConflict(n.ownReply(), caller) {
+			n.contacts.note(h.Addr, false)
+		}
+	}
+}
+
+// ownReply returns what package recovery has to know of this node.
+func (n *node) ownReply() recovery.Reply {
+	own := recovery.Reply{ID: n.me.ID, Journal: n.me.Journal, HasTree: true, State: recovery.StateOf(n.st.View())}
+	if own.State.Durable > 0 {
+		own.State.Durable = max(own.State.Durable, n.durable.Rev()) // with the reports that the tree lacks
+	}
+	return own
+}
+
+// hasQuorum reports whether this node is linked to a majority, so a short stall does not count. It
+// is true if the loop does not answer.
+func (n *node) hasQuorum(ctx context.Context) bool {
+	lacks, _ := askLoop(ctx, n, func(l *loop) bool {
+		return l.lacksMajority(func(id consensus.ID) bool { return !l.isLinked(id) })
+	})
+	return !lacks
+}
+
+// meetOtherClusters asks the contacts in rounds, until ctx ends.
+func (n *node) meetOtherClusters(ctx context.Context) {
+	for pause := time.Duration(0); wait.ForChange(ctx, n.contacts.added, pause); {
+		met := n.contacts.current()
+		replies := bootstrap.AskAll(ctx, n.me, slices.Sorted(maps.Keys(met)))
+		n.reportConflicts(ctx, replies)
+		for _, r := range replies {
+			// This node may only be behind, and not know the founding record of its own cluster yet.
+			if r.Quorum && r.State.Root != "" && r.State.Cluster != recovery.ClusterOf(n.st.View()) {
+				n.yieldTo(ctx, r, time.Since(met[r.Addr].called) < contactLife)
+			}
+		}
+
+		pause = 0
+		if len(met) > 0 {
+			pause = meetEvery
+		}
+	}
+}
+
+// yieldTo ends this node if it has to give way to another cluster, which has quorum. This node may
+// have been cut off since before recovery was turned on, or take no part in recoveries. Then nothing
+// else tells it that its cluster is over.
+func (n *node) yieldTo(ctx context.Context, other recovery.Reply, called bool) {
+	own := n.ownReply()
+	if other.Claims(own, called) {
+		n.stopForClaim(ctx, other)
+		return
+	}
+	if other.State.Cluster == own.State.Cluster || n.hasQuorum(ctx) {
+		return
+	}
+	if n.cfg.Recover == "" && !own.MayFollow(other.State) {
+		own.Decision.Follow = recovery.ServedByMost(own, n.askSeeds(ctx))
+	}
+	if own.MayFollow(other.State) {
+		n.life.fail(continuedError{addr: other.Addr, state: other.State})
+	}
+}
+
+// askSeeds asks the addresses with which this node was started. If there are none, it asks the
+// nodes that its tree names.
+func (n *node) askSeeds(ctx context.Context) []recovery.Reply {
+	addrs := n.cfg.Attach
+	if len(addrs) == 0 {
+		addrs, _ = askLoop(ctx, n, (*loop).knownAddresses)
+	}
+	replies := bootstrap.AskAll(ctx, n.me, addrs)
+	for i := range replies {
+		replies[i].Seed = replies[i].Addr != n.me.Addr
+	}
+	return replies
+}
+
+// stopForClaim ends a cluster of one. The claim is in its journal, so a restart does not bring it
+// back. If the disk is too slow for that, the other cluster claims it again.
+func (n *node) stopForClaim(ctx context.Context, by recovery.Reply) {
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	claim := ctl.Claim{Cluster: recovery.ClusterOf(n.st.View()), By: by.State.Cluster, Addr: by.Addr}
+	rev, err := n.setMembersFile(ctx, ctl.Claimed, ctl.FormatClaim(claim))
+	if err == nil {
+		err = n.durable.Await(ctx, rev)
+	}
+	if err != nil {
+		n.cfg.Log.Warn("cannot save that this cluster has stopped", "err", err)
+	}
+	n.giveUp(fmt.Errorf("the cluster %s of %s has quorum, and lists this node as its member", claim.By, claim.Addr))
+}
+
+// reportConflicts shows in the status which of the nodes are in conflict with this one. If one of
+// them proves that a recovery has lost writes, the report of that recovery says so from then on.
+func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
+	own, before := n.ownReply(), n.contacts.listConflicts()
+	var conflicts []proto.Conflict
+	for _, r := range replies {
+		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) {
+			continue
+		}
+		c := proto.Conflict{Addr: r.Addr, Cluster: r.State.Cluster, Own: own.State.Cluster,
+			Serves: r.Quorum, Loss: r.ProvesLoss(own.State)}
+		conflicts = append(conflicts, c)
+		if !slices.Contains(before, c) {
+			n.cfg.Log.Error("a node has the data of another cluster", "addr", c.Addr, "its_cluster", c.Cluster,
+				"own_cluster", c.Own, "serves", c.Serves, "has_lost_writes", c.Loss)
+		}
+		if c.Loss {
+			n.recordLoss(ctx, r)
+		}
+	}
+	n.contacts.setConflicts(conflicts)
+}
+
+// recordLoss corrects the report of the latest recovery. After an error, the next round tries again.
+func (n *node) recordLoss(ctx context.Context, holder recovery.Reply) {
+	last := recoveryreport.ReadRecovered(n.st.View())
+	if last == nil || last.LostAt != nil {
+		return
+	}
+	last.Complete = false
+	last.LostAt = &proto.RecoverSource{Addr: holder.Addr, Journal: holder.Journal, Rev: holder.State.Rev}
+
+	ctx, cancel := context.WithTimeout(ctx, meetEvery)
+	defer cancel()
+	if _, err := n.setMembersFile(ctx, ctl.Last, recoveryreport.FormatRecovered(last)); err != nil {
+		n.remoteErrors.Warn("cannot record that a recovery has lost writes", "err", err)
+	}
+}
+
+// setMembersFile writes a file that clients may not write.
+func (n *node) setMembersFile(ctx context.Context, path string, value []byte) (rev int64, err error) {
+	steps := []store.Step{{Kind: store.Set, Path: path, Value: value, Rev: store.Clobber}}
+	n.wall.AddTime(n.st.View(), steps)
+	mutation, err := store.EncodeStep(&steps[0])
+	if err != nil {
+		return 0, err
+	}
+	return n.WriteChecked(ctx, mutation)
+}

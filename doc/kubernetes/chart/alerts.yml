@@ -43,9 +43,24 @@ groups:
           summary: "Prometheus knows no node in the job doozer"
           cure: "Start the nodes. If they run, check the service discovery, and the name of the job"
 
+      - alert: DoozerTwoClusters
+        expr: max by (job) (doozerd_health_info{cause="conflict"})
+        labels: {severity: critical}
+        annotations:
+          steps: doozer help doc/recover.md#two-clusters-have-met
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#two-clusters-have-met
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='conflict'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} two clusters have met {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='conflict'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Run doozer status {{- end }}
+
       # The causes that have no alert of their own below.
       - alert: DoozerAtRisk
-        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
+        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"conflict|not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -117,12 +117,12 @@ func describeRivals(own recovery.State, rivals []recovery.Reply, command string)
 	}
 	slices.Sort(addrs)
 
-	data := "data"
+	name := own.Cluster
 	if own.IsUnbound() {
-		data = "restored data"
+		name += ", which was restored"
 	}
-	why := fmt.Sprintf("%sthis node has the %s of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
-		health.ForDecision, data, strings.Join(addrs, ", "), own.Cluster, other.State.Cluster)
+	why := fmt.Sprintf("%sthis node has the data of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
+		health.ForDecision, strings.Join(addrs, ", "), name, other.State.Cluster)
 	switch {
 	case !other.Quorum && (!other.HasTree || own.IsUnbound()):
 		return why + "; stop the nodes whose data is not to count, until the others serve"

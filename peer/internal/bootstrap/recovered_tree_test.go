@@ -157,7 +157,7 @@ func TestRecoveredClustersInARow(t *testing.T) {
 
 	st = continueAt(t, st.View(), 3_000_000, foundersOf("A", "C")).Store
 	third := st.View()
-	assert.Equal(t, recovery.StateOf(first), recovery.StateOf(third))
+	assertCountsAs(t, recovery.StateOf(first), third)
 	assert.Equal(t, "1", valueOf(third, "/user"))
 	_, at := third.Get(ctl.Sessions + "/odd")
 	assert.Equal(t, int64(3_000_000), at)

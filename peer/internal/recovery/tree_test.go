@@ -56,7 +56,9 @@ func TestStateOf(t *testing.T) {
 
 	unmarked := treeOf(t, ctl.ID, "ID3", ctl.Origin, "ID2 70", ctl.Journals, "A", ctl.Begun,
 		"ID0 ID2 1", ctl.Saved+"/A", "5 ID3")
-	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 70, Groups: []JournalGroup{{"A"}}, Fast: true},
+	line = lineage.Line{{From: "ID2", Last: 70, To: "ID3", Kind: ctl.ForkRestored}}
+	assert.Equal(t,
+		State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 70, Groups: []JournalGroup{{"A"}}, Fast: true, Line: line},
 		StateOf(unmarked))
 	assert.T(t, !IsRecorded(unmarked))
 }

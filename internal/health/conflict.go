@@ -1,6 +1,10 @@
 package health
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ha/doozer/internal/journaling/status"
+)
 
 // conflicts returns the finding about nodes that have the data of another cluster.
 func (f Facts) conflicts() Finding {
@@ -8,13 +12,7 @@ func (f Facts) conflicts() Finding {
 	cure := ""
 	for _, n := range f.nodes() {
 		for _, c := range recoveryOf(n).Conflicts {
-			clause := c.Addr + " has data of the cluster " + c.Cluster + " that " + c.Own + " lacks"
-			if c.Serves {
-				clause += ", and serves clients"
-			}
-			if c.Loss {
-				clause += ": a recovery has lost acknowledged writes"
-			}
+			clause := status.DescribeConflict(c)
 			if !slices.Contains(clauses, clause) {
 				clauses = append(clauses, clause)
 			}

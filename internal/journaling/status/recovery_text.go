@@ -90,10 +90,25 @@ func Lines(s *proto.RecoveryStatus, name Naming) (lines []string) {
 		}
 	}
 
+	for _, c := range s.Conflicts {
+		lines = append(lines, "two clusters have met: "+DescribeConflict(c))
+	}
 	if s.Last != nil {
 		lines = append(lines, lastLine(s.Last))
 	}
 	return lines
+}
+
+// DescribeConflict returns a clause about a node of another cluster.
+func DescribeConflict(c proto.Conflict) string {
+	clause := c.Addr + " has data of the cluster " + c.Cluster + " that " + c.Own + " lacks"
+	if c.Serves {
+		clause += ", and serves clients"
+	}
+	if c.Loss {
+		clause += ": a recovery has lost durable changes"
+	}
+	return clause
 }
 
 // Awaited says for which members a node waits, as Lines does. It returns "" if there are none.

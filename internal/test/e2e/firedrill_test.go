@@ -152,7 +152,6 @@ func after(t *testing.T, shown, command string, n int) string {
 const (
 	clusterReads = `until ./bin/doozer rev >rev 2>&1; do sleep 0.1; done`
 	backupIsWell = `until ./bin/doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
-	newNodeWaits = `until grep -q 'missing: ' new.log; do sleep 0.1; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
 
 	// showMembers prints the list that ended the wait. The next one can have a late node again.
@@ -168,7 +167,6 @@ func typeDrill(t *testing.T, y *typist) {
 		"reads.sh": clusterReads,
 		"well.sh":  backupIsWell,
 		"idle.sh":  journalsEnd,
-		"lost.sh":  newNodeWaits,
 	} {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(y.dir, name), []byte(script), 0o600))
 	}
@@ -182,9 +180,7 @@ func typeDrill(t *testing.T, y *typist) {
 				y.lines = append(y.lines, "sh reads.sh")
 			case strings.Contains(line, " wait-durable "):
 				line = strings.Replace(line, " -t 10 ", " -t "+patience.String()+" ", 1)
-			case strings.HasPrefix(line, "LOST="):
-				y.lines = append(y.lines, "sh lost.sh")
-			case strings.HasPrefix(line, "rm -r"), strings.HasPrefix(line, "mv "), strings.HasPrefix(line, "echo $LOST"):
+			case strings.HasPrefix(line, "rm -r"), strings.HasPrefix(line, "mv "):
 				y.lines = append(y.lines,
 					"sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))
 			case line == "./bin/doozer-backup status -d backup":

@@ -54,7 +54,7 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	own := s.own
 	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && r.State.Cluster == cluster })
 	switch {
-	case own.Quorum && own.State.Cluster == cluster:
+	case own.HasTree && own.State.Cluster == cluster:
 		return nil
 	case own.Quorum:
 		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and gives up no data: "+

@@ -1,0 +1,121 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/journal"
+)
+
+// expectRun runs a command, and checks its status and a part of its output.
+func (h *hosts) expectRun(t *testing.T, status int, says string, command ...string) {
+	t.Helper()
+	env := append([]string{"DOOZER_URI=" + strings.Join(h.addrs, ",")}, h.env...)
+	out, errs, got := runs(t, env, "", command[0], command[1:]...)
+	if got != status || !strings.Contains(out+errs, says) {
+		t.Fatalf("%v ends with %d; want %d and %q:\n%s%s", command, got, status, says, out, errs)
+	}
+}
+
+// doozerdAt returns a command line with the settings of a host.
+func (h *hosts) doozerdAt(i int, args ...string) []string {
+	return append([]string{"doozerd", "-l", h.addrs[i], "-recover", h.journal(i)}, args...)
+}
+
+// followAsLogged types the command that a waiting node has logged, and returns the snapshot that
+// its journal has kept.
+func (h *hosts) followAsLogged(t *testing.T, i int) (snapshot string) {
+	t.Helper()
+	h.procs[i].logged(t, " -follow ")
+	command := strings.Fields(regexp.MustCompile(`doozerd -[^;"]* -follow \w+`).FindString(h.procs[i].Stderr.String()))
+	h.expectRun(t, 1, "confirm with -yes", command...)
+	for range 2 {
+		h.expectRun(t, 0, "The node serves", append(command, "-yes")...)
+	}
+	kept, err := filepath.Glob(journal.DiscardedPattern(h.journal(i)))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 1, len(kept), kept)
+	return kept[0]
+}
+
+// awaitStatus waits until "doozer status" prints a text.
+func (h *hosts) awaitStatus(t *testing.T, text string) {
+	t.Helper()
+	eventually(t, "the status says "+text, func() error {
+		out, errs, _ := runs(t, h.env, "", "doozer", "-a", strings.Join(h.addrs, ","), "status")
+		if !strings.Contains(out+errs, text) {
+			return fmt.Errorf("%s%s", out, errs)
+		}
+		return nil
+	})
+}
+
+func TestRestoredDiskWaitsForOperator(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	h := startHostsWithSecret(t, 3, "the secret of all nodes")
+	id, snapshot := h.clusterID(t), filepath.Join(t.TempDir(), "night.snap")
+	h.expectRun(t, 0, "", "doozer-backup", "snapshot", "-o", snapshot)
+	set(t, h.c, "/later", client.Missing, "paid")
+	h.cutPower(2)
+	assert.Equal(t, nil, os.RemoveAll(h.journal(2)))
+	h.expectRun(t, 0, "", h.doozerdAt(2, "-members", "3", "-restore-journal", snapshot)...)
+	h.start(2)
+
+	h.awaitStatus(t, h.addrs[2]+" has data of the cluster")
+	h.expectRun(t, 1, "gives up no data", h.doozerdAt(0, "-follow", "ANOTHER", "-yes")...)
+	h.expectRun(t, 1, "no node that answers serves", h.doozerdAt(2, "-follow", "ANOTHER", "-yes")...)
+	h.expectRun(t, 1, "both would serve", h.doozerdAt(2, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "nothing has to be forced", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	_, errs, status := runs(t, nil, "", "doozerd", h.doozerdAt(2, "-follow", id, "-yes")[1:]...)
+	assert.T(t, status == 1 && strings.Contains(errs, "the secrets differ"), status, errs)
+
+	h.expectRun(t, 0, "/kept", "doozer-backup", "show", h.followAsLogged(t, 2))
+	expect(t, dial(t, h.addrs[2]), "/later", "paid")
+	assert.Equal(t, id, h.clusterID(t))
+}
+
+// The survivor has missed a write. A lost machine returns with it.
+func TestForceQuorum(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	h := startHostsWithSecret(t, 3, "the secret of all nodes")
+	id := h.clusterID(t)
+	h.cutPower(0)
+	h.expectRun(t, 0, "", "doozer", "put", "/missed", "paid")
+	_, rev := get(t, dial(t, h.addrs[1]), "/missed")
+	eventually(t, "the tree shows that the write is durable", func() error {
+		s, err := h.c.Status(timed(t))
+		if err == nil && s.Recovery.Durable < rev {
+			err = fmt.Errorf("it shows %d", s.Recovery.Durable)
+		}
+		return err
+	})
+	h.expectRun(t, 0, "", "doozer", "put", "/flush", "")
+	h.cutPower(1, 2)
+
+	h.expectRun(t, 1, "it has to run", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.start(0)
+	h.procs[0].logged(t, "-force-quorum")
+	h.expectRun(t, 1, "Writes after that revision are lost", h.doozerdAt(0, "-force-quorum")...)
+	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "nothing has to be forced", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	id = h.continues(t, id)
+
+	h.start(1)
+	h.start(2)
+	for _, i := range []int{1, 2} {
+		h.awaitStatus(t, "Durable changes are missing")
+		h.expectRun(t, 0, "/missed", "doozer-backup", "show", h.followAsLogged(t, i))
+		joined(t, h.c, serving(t, h.procs[i]))
+	}
+	assert.Equal(t, id, h.clusterID(t))
+}

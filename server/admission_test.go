@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
@@ -170,6 +171,12 @@ func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
 
 // The clients of one address have a limit of their own.
 func TestClientsOfOneHost(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.3:0")
+	if err != nil {
+		testenv.SkipWithout(t, "a second loopback address")
+	}
+	l.Close()
+
 	h := start(t, func(cfg *Config) { cfg.MaxHostClients = 2 })
 	from := func(ip string) *client {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}

@@ -25,11 +25,13 @@ class Node(http.server.BaseHTTPRequestHandler):
 
     answers: list = []
     requests: list = []
+    seen = ""  # the latest header Doozer-Seen
     over = threading.Event()
 
     def answer(self) -> None:
         self.requests.append((self.requestline.split()[1], self.headers["Authorization"]))
         self.rfile.read(int(self.headers["Content-Length"] or 0))
+        Node.seen = self.headers["Doozer-Seen"]
         told = self.answers.pop(0)
         time.sleep(told.get("delay", 0))
         body = told.get("body", "").encode()
@@ -114,6 +116,18 @@ def check_call(case: dict, url: str, closed: str) -> None:
         assert time.monotonic() - begun < 25, case
         time.sleep(0.01)
     assert time.monotonic() - begun < 25, f"{case['name']} took too long"
+
+
+def check_seen(url: str) -> None:
+    """A watch that follows a walk names the newest file of that walk, so that it ends if a recovery has dropped that."""
+    files = [{"path": "/a", "rev": 70, "value": ""}, {"path": "/ctl/a", "rev": 80, "value": ""}]
+    Node.answers[:] = [{"status": 200, "type": "application/json", "body": json.dumps({"rev": 90, "files": files})}]
+    db = doozer.Client(url)
+    db.walk("/**")
+    for rev, seen in ((91, "70"), (95, "0")):
+        Node.answers[:] = [{"status": 400, "type": "application/json", "body": json.dumps({"error": "OTHER", "detail": "no"})}]
+        failure(db.watch, "/a", rev)
+        assert Node.seen == seen, (rev, Node.seen)
 
 
 def check_locks() -> None:
@@ -256,6 +270,7 @@ def main() -> None:
         for case in CASES["calls"]:
             check_call(case, url, f"http://127.0.0.1:{closed.getsockname()[1]}")
     Node.over.set()
+    check_seen(url)
     check_early_refusal()
     check_locks()
     check_time_limits(url)

@@ -7,6 +7,7 @@ import { readLeader, Registration, Session, type Leader } from "./session.js";
 import { sleep, within } from "./time.js";
 import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
+import { SeenChanges } from "./seen.js";
 import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
 
 /** A file with its value and revision. */
@@ -83,6 +84,8 @@ export class Client {
   readonly nodes: Nodes;
   readonly timeout: number;
 
+  /** What new watches tell the node. Programs do not need it. */
+  readonly seenChanges = new SeenChanges();
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {
@@ -112,6 +115,7 @@ export class Client {
     const rev = revisionIn(answer);
     if (rev === undefined) throw errorOf(409, "ISDIR", `${path} is a directory`);
     const file = newFile(path, new Uint8Array(await answer.arrayBuffer()), rev);
+    this.seenChanges.note(rev, file);
     const [lifetime, left] = [answer.headers.get("Doozer-Lifetime"), answer.headers.get("Doozer-Time-Left")];
     return lifetime && left ? { ...file, lifetime: Number(lifetime), timeLeft: Number(left) } : file;
   }
@@ -147,7 +151,9 @@ export class Client {
     if (options.ttl !== undefined) checkLifetime(options.ttl);
     const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
-    return revOf(await this.ask("PUT", fileURL("/v1/files", path), query, more));
+    const rev = await revOf(await this.ask("PUT", fileURL("/v1/files", path), query, more));
+    this.seenChanges.note(rev, { path, rev });
+    return rev;
   }
 
   /** Deletes a file, and returns the revision of that. Without `rev` it is no error if there is no such file. */
@@ -171,7 +177,9 @@ export class Client {
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**"): Promise<Walk> {
-    return readFiles(this, glob);
+    const walk = await readFiles(this, glob);
+    for (const file of walk.files) this.seenChanges.note(walk.rev, file);
+    return walk;
   }
 
   /**
@@ -182,7 +190,7 @@ export class Client {
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
-    return this.watchAfter(glob, options, {});
+    return this.watchAfter(glob, options, { seen: this.seenChanges.before(options.rev) });
   }
 
   /** Is `watch` for a program that may have files already. */

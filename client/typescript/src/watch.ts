@@ -103,6 +103,7 @@ export async function* changesOf(
         const told = JSON.parse(data) as { path: string; rev: number; value?: string; base64?: string; more?: boolean };
         progress.hasMore = told.more === true;
         progress.seen = told.rev;
+        client.seenChanges.note(told.rev, told);
         const value = valueIn(told);
         yield value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
         continue;

@@ -57,6 +57,14 @@ for (const { base64, text } of cases.texts) {
   answers = [{ ...file, body: Buffer.from(base64, "base64") }];
   assert.equal((await db.get("/a")).text, text);
 }
+// A watch that follows a walk names the newest file of that walk, so that it ends if a recovery has dropped that.
+answers = [{ status: 200, type: "application/json", body: JSON.stringify({ rev: 90, files: [{ path: "/a", rev: 70, value: "" }, { path: "/ctl/a", rev: 80, value: "" }] }) }];
+await db.walk();
+for (const [rev, seen] of [[91, "70"], [95, "0"]]) {
+  [answers, requests] = [[{ status: 400, type: "application/json", body: JSON.stringify({ error: "OTHER", detail: "no" }) }], []];
+  await failure(() => db.watch("/a", { rev }).next());
+  assert.equal(requests[0].headers["doozer-seen"], seen);
+}
 for (const { urls } of cases.addresses) assert.ok((await failure(() => new doozer.Client(urls))) instanceof TypeError, urls);
 for (const { secret, sent } of cases.secrets) {
   for (const form of [secret, Buffer.from(secret)]) {

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ._errors import DoozerError, NotFound, error_of
 from ._nodes import Answer, Nodes, Query, file_url
 from ._runtime import Runtime
+from ._seen import SeenChanges
 from ._values import ANY, Value, condition, decode, encode, lifetime_text
 from ._watch import check_glob, value_in
 
@@ -99,6 +100,7 @@ class BaseClient(ABC):
         self._runtime: Runtime = runtime
         self._nodes: Nodes = Nodes(urls, secret, tls, runtime)
         self.timeout: float = timeout
+        self._seen_changes = SeenChanges()
 
     @abstractmethod
     async def _begin_session(self) -> BaseSession:
@@ -116,6 +118,7 @@ class BaseClient(ABC):
             raise NotFound(f"{path}: {why.detail}", why.code, why.status) from None
         if answer.rev is None:
             raise error_of(409, "ISDIR", f"{path} is a directory")
+        self._seen_changes.note(answer.rev, path, answer.rev)
         return answer, answer.rev
 
     async def _get(self, path: str, rev: int | None = None, local: bool = False) -> File:
@@ -147,7 +150,9 @@ class BaseClient(ABC):
         query: Query = {"durable": 1 if durable else None, "ttl": None if ttl is None else lifetime_text(ttl)}
         url = file_url("/v1/files", path)
         answer = await self._nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
-        return int(answer.json()["rev"])
+        written = int(answer.json()["rev"])
+        self._seen_changes.note(written, path, written)
+        return written
 
     async def _delete(self, path: str, rev: int | None) -> int:
         url = file_url("/v1/files", path)
@@ -180,6 +185,7 @@ class BaseClient(ABC):
             for file in told["files"]:
                 value = (await self._get(file["path"], rev)).value if file.get("cut") else _walked_value(file)
                 files.append(File(file["path"], value, file["rev"]))
+                self._seen_changes.note(rev, file["path"], file["rev"])
             if after is None:
                 return Walk(files, rev)
 

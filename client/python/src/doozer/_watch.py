@@ -39,7 +39,8 @@ class BaseWatch:
         check_glob(glob)
         self._client, self._glob, self._rev = client, glob, rev
         self._last = ""  # the position after the last event, from which any node can continue
-        self._seen = seen  # the latest revision whose files or changes the program has: no node continues if it was lost
+        # the latest revision whose files or changes the program has: no node continues if it was lost
+        self._seen = seen or client._seen_changes.before(rev)
         self._until = {} if copy is None else {"Doozer-Until": "rights-change"}
         self._backoff = copy or Backoff.of_watches()
         self._attempts = Attempts(client._runtime, self._backoff)
@@ -134,6 +135,7 @@ class BaseWatch:
         self._backoff.reset()
         told = json.loads(event["data"])
         self.has_more, self._seen = told.get("more", False), told["rev"]
+        self._client._seen_changes.note(self._seen, told["path"], self._seen)
         if self._is_level and not self.has_more:
             self._confirmed = time.time()
         return _change(event["event"], told)

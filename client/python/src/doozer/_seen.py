@@ -1,0 +1,31 @@
+"""What a program has seen at the revisions from which it may begin a watch."""
+
+from __future__ import annotations
+
+import threading
+
+MAX_REVISIONS = 1024  # beyond that, the oldest one is forgotten
+
+
+class SeenChanges:
+    """Knows the latest change that a program has seen, for the revisions of its latest reads and events.
+
+    A watch tells it to the node. If a recovery has dropped that change, as after a start from an old disk, the watch is too late.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._latest: dict[int, int] = {}
+
+    def note(self, rev: int, path: str, changed: int) -> None:
+        """Note that an answer with the revision rev had a file of the revision changed."""
+        if path.startswith("/ctl/"):  # any recovery can drop such changes
+            return
+        with self._lock:
+            self._latest[rev] = max(changed, self._latest.get(rev, 0))
+            if len(self._latest) > MAX_REVISIONS:
+                del self._latest[next(iter(self._latest))]
+
+    def before(self, start: int | None) -> int:
+        """Return the latest change that was seen just before the start of a watch, or 0."""
+        return self._latest.get(start - 1, 0) if isinstance(start, int) else 0

@@ -92,6 +92,9 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 		}
 		r := cn.roundTrip(ctx, cl)
 		if r.err == nil {
+			if cl.verb == proto.Request_GET || cl.verb == proto.Request_SET { // their answers have no path
+				cn.cluster.noteFile(cl.path, r.rev)
+			}
 			return r
 		}
 

@@ -1,16 +1,17 @@
 package client
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 )
 
 // otherClusterAnswers is the log message for nodes that belong to another cluster than the previous
@@ -36,21 +37,20 @@ func (e otherCluster) Unwrap() []error { return []error{ErrOtherCluster, e.like}
 // cluster is the identity of a cluster, and the revisions that the client has seen from it. All
 // connections to the cluster share it.
 type cluster struct {
-	seen atomic.Int64 // the highest revision in an answer
+	seen  atomic.Int64 // the highest revision in an answer
+	shown atomic.Int64 // the highest one of a file or a change outside of /ctl
 
 	// Set before the client uses the cluster, unless it is the first one.
-	past     int64    // the highest revision of earlier clusters; 0 if this one started above it
-	move     string   // explains to people why the client has moved here
-	replaced *cluster // the previous cluster, if this one has taken its place; nil if Config.OneCluster is set
+	past     int64        // the highest revision of earlier clusters; 0 if this one started above it
+	move     string       // explains to people why the client has moved here
+	replaced *cluster     // the previous cluster, if this one has taken its place; nil if Config.OneCluster is set
+	undone   ctl.Lossless // the latest recovery that has dropped a change which the client has seen
 
 	mu    sync.Mutex
 	id    string // the content of the file ctl.ID; empty if unknown
 	first int64  // the revision of that file; later ones are higher
-	// the id of the cluster whose files this one has recovered or restored; known only if there is
-	// a previous cluster
-	origin string
-	// the recoveries in a row by which it continues earlier clusters without a loss; known as origin is
-	lossless []ctl.Lossless
+	// known only if there is a previous cluster, or Config.OneCluster is set: see readHistory
+	history lineage.History
 }
 
 // setID sets the id of the cluster, if it is unknown.
@@ -75,43 +75,49 @@ func (c *cluster) isOther(than *cluster) bool {
 	return a != b && a != "" && b != ""
 }
 
+func (c *cluster) getHistory() lineage.History {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.history
+}
+
+// place returns how far the client has followed the cluster.
+func (c *cluster) place() lineage.Place {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return lineage.Place{ID: c.id, Rev: c.seen.Load(), Earlier: []string{c.history.Root}}
+}
+
 // recovers reports whether the cluster has recovered or restored the files of an earlier one.
-func (c *cluster) recovers(earlier *cluster) bool {
-	id, _ := earlier.getID()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return id != "" && c.origin == id || slices.ContainsFunc(c.lossless, isFrom(id))
-}
+func (c *cluster) recovers(earlier *cluster) bool { return c.getHistory().Succeeds(earlier.place()) }
 
-// continues reports whether only lossless recoveries lie between an earlier cluster and this one,
-// and all revisions that the client knows of that one are lower than those of the next.
+// continues reports whether only lossless recoveries lie between an earlier cluster and this one.
 func (c *cluster) continues(earlier *cluster) bool {
-	id, _ := earlier.getID()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.lossless, isFrom(id))
-	return i >= 0 && earlier.seen.Load() <= c.lossless[i].First
-}
-
-func isFrom(id string) func(ctl.Lossless) bool {
-	return func(r ctl.Lossless) bool { return r.From == id }
+	return c.getHistory().HasAllWritesOf(earlier.place())
 }
 
 // isOrContinues reports whether the cluster has all acknowledged writes of another one.
 func (c *cluster) isOrContinues(other *cluster) bool { return c == other || c.continues(other) }
 
-// hasDropped reports whether one of the lossless recoveries has dropped a revision. A client sees a
-// change at such a revision only after a ctl.DurableOffNow that reached no disk. The nodes cannot
-// know of that, so the client has to check it.
+// hasDropped reports whether one of the lossless recoveries has dropped a revision.
 func (c *cluster) hasDropped(rev int64) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.lossless, func(r ctl.Lossless) bool { return rev > r.Last && rev <= r.First })
+	_, ok := c.getHistory().DroppedBy(rev)
+	return ok
 }
 
 // noteRev notes a revision in an answer.
-func (c *cluster) noteRev(rev int64) {
-	for old := c.seen.Load(); rev > old && !c.seen.CompareAndSwap(old, rev); old = c.seen.Load() {
+func (c *cluster) noteRev(rev int64) { raiseTo(&c.seen, rev) }
+
+// noteFile notes that the caller has seen a file, or its deletion, at a revision. A lossless
+// recovery keeps all such revisions, except below /ctl.
+func (c *cluster) noteFile(path string, rev int64) {
+	if strings.HasPrefix(path, "/") && !ctl.Contains(path) { // an entry of a directory has only its name
+		raiseTo(&c.shown, rev)
+	}
+}
+
+func raiseTo(highest *atomic.Int64, rev int64) {
+	for old := highest.Load(); rev > old && !highest.CompareAndSwap(old, rev); old = highest.Load() {
 	}
 }
 
@@ -132,20 +138,34 @@ func (c *conn) readClusterID(ctx context.Context) error {
 	return nil
 }
 
-// readOrigin asks the node whose files its cluster has recovered or restored, and which recoveries
-// were lossless. All users may read both. The error says why the node did not answer.
-func (c *conn) readOrigin(ctx context.Context) error {
-	origin := c.readLocal(ctx, ctl.Origin) // "<id> <revision>"
-	id, _, _ := bytes.Cut(origin.value, []byte(" "))
-	continues := c.readLocal(ctx, ctl.Continues)
+// readHistory asks the node which clusters came before its own, and which recoveries were lossless.
+// All clients do that after an outage, so it reads only the files for these two questions. The
+// error says why the node did not answer.
+func (c *conn) readHistory(ctx context.Context) error {
+	id, first := c.cluster.getID()
+	files := map[string]*reply{ctl.ID: {value: []byte(id), rev: first}}
+	var asking sync.WaitGroup
+	for _, path := range []string{ctl.Origin, ctl.Continues, ctl.Begun, ctl.Restored} {
+		r := new(reply)
+		files[path] = r
+		asking.Go(func() { *r = c.readLocal(ctx, path) })
+	}
+	asking.Wait()
+	for _, r := range files {
+		if r.err != nil && !isAnswer(r.err) {
+			return r.err
+		}
+	}
 
 	c.cluster.mu.Lock()
 	defer c.cluster.mu.Unlock()
-	c.cluster.origin, c.cluster.lossless = string(id), ctl.ParseContinues(continues.value, c.cluster.id)
-	if isAnswer(continues.err) {
-		return nil
-	}
-	return continues.err
+	c.cluster.history = lineage.ParseHistory(func(path string) ([]byte, int64) {
+		if r := files[path]; r != nil && r.err == nil {
+			return r.value, r.rev
+		}
+		return nil, 0
+	})
+	return nil
 }
 
 // joinCluster makes the connection share the cluster of the previous one. It returns true if the
@@ -164,6 +184,8 @@ func (c *conn) joinCluster(before *cluster) (other bool) {
 	if c.cluster.past = max(before.past, before.seen.Load()); c.cluster.past < first {
 		c.cluster.past = 0
 	}
+	undone, _ := c.cluster.getHistory().DroppedBy(before.shown.Load())
+	c.cluster.undone = cmp.Or(undone, before.undone)
 	return true
 }
 
@@ -181,6 +203,8 @@ func describeMove(from, to string, samePlace bool) string {
 // write that must not move there. from is the cluster that was current when the request was made.
 func (q *request) checkCluster(from, to *cluster) error {
 	switch rev := q.highestRev(); {
+	case q.info.Does == verbs.Follows && to.undone.HasDropped(rev):
+		return otherCluster{ErrTooLate, to.move}
 	case from == to && !to.isPast(rev):
 		return nil
 	case rev == 0 && (q.repeatable() || q.msg.Session != nil): // no other cluster knows the session

@@ -295,7 +295,8 @@ func (c *conn) readAnswers() error {
 // deliverAnswer passes an answer to its request. Answers to cancelled requests are dropped.
 func (c *conn) deliverAnswer(a *proto.Answer) {
 	c.mu.Lock()
-	c.cluster.noteRev(a.Rev)
+	cluster := c.cluster
+	cluster.noteRev(a.Rev)
 	p, ok := c.requests[a.Tag]
 	if ok && (!p.isStream || a.Failed || a.Flags&int32(proto.Response_DONE) != 0) {
 		c.removeRequest(a.Tag, p)
@@ -304,7 +305,9 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 	drained := c.draining && len(c.requests) == 0
 	c.mu.Unlock()
 	if ok {
-		p.takeReply(newReply(a))
+		r := newReply(a)
+		cluster.noteFile(r.path, r.rev)
+		p.takeReply(r)
 	}
 	if drained {
 		c.end(errMoved)

@@ -236,8 +236,9 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	var asking sync.WaitGroup
 	var unknown error // without these answers, the client would mistake the cluster
 	asking.Go(func() {
-		if unknown = cn.readClusterID(ctx); !d.isOurs(cn) {
-			unknown = cn.readOrigin(ctx)
+		unknown = cn.readClusterID(ctx)
+		if !d.isOurs(cn) || unknown == nil && d.cfg.OneCluster {
+			unknown = cn.readHistory(ctx)
 		}
 	})
 

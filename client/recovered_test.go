@@ -104,6 +104,54 @@ func TestWaitContinuesFromDroppedRevision(t *testing.T) {
 	})
 }
 
+// The disks have gone back, so a recovery that counts as lossless has dropped a change which the
+// client has seen. No wait continues after that change, whenever it begins.
+func TestWaitEndsAfterUndoneChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, c, _, replace := beforeRecovery(t)
+		go replace(recoveredNode("B", 3000, "A 1000 B 2000"))
+		for _, from := range []int64{1010, 1002} {
+			_, err := c.Wait(t.Context(), "/m/*", from)
+			isOtherCluster(t, ErrTooLate, err)
+		}
+		ev, err := c.Wait(t.Context(), "/m/*", 1001)
+		assert.Equal(t, []any{int64(3001), nil}, []any{ev.Rev, err})
+	})
+}
+
+// A client with OneCluster writes to a cluster of the same root, however many it has missed.
+func TestOneClusterFollowsItsRoot(t *testing.T) {
+	nodeOf := func(root, id string, first int64) func(*fakeMember) {
+		files := map[string]string{ctl.ID: id, ctl.Origin: "MISSED 1", ctl.Begun: root + " " + id + " 1 serving"}
+		return func(a *fakeMember) {
+			nodeOfClusterID(id, first+100, "")(a)
+			others := a.answer
+			a.answer = func(q *proto.Request) []*proto.Response {
+				if value, ok := files[q.GetPath()]; ok {
+					return []*proto.Response{eventFor(q, 3, "", value, first)}
+				}
+				return others(q)
+			}
+		}
+	}
+	for _, root := range []string{"ROOT", "FOREIGN"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a:1")
+			w.do("a:1", nodeOf("ROOT", "A", 1000))
+			cfg := w.config()
+			cfg.OneCluster = true
+			c := w.client(cfg, "a:1")
+			defer c.Close()
+			synctest.Wait()
+			w.do("a:1", nodeOf(root, "D", 5000))
+			w.cut("a:1")
+			synctest.Wait()
+			_, err := c.Set(t.Context(), "/m/a", Clobber, nil)
+			assert.Equal(t, root == "ROOT", err == nil, root, err)
+		})
+	}
+}
+
 // All nodes refuse such a watch, so the client asks no other one.
 func TestWatchOfAllFilesEndsAtRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -44,10 +44,11 @@ func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sig
 	if err := cmp.Or(api.CheckKnownRev(rq.cfg.Store.View(), path, newer), rq.checkReached(rq.ctx, newer)); err != nil {
 		return sight.View{}, err
 	}
+	isUndone := api.CheckSeen(rq.cfg.Store.View(), newer) != nil // then an older value is news, too
 	var rev int64
 	v, err := rq.awaitVisible(path, path, wait, func(v sight.View) bool {
 		_, rev = v.Stat(path)
-		return rev > newer || rev == store.Dir || rev == store.Missing && newer > 0
+		return rev > newer || isUndone || rev == store.Dir || rev == store.Missing && newer > 0
 	})
 	if err == nil && rev == store.Dir {
 		err = newError(http.StatusConflict, proto.Response_ISDIR,

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -61,4 +62,19 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 	assert.T(t, strings.Count(log, `"path"`) == 2 && strings.Contains(log, `"floor":101`), log)
 	first, err := open(t, url, "?last=150").next()
 	assert.Equal(t, []any{"reset", nil}, []any{first.kind, err})
+}
+
+// A recovery from an old disk counts as lossless, and has dropped the value that a client knows.
+func TestNewerReturnsValueThatWentBack(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/a", "older")
+	w.seqn = 200
+	w.set(ctl.ID, "B")
+	w.set(ctl.Lost, "120 200")
+	w.set(ctl.Continues, "A 120 B 200")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+
+	begun := time.Now()
+	assert.Equal(t, "older", body(t, get(t, url+"/v1/files/a?newer=150&wait=55")))
+	assert.T(t, time.Since(begun) < 55*time.Second, "the read has waited until its time was over")
 }

@@ -5,11 +5,13 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -126,7 +128,8 @@ func (e *env) reportSettings(t *journal.Tree) {
 func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	var own []store.File
 	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
-		if l.isInherited(f.Path) {
+		isHistory := t.Files[ctl.ID].Rev > 0 && slices.Contains(lineage.HistoryFiles, f.Path) // of no use without an id
+		if isHistory || l.isInherited(f.Path) {
 			own = append(own, f)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
@@ -174,13 +175,19 @@ func (v *view) keptAllSince(rev, floor int64) (bool, error) {
 		return false, nil
 	}
 
-	continues, err := v.file(ctl.Continues)
-	chain := ctl.ParseContinues(continues.Value, string(id.Value))
-	if err != nil || len(chain) == 0 {
-		return false, err
-	}
-	lost, err := v.file(ctl.Lost)
-	return err == nil && ctl.ParseLost(lost.Value).LatestBelow(chain[0].First) < rev, err
+	h, err := v.history(lineage.HistoryFiles...)
+	return err == nil && h.MayWatchFrom(rev), err
+}
+
+// history returns what some files say about earlier clusters.
+func (v *view) history(paths ...string) (lineage.History, error) {
+	return lineage.ReadHistory(paths, func(path string) ([]byte, int64, error) {
+		f, err := v.file(path)
+		if errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+			return nil, 0, nil
+		}
+		return f.Value, f.Rev, err
+	})
 }
 
 // changesByKeys returns all changes of a watch from a revision on, if the present keys prove what

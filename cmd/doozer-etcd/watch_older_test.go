@@ -104,7 +104,7 @@ func TestWhichRevisionsClusterHasKept(t *testing.T) {
 	t.Parallel()
 	recovered := func(lost, continues string) []store.File {
 		return []store.File{
-			fileAt(5001, ctl.ID, "C"), fileAt(5002, ctl.Origin, "B 4500"),
+			fileAt(5001, ctl.ID, "C"), fileAt(1000, ctl.Name, "local"), fileAt(5002, ctl.Origin, "B 4500"),
 			fileAt(5003, ctl.Lost, lost), fileAt(5004, ctl.Continues, continues),
 		}
 	}
@@ -127,6 +127,20 @@ func TestWhichRevisionsClusterHasKept(t *testing.T) {
 		w, _ := watchWithoutHistory(t, c.files...)
 		kept, err := w.latest(w.ctx).keptAllSince(c.rev, c.floor)
 		assert.Equal(t, []any{c.kept, nil}, []any{kept, err}, name)
+	}
+}
+
+// A recovery from an old disk counts as lossless. A client that continues after a dropped change
+// has to read the keys again.
+func TestWatchEndsAfterUndoneChange(t *testing.T) {
+	t.Parallel()
+	w, _ := watchWithoutHistory(t, fileAt(5001, ctl.ID, "B"), fileAt(5002, ctl.Lost, "4500 5000"),
+		fileAt(5003, ctl.Continues, "A 4500 B 5000"), fileAt(4000, keyDir("/etcd").path("/barrier"), ""))
+	w.feed = newFeed(w.keyStore, newFeedMemory(maxFeedBytes))
+	defer w.feed.stopUnused()
+	for start, want := range map[int64]int64{4001: 0, 4501: 0, 4502: 5001, 5001: 0} {
+		_, compacted, err := w.begin(start)
+		assert.Equal(t, []any{want, nil}, []any{compacted, err}, start)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 const (
@@ -150,13 +151,25 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 }
 
 // begin returns the present state. From then on the feed has all changes. For a watch that starts
-// in the past, it also returns the revision of the latest Compact.
+// in the past, it also returns the revision of the latest Compact. If the client has seen a change
+// that the cluster has lost, all before the latest recovery counts as compacted.
 func (ws *watchStream) begin(start int64) (is client.State, compacted int64, err error) {
 	if err := ws.feed.awaitRun(ws.ctx); err != nil {
 		return is, 0, err
 	}
 	v := ws.latest(ws.ctx)
-	if is, err = v.state(); err == nil && start > 0 && start <= is.Changed {
+	is, err = v.state()
+	if err != nil || start <= 0 || start == is.Changed+1 {
+		return is, 0, err
+	}
+
+	// etcd's clients learn only revisions of changes. So one that continues after a dropped revision
+	// has seen a change that was undone, even if the recovery counts as lossless.
+	h, err := v.history(ctl.Lost)
+	if err != nil || h.RecoveryHasLost(start-1) {
+		return is, h.FirstWatchable(true), err
+	}
+	if start <= is.Changed {
 		compacted, err = v.compactedRev()
 	}
 	return is, compacted, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 )
 
 // durableFiles match the files in which backups report the revision up to which everything is on
@@ -36,8 +37,9 @@ file in which the backup reports that, and the revision that it reports.
 - If no backup has reported, it waits for the first report: 10 seconds, or for
   the time of -t. A backup that was just started needs a moment.
 - Exit status 22: no backup reports anything.
-- After a restore, a revision of the old cluster counts as durable if it was
-  saved. Exit status 4: it was lost.
+- After a recovery or a restore, a revision of an earlier cluster counts as
+  durable if it was kept. Exit status 4: it was lost, or no record reaches back
+  so far.
 `,
 	run:      waitDurable,
 	complete: byPosition(oneOf(), treePath),
@@ -50,16 +52,7 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 	}
 
 	glob := argOr(args, 1, durableFiles)
-	id, _, err := inv.client.Get(ctx, ctl.ID, client.Local())
-	if err != nil {
-		return err
-	}
-
 	report, err := inv.untilDurable(ctx, glob, *want)
-	for errors.Is(err, client.ErrOtherCluster) && inv.isRestored(ctx, &id) { // the backup may have had that revision
-		report, err = inv.untilDurable(ctx, glob, *want)
-	}
-
 	if err != nil {
 		return err
 	}
@@ -67,47 +60,59 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 	return inv.printLine(entry{Path: report.Path, Rev: &rev}, "%s %d", report.Path, rev)
 }
 
-// isRestored reports whether the present cluster has the files of the one with that id. If so, it
-// replaces id by that of the present one. The backups of any other cluster say nothing about the
-// revision.
-func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
-	for _, path := range originFiles {
-		origin, _, err := inv.client.Get(ctx, path, client.Local())
-		if err != nil || !strings.HasPrefix(string(origin), string(*id)+" ") {
-			continue
+// untilDurable waits until a backup has revision want, and returns the file that says so. It
+// follows recoveries and restores. The backups of any other cluster say nothing about the revision.
+func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64) (client.File, error) {
+	var before lineage.Place
+	var moved error // why the wait at that place has ended
+	for {
+		now, h, err := inv.readHistory(ctx)
+		switch {
+		case err != nil:
+			return client.File{}, err
+		case moved != nil && !h.Succeeds(before):
+			return client.File{}, moved
+		case h.FateOf(want) == lineage.Lost:
+			return client.File{}, lostError(want)
+		case h.FateOf(want) == lineage.Unknown:
+			return client.File{}, fmt.Errorf("%w: revision %d may be lost: this cluster has no record of it",
+				client.ErrTooLate, want)
 		}
-		*id, _, err = inv.client.Get(ctx, ctl.ID, client.Local())
-		return err == nil
+
+		report, err := inv.awaitReport(ctx, glob, now, want)
+		if !errors.Is(err, client.ErrOtherCluster) {
+			return report, err
+		}
+		before, moved = h.Place(now), err
 	}
-	return false
 }
 
-// originFiles name earlier clusters, each with its last revision that was saved. The first start
-// from a restored journal is a recovery, which replaces Origin. Restored still names the restore.
-var originFiles = []string{ctl.Origin, ctl.Restored}
-
-// untilDurable waits until a backup has revision want, and returns the file that says so.
-func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64) (report client.File, err error) {
-	now, err := inv.presentRev(ctx)
-	if err != nil {
-		return report, err
+// readHistory returns the present revision, and what its tree says about earlier clusters.
+func (inv *invocation) readHistory(ctx context.Context) (now int64, h lineage.History, err error) {
+	for {
+		now, err = inv.presentRev(ctx)
+		if err != nil || now == 0 {
+			return now, h, err
+		}
+		h, err = lineage.ReadHistory(lineage.HistoryFiles, func(path string) ([]byte, int64, error) {
+			value, rev, err := inv.client.Get(ctx, path, client.At(now))
+			if errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+				return nil, 0, nil
+			}
+			return value, rev, err
+		})
+		if !errors.Is(err, client.ErrOtherCluster) {
+			return now, h, err
+		}
 	}
+}
+
+// awaitReport is untilDurable within the cluster that is at revision now.
+func (inv *invocation) awaitReport(ctx context.Context, glob string, now, want int64) (report client.File, err error) {
 	isEnough := func(value string) bool { return parseReport(value) >= want }
 
 	reported := false
 	if now > 0 {
-		for _, path := range originFiles {
-			origin, begun, err := inv.client.Get(ctx, path, client.At(now))
-			if path == ctl.Restored && errors.Is(err, client.ErrPermission) {
-				continue // nodes of older releases hide it from users
-			}
-			if err != nil {
-				return report, err
-			}
-			if isLost(string(origin), begun, want) {
-				return report, lostError(want)
-			}
-		}
 		for f, err := range inv.client.Walk(ctx, glob, client.At(now)) {
 			if err != nil || isEnough(string(f.Value)) {
 				return f, err
@@ -149,10 +154,6 @@ func parseReport(value string) int64 {
 	return rev
 }
 
-// bootRevs is the highest number of revisions that a restored cluster uses before it writes
-// ctl.Origin. The original cluster ended much further below.
-const bootRevs = 16
-
 // lostError is the error for a revision that is above what was saved of a cluster that died, and
 // below where the one that was made from it begins.
 type lostError int64
@@ -162,14 +163,3 @@ func (e lostError) Error() string {
 }
 
 func (e lostError) Unwrap() error { return client.ErrTooLate }
-
-// isLost reports whether a revision was lost. origin is the value of ctl.Origin, and begun its
-// revision.
-func isLost(origin string, begun, rev int64) bool {
-	var id string
-	var saved int64
-	if n, _ := fmt.Sscan(origin, &id, &saved); n < 2 {
-		return false // it was not restored
-	}
-	return rev > saved && rev < begun-bootRevs
-}

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,29 +11,42 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
 
-// Lost is what the dead cluster had beyond what was saved of it, and nothing else.
-func TestIsLost(t *testing.T) {
-	for _, c := range []struct {
-		origin     string
-		begun, rev int64
-		lost       bool
+// A revision stays lost however many recoveries follow, and one without a record is not confirmed.
+func TestWaitDurableAfterRecoveries(t *testing.T) {
+	st, err := store.Restore(store.Config{}, 9e6, 9e6, slices.Values([]store.File{
+		{Path: ctl.Backups + "/a", Value: []byte("9000000"), Rev: 9e6},
+		{Path: ctl.ID, Value: []byte("C"), Rev: 7e6 + 1},
+		{Path: ctl.Name, Value: []byte("local"), Rev: 3e6},
+		{Path: ctl.Origin, Value: []byte("B 6000000"), Rev: 7e6 + 2},
+		{Path: ctl.Lost, Value: []byte("4000000 5000000\n6000000 7000000"), Rev: 7e6 + 3},
+	}))
+	assert.Equal(t, nil, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	_, end, err := fakenode.ServeAt(l, server.Config{Store: st})
+	assert.Equal(t, nil, err)
+	defer end()
+
+	for rev, want := range map[string]struct {
+		status int
+		says   string
 	}{
-		{"ID 500", 1_000_000_507, 499, false},
-		{"ID 500", 1_000_000_507, 500, false},
-		{"ID 500", 1_000_000_507, 501, true},
-		{"ID 500", 1_000_000_507, 40_000_000, true},
-		{"ID 500", 1_000_000_507, 1_000_000_500, false}, // the revision of all restored files
-		{"ID 500", 1_000_000_507, 1_000_000_508, false},
-		{"ID 500", 1_000_000_507, 2_000_000_000, false},
-		{"ID 0", 1_000_000_007, 1, true},
-		{"", 0, 501, false}, // it was not restored
-		{"ID", 1_000_000_507, 501, false},
-		{"ID x", 1_000_000_507, 501, false},
+		"2000000": {4, "has no record"},
+		"4000000": {0, "/ctl/backup/a"},
+		"4000001": {4, "was lost"},
+		"5500000": {0, "/ctl/backup/a"},
+		"6000001": {4, "was lost"},
 	} {
-		assert.Equal(t, c.lost, isLost(c.origin, c.begun, c.rev), c)
+		var out strings.Builder
+		status := run([]string{"-a", l.Addr().String(), "-t", "60", "wait-durable", rev}, nil, &out, &out)
+		assert.Equal(t, want.status, status, rev, out.String())
+		assert.T(t, strings.Contains(out.String(), want.says), rev, out.String())
 	}
 }
 

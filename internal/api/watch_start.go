@@ -6,25 +6,14 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
-// This file says which recoveries a watch may cross. The history of a recovered cluster can have
-// changes of the clusters before it, so the store alone would allow too much.
-//
-// A client that watches from revision r has built its state from all changes before r. A recovery
-// keeps the changes up to some revision, and drops the later ones. The client's state stays right
-// if it has seen no dropped change, and if the recovery changes none of its files without an event.
-// So a watch crosses a recovery only if both of these hold:
-//
-//   - The recovery is a ctl.Lossless one. Then clients have seen durable changes only, and it has
-//     kept these. r may be a dropped revision: the client knows only its number.
-//   - The glob matches no status file. Clients see their changes before they are durable, and a
-//     recovery replaces the files of the nodes without events.
-//
-// No watch crosses a restore: a restored cluster has no earlier history, and none of these files.
+// This file refuses the watches that may not cross a recovery, as package lineage decides. The
+// history of a recovered cluster can have changes of the clusters before it, so the store alone
+// would allow too much.
 
 // RecoveryError says that a watch cannot cross a recovery. It matches store.ErrTooLate.
 type RecoveryError struct {
@@ -49,7 +38,7 @@ func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
 // WatchUntil is Watch for a client that wants no change after a revision. If no recovery lies
 // between the two revisions, it crosses none.
 func WatchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
-	if lost := past.LostIn(st.View()); !lost.Has(until) && lost.LatestBelow(min(until, store.MaxRev)+1) < from {
+	if lineage.HistoryOf(st.View()).IsOneCluster(from, until) {
 		return watchHistory(st, g, from, until)
 	}
 	return Watch(st, g, from)
@@ -90,23 +79,10 @@ func checkCrossing(v store.View, g store.Glob, from int64) error {
 	if _, recovered := v.Get(ctl.Lost); recovered <= 0 || from == 0 || from > recovered {
 		return nil // as almost always
 	}
-	if first := firstWatchable(v, g.MatchesStatusFiles()); from < first {
+	if first := lineage.HistoryOf(v).FirstWatchable(g.MatchesStatusFiles()); from < first {
 		return &RecoveryError{first}
 	}
 	return nil
-}
-
-// firstWatchable returns the revision after the latest recovery that a watch may not cross, or 1.
-func firstWatchable(v store.View, hasStatusFiles bool) int64 {
-	limit := int64(store.MaxRev)
-	if !hasStatusFiles {
-		id, _ := v.Get(ctl.ID)
-		text, _ := v.Get(ctl.Continues)
-		if chain := ctl.ParseContinues(text, string(id)); len(chain) > 0 {
-			limit = chain[0].First
-		}
-	}
-	return past.LostIn(v).LatestBelow(limit) + 1
 }
 
 // CheckKnownRev returns a *RecoveryError if a client that waits for a file to be newer than a
@@ -114,18 +90,20 @@ func firstWatchable(v store.View, hasStatusFiles bool) int64 {
 // so a revision that was kept is good after any recovery.
 func CheckKnownRev(v store.View, path string, rev int64) error {
 	g, err := store.CompileGlob(path)
-	if err != nil || !past.LostIn(v).Has(rev) {
+	if err != nil || CheckSeen(v, rev) == nil {
 		return nil // no file has a bad path, as the read will say
 	}
 	return checkCrossing(v, g, rev)
 }
 
 // CheckSeen returns a *RecoveryError if a recovery has dropped a revision whose changes a client
-// says it has received. Even a lossless one can have, after a ctl.DurableOffNow that reached no
-// disk: only the client knows that then.
+// says it has received. Even a lossless one can have: see lineage.History.DroppedBy.
 func CheckSeen(v store.View, rev int64) error {
-	if rev > 0 && past.LostIn(v).Has(rev) {
-		return &RecoveryError{firstWatchable(v, true)}
+	if _, recovered := v.Get(ctl.Lost); rev <= 0 || rev > recovered {
+		return nil // as almost always
+	}
+	if h := lineage.HistoryOf(v); h.RecoveryHasLost(rev) {
+		return &RecoveryError{h.FirstWatchable(true)}
 	}
 	return nil
 }
@@ -134,7 +112,7 @@ func CheckSeen(v store.View, rev int64) error {
 // v is the present state. The log is of the files that match g and do not match except.
 func TrimLog(v store.View, g, except store.Glob, log store.Log) store.Log {
 	_, withoutCtl := except.Below(ctl.Dir)
-	log.First = max(log.First, firstWatchable(v, !withoutCtl && g.MatchesStatusFiles()))
+	log.First = max(log.First, lineage.HistoryOf(v).FirstWatchable(!withoutCtl && g.MatchesStatusFiles()))
 	log.Events = slices.DeleteFunc(log.Events, func(ev store.Event) bool { return ev.Seqn < log.First })
 	if log.Next < log.First {
 		log.Next = 0

@@ -15,6 +15,9 @@ type Lossless struct {
 	First int64  // its own revisions are above this
 }
 
+// HasDropped reports whether a revision lies between the two clusters.
+func (r Lossless) HasDropped(rev int64) bool { return rev > r.Last && rev <= r.First }
+
 // ParseContinues returns the lossless recoveries that lead to a cluster, the oldest first. text is
 // the content of Continues.
 //

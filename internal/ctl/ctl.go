@@ -106,6 +106,10 @@ const (
 	// Claimed stops a cluster of one until an operator decides: see Claim.
 	Claimed = Recovery + "/claimed"
 
+	// Inherited says which revisions the latest restore has kept: see Inheritance. Recoveries keep
+	// this file.
+	Inherited = Recovery + "/inherited"
+
 	// Last is the latest recovery, as JSON: when it happened, its sources, and the last revision
 	// that was recovered.
 	Last = Recovery + "/last"
@@ -139,6 +143,7 @@ func FormatDurable(on bool) []byte {
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
 		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended, Line, Digest, Claimed,
+		Inherited,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

@@ -50,6 +50,15 @@ func (l LostRevs) With(after, before int64) LostRevs {
 	return l[max(0, len(l)-MaxLost):]
 }
 
+// CompleteFrom returns the revision from which on l has all lost revisions. It is 0 unless With may
+// have dropped ranges.
+func (l LostRevs) CompleteFrom() int64 {
+	if len(l) < MaxLost {
+		return 0
+	}
+	return l[0].after
+}
+
 // Has reports whether a revision is lost.
 func (l LostRevs) Has(rev int64) bool { return l.LastKept(rev) != rev }
 

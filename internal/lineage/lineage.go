@@ -1,5 +1,9 @@
-// Package lineage says whether one cluster continues another. Nodes, journals and backups all ask
-// it, so they agree.
+// Package lineage answers the questions about earlier clusters. Nodes, journals, backups and
+// clients all ask it, so they agree. Package ctl knows the text of the files that have the facts.
+//
+//   - Does this cluster descend from that one? See Cluster.Continues and History.Succeeds.
+//   - Was this revision lost? See History.FateOf.
+//   - May a watch continue from it? See History.FirstWatchable.
 //
 // Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
 // before. All these clusters have the same root: the id of the first one. So a program can miss any

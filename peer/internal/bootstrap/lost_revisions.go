@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
@@ -15,8 +16,8 @@ func hasAllWrites(v store.View) bool {
 	if !canBeRecovered(v) || recovery.StateOf(v).Fast { // while recovery is off, no write waits for a disk
 		return false
 	}
-	text, _ := v.Get(ctl.Continues)
-	return recovery.IsRecorded(v) || len(ctl.ParseContinues(text, recovery.ClusterOf(v))) > 0
+	h := lineage.HistoryOf(v)
+	return recovery.IsRecorded(v) || h.HasAllWritesOf(lineage.Place{ID: h.From})
 }
 
 // isDoubtfulRecovery reports whether a tree is of an interrupted recovery that has neither all

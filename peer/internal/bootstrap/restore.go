@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
@@ -51,7 +53,7 @@ func (cfg *Config) CheckRestore(alpha int64) error {
 // restoreCluster makes the tree of a new cluster with the files of cfg.Restore.
 func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, self founder) (*snapshot.State, error) {
 	r := cfg.Restore
-	st, root, count, err := r.buildTree(ctx, cfg.Limits)
+	st, source, count, err := r.buildTree(ctx, cfg.Limits)
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
@@ -68,13 +70,14 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	if settings.Users > 0 {
 		cfg.Log.Warn(ctl.OldUsersWarning, "users", settings.Users)
 	}
-	id := handshake.NewID()
+	id, root := handshake.NewID(), source.root()
 	members := []founder{self}
 	files := cfg.firstFiles(me, id, members)
 	fork := ctl.Fork{From: ctl.NoCluster, Last: r.FromRev, To: id, Kind: ctl.ForkRestored}
+	from := ctl.Source{Cluster: r.FromID, Rev: r.FromRev}
 	if handshake.ValidID(r.FromID) { // not every cluster had an id
 		fork.From = r.FromID
-		origin := ctl.FormatOrigin(ctl.Source{Cluster: r.FromID, Rev: r.FromRev})
+		origin := ctl.FormatOrigin(from)
 		files = append(files, store.File{Path: ctl.Origin, Value: origin})
 		if cfg.Recover != "" {
 			files = append(files, store.File{Path: ctl.Restored, Value: origin})
@@ -98,7 +101,12 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 		record := ctl.Founding{Root: root, Cluster: id, First: r.Rev + 1}
 		begun = []store.File{{Path: ctl.Begun, Value: ctl.FormatBegun(record)}}
 	}
-	return beginCluster(st, me, append(files, begun...), me.Clock.FoundingTime(0))
+	files = append(files, begun...)
+	if handshake.ValidID(r.FromID) {
+		kept := lineage.ParseHistory(source.get).Inheritance(from, source.oldest, r.Rev)
+		files = append(files, store.File{Path: ctl.Inherited, Value: ctl.FormatInherited(kept)})
+	}
+	return beginCluster(st, me, files, me.Clock.FoundingTime(0))
 }
 
 // digestOf identifies the restored files of a line of clusters. It leaves out the revisions, which
@@ -114,23 +122,20 @@ func digestOf(v store.View, root string) []byte {
 	return hex.AppendEncode(nil, sum.Sum(nil))
 }
 
-// buildTree builds a store from the files that belong to users, and counts them. root is the first
-// cluster from which theirs descends, if they name it.
+// buildTree builds a store from the files that belong to users, and counts them.
 func (r *Restore) buildTree(
 	ctx context.Context,
 	limits store.Config,
-) (st *store.Store, root string, count int, err error) {
+) (st *store.Store, source *sourceLineage, count int, err error) {
 	var failed error
+	source = &sourceLineage{files: make(map[string]store.File), oldest: r.FromRev}
 	st, err = store.Restore(limits, r.Rev, r.Rev, func(yield func(store.File) bool) {
 		ended := make(map[string]bool)
 		for f, err := range r.Files {
 			if failed = cmp.Or(err, ctx.Err()); failed != nil {
 				return
 			}
-			if f.Path == ctl.Begun {
-				record, _ := ctl.ParseBegun(f.Value)
-				root = record.Root
-			}
+			source.note(f)
 			if !isRestored(&f, ended) {
 				continue
 			}
@@ -141,7 +146,32 @@ func (r *Restore) buildTree(
 			count++
 		}
 	})
-	return st, root, count, cmp.Or(failed, err)
+	return st, source, count, cmp.Or(failed, err)
+}
+
+// sourceLineage collects what the files of a restore say about the past of their cluster.
+type sourceLineage struct {
+	files  map[string]store.File // those of lineage.HistoryFiles
+	oldest int64                 // the lowest revision of any file
+}
+
+func (s *sourceLineage) note(f store.File) {
+	if f.Rev > 0 {
+		s.oldest = min(s.oldest, f.Rev)
+	}
+	if slices.Contains(lineage.HistoryFiles, f.Path) {
+		s.files[f.Path] = store.File{Value: slices.Clone(f.Value), Rev: f.Rev}
+	}
+}
+
+func (s *sourceLineage) get(path string) ([]byte, int64) {
+	return s.files[path].Value, s.files[path].Rev
+}
+
+// root returns the first cluster from which the source descends, if it has a founding record.
+func (s *sourceLineage) root() string {
+	record, _ := ctl.ParseBegun(s.files[ctl.Begun].Value)
+	return record.Root
 }
 
 // isRestored reports whether f is restored. Most files under /ctl describe nodes and sessions that

@@ -78,7 +78,7 @@ func TestBootRestore(t *testing.T) {
 			{"/b", rev},
 			{"/ctl/cal/0", rev + 8},
 			{"/ctl/deleted/a/-", rev},
-			{"/ctl/format", rev + 10},
+			{"/ctl/format", rev + 11},
 			{"/ctl/gone/s", rev},
 			{"/ctl/gone/t", rev},
 			{"/ctl/id", rev + 7},
@@ -91,6 +91,7 @@ func TestBootRestore(t *testing.T) {
 			{"/ctl/node/reads", rev + 5},
 			{"/ctl/node/version", rev + 4},
 			{"/ctl/origin", rev + 9},
+			{"/ctl/recovery/inherited", rev + 10},
 			{"/ctlx/y", rev},
 		}, entries(t, v))
 		value, _ := v.Get("/a/x")
@@ -100,7 +101,7 @@ func TestBootRestore(t *testing.T) {
 		was, _ := v.Get(ctl.Origin)
 		assert.Equal(t, fmt.Sprintf("%s %d", from, rev-1), string(was))
 
-		assert.Equal(t, rev+10+512, v.Applied())
+		assert.Equal(t, rev+11+512, v.Applied())
 		assert.T(t, v.Applied() <= store.MaxRev)
 		assert.Equal(t, v.Applied(), o.Consensus.Applied)
 		assert.Equal(t, rev+1, o.Consensus.Configs[0].From)

@@ -1,0 +1,182 @@
+package lineage
+
+import (
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// History is what a tree says about the revisions of earlier clusters.
+type History struct {
+	Cluster
+
+	restoredFrom string         // the source of the latest restore, if recoveries have kept its name
+	isRestored   bool           // a restore lies behind this cluster, or hidden files leave that open
+	record       ctl.Founding   // of this cluster, or of an earlier one
+	base         int64          // the beginning of the latest new or restored cluster, or else a later revision
+	floor        int64          // a lower revision may be lost without a record
+	lost         ctl.LostRevs   // by recoveries and restores
+	recoveries   ctl.LostRevs   // the part of lost that follows the latest restore
+	lossless     []ctl.Lossless // the latest of these recoveries, as far as they were lossless in a row
+}
+
+// HistoryFiles are the paths of the files that ParseHistory reads.
+var HistoryFiles = slices.Concat(Files, []string{ctl.Name, ctl.Continues, ctl.Restored, ctl.Inherited})
+
+// bootRevs is the highest number of revisions that a restored cluster uses before it has written
+// its name and its origin. The original cluster ended much further below.
+const bootRevs = 16
+
+// ParseHistory is Parse for a History. get must read all files from one cluster. It can return a
+// file that a node hides as missing: then more revisions are Unknown.
+func ParseHistory(get func(path string) (value []byte, rev int64)) History {
+	h := History{Cluster: Parse(get)}
+	lost, _ := get(ctl.Lost)
+	continues, _ := get(ctl.Continues)
+	h.recoveries, h.lossless = ctl.ParseLost(lost), ctl.ParseContinues(continues, h.ID)
+
+	// Without a list of recoveries, only the step to this cluster is known. With it, all steps are
+	// known since the cluster that wrote the name, which was a new or a restored one.
+	sourceFile, began := ctl.Origin, h.Began
+	if h.Recovered {
+		sourceFile = ctl.Restored
+		if _, named := get(ctl.Name); named > 0 {
+			began = min(began, named)
+		}
+	}
+	text, _ := get(ctl.Inherited)
+	before, isExact := ctl.ParseInherited(text)
+	if !isExact { // there was no restore, or an older release has made it
+		before = ctl.Inheritance{Floor: began - bootRevs}
+		if origin, rev := get(sourceFile); rev > 0 {
+			before.Lost = before.Lost.With(ctl.ParseOrigin(origin).Rev, rev-bootRevs)
+		}
+	}
+
+	restored, _ := get(ctl.Restored)
+	h.restoredFrom, h.isRestored = ctl.ParseOrigin(restored).Cluster, len(before.Lost) > 0
+	begun, _ := get(ctl.Begun)
+	h.record, _ = ctl.ParseBegun(begun)
+	h.base = began - bootRevs
+	h.floor = max(before.Floor, h.recoveries.CompleteFrom())
+	h.lost = slices.Concat(before.Lost, h.recoveries)
+	return h
+}
+
+// ReadHistory is ParseHistory for a client, whose reads can fail. It calls read once for each of
+// the paths, and stops at the first error. Other files count as missing.
+func ReadHistory(paths []string, read func(path string) (value []byte, rev int64, err error)) (History, error) {
+	values, revs := make(map[string][]byte), make(map[string]int64)
+	for _, path := range paths {
+		value, rev, err := read(path)
+		if err != nil {
+			return History{}, err
+		}
+		values[path], revs[path] = value, rev
+	}
+	return ParseHistory(func(path string) ([]byte, int64) { return values[path], revs[path] }), nil
+}
+
+// HistoryOf returns the history of the cluster that has a tree.
+func HistoryOf(v store.View) History { return ParseHistory(v.Get) }
+
+// Fate is what has become of the changes at a revision.
+type Fate int
+
+// The fates of a revision.
+const (
+	Unknown Fate = iota // no record reaches back so far. That must never count as Kept
+	Kept                // the tree is a result of these changes, or the revision is still to come
+	Lost                // a recovery or a restore has dropped them
+)
+
+// FateOf returns the fate of a revision.
+func (h History) FateOf(rev int64) Fate {
+	switch {
+	case h.lost.Has(rev):
+		return Lost
+	case rev >= h.floor, rev <= 0:
+		return Kept
+	case rev < store.RevsPerSecond && !h.isRestored && h.recoveries.CompleteFrom() == 0:
+		return Kept // no clock gives such a revision: it stands for the beginning
+	}
+	return Unknown
+}
+
+// Inheritance returns the content of ctl.Inherited for a cluster that is restored from h's tree.
+// That tree shows the state source, and its oldest file has the revision oldest. The restored files
+// get the revision first.
+func (h History) Inheritance(source ctl.Source, oldest, first int64) ctl.Inheritance {
+	floor := source.Rev
+	switch { // doozer-backup of older releases leaves out the id, and all else but the founding record
+	case h.ID != "":
+		floor = h.floor
+	case h.record.Cluster == source.Cluster:
+		floor = h.record.First
+	case h.record.Cluster == "": // it has never recovered, and no file is older than a restore
+		floor = oldest
+	}
+	lost := h.lost.With(source.Rev, first)
+	return ctl.Inheritance{Floor: max(floor, lost.CompleteFrom()), Lost: lost}
+}
+
+// Succeeds reports whether h's cluster has recovered or restored the files of p's, directly or
+// through others. It is Continues for an observer that may not know the root.
+func (h History) Succeeds(p Place) bool {
+	return p.ID != "" && (h.From == p.ID || h.restoredFrom == p.ID || h.HasAllWritesOf(p)) || h.Continues(p)
+}
+
+// HasAllWritesOf reports whether only lossless recoveries lie between p's cluster and this one, and
+// p is below the first of them.
+func (h History) HasAllWritesOf(p Place) bool {
+	return slices.ContainsFunc(h.lossless, func(r ctl.Lossless) bool { return r.From == p.ID && p.Rev <= r.First })
+}
+
+// DroppedBy returns the lossless recovery that has dropped a revision. ok is false if there is none.
+//
+// If a client has seen a change at that revision, the recovery was not lossless after all: disks
+// have gone back, or a ctl.DurableOffNow has reached none. The nodes cannot know that.
+func (h History) DroppedBy(rev int64) (r ctl.Lossless, ok bool) {
+	i := slices.IndexFunc(h.lossless, func(r ctl.Lossless) bool { return r.HasDropped(rev) })
+	if i < 0 {
+		return r, false
+	}
+	return h.lossless[i], true
+}
+
+// FirstWatchable returns the revision after the latest recovery that a watch may not cross, or 1.
+//
+// A client that watches from revision r has built its state from all changes before r. A recovery
+// keeps the changes up to some revision, and drops the later ones. The client's state stays right
+// if it has seen no dropped change, and if the recovery changes none of its files without an event.
+// So a watch crosses a recovery only if both of these hold:
+//
+//   - The recovery is a ctl.Lossless one. Then clients have seen durable changes only, and it has
+//     kept these. r may be a dropped revision if the client knows only its number: see DroppedBy.
+//   - The watch has no status files. Clients see their changes before they are durable, and a
+//     recovery replaces the files of the nodes without events.
+//
+// Restores need no rule here, because a restored cluster has no earlier changes to send.
+func (h History) FirstWatchable(hasStatusFiles bool) int64 {
+	limit := int64(store.MaxRev)
+	if !hasStatusFiles && len(h.lossless) > 0 {
+		limit = h.lossless[0].First
+	}
+	return h.recoveries.LatestBelow(limit) + 1
+}
+
+// MayWatchFrom reports whether a watch without status files may continue from a revision, even if
+// no node has the changes since then. Only lossless recoveries may have followed.
+func (h History) MayWatchFrom(rev int64) bool {
+	return rev > h.Began || h.Recovered && rev >= max(h.FirstWatchable(false), h.base)
+}
+
+// RecoveryHasLost reports whether a recovery since the latest restore has dropped a revision. It
+// needs only ctl.Lost.
+func (h History) RecoveryHasLost(rev int64) bool { return h.recoveries.Has(rev) }
+
+// IsOneCluster reports whether no recovery lies between two revisions.
+func (h History) IsOneCluster(from, until int64) bool {
+	return !h.recoveries.Has(until) && h.recoveries.LatestBelow(min(until, store.MaxRev)+1) < from
+}

@@ -48,12 +48,26 @@
 //   - The whole trees of all nodes are equal, with sessions that were renewed during all faults. The
 //     journals and the backup have that tree, too, and no renewal (renewals.go).
 //   - No node has found a wrong digest when it started from its journal (restart.go).
+//   - In a random scenario, no node has asked for a person or reported a conflict (reports.go).
 //
 // Other checks are steps. They are about the times of changes (times.go), watches from an old
 // revision, lifetimes, and progress (progress.go): once a majority of the journals works, the
 // cluster serves. Once all faults have ended, each node serves, each slot has a member, and each
 // journal and the backup follow. Only the service manager helps with that: it starts a program
 // again that has failed. checks_test.go shows that the checks fail when they should.
+//
+// # Incidents
+//
+// TestRandomIncidents draws what people do outside of the assumptions (schedule_incidents.go):
+// restores, old, copied and emptied disks, flipped bits, and the commands -follow and -force-quorum
+// (commands.go). Data may be lost then, so the load is a ledger of durable writes (ledger.go), and
+// each incident says at which nodes and times it allows a loss or a second cluster. The checks are:
+//
+//   - All nodes have each other write, and the revisions of the writes rise.
+//   - A node that cannot follow waits for a person, and the cluster reports the conflict.
+//   - Once a loss can be known, no status says that no write is missing.
+//   - A disk that had the last copy of a write still has it in the end (disks.go).
+//   - After the commands the cluster is whole, and the conflict has ended.
 //
 // # What is not modeled
 //

@@ -22,6 +22,10 @@ type host struct {
 	net   *memnet.Host
 	disk  *memdisk.Disk
 
+	// Only steps use these.
+	saved memdisk.Image // see saveDisk
+	held  []string      // see noteHeldFiles
+
 	mu      sync.Mutex
 	enabled bool     // the service is to run
 	service *process // the latest one
@@ -98,6 +102,13 @@ func (h *host) writerProblem() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.monitor.ExplainWait("")
+}
+
+// isEnabled reports whether the service is to run.
+func (h *host) isEnabled() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.enabled
 }
 
 // disable keeps the service from starting again, and returns its latest process.

@@ -14,6 +14,7 @@ import (
 // The hosts are named by letters. Those of nodes with journals are the first ones of the alphabet.
 const (
 	journalHosts = "abcdefg"
+	otherHost    = "p"  // of a practice restore or a copied machine; it is in no -a
 	clientHosts  = "uv" // of clients that faults can cut off; the other clients reach every host
 	followerHost = "y"  // of a node without a journal
 	backupHost   = "z"
@@ -32,6 +33,7 @@ type layout struct {
 	shortTimeout   bool // -timeout is shorter than many faults, and not a minute
 	shortHistory   bool // it holds some seconds of the load
 	smallRetention bool // the history and the files of journals are small, so they are replaced during a run
+	ledger         bool // the load is the ledger, as incidents need it
 
 	distances
 	clockRates []int64 // of the monotonic clocks of withNodes, in percent; nil: all are right
@@ -55,7 +57,9 @@ func (l layout) servers() string { return l.withNodes() + backupHost }
 func ipOf(name rune) string { return fmt.Sprint("10.0.0.", 101+name-'a') }
 
 // addrOf returns the address of the node on a host.
-func addrOf(name rune) string { return ipOf(name) + ":8046" }
+func addrOf(name rune) string { return ipOf(name) + nodePort }
+
+const nodePort = ":8046"
 
 // seeds returns the addresses in -a.
 func (l layout) seeds() (addrs []string) {

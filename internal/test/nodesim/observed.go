@@ -42,6 +42,9 @@ func (w *world) collect() error {
 	}
 	w.load.stop()
 	w.load.running.Wait()
+	if w.layout.ledger {
+		return w.closeLedger()
+	}
 	w.takeOps()
 	w.seen.fast, w.seen.grants, w.seen.heads = w.modes.wasFast(), w.load.grants.Take(), w.load.heads.Take()
 

@@ -15,9 +15,10 @@ import (
 // process is a program on a host. It reaches other programs only through net and disk. So when
 // these are taken away, the program has ended for all others, although its goroutines still run.
 type process struct {
-	net  *memnet.Process
-	disk *memdisk.Process
-	log  *slog.Logger
+	net       *memnet.Process
+	disk      *memdisk.Process
+	log       *slog.Logger
+	addresses *addresses
 
 	ctx  context.Context // has net and disk, and ends with SIGTERM
 	stop context.CancelFunc
@@ -27,7 +28,7 @@ type process struct {
 
 // newProcess starts a process on a host. The caller holds h.mu.
 func (h *host) newProcess(program string) *process {
-	p := &process{net: h.net.Start(), disk: h.disk.Start()}
+	p := &process{net: h.net.Start(), disk: h.disk.Start(), addresses: &h.world.addresses}
 	p.life, p.end = context.WithCancel(fsenv.With(netenv.With(context.Background(), p.net), p.disk))
 	p.ctx, p.stop = context.WithCancel(p.life)
 	p.log = h.world.log.of(fmt.Sprintf("%c/%s", h.name, program), p.life)
@@ -61,5 +62,5 @@ func (p *process) setPaused(paused bool) {
 
 // dial is the DialContext for the clients of a process.
 func (p *process) dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	return p.net.Dial(ctx, addr)
+	return p.net.Dial(ctx, p.addresses.current(addr))
 }

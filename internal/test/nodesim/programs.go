@@ -13,12 +13,24 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// runNode is runNode of cmd/doozerd, without the page, DNS and the service manager.
-func (h *host) runNode(p *process) error {
+// nodeConfig returns the present settings of the node on a host.
+func (h *host) nodeConfig() peer.Config {
 	cfg := h.world.layout.nodeConfig(h.name)
+	h.world.addresses.updateConfig(&cfg)
+	return cfg
+}
+
+// runNode is the service doozerd.
+func (h *host) runNode(p *process) error {
+	cfg := h.nodeConfig()
 	h.useRestore(&cfg)
+	return h.runNodeWith(p, cfg)
+}
+
+// runNodeWith is runNode of cmd/doozerd, without the page, DNS and the service manager.
+func (h *host) runNodeWith(p *process, cfg peer.Config) error {
 	cfg.Log = p.log
-	cfg.Waiting = func(whom string) { h.setProblem(p, "waits for "+whom) }
+	cfg.Waiting = func(whom string) { h.noteWait(p, whom) }
 	cfg.Ready = func(peer.Started) { h.setProblem(p, "") }
 	if cfg.Recover == "" {
 		return peer.Run(p.ctx, cfg)

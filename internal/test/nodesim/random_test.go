@@ -65,3 +65,27 @@ func TestFixedSeeds(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRandom(t, seed) })
 	}
 }
+
+// runIncident runs the incident of a seed.
+func runIncident(t *testing.T, seed uint64) {
+	s := drawIncident(seed)
+	if o := runLogged(t, s, seed); o.failure != nil {
+		o.failure = fmt.Errorf("%s: %w", incidentOf(seed).name, o.failure)
+		t.Fatal(describe(s, seed, o))
+	}
+}
+
+// No node gives up durable data unless a person says so, whatever that person has done before.
+func TestRandomIncidents(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it tries fresh seeds")
+	}
+	modeltest.Run(t, 0, runIncident)
+}
+
+// The same, with one incident of each kind.
+func TestFixedIncidents(t *testing.T) {
+	for seed := range uint64(len(incidents)) {
+		t.Run(incidentOf(seed).name, func(t *testing.T) { runIncident(t, seed) })
+	}
+}

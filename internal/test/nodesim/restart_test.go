@@ -147,7 +147,7 @@ func TestJournalFromBeforeRestore(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {
 		time.Sleep(time.Until(firstDay))
 		s := on(three, seconds(1), cutPower.on("abc"), restoreJournal.on("a"), start.on("a"), expectServing.on("a"),
-			start.on("bc"), expectServing.on("bc"))
+			start.on("c"), expectDecision.on("c"), settleFor.on("a"), expectServing.on("c"))
 		w := newWorld(s, 0)
 		defer w.close()
 		assert.Equal(t, nil, w.begin())

@@ -70,7 +70,7 @@ func (d *draft) drawRound() {
 	}
 	d.add(heal.on(l.servers()), expectServing.on(l.withJournals()), awaitChange.on(""), expectWhole.on(""))
 
-	d.add(readPast.on(l.withNodes()), readDropped.on(l.withJournals()), expectTimes.on(l.withNodes()))
+	d.add(expectNoAlarm.on(""), readPast.on(l.withNodes()), readDropped.on(l.withJournals()), expectTimes.on(l.withNodes()))
 	// A history survives as far as the journals have it, and can be read.
 	if !fast && !l.smallRetention && !has(d.steps[d.roundBegins:], failReads, fillDisk, shrinkDisk) {
 		d.add(expectWatch.on(""))
@@ -89,7 +89,7 @@ func (d *draft) drawUnaimed() {
 		d.add(d.drawChange())
 	}
 	oneOf(d, d.drawStorm, d.drawStorm, d.drawStorm, d.drawStorm, d.drawOutages, d.drawOutages, d.drawRestarts,
-		d.drawRestarts, d.drawStall, d.drawLargeTree)()
+		d.drawRestarts, d.drawStall, d.drawLargeTree, d.drawMoves)()
 }
 
 // drawChange returns a change of the members or of the mode, which the caller has to add.
@@ -163,7 +163,7 @@ func (d *draft) drawFault() {
 	switch {
 	case s.action == exchangeDisks && len(s.hosts) < 2:
 	case l.founderAlone && (s.action == emptyDisk || s.action == exchangeDisks):
-		// A node without -a can only begin a new cluster if its journal knows no members.
+		// A node without -a begins a new cluster if its journal knows no members: see drawEmptyFounder.
 	case s.action != emptyDisk:
 		d.add(s)
 	case d.spareJournals > 0:
@@ -205,6 +205,26 @@ func (d *draft) drawRestarts() {
 		}
 		d.add(sleep(d.upTo(3 * time.Second)))
 	}
+}
+
+// drawMoves gives new addresses to some or all nodes with journals, at once or one after the other.
+func (d *draft) drawMoves() {
+	l := d.layout
+	moved := d.some(l.withJournals(), oneOf(d, 1, 2, len(journalHosts)))
+	if l.founderAlone { // it could find no node, and no node could find it
+		moved = without(moved, "a")
+	}
+	rolling := d.oneIn(2)
+	for _, name := range moved {
+		d.add(moveHost.on(string(name)))
+		if rolling {
+			d.drawStarts(string(name))
+		}
+	}
+	if l.follower { // it needs the new settings
+		d.add(kill.on(followerHost))
+	}
+	d.drawStarts(moved)
 }
 
 // drawStall lets one journal lag, or all of them, while the nodes run.

@@ -12,6 +12,7 @@ func TestDrawIsPure(t *testing.T) {
 	for seed := range uint64(100) {
 		assert.Equal(t, draw(seed), draw(seed), seed)
 		assert.NotEqual(t, draw(seed), draw(seed+1), seed)
+		assert.Equal(t, drawIncident(seed), drawIncident(seed), seed)
 	}
 }
 
@@ -27,7 +28,7 @@ func TestDrawHasAllActions(t *testing.T) {
 		killJournal, pauseJournal, fillDisk, shrinkDisk, slowDisk, breakDisk, failReads, setClock,
 		addSlot, removeMember, replaceMember, deleteJournals,
 		expectServing, expectWhole, expectList, expectQuota, expectTimes, expectWatch, expectExpired,
-		readPast, readDropped, useFastMode, useDurableMode, expectNoStale,
+		readPast, readDropped, useFastMode, useDurableMode, expectNoStale, moveHost,
 		awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding,
 	} {
 		assert.Tf(t, has(all, a), "no scenario has %q; want some", a)

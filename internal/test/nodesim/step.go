@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/consistency"
 	"github.com/ha/doozer/internal/test/kit/memdisk"
 )
 
@@ -79,11 +80,12 @@ const (
 
 // Faults of the network.
 const (
-	isolate     action = "isolate"     // these hosts reach each other, and no other server
-	mute        action = "mute"        // the same, but they still receive
-	cutLink     action = "cut between" // two hosts
-	slowNetwork action = "delay"       // each packet, by a time
-	reconnect   action = "reconnect"   // ends all cuts
+	isolate     action = "isolate"               // these hosts reach each other, and no other server
+	mute        action = "mute"                  // the same, but they still receive
+	cutLink     action = "cut between"           // two hosts
+	slowNetwork action = "delay"                 // each packet, by a time
+	moveHost    action = "give a new address to" // with a power cut
+	reconnect   action = "reconnect"             // ends all cuts
 )
 
 // Faults of disks.
@@ -128,10 +130,36 @@ const (
 	restoreJournal action = "restore the journal of"
 )
 
+// Steps of incidents, which need a layout with the ledger. Those that replace a disk cut the power.
+const (
+	saveDisk      action = "save the disk of"
+	revertDisk    action = "revert the disk of" // to the saved one
+	cloneDisk     action = "copy to " + otherHost + " the disk of"
+	flipBit       action = "flip a bit on"
+	restoreBackup action = "restore the saved backup on"
+	restoreAlone  action = "restore the saved backup, to start alone, on"
+	forceQuorum   action = "force a quorum on" // all these hosts at the same time
+	settleFor     action = "let all nodes follow the cluster of"
+
+	allowLoss  action = "allow the loss of writes at" // from now until endWaivers
+	allowSplit action = "allow a second cluster at"   // also the loss of its writes
+	endWaivers action = "allow no further loss"
+	noteHeld   action = "note the writes on the disk of" // which it has to keep until the end
+
+	expectLedger   action = "expect all durable writes at"
+	expectHeld     action = "expect the noted writes at"
+	expectNoForce  action = "expect a refusal to force a quorum on"
+	expectNoSplit  action = "expect no second cluster at"
+	expectDecision action = "expect a wait for a person at"
+	expectConflict action = "expect the report of a conflict at"
+	expectHonesty  action = "expect no hidden loss at"
+)
+
 // Checks, and the writes that prepare them. The load's history is checked after the last step.
 const (
 	expectServing   action = "expect service at"
 	expectWhole     action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
+	expectNoAlarm   action = "expect no call for a person so far"
 	expectNoGap     action = "expect no gap in the journal of"
 	deleteMany      action = "expect a large deletion in the slow journal of"
 	expectNoService action = "expect no service at"
@@ -212,8 +240,17 @@ func (w *world) do(s step) error {
 	case outrunHistory:
 		return w.outrunHistory()
 
+	case forceQuorum:
+		return w.forceQuorum(s.hosts)
+	case allowLoss, allowSplit:
+		w.ledger.waivers = append(w.ledger.waivers, waiver{s, w.now(), consistency.Never})
+	case endWaivers:
+		w.ledger.endWaivers(w.now())
+
 	case expectWhole:
 		return w.expectWhole()
+	case expectNoAlarm:
+		return w.expectNoAlarm()
 	case expectJournals:
 		return w.expectJournals(s.hosts)
 	case expectNoPause:
@@ -283,6 +320,8 @@ func (w *world) doOn(h *host, s step) error {
 		w.setClock(h, s.time)
 	case slowNetwork:
 		h.net.SetDelay(s.time)
+	case moveHost:
+		w.moveHost(h)
 	case heal:
 		h.heal()
 
@@ -307,8 +346,7 @@ func (w *world) doOn(h *host, s step) error {
 	case repairDisk:
 		h.repairDisk()
 	case emptyDisk:
-		h.cutPower()
-		h.disk.Empty()
+		h.emptyDisk()
 	case skipSyncs:
 		h.disk.Intercept(skipSync)
 	case damageJournal:
@@ -349,6 +387,44 @@ func (w *world) doOn(h *host, s step) error {
 		return w.expectHistory(h)
 	case expectTimes:
 		return w.expectTimes(h)
+	default:
+		return w.doInIncident(h, s)
+	}
+	return nil
+}
+
+// doInIncident is doOn for the steps of incidents.
+func (w *world) doInIncident(h *host, s step) error {
+	switch s.action {
+	case saveDisk:
+		h.saved = h.disk.Image()
+	case revertDisk:
+		h.replaceDisk(h.saved)
+	case cloneDisk:
+		w.hosts[rune(otherHost[0])].replaceDisk(h.disk.Image())
+	case flipBit:
+		return w.flipBit(h)
+	case restoreBackup, restoreAlone:
+		return w.restoreBackup(h, s.action == restoreAlone)
+	case settleFor:
+		return w.settleFor(h)
+	case noteHeld:
+		return h.noteHeldFiles()
+
+	case expectLedger:
+		return w.expectLedger(h)
+	case expectHeld:
+		return w.expectHeld(h)
+	case expectNoForce:
+		return h.expectNoForce()
+	case expectNoSplit:
+		return w.expectNoSplit(h)
+	case expectDecision:
+		return w.expectDecision(h)
+	case expectConflict:
+		return w.expectConflict(h)
+	case expectHonesty:
+		return w.expectHonesty(h)
 	default:
 		panic("nodesim: no such action: " + s.action)
 	}

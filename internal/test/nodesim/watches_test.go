@@ -17,7 +17,8 @@ func TestNoWatchCrossesRestore(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
 		s := on(three, cutPower.on("abc"), start.on("abc"), expectWhole.on(""), mark.on(""),
 			cutPower.on("abc"), restoreJournal.on("a"), start.on("a"), expectServing.on("a"),
-			start.on("bc"), expectServing.on("bc"), seconds(5), expectTooLate.on("abc"),
+			start.on("b"), settleFor.on("a"), seconds(2), // together, b and c would continue the old cluster
+			start.on("c"), settleFor.on("a"), expectServing.on("bc"), seconds(5), expectTooLate.on("abc"),
 			cutPower.on("abc"), start.on("abc"), expectServing.on("abc"), expectTooLate.on("abc"))
 		w := newWorld(s, 0)
 		defer w.close()

@@ -27,18 +27,21 @@ type scenario struct {
 
 // world is a scenario while it runs. One goroutine does the steps.
 type world struct {
-	layout   layout
-	seed     uint64
-	patience time.Duration
-	rand     *rand.Rand // for the steps
-	began    time.Time
-	log      *sharedLog
-	net      memnet.Network
-	hosts    map[rune]*host
-	desk     *process       // of the operator, and of the clients that reach every host
-	admin    *client.Client // the operator's
-	load     load
-	moments  moments
+	layout    layout
+	seed      uint64
+	patience  time.Duration
+	rand      *rand.Rand // for the steps
+	began     time.Time
+	log       *sharedLog
+	net       memnet.Network
+	hosts     map[rune]*host
+	desk      *process       // of the operator, and of the clients that reach every host
+	admin     *client.Client // the operator's
+	ledger    ledger
+	addresses addresses
+	alarms    consistency.Notes[string] // see expectNoAlarm
+	load      load
+	moments   moments
 
 	slots        int        // how many the operator wants
 	change       chan error // the result of the step that runs in the background; nil: there is none
@@ -82,17 +85,18 @@ func run(t *testing.T, s scenario, seed uint64) (o outcome) {
 func newWorld(s scenario, seed uint64) *world {
 	l := s.layout
 	w := &world{
-		layout:   l,
-		seed:     seed,
-		patience: s.patience,
-		rand:     rand.New(rand.NewPCG(seed, 0)),
-		began:    time.Now(),
-		hosts:    make(map[rune]*host),
-		slots:    l.members,
-		modes:    newModes(l.fast),
+		layout:    l,
+		seed:      seed,
+		patience:  s.patience,
+		rand:      rand.New(rand.NewPCG(seed, 0)),
+		began:     time.Now(),
+		hosts:     make(map[rune]*host),
+		slots:     l.members,
+		addresses: addresses{now: make(map[string]string)},
+		modes:     newModes(l.fast),
 	}
-	w.log = &sharedLog{now: w.now, notice: w.moments.noticeLine}
-	for _, name := range l.servers() + clientHosts + "x" {
+	w.log = &sharedLog{now: w.now, notice: w.noticeLine}
+	for _, name := range l.servers() + clientHosts + "x" + otherHost {
 		h := &host{world: w, name: name, net: w.net.AddHost(ipOf(name)), disk: memdisk.New(w.rand.Uint64())}
 		h.repairDisk()
 		w.hosts[name] = h
@@ -152,6 +156,10 @@ func (w *world) begin() (err error) {
 	}
 	if err := w.expectWhole(); err != nil {
 		return err
+	}
+	if w.layout.ledger {
+		w.startLedger()
+		return nil
 	}
 	return w.startLoad()
 }

@@ -1,0 +1,157 @@
+package nodesim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/peer"
+)
+
+// This file has the commands that a person types on a host.
+
+// restoreBackup empties the disk of a host, and runs "doozerd -restore-journal" with the saved copy
+// of the backup. alone is the flag -restore-alone.
+func (w *world) restoreBackup(h *host, alone bool) error {
+	t, err := latestTree(w.hosts[rune(backupHost[0])].saved)
+	if err != nil {
+		return fmt.Errorf("the backup: %w", err)
+	}
+	h.emptyDisk()
+	p := h.startCommand("restore")
+	defer p.kill()
+	first, err := t.Head.RestoreRev(p.net.WallTime())
+	if err != nil {
+		return err
+	}
+
+	cfg := h.nodeConfig()
+	cfg.Addr, cfg.Attach, cfg.Drain = ipOf(h.name)+":1", nil, 0 // no node knows this port
+	cfg.Restore = &peer.Restore{
+		Rev: first, FromID: t.Head.Id, FromRev: t.Head.Rev, Files: allFiles(t), Unstarted: !alone,
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- h.runNodeWith(p, cfg) }()
+	err = w.eventually(func() error { return checkSaved(p, cfg.Addr) })
+	p.stop()
+	if failed := <-ended; err != nil {
+		return fmt.Errorf("the restore on %c: %w (%v)", h.name, err, failed)
+	}
+	return nil
+}
+
+// checkSaved returns an error unless the journal of the node at an address has its tree.
+func checkSaved(p *process, addr string) error {
+	ctx, cancel := context.WithTimeout(p.ctx, requestTime)
+	defer cancel()
+	cfg := client.Config{DialContext: p.dial, Pinned: true}
+	c, err := cfg.Dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	st, err := c.Status(ctx)
+	if err == nil && st.Recovery.Unsaved {
+		return fmt.Errorf("the journal: %s", status.WhyUnsaved(st.Recovery))
+	}
+	return err
+}
+
+// startCommand gives the host power, and returns the process of a command.
+func (h *host) startCommand(name string) *process {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.net.PowerOn()
+	return h.newProcess(name)
+}
+
+// runCommand runs doozerd with the settings of the node on a host, for a command to that node.
+func (h *host) runCommand(name string, command func(context.Context, peer.Config) error) error {
+	p := h.startCommand(name)
+	defer p.kill()
+	ctx, cancel := context.WithTimeout(p.ctx, h.world.patience)
+	defer cancel()
+	cfg := h.nodeConfig()
+	cfg.Log = p.log
+	err := command(ctx, cfg)
+	p.log.Info("the command ends", "err", err)
+	if err != nil {
+		return fmt.Errorf("-%s on %c: %w%s", name, h.name, err, h.world.problems())
+	}
+	return nil
+}
+
+// confirm is a person who agrees to each plan.
+func (w *world) confirm(plan string) (bool, error) {
+	w.log.add("operator", fmt.Sprintf("confirms %q", plan))
+	return true, nil
+}
+
+// follow is "doozerd -follow". The disk has to keep what the node gives up.
+func (h *host) follow(cluster string) error {
+	return h.runCommand("follow", func(ctx context.Context, cfg peer.Config) error {
+		return peer.Follow(ctx, cfg, cluster, func(plan string) (bool, error) {
+			if err := h.noteHeldFiles(); err != nil {
+				return false, err
+			}
+			return h.world.confirm(plan)
+		})
+	})
+}
+
+// settleFor types -follow for each node that runs, with the cluster of the winner. That changes
+// nothing at the nodes of this cluster.
+func (w *world) settleFor(winner *host) error {
+	for _, name := range w.layout.withJournals() {
+		if !w.hosts[name].isEnabled() {
+			continue
+		}
+		err := w.eventually(func() error {
+			cluster, _, err := w.readLedger(winner)
+			if err != nil {
+				return err
+			}
+			return w.hosts[name].follow(cluster)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forceQuorum types "doozerd -force-quorum" on some hosts at the same time. One has to succeed.
+func (w *world) forceQuorum(hosts string) error {
+	return w.eventually(func() (failures error) {
+		results := make(chan error, len(hosts))
+		for _, name := range hosts {
+			go func() { results <- w.hosts[name].forceQuorum(w.confirm) }()
+		}
+		succeeded := false
+		for range hosts {
+			err := <-results
+			failures, succeeded = errors.Join(failures, err), succeeded || err == nil
+		}
+		if succeeded {
+			return nil
+		}
+		return failures
+	})
+}
+
+func (h *host) forceQuorum(confirm func(plan string) (bool, error)) error {
+	return h.runCommand("force-quorum", func(ctx context.Context, cfg peer.Config) error {
+		return peer.ForceQuorum(ctx, cfg, confirm)
+	})
+}
+
+// expectNoForce types "doozerd -force-quorum" on a host, and expects that it offers no plan.
+func (h *host) expectNoForce() (err error) {
+	_ = h.forceQuorum(func(plan string) (bool, error) { // any reason to refuse is right
+		err = fmt.Errorf("%c offers to force a quorum, although a majority answers: %q", h.name, plan)
+		return false, nil
+	})
+	return err
+}

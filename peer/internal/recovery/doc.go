@@ -24,16 +24,29 @@
 //
 // # Assumptions
 //
-// A journal belongs to one process at a time, so nobody may run a copy of its folder. Of each
-// group, a majority of the journals keeps what it has reported.
+// One cluster serves, and it has every durable write, if all of these hold. Package model checks
+// that exhaustively for small clusters, and takes consensus within a cluster as given.
+//
+//  1. A journal belongs to one process at a time, so nobody runs a copy of its folder.
+//  2. Every journal that counts for a recovery has kept what it has synced. A majority of such
+//     journals is not enough, since two majorities may share only the other one. Any number of
+//     journals may be lost, or be replaced by ones with new ids.
+//  3. An operator forces a quorum, or restores a backup, only when the old cluster is over, and its
+//     other journals never return. Writes from before that may be missing.
+//  4. The nodes of a restore have the same seeds, and no bound journal is emptied or restored
+//     again before all seeds have the new cluster on disk.
 //
 // On one host, a lock on the journal ensures the first assumption. Two hosts with copies of a
 // journal can break it: a restarted member and a copy count as a majority of three, while the other
 // two members are cut off and continue (scriptCopy). If both copies answer in one of the two
 // rounds, neither counts. Nothing detects a copy that does not answer.
 //
-// A disk that returns to an earlier snapshot breaks the second assumption. The reports in the tree
-// show it: a journal that offers less than it had reported does not count. See State.HasGoneBack.
+// A disk that returns to an earlier snapshot breaks the second assumption, unless the newest offer
+// has a later report of that journal: then it does not count. See State.HasGoneBack. An empty
+// journal with an old id breaks it, too. A recovery that needs one says that writes may be missing.
+//
+// Without assumptions 2 to 4, two clusters can serve. But a journal still replaces its tree only by
+// one with everything that this tree shows to be durable: see "Two clusters".
 //
 // # Rules
 //
@@ -83,6 +96,10 @@
 // is next to such a group has lost its quorum. There is no other config: K uses a new group S' only
 // after a majority of S has [S, S'] on disk. One of these journals is next to a free process, which
 // offers that, and X is the newest offer. So K agrees on nothing after t.
+//
+// There is one exception. A free process can be a founding member of K that has not taken the tree
+// yet, and restore the quorum of K after t. It takes only one tree, so the new cluster then never
+// gets a quorum.
 //
 // With one round, a process could answer, join K, and let another member of K restart and answer,
 // too (scriptOneRound). The founder would then begin a recovered cluster while K lives.
@@ -176,6 +193,8 @@
 //
 // Reports reach a tree about a second after the write. So outside the assumptions a node can follow
 // without knowing that its last writes were durable. They then stay in the history of its journal.
+// Only the present tree counts. A node that joins a recovered cluster before it serves knows no
+// more than the founder did, until its journal has a tree that serves.
 //
 // # Restores
 //

@@ -16,7 +16,7 @@
 //   - Over: no cluster is founded while the old one has a quorum, unless a founding member of the
 //     old one was still free.
 //   - Lossless: the cluster that serves has each durable write, or has announced a loss. This also
-//     holds with an emptied journal.
+//     holds with an emptied journal, if the group stays the same.
 //   - Follows: every journal may follow that cluster without an operator.
 //
 // Also with emptied, rolled-back and restored journals, and with a forced quorum:

@@ -57,6 +57,7 @@ var largeInstances = map[string]instance{
 	"five":           {group: "01234", foundings: 2},
 	"rival founders": {group: "012", foundings: 2, writes: 1, slow: true},
 	"replacement":    {group: "012", target: "123", foundings: 2, changes: 1},
+	"two of three":   {group: "012", target: "123", foundings: 2, changes: 2, reach: "12 023"},
 	"one of five":    {group: "01234", target: "12345", foundings: 1, changes: 1},
 	"resizing":       {group: "012", foundings: 2, changes: 2},
 	"restore":        {group: "012", foundings: 3, lost: true, restorable: "02"},
@@ -99,12 +100,12 @@ var counterexamples = map[string]instance{
 	"StaysBound": {group: "012", foundings: 3, lost: true, restorable: "02", reach: "12 01 12", checks: "Follows"},
 }
 
-// brokenAssumptions violate a property with all rules in place. So each assumption is needed.
+// brokenAssumptions violate a property with all rules in place. Each breaks an assumption.
 var brokenAssumptions = map[string]instance{
-	"rollback":      {group: "012", foundings: 1, writes: 1, rollbacks: 1, checks: "Lossless"},
-	"emptied":       {group: "012", target: "123", foundings: 1, changes: 1, emptied: 1, checks: "OneServes"},
-	"forced":        {group: "012", foundings: 1, forced: 1, checks: "OneServes"},
-	"stray restore": {group: "012", foundings: 1, target: "123", changes: 1, restorable: "01", reach: "01", checks: "OneServes"},
+	"rollback": {group: "012", foundings: 1, writes: 1, rollbacks: 1, checks: "Lossless"},
+	"emptied":  {group: "012", target: "123", foundings: 1, changes: 1, emptied: 1, checks: "OneServes"},
+	"forced":   {group: "012", foundings: 1, forced: 1, checks: "OneServes"},
+	"restore":  {group: "012", target: "123", foundings: 1, changes: 1, restorable: "01", checks: "OneServes"},
 }
 
 // goals has, for each goal in instance.pml, an instance that reaches it.

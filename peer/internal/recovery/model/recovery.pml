@@ -150,6 +150,8 @@ inline commit() {
 
 /* ---- A host ---- */
 
+#define registers(c) (quorum(c) || off(Registered) && cluster[c].nodes)
+
 inline takeTree() {
 	become(h, c);
 	cluster[c].begun = cluster[c].begun || quorum(c);
@@ -161,7 +163,7 @@ inline join() {
 	j = offer(h); k = cluster[c].last;
 	if
 	:: node[h] == NONE && (has(cluster[c].founders, h) || quorum(c)) && mayFollow(j, k) -> takeTree()
-	:: (quorum(c) || off(Registered) && cluster[c].nodes) && mayFollow(disk[h], k) -> become(h, NONE); takeTree()
+	:: registers(c) && mayFollow(disk[h], k) -> become(h, NONE); takeTree()
 	:: else
 	fi
 }
@@ -346,7 +348,7 @@ inline begin() {
 }
 
 /* The hosts that may take a step. */
-#define entrants(c) ((quorum(c) || off(Registered) && cluster[c].nodes -> ALL : cluster[c].founders) & ~cluster[c].nodes)
+#define entrants(c) ((registers(c) -> ALL : cluster[c].founders) & ~cluster[c].nodes)
 #define isEntrant(h) has(entrants(c), h)
 #define maySave(h) (cluster[node[h]].begun && disk[h] != cluster[node[h]].last)
 #define mayRestore(h) (has(restorable, h) && restored < one(h) && !(lost && disk[h]))

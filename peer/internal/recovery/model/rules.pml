@@ -1,4 +1,4 @@
-/* The decisions of packages recovery and lineage. The macro off marks where a test takes a rule out. */
+/* The decisions of packages recovery and lineage. The macro off takes a rule out. */
 
 /* StateOf: without the founding record, a tree counts as the one that it continues. */
 #define stateOf(t) (tree[t].phase == FOUNDED -> home(t).source : (t))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/status"
@@ -75,6 +76,16 @@ func (h *host) runCommand(name string, command func(context.Context, peer.Config
 	defer cancel()
 	cfg := h.nodeConfig()
 	cfg.Log = p.log
+	if after := h.interruptAfter; after > 0 {
+		h.interruptAfter = 0
+		defer time.AfterFunc(after, func() {
+			p.log.Info("the power fails")
+			h.cutPower()
+			h.start()
+			p.kill()
+		}).Stop()
+	}
+
 	err := command(ctx, cfg)
 	p.log.Info("the command ends", "err", err)
 	if err != nil {
@@ -122,7 +133,8 @@ func (w *world) settleFor(winner *host) error {
 	return nil
 }
 
-// forceQuorum types "doozerd -force-quorum" on some hosts at the same time. One has to succeed.
+// forceQuorum types "doozerd -force-quorum" on some hosts at the same time. It repeats that until
+// one command succeeds, or an interrupted one has taken effect.
 func (w *world) forceQuorum(hosts string) error {
 	return w.eventually(func() (failures error) {
 		results := make(chan error, len(hosts))
@@ -134,7 +146,7 @@ func (w *world) forceQuorum(hosts string) error {
 			err := <-results
 			failures, succeeded = errors.Join(failures, err), succeeded || err == nil
 		}
-		if succeeded {
+		if succeeded || w.writeLedger(w.hosts[rune(hosts[0])]) == nil {
 			return nil
 		}
 		return failures

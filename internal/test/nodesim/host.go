@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/journaling/status"
@@ -23,8 +24,11 @@ type host struct {
 	disk  *memdisk.Disk
 
 	// Only steps use these.
-	saved memdisk.Image // see saveDisk
-	held  []string      // see noteHeldFiles
+	saved          memdisk.Image // see saveDisk
+	held           []string      // see noteHeldFiles
+	interruptAfter time.Duration // see interruptCommand; 0: never
+
+	readsFailed atomic.Bool // the disk has had read errors
 
 	mu      sync.Mutex
 	enabled bool     // the service is to run

@@ -15,10 +15,11 @@ import (
 // decisionWords begin the reason of a node that waits for a person.
 const decisionWords = "a decision: "
 
-// noteWait notes why a node waits.
+// noteWait notes why a node waits. A node that cannot read its journal is right to ask for a person.
 func (h *host) noteWait(p *process, whom string) {
 	h.setProblem(p, "waits for "+whom)
-	if p.isAlive() && strings.Contains(whom, decisionWords) {
+	unreadable := h.readsFailed.Load() && strings.Contains(whom, "its journal does not count")
+	if p.isAlive() && !unreadable && strings.Contains(whom, decisionWords) {
 		h.world.alarms.Add(fmt.Sprintf("at %.3f, %c waits for %s", h.world.now().Seconds(), h.name, whom))
 	}
 }

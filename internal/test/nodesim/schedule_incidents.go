@@ -28,6 +28,9 @@ var incidents = []incident{
 	{"old machines after a restore", (*draft).drawReturnAfterRestore},
 	{"the loss of a majority", (*draft).drawLossOfMajority},
 	{"old machines after a forced quorum", (*draft).drawReturnAfterForce},
+	{"restores from two backups", (*draft).drawTwoBackups},
+	{"old disks in all machines", (*draft).drawOldDisksInAll},
+	{"an interrupted replacement", (*draft).drawInterruptedReplacement},
 }
 
 // reportTime is how long it takes until the tree of each journal shows that a write is durable.
@@ -43,7 +46,7 @@ func drawIncident(seed uint64) scenario {
 	d.layout = layout{
 		members: oneOf(d, 3, 3, 3, 5), follower: d.oneIn(4), fast: d.oneIn(5), shortTimeout: !d.oneIn(4), ledger: true,
 	}
-	d.slots = d.layout.members
+	d.slots, d.fast = d.layout.members, d.layout.fast
 	d.add(sleep(time.Second))
 	incidentOf(seed).draw(d)
 	d.add(heal.on(d.layout.servers()), expectWhole.on(""), endWaivers.on(""))
@@ -76,17 +79,20 @@ func (d *draft) drawRecovery() {
 	d.add(cutPower.on(all), start.on(all), expectServing.on(all))
 }
 
-// drawPast lets the cluster work for a while. It may recover several times.
+// drawPast lets the cluster work for a while. It may change its mode, and recover several times.
 func (d *draft) drawPast() {
+	if d.oneIn(6) {
+		d.add(d.switchMode())
+	}
 	for range oneOf(d, 0, 0, 1, 3) {
 		d.drawRecovery()
 	}
 	d.add(sleep(reportTime))
 }
 
-// drawMeeting starts some wrong hosts, while the right ones serve, restart, or are out of reach.
+// drawMeeting starts some wrong hosts, while the right ones serve, restart, fail, or are out of reach.
 func (d *draft) drawMeeting(wrong, right string) {
-	switch d.rand.IntN(5) {
+	switch d.rand.IntN(6) {
 	case 0:
 		d.add(isolate.on(wrong), start.on(wrong), sleep(d.upTo(4*time.Second)), reconnect.on(""))
 	case 1:
@@ -97,6 +103,13 @@ func (d *draft) drawMeeting(wrong, right string) {
 		d.drawStarts(wrong)
 		d.add(oneOf(d, kill, cutPower).on(some))
 		d.drawStarts(some)
+	case 3:
+		d.drawStarts(wrong)
+		for range 4 {
+			fault := oneOf(d, pause, mute, isolate, killJournal, pauseJournal, breakDisk, kill, stop)
+			d.add(fault.on(d.some(wrong+right, 1)), sleep(d.upTo(reportTime)))
+		}
+		d.add(heal.on(wrong + right))
 	default:
 		d.drawStarts(wrong)
 	}
@@ -110,7 +123,15 @@ func (d *draft) drawSettling(wrong, right string) {
 	if d.oneIn(3) { // a restart decides nothing
 		d.add(cutPower.on(wrong), start.on(wrong), sleep(time.Second), expectDecision.on(wrong))
 	}
+	d.drawInterruption(wrong)
 	d.add(settleFor.on(right[:1]))
+}
+
+// drawInterruption may cut the power of some hosts during their next command.
+func (d *draft) drawInterruption(hosts string) {
+	if d.oneIn(2) {
+		d.add(interruptCommand.on(hosts).by(d.upTo(oneOf(d, 300*time.Millisecond, 2*time.Second))))
+	}
 }
 
 // saveBackup copies the backup's folder. A restore from it may lack all later writes.
@@ -123,7 +144,12 @@ func (d *draft) drawRestoreOfMinority() {
 	few, most := d.drawMinority()
 	d.add(saveDisk.on(backupHost))
 	d.drawPast()
-	d.add(restoreBackup.on(few))
+	if d.oneIn(3) { // it serves until the members call
+		few = few[:1]
+		d.add(restoreAlone.on(few), allowSplit.on(few))
+	} else {
+		d.add(restoreBackup.on(few))
+	}
 	d.drawMeeting(few, most)
 	d.drawSettling(few, most)
 }
@@ -137,6 +163,7 @@ func (d *draft) drawRestoreOfAll() {
 	d.drawPast()
 	d.add(emptyDisk.on(all), endWaivers.on(""), sleep(time.Second), noteHeld.on(backupHost))
 
+	begins := len(d.steps)
 	restored := d.some(all, oneOf(d, 1, 2, len(all), len(all)))
 	if len(restored) == len(all) && d.oneIn(2) { // empty nodes would begin an empty cluster on their side
 		d.add(isolate.on(d.some(all, len(all)/2)))
@@ -148,7 +175,22 @@ func (d *draft) drawRestoreOfAll() {
 		}
 	}
 	d.drawStarts(all)
-	d.add(sleep(time.Second), reconnect.on(""), expectLedger.on(all), expectHonesty.on(all[:1]))
+	d.add(sleep(time.Second), reconnect.on(""), expectLedger.on(all))
+	if !has(d.steps[begins:], cutPower) { // the status describes only the latest recovery
+		d.add(expectHonesty.on(all[:1]))
+	}
+}
+
+// drawTwoBackups restores a minority from a later backup than the others. No cluster begins until a
+// person stops that minority.
+func (d *draft) drawTwoBackups() {
+	few, most := d.drawMinority()
+	d.saveBackup()
+	d.add(sleep(2*time.Second), emptyDisk.on(few+most), endWaivers.on(""), restoreBackup.on(most),
+		saveDisk.on(backupHost), restoreBackup.on(few), start.on(few), sleep(time.Second))
+	d.drawStarts(most)
+	d.add(sleep(reportTime), expectDecision.on(few+most), kill.on(few), expectServing.on(most), start.on(few))
+	d.drawSettling(few, most)
 }
 
 // drawReturnAfterRestore restores a majority while the other machines are away. These return with
@@ -176,9 +218,13 @@ func (d *draft) drawForce() (left, lost string) {
 	if !d.oneIn(3) {
 		d.add(oneOf(d, cutPower, isolate).on(left[:1]))
 	}
+	d.drawInterruption(left)
 	d.add(sleep(oneOf(d, reportTime, d.upTo(reportTime))), cutPower.on(lost), endWaivers.on(""),
 		cutPower.on(d.some(left, d.rand.IntN(3))), noteHeld.on(left+backupHost), heal.on(left), sleep(d.upTo(reportTime)),
-		forceQuorum.on(d.some(left, 1+d.rand.IntN(2))), expectHonesty.on(left))
+		forceQuorum.on(d.some(left, 1+d.rand.IntN(2))))
+	if !has(d.steps, interruptCommand) { // the status describes only the latest recovery
+		d.add(expectHonesty.on(left))
+	}
 	if d.oneIn(4) {
 		d.add(cutPower.on(left), start.on(left))
 	}
@@ -198,6 +244,7 @@ func (d *draft) drawLossOfMajority() {
 func (d *draft) drawReturnAfterForce() {
 	left, lost := d.drawForce()
 	d.add(noteHeld.on(lost))
+	d.drawInterruption(lost)
 	d.drawStarts(lost)
 	d.add(sleep(reportTime), expectLedger.on(left), settleFor.on(left[:1]))
 }
@@ -252,7 +299,29 @@ func (d *draft) drawOldDiskInMajority() {
 		d.add(cutPower.on(followerHost))
 	}
 	d.drawStarts(down + old)
+	d.drawInterruption(last)
 	d.add(expectServing.on(old), heal.on(last), expectHonesty.on(old), expectConflict.on(old), settleFor.on(old))
+}
+
+// drawOldDisksInAll returns all members to snapshots of one moment. The backup has the last copy of
+// the later writes.
+func (d *draft) drawOldDisksInAll() {
+	all := d.layout.withJournals()
+	d.add(allowLoss.on(d.layout.withNodes()), saveDisk.on(all))
+	d.drawPast()
+	d.add(revertDisk.on(all), endWaivers.on(""), noteHeld.on(backupHost))
+	d.drawStarts(all)
+}
+
+// drawInterruptedReplacement cuts the power while a spare replaces a dead member. The two other
+// members continue without both.
+func (d *draft) drawInterruptedReplacement() {
+	d.layout.members, d.layout.spares, d.layout.shortTimeout = 3, 1, true
+	members := d.some("abc", 3)
+	dead, left := members[:1], members[1:]
+	d.add(cutPower.on(dead), awaitGroups.on("").by(time.Minute), sleep(d.upTo(300*time.Millisecond)),
+		cutPower.on(left+"d"), start.on(left), expectLedger.on(left), start.on(dead+"d"), expectWhole.on(""),
+		expectNoAlarm.on(""))
 }
 
 // drawPractice restores the backup on another machine, with the settings of the members.

@@ -132,14 +132,15 @@ const (
 
 // Steps of incidents, which need a layout with the ledger. Those that replace a disk cut the power.
 const (
-	saveDisk      action = "save the disk of"
-	revertDisk    action = "revert the disk of" // to the saved one
-	cloneDisk     action = "copy to " + otherHost + " the disk of"
-	flipBit       action = "flip a bit on"
-	restoreBackup action = "restore the saved backup on"
-	restoreAlone  action = "restore the saved backup, to start alone, on"
-	forceQuorum   action = "force a quorum on" // all these hosts at the same time
-	settleFor     action = "let all nodes follow the cluster of"
+	saveDisk         action = "save the disk of"
+	revertDisk       action = "revert the disk of" // to the saved one
+	cloneDisk        action = "copy to " + otherHost + " the disk of"
+	flipBit          action = "flip a bit on"
+	restoreBackup    action = "restore the saved backup on"
+	restoreAlone     action = "restore the saved backup, to start alone, on"
+	forceQuorum      action = "force a quorum on"             // all these hosts at the same time
+	interruptCommand action = "interrupt the next command on" // by a power cut, after a time
+	settleFor        action = "let all nodes follow the cluster of"
 
 	allowLoss  action = "allow the loss of writes at" // from now until endWaivers
 	allowSplit action = "allow a second cluster at"   // also the loss of its writes
@@ -336,6 +337,7 @@ func (w *world) doOn(h *host, s step) error {
 		faults.WriteErrors, faults.SyncErrors = 0.3, 0.3
 		h.disk.SetFaults(faults)
 	case failReads:
+		h.readsFailed.Store(true)
 		faults := healthyDisk
 		faults.ReadErrors = 0.1
 		h.disk.SetFaults(faults)
@@ -406,6 +408,8 @@ func (w *world) doInIncident(h *host, s step) error {
 		return w.flipBit(h)
 	case restoreBackup, restoreAlone:
 		return w.restoreBackup(h, s.action == restoreAlone)
+	case interruptCommand:
+		h.interruptAfter = s.time
 	case settleFor:
 		return w.settleFor(h)
 	case noteHeld:

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/store"
 )
 
@@ -258,15 +259,8 @@ func (r *replay) addSuccessor(rec *Record) error {
 		}
 		files = append(files, rec.fileOf(c))
 		if c.Path == ctl.Lost {
-			from = originOf(ctl.ParseLost(c.Value), r.rev, rec.Rev)
+			from = lineage.OriginBetween(c.Value, r.rev, rec.Rev)
 		}
 	}
 	return r.Succeed(from, rec.Rev, files)
-}
-
-// originOf returns the revision whose state a recovered cluster continues. Its first record has the
-// revision next, and follows one of revision last. The origin can be above last: a revision that
-// changed nothing has no record.
-func originOf(lost ctl.LostRevs, last, next int64) int64 {
-	return lost.LastKept(max(last, lost.LatestBelow(next+1)-1))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -21,7 +21,7 @@ func TestOrdinaryWrites(t *testing.T) {
 			yield(store.File{Path: ctl.Lost, Value: []byte("10 20\n"), Rev: 1})
 		})
 		assert.Equal(t, nil, err)
-		n := start(t, testConfig(), func(n *node) { n.lost = past.LostIn(recovered.View()) }).node
+		n := start(t, testConfig(), func(n *node) { n.lost = lineage.LostIn(recovered.View()) }).node
 		until(t, "locks are granted", n.granting.Load)
 		set := func(path string, rev int64) store.Step {
 			return store.Step{Kind: store.Set, Path: path, Value: []byte("v"), Rev: rev}

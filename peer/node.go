@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -95,7 +95,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		durable:     durable.New(st, recovery.DurableNow),
 		contacts:    newContacts(),
 		copies:      snapshot.NewCopies(now),
-		lost:        past.LostIn(st.View()), // it changes only between two clusters
+		lost:        lineage.LostIn(st.View()), // it changes only between two clusters
 	}
 	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
 	n.recovery = &recoveryreport.Reporter{

@@ -180,3 +180,22 @@ func (h History) RecoveryHasLost(rev int64) bool { return h.recoveries.Has(rev) 
 func (h History) IsOneCluster(from, until int64) bool {
 	return !h.recoveries.Has(until) && h.recoveries.LatestBelow(min(until, store.MaxRev)+1) < from
 }
+
+// LostIn returns the revisions for which RecoveryHasLost is true in a tree, for callers that ask
+// often.
+func LostIn(v store.View) ctl.LostRevs {
+	text, _ := v.Get(ctl.Lost)
+	return ctl.ParseLost(text)
+}
+
+// OriginBetween returns the revision whose state a recovered cluster continues. lost is its content
+// of ctl.Lost. In a journal, its first record has the revision next, and follows one of revision
+// last. The origin can be above last: a revision that changed nothing has no record.
+func OriginBetween(lost []byte, last, next int64) int64 {
+	revs := ctl.ParseLost(lost)
+	return revs.LastKept(max(last, revs.LatestBelow(next+1)-1))
+}
+
+// ParentBegan returns the revision above which the cluster c.From began by a recovery, or 0. lost is
+// the content of ctl.Lost in c.
+func (c Cluster) ParentBegan(lost []byte) int64 { return ctl.ParseLost(lost).LatestBelow(c.FromRev) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/store"
@@ -31,7 +32,7 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		return last, ctx.Err()
 	}
 
-	lost := LostIn(v)
+	lost := lineage.LostIn(v)
 
 	// hadOthers reports whether files of a revision were deleted later. No file is newer than it.
 	hadOthers := func(rev int64) (bool, error) {

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
@@ -122,7 +122,7 @@ func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, erro
 		return Part{View: v, after: w.After}, err
 	}
 
-	if LostIn(r.store.View()).Has(w.Rev) { // the journal may have changes that the cluster has dropped
+	if lineage.LostIn(r.store.View()).Has(w.Rev) { // the journal may have changes that the cluster has dropped
 		return Part{}, &TooLateError{fmt.Sprintf("revision %d was lost when the cluster recovered", w.Rev)}
 	}
 
@@ -157,13 +157,7 @@ func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error)
 		rev, err = r.journal.RevAt(ctx, at, r.store.FirstKept())
 		return err
 	})
-	return LostIn(r.store.View()).LastKept(rev), err
-}
-
-// LostIn returns the revisions that recoveries have lost before a state.
-func LostIn(v store.View) ctl.LostRevs {
-	text, _ := v.Get(ctl.Lost)
-	return ctl.ParseLost(text)
+	return lineage.LostIn(r.store.View()).LastKept(rev), err
 }
 
 // askJournal calls ask when it is the request's turn. moment is the revision or time that the

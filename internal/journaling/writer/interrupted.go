@@ -82,7 +82,8 @@ func (m *member) finishSupersede(ctx context.Context) error {
 	began := c.Began
 	if _, own := m.j.Cluster(); c.ID != own {
 		lost, _, err := m.c.Get(ctx, ctl.Lost, client.Local())
-		if began = ctl.ParseLost(lost).LatestBelow(c.FromRev); err != nil || c.From != own || began == 0 {
+		began = c.ParentBegan(lost)
+		if err != nil || c.From != own || began == 0 {
 			return err
 		}
 	}

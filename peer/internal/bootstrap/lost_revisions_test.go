@@ -7,7 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -74,7 +74,7 @@ func TestWhichRecoveriesAreLossless(t *testing.T) {
 		if len(chain) > 0 {
 			last, state := chain[len(chain)-1], recovery.StateOf(st.View())
 			assert.Equal(t, []any{state.Cluster, state.Rev}, []any{last.From, last.Last}, name)
-			assert.Equal(t, past.LostIn(st.View()).LatestBelow(store.MaxRev), last.First, name)
+			assert.Equal(t, lineage.LostIn(st.View()).LatestBelow(store.MaxRev), last.First, name)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestLostHasOneMoreRecovery(t *testing.T) {
 		serveIn(t, st, ctl.DurableOn)
 		st = recoverTree(t, st, true)
 	}
-	assert.NotEqual(t, int64(0), past.LostIn(st.View()).LatestBelow(losslessBefore(st)[0].First))
+	assert.NotEqual(t, int64(0), lineage.LostIn(st.View()).LatestBelow(losslessBefore(st)[0].First))
 }
 
 // A recovery changes these files without events, so no watch of them may cross it.

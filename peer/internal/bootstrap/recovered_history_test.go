@@ -8,7 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
@@ -63,7 +63,7 @@ func TestFounderKeepsTheHistory(t *testing.T) {
 	assert.Equal(t, []string{"a", "b", "c"}, valuesOf(st, "/user"))
 	v, err := st.At(revOfA)
 	assert.T(t, err == nil && valueOf(v, "/user") == "a", err)
-	lost := past.LostIn(st.View())
+	lost := lineage.LostIn(st.View())
 	for _, e := range st.Events(0, store.MaxRev, nil) {
 		assert.T(t, !lost.Has(e.Seqn), e)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -130,7 +130,7 @@ func continueTree(
 		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork))},
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
-		store.File{Path: ctl.Lost, Value: ctl.FormatLost(past.LostIn(v).With(state.Rev, first))})
+		store.File{Path: ctl.Lost, Value: ctl.FormatLost(lineage.LostIn(v).With(state.Rev, first))})
 	if !next.lossy {
 		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -253,7 +253,7 @@ func TestRecoveredClusterOfUnknownMember(t *testing.T) {
 func TestLostIsBounded(t *testing.T) {
 	st := foundAt(t, 0, foundersOf("A")).Store
 	for i := range int64(100) {
-		set(t, st, ctl.Lost, string(ctl.FormatLost(past.LostIn(st.View()).With(i*10, i*10+5))))
+		set(t, st, ctl.Lost, string(ctl.FormatLost(lineage.LostIn(st.View()).With(i*10, i*10+5))))
 	}
 	lines := strings.Split(valueOf(st.View(), ctl.Lost), "\n")
 	assert.Equal(t, ctl.MaxLost, len(lines))

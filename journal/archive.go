@@ -36,6 +36,9 @@ func (d Disk) Read(dir string) (*Archive, error) {
 	if len(segs) == 0 && len(snaps) == 0 {
 		return nil, fmt.Errorf("%s: %w: neither a segment nor a snapshot is in it", dir, ErrNotJournal)
 	}
+	if slices.ContainsFunc(snaps, Snapshot.isReplacement) {
+		durable, unread = 0, nil // the mark is that of the replaced files
+	}
 	a := &Archive{Dir: filepath.Clean(dir), Segments: segs, Snapshots: snaps, disk: d, durable: durable, unread: unread}
 	a.newest = sync.OnceValues(a.findNewest)
 	return a, nil

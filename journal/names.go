@@ -59,6 +59,8 @@ func (d Disk) listFiles(dir string) (segs []Segment, snaps []Snapshot, err error
 			segs = append(segs, s)
 		} else if rev, ok := parseSnapshot(e.Name()); ok {
 			snaps = append(snaps, Snapshot{Path: path, Rev: rev, Size: fileSize(e), disk: d})
+		} else if rev, _, ok := parseReplacement(e.Name()); ok {
+			return nil, []Snapshot{{Path: path, Rev: rev, Size: fileSize(e), disk: d}}, nil
 		}
 	}
 

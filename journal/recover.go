@@ -24,7 +24,8 @@ func SnapshotPath(dir string, rev int64) string {
 // If a read error hides that revision, Begin must be called. Otherwise the next records could
 // contradict hidden ones, and the durable mark could go back.
 func (j *Journal) findState() error {
-	if err := j.disk.removeTemps(j.dir); err != nil {
+	err := cmp.Or(j.disk.removeTemps(j.dir), j.finishReplace())
+	if err != nil {
 		return err
 	}
 	a, err := j.disk.Read(j.dir)
@@ -219,6 +220,7 @@ func isTemp(name string) bool {
 	if !hidden || i < 0 {
 		return false
 	}
-	_, ok := parseSnapshot(name[:i])
-	return ok
+	name, _, _ = strings.Cut(name[:i], replacesInfix)
+	_, ok := parseSnapshot(name)
+	return ok || strings.HasPrefix(name, discardedPrefix)
 }

@@ -89,6 +89,19 @@ func (a *Archive) Salvage(rev int64, p Progress) (*Salvaged, error) {
 	return s.finish(damage)
 }
 
+// SalvageLatest is Archive.Salvage for the last readable revision of a folder.
+func (d Disk) SalvageLatest(dir string) (*Salvaged, error) {
+	a, err := d.Read(dir)
+	if err != nil {
+		return nil, err
+	}
+	rev, err := a.Latest()
+	if err != nil {
+		return nil, err
+	}
+	return a.Salvage(rev, nil)
+}
+
 // LossesAfter returns the signs that the folder had changes after the revision of Latest.
 func (a *Archive) LossesAfter(latest int64) (losses []error) {
 	isWritten := InUse(a.Dir) // then the last record may be unfinished

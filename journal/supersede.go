@@ -32,12 +32,16 @@ func (j *Journal) Supersede(kept, began int64, h *Head, files iter.Seq2[store.Fi
 	j.closeSegment()
 	j.clearPending()
 	err := j.replaceFiles(kept, began, h, files)
+	return errors.Join(err, j.findStateAgain())
+}
 
+// findStateAgain is findState for an open journal whose files were replaced.
+func (j *Journal) findStateAgain() error {
 	j.head, j.chain, j.provisional = Head{}, chain{}, false
 	j.last, j.lastTime, j.highest = 0, 0, 0
-	if failure := j.findState(); failure != nil {
+	err := j.findState()
+	if err != nil {
 		j.last, j.highest = 0, store.MaxRev // neither Append nor Begin may rely on what it has not read
-		return errors.Join(err, failure)
 	}
 	return err
 }

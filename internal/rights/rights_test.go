@@ -58,6 +58,7 @@ func TestRightsInCtl(t *testing.T) {
 		{ctl.SlotFile("1"), Read, Read, Read},
 		{ctl.Begun, Read, Read, Read},
 		{ctl.Lost, Read, Read, Read},
+		{ctl.Line, Read, Read, Read},
 		{ctl.Journals, None, Read, None},
 		{ctl.Err, None, Read, None},
 		{ctl.Quotas + "/app", None, Read, None},

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/store"
 )
 
@@ -20,7 +21,7 @@ func Room(v store.View) int64 {
 	}
 
 	groups, _ := GroupsOf(v)
-	room := savedByMajorities(groups, func(journal string) int64 {
+	room := lineage.SavedByMajorities(groups, func(journal string) int64 {
 		report, _ := v.Get(ctl.Saved + "/" + journal)
 		return cmp.Or(ctl.RoomIn(report), store.MaxRev)
 	})

@@ -3,7 +3,6 @@ package recovery
 import (
 	"bytes"
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -206,7 +205,7 @@ func DurableNow(v store.View) func(reported map[string]int64) int64 {
 	}
 
 	return func(reported map[string]int64) int64 {
-		return savedByMajorities(groups, func(journal string) int64 {
+		return lineage.SavedByMajorities(groups, func(journal string) int64 {
 			rev := inTree[journal]
 			for _, id := range nodes[journal] {
 				rev = max(rev, reported[id])
@@ -223,33 +222,13 @@ func HasSaved(v store.View, group JournalGroup, rev int64) bool {
 
 // durableIn returns the durable revision for some groups, as far as v shows.
 func durableIn(v store.View, groups []JournalGroup) int64 {
-	return savedByMajorities(groups, func(journal string) int64 { return SavedBy(v, journal) })
-}
-
-// savedByMajorities returns the highest revision that a majority of each group has on disk.
-func savedByMajorities(groups []JournalGroup, savedBy func(journal string) int64) int64 {
-	durable := int64(store.MaxRev)
-	for _, group := range groups {
-		saved := make([]int64, 0, 8) // on the stack
-		for _, journal := range group {
-			saved = append(saved, savedBy(journal))
-		}
-		slices.Sort(saved)
-		durable = min(durable, saved[(len(saved)-1)/2])
-	}
-	return durable
+	return lineage.SavedByMajorities(groups, func(journal string) int64 { return SavedBy(v, journal) })
 }
 
 // SavedBy returns the revision up to which a journal has the tree of this cluster on disk, or 0.
 func SavedBy(v store.View, journal string) int64 {
 	text, _ := v.Get(ctl.Saved + "/" + journal)
-	number, rest, _ := strings.Cut(string(text), " ")
-	id, _, _ := strings.Cut(rest, " ")
-	rev, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || id != ClusterOf(v) {
-		return 0
-	}
-	return rev
+	return lineage.ParseSaved(text, ClusterOf(v))
 }
 
 // FormatKnownBy returns the highest format of mutations that the program of a journal knows. ok is

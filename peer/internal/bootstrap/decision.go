@@ -57,6 +57,10 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	if o != nil {
 		own.Journal, own.State, inJournal = o.journal, o.state, o.began
 	}
+	following := own.Following
+	if o != nil && o.problem != nil && o.tree == nil {
+		following = o.remains.following
+	}
 	unread, fromMemory := o == nil, o != nil && o.memory // get may free the memory of o
 
 	tree, err := get()
@@ -73,7 +77,7 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	if inJournal != s.cfg.Discards || !fromMemory {
 		s.cfg.Discards = 0 // an earlier node of this process has set it, and it is done or out of date
 	}
-	switch own.Following(next) {
+	switch following(next) {
 	case recovery.Refused:
 		s.refused.Store(&next)
 		return nil, fmt.Errorf("%sthe cluster %s lacks data of this node", health.ForDecision, next.Cluster)

@@ -22,11 +22,12 @@ type offer struct {
 	state   recovery.State    // without any data: the zero State
 	time    int64             // when the latest revision of that state came, in nanoseconds since 1970; 0: unknown
 	highest int64             // the highest revision that the node knows of
-	began   int64             // the revision at which the cluster in the journal began
+	began   int64             // the revision at which the cluster in the journal began; if that is damaged, its last
 	tree    *store.Store      // with this state; nil without any data
 	known   []string          // the addresses of the members in this state
 	hosts   map[string]string // by journal, the address of the node that was next to it
 	problem error             // why the journal does not count
+	remains remains           // of a journal that does not count
 	short   error             // why the history of the tree is shorter than the journal should make it
 	memory  bool              // the journal does not have this state: only the memory of this process has it
 	took    time.Duration     // to read the journal
@@ -46,6 +47,10 @@ func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, 
 	}
 	if err != nil {
 		o.journal, o.problem = "", err
+	}
+	if err != nil && !errors.Is(err, errOtherName) {
+		o.remains = readRemains(disk, dir, id)
+		o.began = o.remains.rev
 	}
 	if onDisk != nil {
 		o.highest, o.short = onDisk.Head.Last, onDisk.Shortened

@@ -99,7 +99,8 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	case errors.Is(r.current.problem, errOtherName):
 		return ownState{waitFor: "a decision: " + r.current.problem.Error()}
 	case r.current.problem != nil && r.current.tree == nil:
-		return ownState{waitFor: "a decision: its journal does not count: " + r.current.problem.Error(), damaged: true}
+		why := "a decision: its journal does not count: " + r.current.problem.Error()
+		return ownState{waitFor: why, damaged: true, remains: r.current.remains}
 	}
 	return ownState{damaged: r.current.problem != nil}
 }

@@ -21,10 +21,11 @@ import (
 // ownState is the progress of a node with its own journal.
 type ownState struct {
 	id      string
-	journal string // the id of the journal, also while it is read; "": none
-	waitFor string // why the node has no offer yet; "": it has
-	cluster string // the id of the cluster in the journal, while that is read
-	damaged bool   // the journal does not count
+	journal string  // the id of the journal, also while it is read; "": none
+	waitFor string  // why the node has no offer yet; "": it has
+	cluster string  // the id of the cluster in the journal, while that is read
+	damaged bool    // the journal does not count
+	remains remains // of that journal
 
 	original   string            // the address of the node whose journal this one has a copy of; "": none is known
 	memoryOnly bool              // the node is started without a journal
@@ -46,7 +47,7 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 		if living := joinable(own, replies); living != nil {
 			return nextAction{AttachTo: living}
 		}
-		return nextAction{WaitFor: own.waitFor}
+		return nextAction{WaitFor: own.waitFor + own.remains.describeRefusal(replies)}
 	}
 	if !recovery.HasData(replies) && !slices.ContainsFunc(replies, isInRecoverableCluster) {
 		return decideFounding(own.id, seedsOnly(seeds, before), seedsOnly(seeds, now))
@@ -94,12 +95,13 @@ func seedsOnly(seeds int, round []seedReply) (list []seedReply) {
 func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.State.Groups) > 0 }
 
 // joinable returns the nodes of a living cluster that a node can join before it has read its
-// journal. It would find there that the cluster is its own. A journal that is damaged cannot say
-// that.
+// journal. It would find there that the cluster is its own. For a damaged journal, the readable
+// part decides.
 func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 	for _, r := range replies {
 		_, left := r.State.Line.ForkFrom(own.cluster)
-		if r.Quorum && (own.damaged || own.cluster != "" && r.State.Cluster == own.cluster && !left) {
+		repairs := own.damaged && own.remains.following(r.State) != recovery.Refused
+		if r.Quorum && (repairs || own.cluster != "" && r.State.Cluster == own.cluster && !left) {
 			addrs = append(addrs, r.Addr)
 		}
 	}

@@ -6,20 +6,21 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/store"
 )
 
 // clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: each
 // recovery and each restore begins a cluster with a new id.
 type clusterIdentity struct {
 	load   func() savedTree // reads the journal, which can take long
-	member bool             // a backup gives up no revisions
+	member bool             // its node decides which cluster it follows
+
+	refused atomic.Bool // set when a backup refuses a cluster of the same origin
 
 	mu      sync.Mutex
 	name    string // "": the journal is empty
@@ -113,6 +114,7 @@ type fileReader = func(path string) (value []byte, rev int64, err error)
 
 // admitNode accepts only nodes of the journal's cluster, and of a cluster that continues it. In
 // another cluster the same revision is another change. It is the Admit function of client.Config.
+// Errors: errOtherCluster, and for a backup errLacksData.
 func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
 	place, ok := i.currentPlace()
 	if !ok {
@@ -122,87 +124,92 @@ func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
 	if err != nil {
 		return err
 	}
-	if next.ID == place.ID || next.Continues(place) {
+	switch {
+	case next.ID == place.ID:
 		return nil
-	}
-
-	if i.member || !i.knowsRoot() {
-		own := i.load()
-		i.addRoot(own.cluster.Root)
-		place.Earlier = append(place.Earlier, own.cluster.Root)
-		if next.Continues(place) || i.member && own.yieldsTo(next) {
-			return nil
-		}
-	}
-	if !next.Descends(place) {
+	case i.member && (next.Continues(place) || i.load().yieldsTo(next)):
+		return nil
+	case !i.sharesOrigin(next):
 		return fmt.Errorf("%w: its id is %q, and the journal is of %q", errOtherCluster, next.ID, place.ID)
+	case !i.member:
+		return i.admitToBackup(read)
+	case next.Began > place.Rev:
+		return nil
 	}
 	return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q",
 		errOtherCluster, next.ID, next.Began, place.Rev, place.ID)
 }
 
+// sharesOrigin reports whether a cluster descends from the same one as the journal's.
+func (i *clusterIdentity) sharesOrigin(c lineage.Cluster) bool {
+	if !i.knowsRoot() {
+		i.addRoot(i.load().cluster.Root)
+	}
+	place, _ := i.currentPlace()
+	return c.Descends(place)
+}
+
+// admitToBackup is admitNode for a backup, and another cluster of the same origin.
+func (i *clusterIdentity) admitToBackup(read fileReader) error {
+	next, err := readNodeCluster(read)
+	if err != nil {
+		return err
+	}
+	err = i.checkCoverage(next)
+	if err != nil {
+		i.refused.Store(true)
+	}
+	return err
+}
+
+// checkCoverage returns errLacksData unless a backup may follow a cluster at any single node.
+func (i *clusterIdentity) checkCoverage(next nodeCluster) error {
+	place, _ := i.currentPlace()
+	if next.ID == place.ID || next.Continues(place) && next.Recovered && i.load().isCoveredBy(next) {
+		return nil
+	}
+	return fmt.Errorf("the cluster %s %w, which follows it once most of its addresses serve it", next.ID, errLacksData)
+}
+
+// nodeCluster is the cluster of a node, with its line.
+type nodeCluster struct {
+	lineage.Cluster
+	line lineage.Line
+}
+
+func (c nodeCluster) tip() lineage.Tip {
+	return lineage.Tip{Root: c.Root, Cluster: c.ID, First: c.Began, Line: c.line}
+}
+
 // readCluster asks a node for its cluster.
-func readCluster(read fileReader) (lineage.Cluster, error) {
+func readCluster(read fileReader) (lineage.Cluster, error) { return parseAtNode(read, lineage.Parse) }
+
+// readNodeCluster asks a node for its cluster, and for the line of that.
+func readNodeCluster(read fileReader) (nodeCluster, error) {
+	return parseAtNode(read, func(get func(string) ([]byte, int64)) nodeCluster {
+		return nodeCluster{lineage.Parse(get), lineage.ParseLine(get)}
+	})
+}
+
+// parseAtNode calls a parser of package lineage with the files of a node.
+func parseAtNode[T any](read fileReader, parse func(get func(string) ([]byte, int64)) T) (T, error) {
 	var failure error
-	c := lineage.Parse(func(path string) ([]byte, int64) {
+	parsed := parse(func(path string) ([]byte, int64) {
 		if failure != nil {
 			return nil, 0
 		}
 		value, rev, err := read(path)
-		if top, _ := ctl.CutTop(path); top == ctl.Recovery && errors.Is(err, client.ErrPermission) {
+		top, _ := ctl.CutTop(path)
+		if (top == ctl.Recovery || top == ctl.Continues) && errors.Is(err, client.ErrPermission) {
 			return nil, 0 // nodes of earlier releases hide these files from users with rules
 		}
 		failure = err
 		return value, rev
 	})
-	return c, failure
+	return parsed, failure
 }
 
-// savedTree describes the newest complete tree of a journal. It is zero if that cannot be read.
-type savedTree struct {
-	cluster lineage.Cluster
-	rev     int64
-	digest  string // the content of ctl.Digest
-	isNone  bool   // the journal has never had one
-}
-
-func (t savedTree) place() lineage.Place { return t.cluster.Place(t.rev) }
-
-// yieldsTo reports whether the journal of a member with this tree may follow a cluster, whatever
-// later revisions its files have. Its node has decided by the same tree.
-func (t savedTree) yieldsTo(next lineage.Cluster) bool { return t.isNone || next.Continues(t.place()) }
-
-// treeOnDisk reads the newest tree of a journal, again only if the journal has changed.
-type treeOnDisk struct {
-	storage journal.Disk
-	dir     string
-
-	mu    wait.Mutex // held while the journal is read
-	stamp string     // of the journal when it was read
-	tree  savedTree
-}
-
-func (d *treeOnDisk) load() savedTree {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	stamp, _ := d.storage.Stamp(d.dir) // an error occurs again below
-	if stamp != "" && stamp == d.stamp {
-		return d.tree
-	}
-
-	latest, err := d.storage.LoadLatest(d.dir)
-	if err != nil {
-		return savedTree{isNone: errors.Is(err, journal.ErrNoSnapshot) && !errors.Is(err, journal.ErrLost)}
-	}
-	files := make(map[string]store.File)
-	for f := range latest.Files() {
-		if slices.Contains(lineage.Files, f.Path) || f.Path == ctl.Digest {
-			files[f.Path] = f
-		}
-	}
-	cluster := lineage.Parse(func(path string) ([]byte, int64) { return files[path].Value, files[path].Rev })
-	d.stamp, d.tree = stamp, savedTree{cluster: cluster, rev: latest.Head.Rev, digest: string(files[ctl.Digest].Value)}
-	return d.tree
-}
-
-var errOtherCluster = errors.New("a node of another cluster")
+var (
+	errOtherCluster = errors.New("a node of another cluster")
+	errLacksData    = errors.New("may lack durable data of this backup")
+)

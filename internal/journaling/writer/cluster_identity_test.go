@@ -20,8 +20,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The journal admits nodes of its own cluster, and of one that was restored from it, even through
-// an older cluster. It refuses all others, and nodes of a cluster that was replaced.
+// A member's journal admits nodes of its own cluster, and of one that was restored from it, even
+// through an older cluster. It refuses all others, and nodes of a replaced cluster.
 func TestAdmit(t *testing.T) {
 	const begun, before = 900, 100
 	for _, c := range []struct {
@@ -55,7 +55,7 @@ func TestAdmit(t *testing.T) {
 			}
 			return []byte(files[path]), c.at, nil
 		}
-		who := &clusterIdentity{load: func() savedTree { return savedTree{isNone: true} }}
+		who := &clusterIdentity{member: true, load: func() savedTree { return savedTree{} }}
 		if c.known != "" {
 			who.setCluster(c.name, c.known, 50)
 		}
@@ -112,10 +112,10 @@ func TestIdentityOfSnapshot(t *testing.T) {
 }
 
 // A journal follows a cluster with its root after any number of recoveries that it has missed, also
-// if it has never seen that root itself. It follows no earlier cluster.
+// if it has never seen that root itself. A member's follows no earlier cluster.
 //
 // Promise: Backups, journals and followers follow the cluster through any number of recoveries,
-// also interrupted ones, and never return to an older cluster.
+// also interrupted ones. No journal returns to an older cluster by itself.
 func TestFollowsAfterMissedRecoveries(t *testing.T) {
 	for _, member := range []bool{false, true} {
 		dir := t.TempDir()
@@ -138,6 +138,9 @@ func TestFollowsAfterMissedRecoveries(t *testing.T) {
 		awaitOnDisk(t, dir, "F", n.Put(t, "/x", "3"))
 		assert.Equal(t, nil, stop())
 		n.End()
+		if !member {
+			continue
+		}
 
 		n = fakenode.StartMember(t, n.Addr, id, 6000, servingFiles("E", "D 5500", 6000))
 		err = Run(t.Context(), *cfg)
@@ -168,7 +171,8 @@ func TestBackupReadsRootAgain(t *testing.T) {
 	disk.Intercept(nil)
 	files := servingFiles("D", "C 3000", 5000)
 	read := func(path string) ([]byte, int64, error) { return []byte(files[path]), 5000, nil }
-	assert.Equal(t, nil, f.who.admitNode(t.Context(), read))
+	err = f.who.admitNode(t.Context(), read)
+	assert.Tf(t, errors.Is(err, errLacksData), "got %v, want a cluster of the same origin", err)
 }
 
 // A backup whose first snapshot is unfinished has records, but no tree that names its root. It

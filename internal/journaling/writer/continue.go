@@ -135,7 +135,7 @@ func (f *follower) hasInterruptedBefore(next lineage.Cluster) bool {
 		return false
 	}
 	own := f.who.load()
-	return own.cluster.Unrecorded && own.cluster.From == next.From && next.FromRev <= own.cluster.FromRev
+	return own.isWhole && own.cluster.Unrecorded && own.cluster.From == next.From && next.FromRev <= own.cluster.FromRev
 }
 
 // lastClosedRev returns the last revision at which a recovered cluster did not serve clients yet. c

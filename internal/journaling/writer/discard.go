@@ -2,14 +2,17 @@ package writer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/journal"
 )
 
 // A node can join a cluster that lacks the data of its journal: on an operator's command, or in the
-// few cases that package recovery allows. The node decides that, and tells its writer.
+// few cases that package recovery allows. The node decides that, and tells its writer. A backup
+// decides by itself: see backup.go.
 
 // admitOwnNode returns errOtherCluster unless the journal can follow the connected node. If the node
 // has given up the journal's tree, it saves that as a snapshot, and begins the journal again.
@@ -33,27 +36,81 @@ func (m *member) admitOwnNode(ctx context.Context) error {
 		return err
 	}
 	sameRestore := !own.cluster.Recovered && own.digest != "" && own.digest == string(digest)
-	if !own.isNone && !sameRestore {
-		var path string
-		err := m.runLong(func() (err error) {
-			path, err = m.j.SaveDiscarded()
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("%w: save the tree that the node has given up: %w", errStopped, err)
+	if own.isWhole && !sameRestore {
+		err = m.saveDiscarded()
+	}
+	var head *journal.Head
+	if err == nil {
+		head, err = m.currentHead(ctx)
+	}
+	if err == nil {
+		m.who.addRoot(next.Root)
+		err = m.replaceJournal(ctx, head, own.isDamaged())
+	}
+	if err == nil || isOutage(err) || errors.Is(err, errStopped) {
+		return err
+	}
+	if own.isWhole { // otherwise the history may have the last readable copy of a file
+		m.baseFailed(ctx, err)
+	}
+	return fmt.Errorf("%w: %w", errStopped, err)
+}
+
+// currentHead returns the head for a snapshot of the cluster's present revision.
+func (f *follower) currentHead(ctx context.Context) (*journal.Head, error) {
+	heard := f.wall.Time()
+	rev, err := f.clusterRev(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return HeadOf(ctx, f.c, rev, heard)
+}
+
+// saveDiscarded saves the journal's newest tree, if it has one, as a snapshot that retention spares.
+func (f *follower) saveDiscarded() error {
+	var path string
+	err := f.runLong(func() (err error) {
+		path, err = f.j.SaveDiscarded()
+		return err
+	})
+	switch {
+	case err == nil:
+		f.log.Warn("saved the tree of the cluster that it leaves; delete the file when you no longer need it", "file", path)
+	case !errors.Is(err, journal.ErrNoSnapshot) || errors.Is(err, journal.ErrLost):
+		return fmt.Errorf("save the tree of the cluster that the journal leaves: %w", err)
+	}
+	return nil
+}
+
+// replaceJournal begins the journal again with a snapshot of another cluster, which may have lower
+// revisions. With keep, the old files move to a folder of their own.
+func (f *follower) replaceJournal(ctx context.Context, head *journal.Head, keep bool) error {
+	f.tidying.Lock()
+	defer f.tidying.Unlock()
+	var folder string
+	before := f.j.Highest()
+	_, own := f.j.Cluster()
+	err := f.runLong(func() (err error) {
+		files := FilesAt(ctx, f.c, head.Rev)
+		if !keep {
+			return f.j.Replace(head, files)
 		}
-		m.log.Warn("saved the tree that the node has given up; delete the file when you no longer need it", "file", path)
+		folder, err = f.j.SetAside(head, files)
+		return err
+	})
+	_, now := f.j.Cluster()
+	if err != nil && (now != own || f.j.Highest() != before) { // the writer has to read the files again
+		return fmt.Errorf("%w: %w", errStopped, err)
+	}
+	if err != nil {
+		return err
 	}
 
-	heard := m.wall.Time()
-	rev, err := m.clusterRev(ctx)
-	if err != nil {
-		return err
+	if folder != "" {
+		f.log.Warn("moved the earlier files to a folder; delete it when you no longer need it", "folder", folder)
 	}
-	head, err := HeadOf(ctx, m.c, rev, heard)
-	if err != nil {
-		return err
-	}
-	m.who.addRoot(next.Root)
-	return m.supersede(ctx, 0, 1, head)
+	f.who.setCluster(head.Cluster, head.Id, head.Rev)
+	f.state.beginAgain(head)
+	f.based.Store(true)
+	return nil
 }

@@ -18,8 +18,9 @@
 //   - member.go, saved_report.go: the journal of a member, and its reports.
 //   - continue.go: how a journal continues after recoveries.
 //   - parent.go, private_socket.go, node_certificate.go: the ways to reach that member.
-//   - cluster_identity.go, interrupted.go: which clusters a journal may follow, also after an
-//     interrupted recovery.
+//   - cluster_identity.go, saved_tree.go, interrupted.go: which clusters a journal may follow, also
+//     after an interrupted recovery.
+//   - backup.go, survey.go, discard.go: how a journal moves to a cluster that lacks its data.
 //   - compactor.go, space.go, mounts.go: snapshots and old files, full disks, and missing disks.
 //   - scrubber.go: verification in the background, and repairs.
 //   - state.go, reports.go, metrics.go: the status file, the report of a backup, and the metrics.

@@ -25,6 +25,9 @@ const (
 	maxRetryPause = 30 * time.Second
 )
 
+// gapWarning is logged when a journal gets a gap.
+const gapWarning = "changes are missing in the journal from here on; going on with a snapshot"
+
 // backoff is a pause that doubles after each failure. It is 0 after a success.
 type backoff time.Duration
 
@@ -112,8 +115,7 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 				f.log.Info("the node's history lacks the next changes: the journal continues with a snapshot",
 					"after", f.j.Rev())
 			} else {
-				f.log.Warn("changes are missing in the journal from here on; going on with a snapshot",
-					"after", f.j.Rev(), "why", err)
+				f.log.Warn(gapWarning, "after", f.j.Rev(), "why", err)
 			}
 			after, pause = 0, 0
 		default:
@@ -178,16 +180,11 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 
 // beginJournal begins a new part of the journal after the cluster's current revision.
 func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
-	heard := f.wall.Time()
-	rev, err := f.clusterRev(ctx)
+	head, err := f.currentHead(ctx)
 	if err != nil {
 		return nil, err
 	}
-
-	head, err := HeadOf(ctx, f.c, rev, heard)
-	if err != nil {
-		return nil, err
-	}
+	rev := head.Rev
 	cluster, err := f.clusterAt(ctx, client.At(rev))
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -18,30 +17,25 @@ const (
 	pollTimeout = 5 * time.Second
 )
 
-// publishStatus reads the cluster's revision, writes the status file and informs the service
-// manager. It does so every second until ctx ends, and once more at the end. The cluster may take
-// longer to answer, and the status does not wait for it.
+// publishStatus writes the status file and informs the service manager. It does so every second
+// until ctx ends, and once more at the end.
 func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
 	service := &serviceReporter{manager: manager, log: f.log}
-	var polling sync.WaitGroup
-	if f.saved == nil { // else each connection polls
-		f.pollRev(ctx)
-		polling.Go(func() {
-			for wait.Sleep(ctx, statusEvery) {
-				f.pollRev(ctx)
-			}
-		})
-	}
-
 	for more := true; more; more = wait.Sleep(ctx, statusEvery) {
 		f.saveStatus()
 		service.reportStatus(f.state.get(time.Now()))
 	}
 
-	polling.Wait()
 	service.reportStopping()
 	f.state.update(func(h *status.Journal) { h.PID = 0 })
 	f.saveStatus()
+}
+
+// keepPolling calls pollRev after each second, until ctx ends.
+func (f *follower) keepPolling(ctx context.Context) {
+	for wait.Sleep(ctx, statusEvery) {
+		f.pollRev(ctx)
+	}
 }
 
 // pollRev asks the cluster for its revision.

@@ -70,6 +70,7 @@ func testStatusWithoutAnswer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var publishing sync.WaitGroup
 	publishing.Go(func() { f.publishStatus(ctx, nil) })
+	publishing.Go(func() { f.keepPolling(ctx) })
 	defer publishing.Wait()
 	defer cancel()
 

@@ -63,19 +63,7 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 	if cfg.Member {
 		return newMember(f, cfg, id).run(ctx, cfg)
 	}
-
-	if err := f.dial(ctx, cfg); err != nil {
-		return err
-	}
-	defer f.c.Close()
-
-	return f.runWith(ctx, ctx, cfg, func(ctx context.Context) error {
-		log.Info("follows", "node", f.c.Addr(), "dir", cfg.Dir, "after", j.Rev())
-		if warning := WhatIsHidden(ctx, f.c); warning != "" {
-			log.Warn(warning)
-		}
-		return f.run(ctx)
-	})
+	return (&backup{f, cfg}).run(ctx)
 }
 
 // tellWaiting tells the program that has started this one why there is no journal yet.
@@ -111,9 +99,6 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 			return fmt.Errorf("-listen: %w", err)
 		}
 		running.Go(func() { serve(beside) })
-	}
-	if cfg.Report != "" {
-		running.Go(func() { f.sendReports(beside) })
 	}
 
 	begun := time.Now()
@@ -155,7 +140,8 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 		f.state.markFailing(status.Watch, cfg.failure)
 	}
 
-	f.who.load, f.who.member = (&treeOnDisk{storage: cfg.storage, dir: cfg.Dir}).load, cfg.Member
+	onDisk := &treeOnDisk{storage: cfg.storage, dir: cfg.Dir, backup: !cfg.Member}
+	f.who.load, f.who.member = onDisk.load, cfg.Member
 	if !cfg.Member { // a dial may not last long enough for that. After an error, admitNode reads again
 		f.who.addRoot(f.who.load().cluster.Root)
 	}
@@ -167,7 +153,7 @@ func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	dialing := cfg.Client
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
 	f.c, err = dialing.Dial(ctx, cfg.Addr)
-	if errors.Is(err, errOtherCluster) {
+	if errors.Is(err, errOtherCluster) && !errors.Is(err, errLacksData) {
 		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w",
 			cfg.Dir, err)
 	}
@@ -176,6 +162,7 @@ func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	}
 	if err = mayRead(ctx, f.c); err != nil {
 		f.c.Close()
+		f.c = nil
 	}
 	return err
 }

@@ -51,6 +51,18 @@ func (s *state) setCluster(name, id string, durable int64) {
 	s.update(func(h *status.Journal) { h.Cluster, h.ID, h.Durable = name, id, durable })
 }
 
+// beginAgain reports that a snapshot has replaced all files of the journal.
+func (s *state) beginAgain(head *journal.Head) {
+	s.mu.Lock()
+	s.dropped, s.wholeFrom = droppedRevs{}, 0
+	s.now.Damaged, s.now.JournalGaps, s.now.ClusterRev = 0, 0, head.Rev
+	s.mu.Unlock()
+
+	s.setCluster(head.Cluster, head.Id, head.Rev)
+	s.addSnapshot(head)
+	s.setDurable(head.Rev, nil)
+}
+
 // setDurable sets the revision up to which everything is on disk. recs are the latest records; nil
 // stands for a snapshot.
 func (s *state) setDurable(rev int64, recs []*journal.Record) {

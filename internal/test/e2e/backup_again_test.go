@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -95,7 +96,8 @@ func TestBackupGoesOnAfterEachRestore(t *testing.T) {
 	sound(t, a)
 }
 
-// The backup refuses nodes of clusters that a later one has replaced.
+// The backup refuses nodes of clusters that a later one has replaced, unless they have most of its
+// addresses.
 func TestBackupRefusesTheReplaced(t *testing.T) {
 	t.Parallel()
 	d := newDeadCluster(t)
@@ -110,9 +112,18 @@ func TestBackupRefusesTheReplaced(t *testing.T) {
 	b = startBackup(t, d.dir, d.addr)
 	awaitBase(t, n.c)
 	b.Kill()
+	id, _ := get(t, n.c, "/ctl/id")
+	n.Kill()
 	for _, old := range []*node{survivor, never} {
-		b := startBackup(t, d.dir, old.addr)
-		assert.Equal(t, 69, b.status(t, patience))
-		assert.T(t, strings.Contains(b.Stderr.String(), "another cluster"), b.Stderr.String())
+		b := startBackup(t, d.dir, uri(old, n))
+		b.logged(t, "until 2 of its 2 addresses serve another")
+		b.Kill()
 	}
+
+	startBackup(t, d.dir, survivor.addr) // that is most of its addresses
+	awaitBase(t, survivor.c)
+	kept, err := filepath.Glob(filepath.Join(d.dir, "discarded-"+id+"-*"))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 1, len(kept), kept)
+	assert.Equal(t, id, archive(t, kept[0]).LatestID())
 }

@@ -1,0 +1,227 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/journal"
+)
+
+// backup follows a cluster through any of its nodes. Its client moves by itself to a cluster that
+// has all that the backup knows to be durable: see admitNode. The backup moves to any other cluster
+// of the same origin once most of its addresses serve that. It then takes a new client, because a
+// client never returns to an earlier cluster.
+type backup struct {
+	*follower // its client is nil between two connections
+	cfg       *Config
+}
+
+// surveyEvery is the time between two surveys while no node is refused. They find out that the
+// backup follows a stray.
+const surveyEvery = 10 * time.Second
+
+// run follows the cluster until ctx ends, or until an error occurs that a retry cannot fix.
+func (b *backup) run(ctx context.Context) error {
+	err := b.dial(ctx, b.cfg)
+	switch {
+	case err == nil:
+		defer b.c.Close()
+		b.pollRev(ctx)
+	case errors.Is(err, errLacksData):
+		b.state.markFailing(status.Watch, err)
+	default:
+		return err
+	}
+	return b.runWith(ctx, ctx, b.cfg, b.followClusters)
+}
+
+// followClusters follows one line of clusters after the other.
+func (b *backup) followClusters(ctx context.Context) error {
+	var pause backoff
+	var logged string
+	for wait.Sleep(ctx, time.Duration(pause)) {
+		if b.c != nil {
+			err := b.followUntilOutvoted(ctx)
+			if err != nil {
+				return err
+			}
+		}
+
+		err := b.reconnect(ctx)
+		switch {
+		case ctx.Err() != nil:
+		case err == nil:
+			b.state.markWorking(status.Watch)
+			pause, logged = 0, ""
+		case errors.Is(err, errStopped):
+			return err
+		default:
+			b.state.markFailing(status.Watch, err)
+			if err.Error() != logged {
+				logged = err.Error()
+				b.log.Error("cannot follow; trying again", "err", err)
+			}
+			if isAny(err, errLacksData, client.ErrUnreachable) { // no snapshot was tried
+				pause = 0
+			}
+			pause.double()
+		}
+	}
+	if b.c != nil {
+		b.c.Close()
+	}
+	return nil
+}
+
+// followUntilOutvoted follows with the present client until ctx ends, or most addresses serve a
+// cluster to which the client does not move. Then it closes the client.
+func (b *backup) followUntilOutvoted(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer b.closeClient()
+	defer running.Wait()
+	defer cancel()
+
+	running.Go(func() {
+		b.awaitOutvoted(ctx)
+		cancel()
+	})
+	running.Go(func() { b.keepPolling(ctx) })
+	if b.cfg.Report != "" {
+		running.Go(func() { b.sendReports(ctx) })
+	}
+
+	b.log.Info("follows", "node", b.c.Addr(), "dir", b.dir, "after", b.j.Rev())
+	warning := WhatIsHidden(ctx, b.c)
+	if warning != "" {
+		b.log.Warn(warning)
+	}
+	return b.follower.run(ctx)
+}
+
+func (b *backup) closeClient() {
+	b.c.Close()
+	b.c = nil
+}
+
+// awaitOutvoted returns when the backup has to move, or ctx has ended. Meanwhile the status says
+// whether it waits for that.
+func (b *backup) awaitOutvoted(ctx context.Context) {
+	due, waits := time.Now().Add(surveyEvery), false
+	for wait.Sleep(ctx, statusEvery) {
+		if !b.who.refused.Swap(false) && !waits && time.Now().Before(due) {
+			continue
+		}
+		r := b.findRival(ctx)
+		served := r.addrs != nil && b.isServedBy(ctx, r.own)
+		refused := r.addrs != nil && !served && b.who.checkCoverage(r.nodeCluster) != nil
+		if r.hasMost() && (refused || served) {
+			return
+		}
+
+		if refused {
+			b.state.markFailing(status.Watch, r.whyWait())
+		} else if waits {
+			b.state.markWorking(status.Watch)
+		}
+		due, waits = time.Now().Add(surveyEvery), refused
+	}
+}
+
+// isServedBy reports whether the client gets a prompt answer from the quorum of a cluster.
+func (b *backup) isServedBy(ctx context.Context, cluster string) bool {
+	ctx, cancel := context.WithTimeout(ctx, statusEvery)
+	defer cancel()
+	id, _, err := b.c.Get(ctx, ctl.ID)
+	return err == nil && string(id) == cluster
+}
+
+// reconnect moves the journal to the cluster that most addresses serve, if there is one, and dials
+// the journal's cluster.
+func (b *backup) reconnect(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	err := errors.Join(b.j.Withdraw(), b.j.Commit()) // the last stretch can have ended anywhere
+	if err != nil {
+		return err
+	}
+	b.state.update(func(h *status.Journal) { h.Durable = b.j.Rev() })
+
+	r := b.findRival(ctx)
+	if r.hasMost() {
+		err = b.moveTo(ctx, r)
+		if err != nil {
+			return fmt.Errorf("move to the cluster %s, which most addresses serve: %w", r.ID, err)
+		}
+	}
+	err = b.dial(ctx, b.cfg)
+	if errors.Is(err, errLacksData) && r.addrs != nil {
+		return r.whyWait()
+	}
+	return err
+}
+
+// moveTo continues the journal with a rival. The last state of its own cluster stays readable,
+// whatever the retention settings are.
+func (b *backup) moveTo(ctx context.Context, r rival) (err error) {
+	b.c, err = dialOneNode(ctx, r.dialing, r.addrs[0])
+	if err != nil {
+		return err
+	}
+	defer b.closeClient()
+	head, err := b.currentHead(ctx)
+	if err != nil {
+		return err
+	}
+	if head.Id != r.ID {
+		return fmt.Errorf("%s serves the cluster %q now", r.addrs[0], head.Id)
+	}
+	b.who.addRoot(r.Root)
+	b.state.setClusterRev(head.Rev, b.c.Addr(), time.Now())
+
+	isAbove := r.Began > b.j.Highest()
+	if isAbove && b.j.Rev() > 0 { // the history can show what the line does not: no write is dropped
+		err = b.crossRecoveries(ctx)
+		if !needsSnapshot(err) {
+			return err
+		}
+	}
+	b.log.Warn("moves to another cluster, which most of its addresses serve", "id", r.ID, "from", r.own)
+	if !isAbove || b.who.load().isDamaged() {
+		return b.replaceJournal(ctx, head, true)
+	}
+	return b.continueAfterGap(ctx, head)
+}
+
+// continueAfterGap continues the journal with a snapshot of a cluster with higher revisions.
+func (b *backup) continueAfterGap(ctx context.Context, head *journal.Head) error {
+	b.tidying.Lock()
+	defer b.tidying.Unlock()
+	err := b.saveDiscarded()
+	if err == nil {
+		err = <-b.takeBase(ctx, head)
+	}
+	if err != nil {
+		return err
+	}
+	after := b.j.Rev()
+	err = b.j.Begin(head.Cluster, head.Id, head.Rev)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errStopped, err)
+	}
+
+	b.log.Warn(gapWarning, "after", after, "why", "another cluster has begun")
+	b.state.addGap()
+	b.who.setCluster(head.Cluster, head.Id, head.Rev)
+	b.state.setCluster(head.Cluster, head.Id, head.Rev)
+	b.baseSaved()
+	return nil
+}

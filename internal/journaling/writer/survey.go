@@ -1,0 +1,140 @@
+package writer
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// This file finds out which cluster the addresses of a backup serve. Only the configured addresses
+// count, because a stray lists only itself.
+
+// rival is another cluster of the same origin as the backup's.
+type rival struct {
+	nodeCluster
+	addrs   []string      // that serve it with quorum; nil: there is no rival
+	asked   int           // the number of all addresses
+	own     string        // the id of the backup's cluster
+	dialing client.Config // for one of the addresses
+}
+
+func (r rival) hasMost() bool { return len(r.addrs) > r.asked/2 }
+
+// whyWait returns the reason for which the backup does not follow r.
+func (r rival) whyWait() error {
+	return fmt.Errorf("it waits for its cluster %s, or until %d of its %d addresses serve another: %s at %s %w",
+		r.own, r.asked/2+1, r.asked, r.ID, strings.Join(r.addrs, ", "), errLacksData)
+}
+
+// findRival asks all addresses, and returns the rival that the largest number of them serve.
+func (b *backup) findRival(ctx context.Context) rival {
+	place, ok := b.who.currentPlace()
+	if !ok {
+		return rival{}
+	}
+	dialing, addrs, err := b.cfg.configuredNodes(ctx)
+	if err != nil {
+		b.log.Debug("cannot list the addresses of the cluster", "err", err)
+		return rival{}
+	}
+
+	served := make([]nodeCluster, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() { served[i] = otherClusterAt(ctx, dialing, addr, place.ID) })
+	}
+	asking.Wait()
+
+	best := rival{asked: len(addrs), own: place.ID, dialing: dialing}
+	byID := make(map[string][]string)
+	for i, c := range served {
+		if c.ID == "" || !b.who.sharesOrigin(c.Cluster) {
+			continue
+		}
+		byID[c.ID] = append(byID[c.ID], addrs[i])
+		if len(byID[c.ID]) > len(best.addrs) {
+			best.nodeCluster, best.addrs = c, byID[c.ID]
+		}
+	}
+	return best
+}
+
+// otherClusterAt returns the cluster that a node serves with quorum. The result is zero if there is
+// none, or if that has the id own.
+func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string) nodeCluster {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	c, err := dialOneNode(ctx, dialing, addr)
+	if err != nil {
+		return nodeCluster{}
+	}
+	defer c.Close()
+
+	id, _, err := c.Get(ctx, ctl.ID, client.Local()) // this takes no read lease
+	if err != nil || string(id) == own {
+		return nodeCluster{}
+	}
+	other, err := readNodeCluster(func(path string) ([]byte, int64, error) { return c.Get(ctx, path) })
+	if err != nil {
+		return nodeCluster{}
+	}
+	return other
+}
+
+// dialOneNode returns a client that uses only the node at an address.
+func dialOneNode(ctx context.Context, dialing client.Config, addr string) (*client.Client, error) {
+	dialing.Pinned, dialing.Patient, dialing.Keepalive, dialing.Log = true, false, client.DefaultKeepalive, nil
+	options := url.Values{"ca": {addr}}
+	if dialing.OldSecret == "" { // only a secret in the address overrides an error in the environment
+		options.Set("sk", dialing.Secret)
+	}
+	return dialing.Dial(ctx, "doozer:?"+options.Encode())
+}
+
+// configuredNodes returns the addresses in cfg.Addr, each once, and the settings to dial one of
+// them. If cfg.Addr has only the name of a cluster, the addresses are those of the name service.
+func (cfg *Config) configuredNodes(ctx context.Context) (dialing client.Config, addrs []string, err error) {
+	dialing = cfg.Client
+	u, err := dialing.ParseURI(cfg.Addr)
+	if err != nil {
+		return dialing, nil, err
+	}
+	if u.TLS != nil {
+		dialing.TLS = *u.TLS
+	}
+	if u.Secret != "" {
+		dialing.Secret, dialing.OldSecret = u.Secret, ""
+	}
+
+	addrs = u.Addrs
+	if len(addrs) == 0 {
+		addrs, err = lookUpNodes(ctx, dialing, u.Cluster)
+	}
+	slices.Sort(addrs)
+	return dialing, slices.Compact(addrs), err
+}
+
+// lookUpNodes asks the name service for the addresses of a cluster.
+func lookUpNodes(ctx context.Context, dialing client.Config, name string) (addrs []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	c, err := client.Config{DialContext: dialing.DialContext, TLS: dialing.TLS}.Dial(ctx, dialing.Boot)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+
+	for f, err := range c.Walk(ctx, ctl.Services+"/"+name+"/*") {
+		if err != nil {
+			return nil, err
+		}
+		addrs = append(addrs, strings.TrimSpace(string(f.Value)))
+	}
+	return addrs, nil
+}

@@ -209,7 +209,7 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 	own, before := n.ownReply(), n.contacts.listConflicts()
 	var conflicts []proto.Conflict
 	for _, r := range replies {
-		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) {
+		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) && !n.servesNextTo(ctx, own, r) {
 			continue
 		}
 		c := proto.Conflict{Addr: r.Addr, Cluster: r.State.Cluster, Own: own.State.Cluster,
@@ -224,6 +224,14 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		}
 	}
 	n.contacts.setConflicts(conflicts)
+}
+
+// servesNextTo reports whether this cluster still works although a later one has quorum. That shows
+// a conflict with a node of an older release, which offers no line.
+func (n *node) servesNextTo(ctx context.Context, own, other recovery.Reply) bool {
+	ctx, cancel := context.WithTimeout(ctx, meetEvery)
+	defer cancel()
+	return other.Quorum && own.State.IsContinuedBy(other.State) && n.hasQuorum(ctx) && n.CatchUp(ctx) == nil
 }
 
 // recordLoss corrects the report of the latest recovery. After an error, the next round tries again.

@@ -82,6 +82,9 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	}
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
 		"and the others with empty journals.\n", dir)
+	if len(opt.peer.Attach) > 0 && !opt.restoreAlone {
+		fmt.Fprintln(stderr, "The cluster begins when a majority of the nodes in -a runs. They may be restored from the same files, too.")
+	}
 	return err
 }
 

@@ -71,6 +71,13 @@ func (l Line) IsForcedSince(other Line) bool {
 	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.Kind == ctl.ForkForced && !slices.Contains(other, f) })
 }
 
+// IsFirstAfterRestore reports whether no cluster has served between a restored one and the end of
+// the line.
+func (l Line) IsFirstAfterRestore() bool {
+	return l.beginsWithRestore() &&
+		!slices.ContainsFunc(l[1:], func(f ctl.Fork) bool { return f.From != l[0].To && f.Durable > 0 })
+}
+
 func (l Line) beginsWithRestore() bool { return len(l) > 0 && l[0].Kind == ctl.ForkRestored }
 
 // Tip is the end of a line, as one tree shows it.

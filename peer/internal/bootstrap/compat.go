@@ -74,3 +74,7 @@ func refusesOldNodes(v store.View) bool {
 // formatWithDurableLocks is the first format of mutations whose nodes grant and release locks only
 // on disk.
 const formatWithDurableLocks = 2
+
+// takesDecisions reports whether a node is of a release that knows proto.Decision. Each of these
+// names its own address or a seed in its offer.
+func takesDecisions(w seedReply) bool { return len(w.Offer.GetKnown()) > 0 }

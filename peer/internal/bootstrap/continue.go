@@ -199,7 +199,7 @@ func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) 
 		}
 	}
 	for _, addr := range next.Absent { // the node that comes there later replaces this member
-		members = append(members, founder{handshake.NewID(), addr, handshake.NewID()})
+		members = append(members, founder{handshake.NewID(), addr, recovery.AbsentJournal(handshake.NewID())})
 	}
 	return members
 }

@@ -55,7 +55,7 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && r.State.Cluster == cluster })
 	switch {
 	case own.HasTree && own.State.Cluster == cluster:
-		return nil
+		return op.awaitServing(ctx, own.Addr, cluster)
 	case own.Quorum:
 		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and gives up no data: "+
 			"type the command on the machine of the node that waits", own.Addr, own.State.Cluster)
@@ -84,7 +84,7 @@ func (op Operator) ForceQuorum(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return op.carryOut(ctx, s, describeForce(plan, s.replies), plan.Survivors, "", handshake.EncodeState(plan.From.State))
+	return op.carryOut(ctx, s, describeForce(plan, s.replies), plan.Survivors, "", handshake.EncodeState(plan.Confirmed()))
 }
 
 // describeState says what a node has.
@@ -105,8 +105,11 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply) string {
 	}
 	fmt.Fprintf(&b, "They will continue from revision %d, which %s has.\n", p.From.State.Rev, p.From.Addr)
 	for _, r := range replies {
-		if r.Problem != nil {
+		switch {
+		case r.Problem != nil:
 			fmt.Fprintf(&b, "No answer from %s\n", seedReply{Addr: r.Addr, Problem: r.Problem}.describeProblem())
+		case !r.MayFollow(p.From.State):
+			fmt.Fprintf(&b, "Left out, with other data: %s has %s\n", r.Addr, describeState(r))
 		}
 	}
 	if len(p.Lost) > 0 {
@@ -123,7 +126,7 @@ func (op Operator) carryOut(
 	ctx context.Context, s *survey, plan string, nodes []recovery.Reply, follow string, force *proto.TreeState,
 ) error {
 	for _, r := range nodes {
-		if len(s.byAddr[r.Addr].Offer.GetKnown()) == 0 {
+		if !takesDecisions(s.byAddr[r.Addr]) {
 			return fmt.Errorf("the node at %s is of a release without this command: upgrade it first", r.Addr)
 		}
 	}
@@ -131,7 +134,7 @@ func (op Operator) carryOut(
 		return cmp.Or(err, ErrDeclined)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	defer cancel()
@@ -139,9 +142,16 @@ func (op Operator) carryOut(
 		d := &proto.Decision{Journal: r.Journal, Tree: s.byAddr[r.Addr].Tree, Follow: follow, Force: force}
 		sending.Go(func() { op.repeatDecision(ctx, r.Addr, d) })
 	}
+	return op.awaitServing(ctx, s.own.Addr, follow)
+}
 
+// awaitServing returns when the node at addr serves, and its journal has that cluster. follow is the
+// id that the cluster must have; "": any.
+func (op Operator) awaitServing(ctx context.Context, addr, follow string) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
 	for wait.Sleep(ctx, repeatPause) {
-		hello, err := op.Me.Ask(ctx, s.own.Addr)
+		hello, err := op.Me.Ask(ctx, addr)
 		state := handshake.DecodeState(hello.GetOffer().GetState())
 		switch {
 		case err != nil || !hello.GetOffer().GetQuorum() || len(state.Groups) > 0 && state.Durable == 0:
@@ -151,7 +161,7 @@ func (op Operator) carryOut(
 			return nil
 		}
 	}
-	return fmt.Errorf("the node does not serve yet, and its log says why; the command can be repeated: %w", ctx.Err())
+	return fmt.Errorf("the node or its journal is not ready, and their logs say why; the command can be repeated: %w", ctx.Err())
 }
 
 // journalIsOf reports whether the journal has a tree of a cluster. Until then, a restart of the node

@@ -27,7 +27,9 @@ func (s State) HasSeveral() bool { return len(Union(s.Groups)) > 1 }
 // Decision is a command of an operator to one node. The zero Decision is none.
 type Decision struct {
 	Follow string // the id of a cluster that the node is to follow, whatever that lacks
-	Force  *State // the survivors are to continue without a majority, from this state or a newer one
+	// The survivors are to continue without a majority, from this state or a newer one. Its group has
+	// the journals that the operator has seen, all of which have to take part.
+	Force *State
 }
 
 // Following says on which terms a node may take the tree of a cluster.
@@ -65,7 +67,7 @@ func (r Reply) Following(next State) Following {
 		return Discarding
 	case stopped:
 		return Refused
-	case own.yieldsToSameRestore(next):
+	case own.yieldsToSameRestore(next) && (!own.IsUnbound() || next.expectsRestored(r.Journal)):
 		return Discarding
 	case coverage == lineage.Expired && (next.Lists(r.Journal) || len(next.Line) == 0):
 		return Discarding
@@ -103,10 +105,12 @@ func (r Reply) Claims(lone Reply, called bool) bool {
 // the tree of own, or "". A node without a journal follows that cluster by itself.
 func ServedByMost(own Reply, replies []Reply) string {
 	seeds, serving := 0, make(map[string]int)
+	counted := map[string]bool{own.ID: true} // two names can lead to one node
 	for _, r := range replies {
-		if !r.Seed || r.ID == own.ID {
+		if !r.Seed || r.ID != "" && counted[r.ID] {
 			continue
 		}
+		counted[r.ID] = true
 		seeds++
 		if r.Quorum && r.State.Root == own.State.Root {
 			serving[r.State.Cluster]++
@@ -140,6 +144,7 @@ func Rivals(own Reply, replies []Reply) (rivals []Reply) {
 		case r.Quorum:
 			rivals = slices.Insert(rivals, 0, r)
 		case own.State.Line.IsForcedSince(r.State.Line):
+			// An operator has given up that cluster, so its nodes are the ones that wait.
 		case r.State.Root == own.State.Root && couldRecover(r.State, replies):
 			rivals = append(rivals, r)
 		}

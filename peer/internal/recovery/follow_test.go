@@ -180,6 +180,15 @@ func TestRestoreBeginsOneCluster(t *testing.T) {
 	assert.Equal(t, "conflict", outcome(a, b, freeAt("C", restoredTo("C", "y"))))
 	assert.Equal(t, Action{AskAgain: true}, Decide("A", []Reply{a}, []Reply{a, b}))
 
+	// The same files were restored before, and clients have written since.
+	first := recovered(restoredTo("X", "x"), "L", 6000, "XYZ")
+	later := recovered(first, "M", 7000, "XYZ")
+	assert.Equal(t, "joins X", outcome(a, servesAt("X", first)))
+	assert.Equal(t, "conflict", outcome(a, b, freeAt("X", first)))
+	assert.Equal(t, "conflict", outcome(a, servesAt("X", later)))
+	later.Groups[0][2] = AbsentJournal("ZZZZZZZZZZZZZZZZ")
+	assert.Equal(t, "joins X", outcome(a, servesAt("X", later)))
+
 	// C is bound to B, whose group lacks the journal of A.
 	bound := freeAt("C", founding(b.State, "D", ctl.ForkRecovered, "BCZ"))
 	assert.Equal(t, "waits", outcome(a, silentAt("B"), bound))
@@ -189,16 +198,17 @@ func TestRestoreBeginsOneCluster(t *testing.T) {
 func TestForceQuorum(t *testing.T) {
 	a, b := freeAt("A", firstAt(90, "ABCDE")), freeAt("B", firstAt(100, "ABCDE"))
 	assert.Equal(t, "waits", outcome(a, b))
-	a.Decision.Force, b.Decision.Force = &b.State, &b.State
-	assert.Equal(t, "founds AB from B", outcome(a, b, freeAt("X", State{})))
-	assert.Equal(t, "waits", outcome(b, a))
-	assert.Equal(t, "waits", outcome(a), "the confirmed state is gone")
-	b.HasTree = true
-	assert.Equal(t, "waits", outcome(a, b))
-
 	plan, err := PlanForce(a, []Reply{a, b})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []string{"C", "D", "E"}, plan.Lost)
+
+	a.Decision.Force, b.Decision.Force = new(plan.Confirmed()), new(plan.Confirmed())
+	assert.Equal(t, "waits", outcome(b), "a confirmed survivor is cut off")
+	assert.Equal(t, "founds AB from B", outcome(a, b, freeAt("X", State{})))
+	assert.Equal(t, "waits", outcome(b, a))
+	assert.Equal(t, "waits", outcome(a, freeAt("B", a.State)), "the confirmed state is gone")
+	b.HasTree = true
+	assert.Equal(t, "waits", outcome(a, b))
 
 	twin := a
 	twin.ID = "twin"
@@ -219,6 +229,7 @@ func TestServedByMost(t *testing.T) {
 	own, other := Reply{ID: "F", State: firstAt(100, "ABC")}, recovered(restoredTo("A", "x"), "L", 6000, "ABC")
 	assert.Equal(t, "", ServedByMost(own, []Reply{servesAt("A", other), silentAt("B"), silentAt("C")}))
 	assert.Equal(t, "L", ServedByMost(own, []Reply{servesAt("A", other), servesAt("B", other), silentAt("C")}))
+	assert.Equal(t, "", ServedByMost(own, []Reply{servesAt("A", other), servesAt("A", other), silentAt("C")}))
 	other.Root = "X"
 	assert.Equal(t, "", ServedByMost(own, []Reply{servesAt("A", other)}))
 }

@@ -39,8 +39,8 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	switch i := slices.IndexFunc(offers, func(r Reply) bool { return r.Quorum }); {
 	case len(newest.Groups) == 0:
 		return nil, errors.New("recovery is off in this cluster, so it can only be restored")
-	case !own.MayFollow(newest):
-		return nil, fmt.Errorf("%s has a later cluster, %s: type the command there", p.From.Addr, newest.Cluster)
+	case !own.MayFollow(newest), own.State.IsUnbound() && !newest.isUnstarted():
+		return nil, fmt.Errorf("%s has a later cluster, %s: type the command there, or stop that node", p.From.Addr, newest.Cluster)
 	case i >= 0:
 		return nil, fmt.Errorf("%w: the cluster has quorum at %s", ErrNoNeedToForce, offers[i].Addr)
 	case couldRecover(newest, offers):
@@ -63,6 +63,15 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	return p, nil
 }
 
+// Confirmed returns the plan as Decision.Force.
+func (p *ForcePlan) Confirmed() State {
+	var group JournalGroup
+	for _, r := range p.Survivors {
+		group = append(group, r.Journal)
+	}
+	return State{First: p.From.State.First, Rev: p.From.State.Rev, Groups: []JournalGroup{group}}
+}
+
 // found founds the cluster of the plan when all survivors have given up their trees.
 func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
 	if p.From.State.compareRevs(*own.Decision.Force) < 0 {
@@ -77,6 +86,11 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
 			return Action{WaitFor: r.Addr + ", which has to give up its place in the old cluster"}
 		}
 		next.Members[r.Journal] = r.ID
+	}
+	for _, journal := range Union(own.Decision.Force.Groups) {
+		if next.Members[journal] == "" { // it may be cut off, with the same decision
+			return Action{WaitFor: "the survivor with the journal " + journal + ", which the operator has confirmed"}
+		}
 	}
 	return foundWithAll(own, p.Survivors[0].Journal, before, next)
 }

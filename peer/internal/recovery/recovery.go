@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -176,8 +177,11 @@ func Decide(self string, before, now []Reply) Action {
 		return Action{Rivals: rivals}
 	}
 	if own.Decision.Force != nil {
-		if plan, err := PlanForce(own, now); err == nil {
+		switch plan, err := PlanForce(own, now); {
+		case err == nil:
 			return plan.found(own, before, now)
+		case !errors.Is(err, ErrNoNeedToForce):
+			return Action{WaitFor: "a forced quorum: " + err.Error()}
 		}
 	}
 

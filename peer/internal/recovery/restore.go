@@ -22,6 +22,19 @@ func (s State) yieldsToSameRestore(next State) bool {
 	return s.isUnstarted() && s.Digest == next.Digest && (s.IsUnbound() || !next.isUnstarted())
 }
 
+// absentMark begins the made-up id for the journal of a seed that was absent at a founding.
+const absentMark = "ABSENT"
+
+// AbsentJournal turns a random id into such an id.
+func AbsentJournal(id string) string { return absentMark + id[len(absentMark):] }
+
+// expectsRestored reports whether the restore that began a cluster may still be under way on other
+// machines. Otherwise a new restore of the same files is an attempt to go back to them.
+func (s State) expectsRestored(journal string) bool {
+	isOwn := func(listed string) bool { return listed == journal || strings.HasPrefix(listed, absentMark) }
+	return s.Line.IsFirstAfterRestore() || slices.ContainsFunc(Union(s.Groups), isOwn)
+}
+
 // isOvertaken reports whether s is of a founding that has lost against another one with the same
 // files. It is not the newest state then, whatever its revisions are.
 func (s State) isOvertaken(offers []Reply) bool {
@@ -32,7 +45,9 @@ func (s State) isOvertaken(offers []Reply) bool {
 
 // holdersOfOtherData returns the nodes whose data keeps the restored node own from a founding.
 func holdersOfOtherData(own Reply, replies []Reply) []Reply {
-	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return own.MayFollow(r.State) })
+	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
+		return r.State.Root == "" || own.MayFollow(r.State) && (r.State.isUnstarted() || r.State.Lists(own.Journal))
+	})
 }
 
 // startRestored founds the first cluster of the restored node own, with a member for each seed. All
@@ -58,7 +73,7 @@ func startRestored(own Reply, before, now []Reply) Action {
 
 	if len(next.Members) <= len(next.Absent) {
 		return Action{CanForce: true, WaitFor: fmt.Sprintf(
-			"a majority of the nodes in -a, to begin the restored cluster: start %s with an empty journal, or one restored from the same files",
+			"a majority of the nodes in -a, to begin the restored cluster: start %s with -recover, and a journal that is empty or restored from the same files",
 			strings.Join(next.Absent, ", "))}
 	}
 	return foundWithAll(own, founder, before, next)

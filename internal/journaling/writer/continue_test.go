@@ -165,6 +165,7 @@ func TestBackupGapAfterRecoveries(t *testing.T) {
 			c.meantime(n)
 			stop = runWriter(t, cfg)
 			awaitOnDisk(t, dir, n.id, n.Put(t, "/y", ""))
+			awaitStatus(t, dir, "the gap", func(s *status.Journal) bool { return s.Gaps >= c.gaps })
 			assert.Equal(t, nil, stop())
 
 			s, err := status.Read(fsenv.OS{}, dir)

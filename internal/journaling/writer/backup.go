@@ -163,7 +163,7 @@ func (b *backup) reconnect(ctx context.Context) error {
 		}
 	}
 	err = b.dial(ctx, b.cfg)
-	if errors.Is(err, errLacksData) && r.addrs != nil {
+	if errors.Is(err, errLacksData) && r.addrs != nil && !r.hasMost() {
 		return r.whyWait()
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -250,6 +251,26 @@ func TestBackupNextToOtherClusters(t *testing.T) {
 		s.expect("A", waitsForMost)
 		s.serve(1001, firstFiles(), 0)
 		s.write(0, "A")
+	})
+	runAtSite(t, "a load balancer", func(t *testing.T, s *site) {
+		var dials atomic.Int64
+		s.cfg.Addr = s.addrs[0]
+		s.cfg.Client.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			i := min(dials.Add(1)%4, 1) // three of four connections go to the second node, if it is up
+			conn, err := s.network.Dial(ctx, s.addrs[i])
+			if err != nil {
+				return s.network.Dial(ctx, s.addrs[1-i])
+			}
+			return conn, nil
+		}
+		s.serve(1000, firstFiles(), 0)
+		s.start()
+		s.write(0, "A")
+		s.serve(5000, restoredFiles(), 1)
+		s.write(0, "A")
+		s.end(0)
+		s.write(1, "S")
+		assert.Equal(t, []string{"last of A"}, s.discarded())
 	})
 	runAtSite(t, "a name service", func(t *testing.T, s *site) {
 		s.serve(1, map[string]string{ctl.Services + "/c/1": s.addrs[0]}, 1)

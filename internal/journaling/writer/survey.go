@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -62,7 +63,37 @@ func (b *backup) findRival(ctx context.Context) rival {
 			best.nodeCluster, best.addrs = c, byID[c.ID]
 		}
 	}
+	if best.hasMost() {
+		best.addrs = slices.DeleteFunc(best.addrs, func(addr string) bool {
+			return servesAnother(ctx, dialing, addr, best.ID)
+		})
+	}
+	if len(best.addrs) == 0 {
+		return rival{}
+	}
 	return best
+}
+
+// probes is the number of connections with which servesAnother samples an address.
+const probes = 20
+
+// servesAnother reports whether an address also leads to the quorum of a cluster with another id, as
+// that of a load balancer can. A backup would alternate between the two, and keep a copy each time.
+func servesAnother(ctx context.Context, dialing client.Config, addr, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	var found atomic.Bool
+	var asking sync.WaitGroup
+	for range probes {
+		asking.Go(func() {
+			if otherClusterAt(ctx, dialing, addr, id).ID != "" {
+				found.Store(true)
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	return found.Load()
 }
 
 // otherClusterAt returns the cluster that a node serves with quorum. The result is zero if there is

@@ -167,6 +167,13 @@ func (w *world) closeLedger() error {
 		}
 	}
 	for _, name := range w.layout.withJournals() + backupHost {
+		err := w.eventually(func() error { // a journal finds and repairs damage in the background
+			_, err := latestTree(w.hosts[name].disk.Image())
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("the journal on %c stays damaged: %w", name, err)
+		}
 		if err := w.hosts[name].expectHeldFiles(); err != nil {
 			return err
 		}

@@ -84,6 +84,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 		"and the others with empty journals.\n", dir)
 	if len(opt.peer.Attach) > 0 && !opt.restoreAlone {
 		fmt.Fprintln(stderr, "The cluster begins when a majority of the nodes in -a runs. They may be restored from the same files, too.")
+		fmt.Fprintln(stderr, "If the cluster still serves, keep the other journals: empty this folder again, and the node copies the tree.")
 	}
 	return err
 }

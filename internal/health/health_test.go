@@ -97,6 +97,9 @@ var situations = []struct {
 		f.Status.Etcd = new(proto.EtcdStatus) // it starts
 		f.Others = []*proto.Status{{ID: "B", Addr: "b:1", Etcd: &proto.EtcdStatus{Problem: "it is in use"}}}
 	}, "at risk etcd: etcd's port at b:1 (B) does not work: it is in use"},
+	{3, func(f *Facts) {
+		f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "L", Loss: true}}
+	}, "at risk conflict: two clusters have met: x:1 has data of the cluster K that L lacks: a recovery has lost durable changes"},
 
 	{3, func(f *Facts) { f.Status.Recovery.Closed = "J is missing" },
 		"down waits: no clients are served yet: a:1 waits for the journals: J is missing"},

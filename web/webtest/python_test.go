@@ -130,6 +130,13 @@ func TestPythonInFleet(t *testing.T) {
 	})
 }
 
+func TestPythonSessionInDoubt(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"doubt.py", startLoneNode(t).Web)...)
+	})
+}
+
 func TestPythonAsUser(t *testing.T) {
 	t.Parallel()
 	inBothPythonClients(t, func(t *testing.T, runner []string) {

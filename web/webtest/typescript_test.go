@@ -36,6 +36,11 @@ func TestTypeScriptClientSavesCopy(t *testing.T) {
 	runNodeTest(t, "saved_copy.mjs")
 }
 
+func TestTypeScriptSessionInDoubt(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "doubt.mjs", startLoneNode(t).Web)
+}
+
 func TestTypeScriptClientAsUser(t *testing.T) {
 	t.Parallel()
 	const adminSecret, userSecret = "secret-of-the-cluster", "secret-of-the-user-web"

@@ -3,7 +3,7 @@ import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
-import { readLeader, Registration, Session, type Leader } from "./session.js";
+import { readLeader, Registration, Session, type Leader, type SessionOptions } from "./session.js";
 import { sleep, within } from "./time.js";
 import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -253,7 +253,7 @@ export class Client {
    * Begins a session, to which files and locks can belong. Close it when it is no longer needed. `lease` is how many seconds it
    * lives after its last renewal, up to a day, in place of the cluster's lease. `label` says to people whose session it is.
    */
-  async session(options: { lease?: number; label?: string } = {}): Promise<Session> {
+  async session(options: SessionOptions = {}): Promise<Session> {
     checkOptions(options, "lease: 30");
     return Session.begin(this, options);
   }

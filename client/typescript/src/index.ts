@@ -6,6 +6,6 @@ export type { HealthCheck } from "./health.js";
 export { Mirror } from "./mirror.js";
 export type { Difference, MirrorOptions, View } from "./mirror.js";
 export { Lock, Registration, Session } from "./session.js";
-export type { Leader } from "./session.js";
+export type { Leader, SessionOptions, SessionState } from "./session.js";
 export type { Value } from "./values.js";
 export type { Change } from "./watch.js";

@@ -7,13 +7,34 @@ import { decode, encode, valueIn, type Value } from "./values.js";
 
 const longestWait = 30; // seconds that one request waits for a lock
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
+const longestRenewal = 30_000; // milliseconds that a session in doubt waits for one renewal, if its lease is longer
+const states = ["alive", "in doubt", "ended"] as const;
+
+/** What a program knows about its session. Only a persistent one can be "in doubt". */
+export type SessionState = (typeof states)[number];
+
+/** The options of `Client.session`. */
+export interface SessionOptions {
+  lease?: number;
+  label?: string;
+  /**
+   * Only the cluster or `close` ends the session. Without answers it is "in doubt": it loses the locks that it holds, keeps its files
+   * and its places in queues, and goes on renewing.
+   */
+  persistent?: boolean;
+}
 
 /**
  * Ties files and locks to this program: the cluster deletes them when the session ends. The session is renewed in the
- * background. If that does not succeed for 0.8 of its lease, it is lost for this program, before the cluster can give its locks
+ * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
  * to others.
  */
 export class Session {
+  /** Why the latest renewal has failed. Undefined if it has succeeded. */
+  problem: Error | undefined;
+
+  private known: SessionState = "alive"; // at the latest look at the clock
+  private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
 
@@ -22,22 +43,24 @@ export class Session {
     readonly name: string,
     private lease: number,
     private renewed: Stopwatch,
+    readonly persistent: boolean,
   ) {
     void this.keep();
+    void this.watchClock();
   }
 
   /**
    * Creates a session. A lost answer does no harm: that session ends with its lease. If nodes that hang have used up half of the
    * lease, it creates another session. That request begins with the node that answered.
    */
-  static async begin(client: Client, options: { lease?: number; label?: string }, again = true): Promise<Session> {
+  static async begin(client: Client, options: SessionOptions, again = true): Promise<Session> {
     const begun = new Stopwatch();
     const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label })).json()) as {
       session: string;
       lease_ms: number;
     };
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false);
-    return new Session(client, told.session, told.lease_ms, begun);
+    return new Session(client, told.session, told.lease_ms, begun, options.persistent ?? false);
   }
 
   /** Is aborted when the session has ended. */
@@ -45,10 +68,45 @@ export class Session {
     return this.end.signal;
   }
 
-  /** Whether the session lives. It looks at the clock, so it is right also after the machine has slept. */
+  /** The state. It looks at the clock, so it is right also after the machine has slept. */
+  get state(): SessionState {
+    if (this.left < 0) this.enter(this.persistent ? "in doubt" : "ended");
+    return this.known;
+  }
+
+  /** Whether the state is "alive". A persistent session can be alive again without its locks: ask `Lock.held`. */
   get alive(): boolean {
-    if (this.renewed.elapsed > 0.8 * this.lease) this.lose();
-    return !this.end.signal.aborted;
+    return this.state === "alive";
+  }
+
+  /** Waits until the session has another state than this one, or has ended, or for `timeout` milliseconds. Returns its state. */
+  async waitChange(state: SessionState, timeout = Infinity): Promise<SessionState> {
+    if (!states.includes(state)) throw new TypeError(`the state of a session is one of ${JSON.stringify(states)}, not "${state}"`);
+    if (this.state === state && state !== "ended") {
+      const changed = new AbortController();
+      const wake = () => changed.abort();
+      this.listeners.add(wake);
+      await sleep(timeout, changed.signal);
+      this.listeners.delete(wake);
+    }
+    return this.state;
+  }
+
+  /** How many milliseconds the session is alive without another renewal. */
+  private get left(): number {
+    return 0.8 * this.lease - this.renewed.elapsed;
+  }
+
+  private enter(state: SessionState): void {
+    if (this.known === state || this.known === "ended") return;
+    this.known = state;
+    if (state === "ended") this.end.abort(new SessionLost("the session has ended"));
+    for (const listener of [...this.listeners]) listener();
+  }
+
+  /** Changes the state in time, whatever the renewals wait for. */
+  private async watchClock(): Promise<void> {
+    while (this.state !== "ended") await this.waitChange(this.known, this.known === "alive" ? Math.min(this.left, 1000) : Infinity);
   }
 
   /** A step that lets a transaction succeed only while the session lives. */
@@ -58,11 +116,11 @@ export class Session {
 
   /** Ends the session for this program alone, because the cluster has ended it. */
   lose(): void {
-    this.end.abort(new SessionLost("the session has ended"));
+    this.enter("ended");
   }
 
   private async keep(): Promise<void> {
-    while (this.alive) {
+    while (this.state !== "ended") {
       const next = this.lease / 3 - this.renewed.elapsed;
       if (next > 0) await sleep(Math.min(next, 1000), this.end.signal);
       else await this.renew().catch(() => sleep(this.lease / 24, this.end.signal));
@@ -72,26 +130,31 @@ export class Session {
   /** Renews the session. If the cluster has ended it, it ends for this program, too. */
   private async renew(): Promise<void> {
     const begun = new Stopwatch();
-    const timeout = Math.min(this.lease / 6, 0.8 * this.lease - this.renewed.elapsed);
+    // In doubt no lock is left to save, and haste would only add to the cluster's load.
+    const timeout = this.state === "in doubt" ? Math.min(this.lease, longestRenewal) : Math.min(this.lease / 6, this.left);
     const path = "/v1/sessions/" + this.name;
     try {
       const answer = await this.client.nodes.ask({ method: "PUT", path, timeout, repeatable: true, signal: this.end.signal });
       const told = (await answer.json()) as { lease_ms: number };
+      if (this.state === "ended") return; // this look gives up the locks if the answer is late
       if (begun.elapsed < this.renewed.elapsed) this.renewed = begun;
       this.lease = told.lease_ms;
+      this.problem = undefined;
+      if (this.left >= 0) this.enter("alive");
     } catch (why) {
+      this.problem = why as Error;
       if (!(why instanceof NotFound)) throw why;
       this.lose();
     }
   }
 
-  private checkAlive(): void {
-    if (!this.alive) throw new SessionLost("the session has ended");
+  private checkOpen(): void {
+    if (this.state === "ended") throw new SessionLost("the session has ended");
   }
 
   /** Sets a file that is deleted when the session ends. */
   async set(path: string, value: Value): Promise<number> {
-    this.checkAlive();
+    this.checkOpen();
     const body = encode(value);
     try {
       const answer = await this.client.ask("PUT", fileURL("/v1/files", path), { session: this.name }, { body });
@@ -115,7 +178,7 @@ export class Session {
   }
 
   private async take(url: string, path: string, value: Value, timeout: number): Promise<Lock> {
-    this.checkAlive();
+    this.checkOpen();
     const body = encode(value);
     if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError("timeout is a number of milliseconds");
     const end = performance.now() + timeout;
@@ -126,15 +189,29 @@ export class Session {
     void turn.then(() => this.turns.get(path) === turn && this.turns.delete(path));
     if (before && !(await within(before, timeout, this.end.signal))) {
       free();
-      this.checkAlive();
+      this.checkOpen();
       throw new Locked("this session has the lock already", "OTHER", 423); // the cluster knows only the session
     }
     try {
-      return new Lock(this, path, await this.awaitLock(url, body, end), free);
+      for (;;) {
+        const token = await this.awaitLock(url, body, end);
+        if (this.alive) return this.hold(path, token, free);
+        const state = await this.waitChange("in doubt", end - performance.now());
+        if (state === "in doubt") throw new Unavailable("the session is in doubt, so it takes no lock");
+      }
     } catch (why) {
       await this.leave(path, 0, free); // else the session would get the lock later
       throw why;
     }
+  }
+
+  /** Returns a lock that is released as soon as the session is not alive: others may have it soon, so it is lost for good. */
+  private hold(path: string, token: number, free: () => void): Lock {
+    const lock = new Lock(this, path, token, free);
+    const giveUp = () => void lock.release();
+    this.listeners.add(giveUp);
+    lock.lost.addEventListener("abort", () => this.listeners.delete(giveUp));
+    return lock;
   }
 
   /** Waits for a lock in the cluster's queue, and returns the token. */
@@ -142,7 +219,7 @@ export class Session {
     // The cluster counts whole seconds, so a request for the rest has to end early.
     let wait = Math.floor(Math.max(0, Math.min(longestWait, (end - performance.now()) / 1000)));
     for (let cut = Infinity; ;) {
-      this.checkAlive();
+      this.checkOpen();
       const begun = performance.now();
       let problem: DoozerError = new Locked("another session has the lock", "OTHER", 423);
       try {
@@ -169,7 +246,7 @@ export class Session {
   /** Returns why a request has failed: that the session has ended, or the error itself. */
   private async lossOr(why: unknown): Promise<unknown> {
     if (why instanceof NotFound) await this.renew().catch(() => {}); // keep tries again
-    return this.alive ? why : new SessionLost("the session has ended");
+    return this.state !== "ended" ? why : new SessionLost("the session has ended");
   }
 
   /**
@@ -177,8 +254,12 @@ export class Session {
    * The token is 0 if the session may have no place there.
    */
   async leave(path: string, token: number, free: () => void): Promise<void> {
+    if (this.state === "in doubt") {
+      void this.waitChange("in doubt").then(() => this.leave(path, token, free));
+      return;
+    }
     try {
-      if (this.alive) await this.deletePlace(path, token);
+      if (this.known === "alive") await this.deletePlace(path, token);
       free();
     } catch {
       void sleep(this.lease / 3, this.end.signal).then(() => this.leave(path, token, free));
@@ -198,9 +279,9 @@ export class Session {
 
   /** Ends the session. If no node answers, the cluster ends it after its lease. */
   async close(): Promise<void> {
-    const alive = this.alive;
+    const wasOpen = this.state !== "ended";
     this.lose();
-    if (alive) {
+    if (wasOpen) {
       await this.client.ask("DELETE", "/v1/sessions/" + this.name, {}, { timeout: Math.min(this.lease, this.client.timeout) }).catch(ignoreFailure);
     }
   }
@@ -216,6 +297,7 @@ function ignoreFailure(why: unknown): void {
  * `check` to the transaction.
  */
 export class Lock {
+  private readonly loss = new AbortController();
   private released: Promise<void> | undefined;
 
   constructor(
@@ -231,8 +313,19 @@ export class Lock {
     return check(`${this.path}/${this.session.name}-http`, this.token);
   }
 
+  /** Whether the program may use the lock: it is not released, and its session has been alive all the time. */
+  get held(): boolean {
+    return this.session.alive && !this.lost.aborted;
+  }
+
+  /** Is aborted when the lock is lost or released. */
+  get lost(): AbortSignal {
+    return this.loss.signal;
+  }
+
   /** Gives the lock to the next one. */
   release(): Promise<void> {
+    this.loss.abort();
     this.released ??= this.session.leave(this.path, this.token, this.free);
     return this.released;
   }
@@ -244,14 +337,14 @@ const checkMark = "health-check:"; // begins the note of the files of a registra
 const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
 
 /**
- * Keeps a file as long as this program runs. If its session is lost, a new one writes the file again, unless another program has
+ * Keeps a file as long as this program runs. If the cluster ends its session, a new one writes the file again, unless another program has
  * registered under the same name. With a health check, the file exists only while the service is healthy. At other times
  * /ctl/unhealthy/<path> says why it is not.
  */
 export class Registration {
   /** Another program has registered under this name, which ends this registration. */
   replaced = false;
-  /** Why the latest attempt to write the file has failed. Undefined if it has succeeded. */
+  /** Why the latest attempt to write or keep the file has failed. Undefined if it has succeeded. */
   problem: Error | undefined;
 
   private readonly closed = new AbortController();
@@ -283,9 +376,14 @@ export class Registration {
     return registration;
   }
 
+  /** The state of the present session. The file stays while that is "in doubt". */
+  get state(): SessionState {
+    return this.session.state;
+  }
+
   /** Writes the file with a new session, and returns that session. */
   private async write(...checks: Step[]): Promise<Session> {
-    const session = await this.client.session();
+    const session = await this.client.session({ persistent: true });
     this.names.push(session.name);
     this.names.splice(0, this.names.length - 16);
     try {
@@ -373,14 +471,14 @@ export class Registration {
     while (!this.closed.signal.aborted) {
       this.changed = new AbortController(); // before the look at the reason, so that no change is missed
       try {
-        if (!this.session.alive) {
+        if (this.state === "ended") {
           await this.restore();
         } else if (this.monitor && this.written.content !== (this.monitor.reason ?? "")) {
           await this.followHealth();
         } else {
           await sleep(1000, this.session.ended, this.closed.signal, this.changed.signal);
         }
-        this.problem = undefined;
+        this.problem = this.state === "in doubt" ? this.session.problem : undefined;
       } catch (why) {
         ignoreFailure(why);
         this.problem = why as DoozerError;

@@ -26,7 +26,7 @@ from ._errors import (
 )
 from ._health import HealthCheck
 from ._mirror import Difference, View
-from ._session import Leader
+from ._session import Leader, SessionState
 from ._watch import Change
 
 __all__ = [
@@ -55,6 +55,7 @@ __all__ = [
     "Registration",
     "Session",
     "SessionLost",
+    "SessionState",
     "Stat",
     "Step",
     "TooLate",

@@ -17,7 +17,7 @@ from ._mirror import BaseMirror, Difference, View, _Loop
 from ._registration import BaseRegistration, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
-from ._session import BaseLock, BaseSession, Leader, await_other_leader, read_leader
+from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
 from ._tasks import Tasks
 from ._values import Value, encode
 from ._watch import BaseWatch, Change, Follower
@@ -84,7 +84,7 @@ class AsyncClient(BaseClient, _Closing):
         self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
 
     async def _begin_session(self) -> BaseSession:
-        session = AsyncSession(self)  # not among the opened ones: its registration closes it
+        session = AsyncSession(self, persistent=True)  # not among the opened ones: its registration closes it
         await session._begin(None, "")
         return session
 
@@ -148,11 +148,11 @@ class AsyncClient(BaseClient, _Closing):
 
         return Opening(begin())
 
-    def session(self, lease: int | None = None, label: str = "") -> Opening[AsyncSession]:
+    def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
         """Begin a session, to which files and locks can belong. See Client.session."""
 
         async def begin() -> AsyncSession:
-            session = AsyncSession(self)
+            session = AsyncSession(self, persistent)
             await session._begin(lease, label)
             return self._track(session)
 
@@ -345,6 +345,10 @@ class AsyncSession(BaseSession, _Closing):
         """Wait until the session has ended, or for timeout seconds, and return whether it has."""
         return await self._wait_lost(timeout)
 
+    async def wait_change(self, state: SessionState, timeout: float | None = None) -> SessionState:
+        """Wait until the session has another state than this one, or has ended, or for timeout seconds. Return its state."""
+        return await self._wait_change(state, timeout)
+
     async def set(self, path: str, value: Value) -> int:
         """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
         return await self._set(path, value)
@@ -377,6 +381,10 @@ class AsyncLock(BaseLock, _Closing):
     """A lock or an election that this session has. Lock describes token and check."""
 
     session: AsyncSession
+
+    async def wait_lost(self, timeout: float | None = None) -> bool:
+        """Wait until the lock is lost or released, or for timeout seconds, and return whether it is."""
+        return await self._wait_lost(timeout)
 
     async def release(self) -> None:
         """Give the lock to the next one."""

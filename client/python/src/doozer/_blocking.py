@@ -15,7 +15,7 @@ from ._health import HealthCheck
 from ._mirror import BaseMirror, Difference, View, _Files
 from ._registration import BaseRegistration, service_path
 from ._saved_copy import FilePath
-from ._session import BaseLock, BaseSession, Leader, await_other_leader, read_leader
+from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
 from ._threads import Threads, run_blocking
 from ._values import Value, encode
 from ._watch import BaseWatch, Change, Follower
@@ -42,7 +42,7 @@ class Client(BaseClient):
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
 
     async def _begin_session(self) -> BaseSession:
-        return self.session()
+        return self.session(persistent=True)
 
     async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
         return self.send(steps, repeatable)
@@ -118,13 +118,16 @@ class Client(BaseClient):
         """
         return Mirror(self, glob, save, wait)
 
-    def session(self, lease: int | None = None, label: str = "") -> Session:
+    def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
         """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
 
         lease is how many seconds it lives after its last renewal, up to a day, in place of the cluster's lease. label says to
         people whose session it is; by default the program, its process id and the machine.
+
+        Only the cluster or close ends a persistent session. Without answers it is "in doubt": it loses the locks that it holds, keeps
+        its files and its places in queues, and goes on renewing.
         """
-        return Session(self, lease, label)
+        return Session(self, lease, label, persistent)
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None) -> Registration:
         """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
@@ -242,19 +245,23 @@ class Mirror(BaseMirror):
 class Session(BaseSession):
     """Ties files and locks to this program: the cluster deletes them when the session ends.
 
-    A thread renews it. If that does not succeed for 0.8 of its lease, the session is lost for this program, before the cluster can
+    A thread renews it. If that does not succeed for 0.8 of its lease, the session ends or is in doubt, before the cluster can
     give its locks to others. It belongs to the process that began it: in a forked process it is not alive, and nothing there ends it.
     """
 
     client: Client
 
-    def __init__(self, client: Client, lease: int | None = None, label: str = "") -> None:
-        super().__init__(client)
+    def __init__(self, client: Client, lease: int | None = None, label: str = "", persistent: bool = False) -> None:
+        super().__init__(client, persistent)
         run_blocking(self._begin(lease, label))
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Wait until the session has ended, or for timeout seconds, and return whether it has."""
         return run_blocking(self._wait_lost(timeout))
+
+    def wait_change(self, state: SessionState, timeout: float | None = None) -> SessionState:
+        """Wait until the session has another state than this one, or has ended, or for timeout seconds. Return its state."""
+        return run_blocking(self._wait_change(state, timeout))
 
     def set(self, path: str, value: Value) -> int:
         """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
@@ -291,6 +298,10 @@ class Lock(BaseLock):
 
     session: Session
 
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        """Wait until the lock is lost or released, or for timeout seconds, and return whether it is."""
+        return run_blocking(self._wait_lost(timeout))
+
     def release(self) -> None:
         """Give the lock to the next one."""
         run_blocking(self._release())
@@ -303,7 +314,7 @@ class Lock(BaseLock):
 
 
 class Registration(BaseRegistration):
-    """Keeps a file as long as this program runs. If its session is lost, a new one writes the file again, unless another program has
+    """Keeps a file as long as this program runs. If the cluster ends its session, a new one writes the file again, unless another program has
     registered under the same name.
 
     With a health check, the file exists only while the service is healthy. At other times /ctl/unhealthy/<path> says why it is not.

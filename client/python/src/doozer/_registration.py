@@ -11,7 +11,7 @@ from ._errors import Denied, DoozerError, Mismatch, NotFound, OutcomeUnknown
 from ._health import HealthCheck, Monitor
 from ._nodes import check_path
 from ._runtime import Flag
-from ._session import BaseSession
+from ._session import BaseSession, SessionState
 from ._values import MISSING
 
 log = logging.getLogger(__package__)
@@ -34,7 +34,7 @@ class BaseRegistration:
     def __init__(self, client: BaseClient, path: str, value: bytes) -> None:
         self.client, self.path, self.value = client, path, value
         self.replaced = False  # another program has registered under this name, which ends this registration
-        self.problem: DoozerError | None = None  # why the latest attempt to write the file has failed
+        self.problem: DoozerError | None = None  # why the latest attempt to write or keep the file has failed
         self._runtime = client._runtime
         self._process = os.getpid()
         self._names: deque[str] = deque(maxlen=16)  # the latest sessions, which may own the file
@@ -43,6 +43,11 @@ class BaseRegistration:
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
 
+    @property
+    def state(self) -> SessionState:
+        """The state of the present session. The file stays while that is "in doubt"."""
+        return self._session.state
+
     async def _begin(self, health: HealthCheck | None) -> None:
         """Write the file, and begin the job that keeps it."""
         if health is not None:
@@ -50,7 +55,7 @@ class BaseRegistration:
                 raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
             self._monitor = Monitor(health, self._wake.set, self._runtime)
         try:
-            self._session = await self._write()
+            self._session: BaseSession = await self._write()
         except BaseException:
             await self._runtime.finish(self._end())
             raise
@@ -148,7 +153,12 @@ class BaseRegistration:
             try:
                 if self._closed.is_set:
                     return
-                if not self._session.alive:
+                if self.state == "in doubt" and (problem := self._session._problem) is not None:
+                    if self.problem is None:
+                        log.warning("the registration of %s is in doubt: %s", self.path, problem)
+                    self.problem = problem
+                    continue
+                if self.state == "ended":
                     await self._restore()
                 elif self._monitor is not None and self._written != self._wanted():
                     await self._follow_health()

@@ -9,7 +9,7 @@ import socket
 import sys
 import time
 from math import ceil, inf
-from typing import NamedTuple
+from typing import Callable, Literal, NamedTuple, get_args
 
 from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
@@ -26,6 +26,9 @@ PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
 GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
 DOUBT = 64.0  # seconds in which a node may still carry out a request whose answer was lost
+LONGEST_RENEWAL = 30.0  # seconds that a session in doubt waits for one renewal, if its lease is longer
+
+SessionState = Literal["alive", "in doubt", "ended"]
 
 
 def _now() -> float:
@@ -43,15 +46,18 @@ def _process_label() -> str:
 class BaseSession:
     """The logic of Session and AsyncSession."""
 
-    def __init__(self, client: BaseClient) -> None:
+    def __init__(self, client: BaseClient, persistent: bool = False) -> None:
         self.client = client
+        self.persistent = persistent
         self.name = ""
         self._runtime = client._runtime
         self._process = os.getpid()
         self._renewed = self._lease = 0.0
         self._ended = Flag(self._runtime)
+        self._problem: DoozerError | None = None  # why the latest renewal has failed
         self._keeper: Job | None = None
-        self._turn = self._runtime.signal()  # protects the next two, and says when the first one changes
+        self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
+        self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
         self._places: dict[str, int] = {}  # the locks of this session: HELD, or the token of a place that is still to be deleted
         self._doubts: dict[str, tuple[float, float]] = {}  # locks that a lost request may still join: since when, and the next look
 
@@ -91,13 +97,26 @@ class BaseSession:
         return self._renewed + 0.8 * self._lease - _now()
 
     @property
-    def alive(self) -> bool:
-        """Whether the session lives. It looks at the clock, so it is right also after the machine has slept."""
+    def state(self) -> SessionState:
+        """One of "alive", "in doubt" and "ended". It looks at the clock, so it is right also after the machine has slept."""
         if not self._own:
-            return False
-        if self._left < 0:
-            self._end()
-        return not self._ended.is_set
+            return "ended"
+        with self._turn:
+            if self._ended.is_set:
+                return "ended"
+            if self._left >= 0:
+                return "alive"
+            if not self.persistent:
+                self._end()
+                return "ended"
+            self._places.update(self._held)  # others may have these locks soon, so they are lost for good
+            self._held.clear()
+            return "in doubt"
+
+    @property
+    def alive(self) -> bool:
+        """Whether the state is "alive". A persistent session can be alive again without its locks: ask Lock.held."""
+        return self.state == "alive"
 
     @property
     def check(self) -> Step:
@@ -105,14 +124,25 @@ class BaseSession:
         return check("/ctl/sess/" + self.name, ANY)
 
     async def _wait_lost(self, timeout: float | None) -> bool:
+        return await self._until(lambda: self.state == "ended", timeout)
+
+    async def _wait_change(self, state: SessionState, timeout: float | None) -> SessionState:
+        if state not in get_args(SessionState):
+            raise ValueError(f"the state of a session is one of {get_args(SessionState)}, not {state!r}")
+        await self._until(lambda: self.state != state, timeout)
+        return self.state
+
+    async def _until(self, is_met: Callable[[], bool], timeout: float | None) -> bool:
+        """Wait for a condition on the state, until the session ends at most. It goes by the clock, so also without the job that renews."""
         limit = wait_limit(timeout)
         end = time.monotonic() + (inf if limit is None else limit)
-        while self.alive:  # by the clock, so also if the program has cancelled the task that renews the session
+        while (state := self.state) != "ended" and not is_met():
             left = end - time.monotonic()
-            await self._ended.wait(max(0.0, min(left, self._left)))
+            with self._turn:
+                await self._turn.until(lambda: is_met() or self.state != state, max(0.0, min(left, self._left if state == "alive" else WAIT)))
             if left <= 0:
                 break
-        return not self.alive
+        return is_met()
 
     def _end(self) -> None:
         self._ended.set()
@@ -121,7 +151,7 @@ class BaseSession:
 
     async def _keep(self) -> None:
         while not await self._ended.wait(max(0.01, min(self._renewed + self._lease / 3 - _now(), 1.0))):
-            if not self.alive:
+            if self.state == "ended":
                 return
             try:
                 if _now() - self._renewed >= self._lease / 3:
@@ -133,18 +163,28 @@ class BaseSession:
 
     async def _renew(self) -> None:
         """Renew the session. If the cluster has ended it, it ends for this program, too."""
-        begun = _now()
+        begun, attempts = _now(), Attempts(self._runtime)
+        attempts.abandoned = self._ended
+        # In doubt no lock is left to save, and haste would only add to the cluster's load.
+        timeout = min(self._lease, LONGEST_RENEWAL) if self.state == "in doubt" else max(0.01, min(self._lease / 6, self._left))
         try:
-            answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=max(0.01, min(self._lease / 6, self._left)))
+            answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=timeout, attempts=attempts)
         except NotFound:
             self._end()
-        else:
-            self._renewed, self._lease = max(begun, self._renewed), answer.json()["lease_ms"] / 1000
+            return
+        except DoozerError as why:
+            self._problem = why
+            raise
+        with self._turn:
+            if self.state != "ended":  # this look gives up the locks if the answer is late
+                self._renewed, self._lease = max(begun, self._renewed), answer.json()["lease_ms"] / 1000
+                self._problem = None
+                self._turn.notify_all()
 
     def _check(self) -> None:
         if not self._own:
             raise SessionLost("the session belongs to the process that has forked this one: begin another session here")
-        if not self.alive:
+        if self.state == "ended":
             raise SessionLost("the session has ended")
 
     async def _check_lost(self, why: NotFound) -> None:
@@ -153,7 +193,7 @@ class BaseSession:
             await self._renew()
         except DoozerError:
             pass  # the job tries again
-        if not self.alive:
+        if self.state == "ended":
             raise SessionLost("the session has ended") from why
 
     async def _set(self, path: str, value: Value) -> int:
@@ -180,7 +220,12 @@ class BaseSession:
         await self._await_turn(path, end)
         attempts = Attempts(self._runtime)
         try:
-            return await self._runtime.guard(self._await_lock(url, value, end, attempts), lambda job: self._withdraw(path, job, attempts))
+            while True:
+                token = await self._runtime.guard(self._await_lock(url, value, end, attempts), lambda job: self._withdraw(path, job, attempts))
+                if self._hold(path, token):
+                    return token
+                if await self._wait_change("in doubt", max(0.0, end - _now())) == "in doubt":
+                    raise Unavailable("the session is in doubt, so it takes no lock")
         except BaseException:
             patience = min(GRACE, self.client.timeout) if attempts.abandoned.is_set else self.client.timeout
             await self._runtime.finish(self._leave(path, 0, patience))  # else the session would get the lock later
@@ -246,9 +291,31 @@ class BaseSession:
             wait = ceil(min(WAIT, left))
             cut = left if left < 1 else inf
 
+    def _hold(self, path: str, token: int) -> bool:
+        """Accept a lock that the cluster has granted, and return True, if the session is alive."""
+        with self._turn:
+            if not self.alive:
+                return False
+            self._held[path] = token
+            return True
+
+    def _holds(self, path: str, token: int) -> bool:
+        return self.alive and self._held.get(path) == token
+
+    async def _release(self, path: str, token: int) -> None:
+        """Release a lock, unless it is lost: then the job that renews the session deletes its place."""
+        if not self._own:
+            return
+        with self._turn:
+            if not self._holds(path, token):
+                return
+            del self._held[path]
+            self._turn.notify_all()
+        await self._runtime.finish(self._leave(path, token, self.client.timeout))
+
     async def _leave(self, path: str, token: int, timeout: float) -> None:
         """Leave the queue of a lock, and let other threads or tasks join it. If no node answers, the job that renews the session tries again."""
-        if not self.alive:
+        if self.state == "ended":
             return
         done = False
         try:
@@ -314,12 +381,12 @@ class BaseSession:
 
     async def _close(self) -> None:
         """End the session. The caller protects this from cancellation."""
-        was_alive = self.alive
-        if was_alive:
+        was_open = self.state != "ended"
+        if was_open:
             self._end()
         if self._keeper is not None:
             await self._keeper.stop()
-        if was_alive:
+        if was_open:
             await self._delete(min(self._lease, self.client.timeout))
 
     async def _delete(self, timeout: float) -> None:
@@ -341,10 +408,18 @@ class BaseLock:
         """A step that lets a transaction succeed only while this session has the lock."""
         return check(f"{self.path}/{self.session.name}-http", self.token)
 
+    @property
+    def held(self) -> bool:
+        """Whether the program may use the lock: it is not released, and its session has been alive all the time."""
+        return not self._released and self.session._holds(self.path, self.token)
+
+    async def _wait_lost(self, timeout: float | None) -> bool:
+        return await self.session._until(lambda: not self.held, timeout)
+
     async def _release(self) -> None:
         if not self._released:
             self._released = True
-            await self.session._runtime.finish(self.session._leave(self.path, self.token, self.session.client.timeout))
+            await self.session._release(self.path, self.token)
 
 
 class Leader(NamedTuple):

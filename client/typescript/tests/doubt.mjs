@@ -1,0 +1,54 @@
+// Checks sessions whose renewals get no answer, while the node keeps them. Its address is the first argument.
+import assert from "node:assert/strict";
+import { Client, put, Unavailable } from "doozer-client";
+import { until } from "./fake_node.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
+
+const lease = 600; // seconds; they pass only for the client
+
+ignoreStalls();
+const db = new Client(process.argv[2], { timeout: 60_000 });
+await db.set("/ctl/lease", `${lease}s`);
+let isOutage = false;
+const ask = db.nodes.ask.bind(db.nodes);
+db.nodes.ask = async (request) => {
+  if (request.method === "PUT" && request.path.startsWith("/v1/sessions/")) await until("the outage ends", () => !isOutage);
+  return ask(request);
+};
+const revsOf = async (glob) => (await db.walk(glob)).files.map(({ rev }) => rev);
+
+const [plain, rival] = [await db.session(), await db.session({ lease: 100 * lease })];
+const [session, closed, deleted] = await Promise.all([1, 2, 3].map(() => db.session({ persistent: true })));
+const registration = await db.register("/s", "a", "x");
+await session.set("/s/b", "");
+const [files, lock, first] = [await revsOf("/s/*"), await session.lock("/held"), await rival.lock("/queue")];
+let next;
+const waiter = session.lock("/queue").then((taken) => (next = taken));
+await until("it has a place", async () => (await revsOf("/queue/*")).length === 2);
+const place = Math.max(...(await revsOf("/queue/*")));
+assert.ok(lock.held);
+
+isOutage = true;
+skip(lease * 1000);
+await until("the lock is lost, without a look at the state", () => lock.lost.aborted);
+assert.deepEqual([plain.state, await session.waitChange("alive"), registration.state], ["ended", "in doubt", "in doubt"]);
+await first.release();
+await assert.rejects(session.lock("/free", 0), Unavailable);
+assert.ok(!next && !session.ended.aborted);
+await closed.close();
+assert.deepEqual(await revsOf(`/ctl/sess/${closed.name}`), []);
+await db.delete(`/ctl/sess/${deleted.name}`);
+
+isOutage = false;
+assert.deepEqual([await session.waitChange("in doubt"), await deleted.waitChange("in doubt")], ["alive", "ended"]);
+await waiter;
+assert.deepEqual([next.token, next.held, lock.held], [place, true, false]);
+const again = await session.lock("/held", 60_000);
+await lock.release();
+assert.ok(again.token > lock.token && again.held && !lock.held);
+await db.commit(again.check, put("/done", ""));
+await rival.lock("/free", 60_000);
+await until("the registration is alive", () => registration.state === "alive");
+assert.deepEqual(await revsOf("/s/*"), files);
+await Promise.all([rival, session, registration].map((opened) => opened.close()));
+console.log("all is well");

@@ -137,6 +137,13 @@ func TestPythonSessionInDoubt(t *testing.T) {
 	})
 }
 
+func TestPythonConnections(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"connections.py")...)
+	})
+}
+
 func TestPythonAsUser(t *testing.T) {
 	t.Parallel()
 	inBothPythonClients(t, func(t *testing.T, runner []string) {

@@ -41,6 +41,11 @@ func TestTypeScriptSessionInDoubt(t *testing.T) {
 	runNodeTest(t, "doubt.mjs", startLoneNode(t).Web)
 }
 
+func TestTypeScriptConnections(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "connections.mjs")
+}
+
 func TestTypeScriptClientAsUser(t *testing.T) {
 	t.Parallel()
 	const adminSecret, userSecret = "secret-of-the-cluster", "secret-of-the-user-web"

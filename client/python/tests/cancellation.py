@@ -63,8 +63,10 @@ async def paths(db: doozer.AsyncClient, glob: str) -> list[str]:
 async def cancel_everywhere(db: doozer.AsyncClient, use: Callable[[], Awaitable[object]], *globs: str) -> None:
     """Cancel some work at each of its steps, in every other run several times. Afterwards the files of the globs are as before."""
     loop = asyncio.get_running_loop()
+    pool = db.nodes._pools[0]
     before = [await paths(db, glob) for glob in globs]
     for step in itertools.count(1):
+        db.nodes.close_idle()
         await asyncio.sleep(0)  # for the socket of the last request
         tasks, sockets = asyncio.all_tasks(), count_sockets()
         task = loop.create_task(use())
@@ -74,7 +76,8 @@ async def cancel_everywhere(db: doozer.AsyncClient, use: Callable[[], Awaitable[
 
         what = use.__name__, step
         assert asyncio.all_tasks() <= tasks, (what, asyncio.all_tasks() - tasks)
-        assert count_sockets() <= sockets, what
+        assert count_sockets() <= sockets + len(pool._idle), what
+        assert not any(lane._admitted or lane._waiting for lane in (pool.requests, pool.renewals, pool.waits)), what
         assert [await paths(db, glob) for glob in globs] == before, what
         if not task.cancelled():
             task.result()
@@ -163,7 +166,7 @@ class Relay:
             if request:
                 answers, node = await asyncio.open_connection(urlsplit(URL).hostname, urlsplit(URL).port)
                 with contextlib.closing(node):
-                    node.write(request)
+                    node.write(request.replace(b"keep-alive", b"close"))
                     answer = await answers.read()
                 if is_lock:
                     self.has_passed.set()
@@ -287,6 +290,7 @@ async def check_all() -> None:
         await check_delayed_request(db, is_lost)
     for check in (check_cancelled_reads, check_async_health, check_backlog, check_long_values):
         await check(db)
+    await db.close()
     gc.collect()
     assert not problems, problems
 
@@ -298,6 +302,7 @@ def main() -> None:
         loop.set_debug(False)  # it reports slow steps
         asyncio.set_event_loop(loop)
         loop.run_until_complete(check_all())
+        loop.run_until_complete(loop.shutdown_asyncgens())
     print("all is well")
 
 

@@ -80,7 +80,7 @@ def main() -> None:
     threading.Thread(target=LOOP.run_forever, daemon=True).start()
     doozer.Client = lambda *args, **named: Blocking(doozer.AsyncClient(*args, **named))
     del sys.argv[0]
-    runpy.run_path(sys.argv[0], {"ON_LOOP": True}, "__main__")
+    runpy.run_path(sys.argv[0], {"ON_LOOP": run}, "__main__")
 
 
 main()

@@ -2,6 +2,7 @@ import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
+import { Pool, type Lane } from "./pool.js";
 import { isReady } from "./probe.js";
 import { sleep } from "./time.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
@@ -39,6 +40,7 @@ export class Nodes {
   readonly choice: Choice;
 
   private readonly urls: string[];
+  private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
 
   constructor(urls: string | string[], secret: Value | undefined) {
@@ -48,6 +50,7 @@ export class Nodes {
     }
     if (list.length === 0) throw new TypeError("there is no address of a node");
     this.urls = list.map(originOf);
+    this.pools = list.map(() => new Pool());
     if (secret !== undefined) {
       this.headers["Authorization"] = "Basic " + toBase64(encode(":" + secretIn(secret)));
       this.user = userIn(secretIn(secret));
@@ -90,7 +93,7 @@ export class Nodes {
 
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
   open(r: Request, silence: number): Promise<Stream> {
-    return this.send(r, (answer, exchange, node) => {
+    return this.send({ ...r, stream: true }, (answer, exchange, node) => {
       if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
       return Stream.begin(exchange, answer, silence, node);
     });
@@ -120,12 +123,20 @@ export class Nodes {
       }
       r.signal?.throwIfAborted();
       const index = order[attempt % count]!;
-      if (tooLate.has(index)) continue;
-      const url = this.urls[index]!;
+      const [url, pool] = [this.urls[index]!, this.pools[index]!];
+      if (tooLate.has(index) || (attempt >= count && !pool.allowRetry())) continue;
+      const lane = laneFor(r, pool);
+      const share = r.timeout / Math.min(3, count); // so other nodes have time left
+      if (!(await lane.enter(Math.min(share, end - shortest - performance.now()), r.signal))) {
+        r.signal?.throwIfAborted();
+        last = new Unavailable(`${url}: earlier requests of this client have taken all the time`);
+        continue;
+      }
       const exchange = new Exchange(r.signal, patienceFor(r), end);
       try {
         const headers = { ...this.headers, ...r.headers };
         const answer = await exchange.fetch(url + target, { method: r.method ?? "GET", headers, body: (r.body ?? null) as BodyInit | null });
+        pool.noteAttempt(true);
         if (answer.ok) {
           const result = await read(answer, exchange, index);
           if (attempt) this.choice.beginWith(index);
@@ -138,12 +149,15 @@ export class Nodes {
         exchange.close();
         r.signal?.throwIfAborted();
         this.choice.noteFailure(index);
+        pool.noteAttempt(false);
         const isCutOff = r.repeatable && performance.now() >= end - shortest; // then an earlier answer says more
         if (!isCutOff || last.status !== 503) last = new Unavailable(`${url}: ${describe(why)}`);
         if (!neverSent(why)) {
           if (!r.repeatable) throw new OutcomeUnknown(last.detail);
           mayBeDone ||= r.method === "PUT" || r.method === "DELETE";
         }
+      } finally {
+        lane.leave();
       }
       if (last instanceof TooLate) {
         tooLate.set(index, last);
@@ -154,6 +168,12 @@ export class Nodes {
     for (const late of tooLate.values()) if (attempt >= 2 * count) throw late;
     throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
   }
+}
+
+/** Returns the lane in which a request takes its turn. */
+function laneFor(r: Request, pool: Pool): Lane {
+  if (r.stream || r.query?.["wait"]) return pool.waits;
+  return r.method === "PUT" && r.path.startsWith("/v1/sessions/") ? pool.renewals : pool.requests;
 }
 
 /** Returns the address of a node without a slash at the end. */

@@ -67,8 +67,8 @@ class Opening(Coroutine[Any, Any, _C]):
 class AsyncClient(BaseClient, _Closing):
     """A client of a cluster for asyncio. Its arguments and calls are those of Client, which describes them.
 
-    Any call can be cancelled. It then undoes what it has begun before it raises CancelledError, so no lock, candidacy, session, task or
-    socket stays behind. Only a write may have happened, as after OutcomeUnknown. Use a client in one event loop at a time.
+    Any call can be cancelled. It then undoes what it has begun before it raises CancelledError, so no lock, candidacy, session or task
+    stays behind. Only a write may have happened, as after OutcomeUnknown. Use a client in one event loop at a time.
     """
 
     def __init__(
@@ -177,11 +177,12 @@ class AsyncClient(BaseClient, _Closing):
         return _Leaders(self, path)
 
     async def close(self) -> None:
-        """Close the watches, mirrors, sessions and registrations of this client. It has no other connections, and stays usable."""
+        """Close the watches, mirrors, sessions, registrations and idle connections of this client. It stays usable."""
 
         async def close_all() -> None:
             await asyncio.gather(*[opened.close() for opened in self._opened])
             await self._tasks.stop_jobs(LOOK_JOB)
+            self._nodes.close_idle()
 
         await self._runtime.finish(close_all())
 

@@ -6,6 +6,7 @@ import base64
 import json
 import numbers
 import ssl
+import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -99,6 +100,7 @@ class BaseClient(ABC):
             raise ValueError("timeout is a number of seconds above 0")
         self._runtime: Runtime = runtime
         self._nodes: Nodes = Nodes(urls, secret, tls, runtime)
+        weakref.finalize(self, self._nodes.close_idle)
         self.timeout: float = timeout
         self._seen_changes = SeenChanges()
 

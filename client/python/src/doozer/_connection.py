@@ -116,6 +116,20 @@ class BlockingConnection(Connection):
     def close(self) -> None:
         self._socket.close()
 
+    async def park(self) -> None:
+        pass
+
+    def is_quiet(self) -> bool:
+        try:
+            self._socket.settimeout(0)
+            self._socket.recv(1)
+        except OSError as why:
+            return isinstance(why, (BlockingIOError, ssl.SSLWantReadError))
+        return False
+
+    def discard(self) -> None:
+        self.close()
+
     def __del__(self) -> None:
         if hasattr(self, "_socket"):  # a watch that was not closed; otherwise there was no connection
             self.close()

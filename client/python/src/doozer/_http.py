@@ -1,4 +1,4 @@
-"""HTTP/1.1 over a connection of either runtime, with one request for each connection."""
+"""HTTP/1.1 over a connection of either runtime."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _CHUNK = re.compile(rb"([0-9A-Fa-f]{1,15})[ \t]*(?:;.*)?")
 
 
 async def exchange(connection: Connection, method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> Response:
-    """Send a request, and return the answer as soon as its headers are there."""
+    """Send a request, and return the answer as soon as its headers are there. Unless a header says otherwise, it is the last one."""
     given = {"Accept-Encoding": "identity", "Connection": "close", **headers}
     if body is not None or method in ("POST", "PUT"):
         given["Content-Length"] = str(len(body or b""))
@@ -37,6 +37,7 @@ async def exchange(connection: Connection, method: str, target: str, headers: Ma
         if refused is not None:
             raise refused from None
         raise
+    response.keeps_alive &= refused is None
     return response
 
 
@@ -47,6 +48,8 @@ class Response:
         self.connection = connection
         self.status, self.reason = 0, ""
         self.headers = http.client.HTTPMessage()
+        self.keeps_alive = False  # the other side expects another request
+        self._ending = b""  # what follows the body
         self._buffer = bytearray()
         self._more_chunks = False
         self._left: float = inf  # bytes of the body, or of its present chunk; inf: the body ends with the connection
@@ -65,14 +68,20 @@ class Response:
                 if len(head) > MAX_HEAD:
                     raise http.client.LineTooLong("the headers")
             self.headers = http.client.parse_headers(io.BytesIO(head))
+            self.keeps_alive = first.startswith("HTTP/1.1") and "close" not in self.headers.get("Connection", "").lower()
 
         length = self.headers.get("Content-Length", "").strip()
         if self.status in (204, 304):
             self._left = 0
         elif self.headers.get("Transfer-Encoding", "").strip().lower() == "chunked":
-            self._more_chunks, self._left = True, 0
+            self._more_chunks, self._left, self._ending = True, 0, b"\r\n"
         elif _LENGTH.fullmatch(length):
             self._left = int(length)
+
+    @property
+    def frees_connection(self) -> bool:
+        """Whether another request can follow: all of this answer has come, and nothing else."""
+        return self.keeps_alive and self._left == 0 and not self._more_chunks and self._buffer == self._ending
 
     async def _fill(self) -> bool:
         """Receive more bytes, and return whether there were any."""

@@ -6,6 +6,7 @@ import base64
 import http.client
 import itertools
 import json
+import os
 import re
 import ssl
 import time
@@ -17,7 +18,8 @@ from ._attempts import Attempts, Backoff
 from ._choice import SURVEY_TIME, Choice
 from ._errors import Denied, DoozerError, OutcomeUnknown, TooLate, Unavailable, error_of
 from ._http import Response, exchange
-from ._runtime import CONNECT_TIMEOUT, Connection, Runtime, Work
+from ._pool import Lane, Pool
+from ._runtime import CONNECT_TIMEOUT, MAX_WAIT, Connection, Flag, Runtime, Work
 from ._values import Value, secret_in, user_of
 
 Query = Mapping[str, Union[str, int, None]]
@@ -72,6 +74,13 @@ class Request(NamedTuple):
     body: bytes | None
     timeout: float  # in seconds, for all attempts together
     repeatable: bool
+    is_stream: bool = False
+
+    def lane_in(self, pool: Pool) -> Lane:
+        """Return the lane in which the request takes its turn."""
+        if self.is_stream or self.query.get("wait"):
+            return pool.waits
+        return pool.renewals if self.method == "PUT" and self.path.startswith("/v1/sessions/") else pool.requests
 
     @property
     def patience(self) -> float:
@@ -100,6 +109,7 @@ class Nodes:
         if tls is None and any(url.strip().lower().startswith("https:") for url in urls):
             tls = ssl.create_default_context()  # this takes long
         self._nodes: list[Node] = [_node(url, tls) for url in urls]
+        self._pools = [Pool() for _ in urls]
         self._headers: dict[str, str] = {}
         self._runtime = runtime
         self.addresses = sorted({node.url for node in self._nodes})
@@ -110,6 +120,28 @@ class Nodes:
         trips = 3 if any(node.tls for node in self._nodes) else 2  # of a probe: TCP, TLS, and the request
         self.choice = Choice(runtime, len(self._nodes), self._is_ready, trips * NEAR)
         self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
+
+    def close_idle(self) -> None:
+        """Close the connections that no request uses."""
+        for pool in self._pools:
+            pool.clear()
+
+    def _pool_of(self, index: int) -> Pool:
+        """Return the pool of a node. A forked process has neither the connections of its parent, nor its requests."""
+        if self._pools[index].process != os.getpid():
+            self._pools[index] = Pool()
+        return self._pools[index]
+
+    async def _connect(self, index: int, repeatable: bool, timeout: float) -> Connection:
+        """Return an idle connection to a node, or else a new one."""
+        node, pool = self._nodes[index], self._pool_of(index)
+        try:
+            connection = pool.take(repeatable) or await self._runtime.connect(node.host, node.port, node.tls, timeout)
+        except OSError:
+            pool.note_dial(has_failed=True)
+            raise
+        pool.note_dial(has_failed=False)
+        return connection
 
     async def _is_ready(self, index: int) -> bool:
         """Return whether reads and writes work at a node. The answer needs no other node, so its time shows the distance."""
@@ -141,7 +173,7 @@ class Nodes:
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
 
-        return await self._send(Request("GET", path, query, headers, None, timeout, True), begin, attempts)
+        return await self._send(Request("GET", path, query, headers, None, timeout, True, is_stream=True), begin, attempts)
 
     async def ask(
         self,
@@ -161,8 +193,6 @@ class Nodes:
 
         async def read(answer: Response, _: int) -> Answer:
             whole, kind = Answer(answer.status, answer.headers, await answer.read()), answer.headers.get_content_type()
-            answer.connection.close()
-
             if kind == "application/json":
                 try:
                     told = whole.json()
@@ -200,34 +230,40 @@ class Nodes:
             if left <= 0 or attempts.abandoned.is_set:
                 break
             index = order[attempt % count]
-            if index in too_late:
+            node, pool = self._nodes[index], self._pool_of(index)
+            if index in too_late or attempt >= count and not pool.allow_retry():
                 continue
-            node = self._nodes[index]
+            lane, ticket = request.lane_in(pool), Flag(self._runtime)
             connection: Connection | None = None
-            done = False
+            done = is_free = False
             try:
-                limit = min(left, CONNECT_TIMEOUT, request.timeout / min(3, count))
-                connection = attempts.connection = await self._runtime.connect(node.host, node.port, node.tls, limit)
+                share = request.timeout / min(3, count)  # so other nodes have time left
+                if not await lane.enter(ticket, min(left, share, MAX_WAIT)) or (left := end - time.monotonic()) <= 0:
+                    last = Unavailable(f"{node.url}: earlier requests of this client have taken all the time")
+                    continue
+                connection = attempts.connection = await self._connect(index, request.repeatable, min(left, CONNECT_TIMEOUT, share))
                 if attempts.abandoned.is_set:
                     break
                 connection.silence, connection.end = request.patience, end
-                headers = {"Host": urlsplit(node.url).netloc, **self._headers, **request.headers}
+                headers = {"Host": urlsplit(node.url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **self._headers, **request.headers}
                 attempts.unanswered += 1
                 answer = await exchange(connection, request.method, target, headers, request.body)
                 if answer.status // 100 == 2:
                     result = await read(answer, index)
-                    done = True
+                    done, is_free = True, answer.frees_connection
                     if attempt:
                         self.choice.begin_with(index)
                     attempts.unanswered -= 1
                     return result
                 last = _error_in(answer, await answer.read(MAX_REFUSAL), node.url)
+                is_free = answer.frees_connection
                 attempts.unanswered -= not isinstance(last, OutcomeUnknown)
                 if last.status in (503, 504):
                     self.choice.note_failure(index)
             except (OSError, http.client.HTTPException, NoAnswer) as why:
                 if not attempts.abandoned.is_set:
                     self.choice.note_failure(index)
+                    pool.clear()
                 detail = f"{node.url}: {str(why) or repr(why)}"
                 if connection is not None and not request.repeatable:
                     raise OutcomeUnknown(detail) from why
@@ -235,8 +271,14 @@ class Nodes:
                 last = Unavailable(detail)
             finally:
                 attempts.connection = None
-                if connection is not None and not done:
-                    connection.close()
+                try:
+                    # After abandonment, another thread may be about to stop the connection.
+                    if connection is not None and is_free and not request.is_stream and not attempts.abandoned.is_set:
+                        await pool.keep(connection)
+                    elif connection is not None and not (done and request.is_stream):
+                        connection.close()
+                finally:
+                    lane.leave(ticket)
             if isinstance(last, TooLate):
                 if last.reason in _FINAL or last.detail.startswith(_RECOVERED):
                     raise last

@@ -23,7 +23,7 @@ MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the 
 
 
 class Connection(ABC):
-    """A connection for one request. All of its calls end in time."""
+    """A connection for one request at a time. All of its calls end in time."""
 
     def __init__(self, silence: float) -> None:
         self.silence = silence  # seconds after which a call fails if the other side does nothing
@@ -51,6 +51,18 @@ class Connection(ABC):
     @abstractmethod
     def close(self) -> None:
         """Release the socket."""
+
+    @abstractmethod
+    async def park(self) -> None:
+        """Prepare for a time without a request. This never waits."""
+
+    @abstractmethod
+    def is_quiet(self) -> bool:
+        """Return whether the caller can use an idle connection: the other side has neither sent anything nor closed it."""
+
+    @abstractmethod
+    def discard(self) -> None:
+        """Close an idle connection, from any thread. That of a parent process stays usable there."""
 
 
 class Signal(Protocol):

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import socket
 import ssl
 import threading
 import time
 from collections import deque
+from collections.abc import AsyncGenerator
 from typing import Any, Callable, cast
 
 from ._connection import Address, Lookup, numeric_addresses
@@ -121,10 +123,12 @@ class _Channel(Connection, asyncio.Protocol):
         self._unread = 0  # the bytes in the parts
         self._ended = False
         self._why: Exception | None = None  # of the end
+        self._process = os.getpid()
+        self._closer: AsyncGenerator[None, None] | None = None
 
     async def open(self, address: Address, timeout: float, host: str, tls: ssl.SSLContext | None) -> None:
         """Connect within timeout seconds, and agree on TLS within the time of silence."""
-        raw = socket.socket(address[0], socket.SOCK_STREAM)
+        raw = self._socket = socket.socket(address[0], socket.SOCK_STREAM)
         try:
             raw.setblocking(False)
             await _within(timeout, self._loop.sock_connect(raw, address[1]))
@@ -189,6 +193,49 @@ class _Channel(Connection, asyncio.Protocol):
         self.connection_lost(None)
         if transport is not None and not self._loop.is_closed():
             transport.abort()  # close would wait for a node that hangs
+        closer, self._closer = self._closer, None
+        if closer is not None:
+            with contextlib.suppress(StopIteration):
+                next(closer.aclose().__await__())  # otherwise the loop would begin a task for that
+
+    async def park(self) -> None:
+        if self._closer is None:
+            self._closer = self._close_with_loop()
+            await self._closer.asend(None)
+
+    async def _close_with_loop(self) -> AsyncGenerator[None, None]:
+        """A loop closes its generators before it ends. So a client that nobody closes leaves no socket, and needs no task for that."""
+        try:
+            yield
+        finally:
+            self._closer = None
+            self.close()
+
+    def _is_in_own_loop(self) -> bool:
+        try:
+            return asyncio.get_running_loop() is self._loop
+        except RuntimeError:
+            return False
+
+    def is_quiet(self) -> bool:
+        if self._ended or self._parts or not self._is_in_own_loop():
+            return False
+        try:
+            self._socket.recv(1, socket.MSG_PEEK)  # the loop may not have looked yet
+        except OSError as why:
+            return isinstance(why, BlockingIOError)
+        return False
+
+    def discard(self) -> None:
+        if self._process != os.getpid():
+            return  # the parent shares the selector of the loop, and would no longer hear of this socket
+        if self._is_in_own_loop():
+            self.close()
+            return
+        try:
+            self._loop.call_soon_threadsafe(self.close)
+        except RuntimeError:  # the loop has ended
+            self._socket.close()
 
 
 class Tasks(Runtime):

@@ -1,0 +1,100 @@
+"""The connections to a node: how many requests use one at a time, which ones are kept, and how often a client dials in vain."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+import time
+from collections import deque
+from math import inf
+
+from ._runtime import Connection, Flag
+
+LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
+MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node closes it after a minute
+MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial finds a dead machine before anything is sent
+FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
+REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
+
+
+class Lane:
+    """Admits some requests at a time, in the order of their arrival. Each has a flag as its ticket."""
+
+    def __init__(self, width: float) -> None:
+        self._width = width
+        self._lock = threading.RLock()  # never held during a wait
+        self._admitted: set[Flag] = set()
+        self._waiting: dict[Flag, None] = {}
+
+    async def enter(self, ticket: Flag, timeout: float) -> bool:
+        """Return whether the request is admitted within timeout seconds. Call leave in any case, also after cancellation."""
+        with self._lock:
+            self._waiting[ticket] = None
+            self._admit()
+        return await ticket.wait(timeout)
+
+    def leave(self, ticket: Flag) -> None:
+        """Make room for the next request."""
+        with self._lock:
+            self._waiting.pop(ticket, None)
+            self._admitted.discard(ticket)
+            self._admit()
+
+    def _admit(self) -> None:
+        while self._waiting and len(self._admitted) < self._width:
+            ticket = next(iter(self._waiting))
+            del self._waiting[ticket]
+            self._admitted.add(ticket)
+            ticket.set()
+
+
+class Pool:
+    """The connections of one process to one node."""
+
+    def __init__(self) -> None:
+        self.process = os.getpid()
+        self.requests = Lane(LANE_WIDTH)
+        self.renewals = Lane(LANE_WIDTH)  # so no amount of other work costs a session
+        self.waits = Lane(inf)  # with a limit, those that wait for a lock could keep out the one whose turn it is
+        self._idle: deque[tuple[float, Connection]] = deque()  # each with the end of its latest answer, the oldest first
+        self._failed_dials = 0  # in a row
+        self._redial_at = -inf
+
+    def take(self, repeatable: bool) -> Connection | None:
+        """Return the latest idle connection, if it is fit for a request."""
+        try:
+            since, connection = self._idle.pop()
+        except IndexError:
+            return None
+        if time.monotonic() - since <= (MAX_IDLE if repeatable else MAX_IDLE_FOR_WRITE) and connection.is_quiet():
+            return connection
+        connection.discard()
+        return None
+
+    async def keep(self, connection: Connection) -> None:
+        """Keep a connection whose answer is complete. This never waits."""
+        await connection.park()
+        now = time.monotonic()
+        self._idle.append((now, connection))
+        with contextlib.suppress(IndexError):  # other threads have taken the rest
+            while len(self._idle) > LANE_WIDTH or now - self._idle[0][0] > MAX_IDLE:
+                self._idle.popleft()[1].discard()
+
+    def clear(self) -> None:
+        """Close the idle connections. It takes no lock, so the garbage collector can call it."""
+        with contextlib.suppress(IndexError):
+            while True:
+                self._idle.pop()[1].discard()
+
+    def note_dial(self, has_failed: bool) -> None:
+        """Note the outcome of an attempt to connect."""
+        self._failed_dials = self._failed_dials + 1 if has_failed else 0
+
+    def allow_retry(self) -> bool:
+        """Return whether a request that has failed at this node may try it again now, and count that."""
+        now = time.monotonic()
+        if self._failed_dials >= FREE_REDIALS and now < self._redial_at:
+            return False
+        self._redial_at = now + REDIAL_PAUSE
+        return True

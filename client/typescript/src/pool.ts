@@ -1,0 +1,62 @@
+// Limits the connections to a node. `fetch` reuses them, but opens another one whenever all are busy.
+import { within } from "./time.js";
+
+const laneWidth = 32; // requests of one kind that are under way at a node
+const freeRedials = 5; // failed attempts in a row before redialPause applies
+const redialPause = 250; // milliseconds between two redials of all requests together
+
+/** Admits some requests at a time, in the order of their arrival. */
+export class Lane {
+  private readonly waiting = new Set<() => void>();
+
+  constructor(private room: number) {}
+
+  /** Returns whether the request is admitted within so many milliseconds. Then it has to call `leave`. */
+  async enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
+    if (this.room > 0) {
+      this.room--;
+      return true;
+    }
+    let admit = (): void => undefined;
+    const admitted = new Promise<void>((resolve) => (admit = resolve));
+    this.waiting.add(admit);
+    await within(admitted, timeout, signal);
+    return !this.waiting.delete(admit);
+  }
+
+  /** Makes room for the next request. */
+  leave(): void {
+    const [admit] = this.waiting;
+    if (admit) {
+      this.waiting.delete(admit);
+      admit();
+    } else {
+      this.room++;
+    }
+  }
+}
+
+/** The requests of a client at one node. */
+export class Pool {
+  readonly requests = new Lane(laneWidth);
+  /** They have their own lane, so no amount of other work costs a session. */
+  readonly renewals = new Lane(laneWidth);
+  /** With a limit, those that wait for a lock could keep out the one whose turn it is. */
+  readonly waits = new Lane(Infinity);
+
+  private failures = 0; // in a row
+  private redialAt = -Infinity;
+
+  /** Notes whether the node has answered an attempt. */
+  noteAttempt(isAnswered: boolean): void {
+    this.failures = isAnswered ? 0 : this.failures + 1;
+  }
+
+  /** Returns whether a request that has failed at this node may try it again now, and counts that. */
+  allowRetry(): boolean {
+    const now = performance.now();
+    if (this.failures >= freeRedials && now < this.redialAt) return false;
+    this.redialAt = now + redialPause;
+    return true;
+  }
+}

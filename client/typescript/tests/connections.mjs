@@ -1,0 +1,36 @@
+// Checks how the client limits its requests and redials.
+import assert from "node:assert/strict";
+import { Client, Unavailable } from "doozer-client";
+import { FakeNode, until } from "./fake_node.mjs";
+import { ignoreStalls } from "./stalls.mjs";
+
+ignoreStalls();
+const node = await new FakeNode().start();
+const db = new Client(node.url, { timeout: 600_000 });
+const answer = node.answer.bind(node);
+const held = [];
+node.answer = (url, response) => (url.endsWith("/slow") ? held.push(() => answer(url, response)) : answer(url, response));
+
+// Reads wait for their turn, and neither renewals nor waits are behind them.
+const reads = Array.from({ length: 200 }, () => db.get("/slow"));
+await until("the first reads arrive", () => held.length >= 32);
+await db.ask("PUT", "/v1/sessions/s", {});
+await db.ask("GET", "/v1/files/a", { wait: 1 });
+await assert.rejects(db.nodes.ask({ method: "PUT", path: "/v1/files/b", timeout: 200, repeatable: false }), Unavailable);
+assert.equal(held.length, 32);
+node.answer = answer;
+for (const send of held) send();
+await Promise.all(reads);
+assert.equal(node.count("/v1/files/b"), 0);
+
+// Each request dials once, and their further dials have a common budget.
+let dials = 0;
+globalThis.fetch = () => {
+  dials++;
+  return Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
+};
+const hasty = new Client(node.url, { timeout: 500 });
+await Promise.all(Array.from({ length: 20 }, () => assert.rejects(hasty.get("/a"), Unavailable)));
+assert.ok(dials <= 25, `${dials} dials`);
+node.close();
+console.log("all is well");

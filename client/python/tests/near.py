@@ -50,6 +50,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
                 return
         else:
             node.asked.append(path)
+            time.sleep(0.01)  # so the answer does not show that the node is within the usual margin
         is_watch = path == "/v1/watch" and node.state != "cut off"
         self.send_response(503 if node.state == "cut off" else 200)
         self.send_header("Content-Type", "text/event-stream" if is_watch else "application/json")
@@ -101,6 +102,7 @@ def check_no_probes() -> None:
     db.nodes.choice._margin = 600
     for _ in range(5):
         db.walk("/*")
+        db.nodes.choice._quickest = [700, 700]  # as if load had delayed the probe
         skip(_choice.LAST_LOOK)
     assert sum(node.probes for node in nodes) == 1
 

@@ -15,6 +15,7 @@ export class Choice {
   private readonly ring: number[];
   private winner: number | undefined; // of the latest survey
   private readonly quickest = new Map<number, number>(); // the milliseconds of each node's quickest win
+  private readonly near = new Set<number>(); // the nodes that have answered a request sooner than a far one could
   private readonly failed = new Map<number, number>(); // when each node has last failed
   private isDue = true; // the next attempt begins with a survey
   private calmUntil = -Infinity; // a failure before that time causes no survey
@@ -64,8 +65,14 @@ export class Choice {
     if (now >= this.calmUntil) [this.isDue, this.calmUntil] = [true, now + surveyTime];
   }
 
+  /** Notes the milliseconds of a probe at the pace of some answer. Load only adds time, so one quick answer outweighs all late probes. */
+  noteAnswer(node: number, took: number): void {
+    if (took < this.margin) this.near.add(node);
+  }
+
   /** Looks for a nearer node in the background, if the first one is far and the time for that has come. */
   lookAround(): void {
+    if (this.first === this.winner && this.near.has(this.first)) return;
     if (performance.now() < this.lookAt || this.distanceOf(this.first) <= this.margin || this.ring.length === 1) return;
     this.planLook(Math.min(2 * this.lookPause, lastLook));
     void this.look();

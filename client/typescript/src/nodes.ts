@@ -40,6 +40,7 @@ export class Nodes {
   readonly choice: Choice;
 
   private readonly urls: string[];
+  private readonly trips: number;
   private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
 
@@ -55,8 +56,8 @@ export class Nodes {
       this.headers["Authorization"] = "Basic " + toBase64(encode(":" + secretIn(secret)));
       this.user = userIn(secretIn(secret));
     }
-    const trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // of a probe: TCP, TLS, and the request
-    this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), trips * near);
+    this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // of a probe: TCP, TLS, and the request
+    this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), this.trips * near);
   }
 
   /** The addresses of the nodes, sorted. */
@@ -135,10 +136,12 @@ export class Nodes {
       const exchange = new Exchange(r.signal, patienceFor(r), end);
       try {
         const headers = { ...this.headers, ...r.headers };
+        const sent = performance.now();
         const answer = await exchange.fetch(url + target, { method: r.method ?? "GET", headers, body: (r.body ?? null) as BodyInit | null });
         pool.noteAttempt(true);
         if (answer.ok) {
           const result = await read(answer, exchange, index);
+          this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
           if (attempt) this.choice.beginWith(index);
           return result;
         }

@@ -65,6 +65,7 @@ await withNodes(["near", "near"], async (connect, a, b) => {
   Object.assign(db.nodes.choice, { margin: 600_000 });
   for (let i = 0; i < 5; i++) {
     await Promise.all([db.walk("/m/*"), db.walk("/m/*")]);
+    db.nodes.choice.quickest.set(db.nodes.choice.first, 700_000); // as if load had delayed the probe
     skip(30_000);
   }
   assert.equal(a.probes + b.probes, 1);

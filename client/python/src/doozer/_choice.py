@@ -32,6 +32,7 @@ class Choice:
         self.first = self._ring[0]
         self._winner: int | None = None  # of the latest survey
         self._quickest = [inf] * count  # the seconds of each node's quickest win. Load only adds time, so that is its distance
+        self._near: set[int] = set()  # the nodes that have answered a request sooner than a far one could
         self._failed: dict[int, float] = {}  # when each node has last failed
         self._is_due = True  # the next attempt begins with a survey
         self._calm_until = -inf  # a failure before that time causes no survey
@@ -82,8 +83,15 @@ class Choice:
             if now >= self._calm_until:
                 self._is_due, self._calm_until = True, now + SURVEY_TIME
 
+    def note_answer(self, node: int, took: float) -> None:
+        """Note the seconds of a probe at the pace of some answer. Load only adds time, so one quick answer outweighs all late probes."""
+        if took < self._margin:
+            self._near.add(node)
+
     def look_around(self) -> None:
         """Look for a nearer node in the background, if the first one is far and the time for that has come."""
+        if self.first == self._winner and self.first in self._near:
+            return
         if time.monotonic() >= self._look_at and self._quickest[self.first] > self._margin and len(self._ring) > 1:
             self._plan_look(min(2 * self._look_pause, LAST_LOOK))
             try_to_spawn(self._runtime, self._look(), LOOK_JOB)

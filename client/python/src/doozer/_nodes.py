@@ -117,8 +117,8 @@ class Nodes:
         if secret is not None:
             login = ":" + secret_in(secret)
             self._headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
-        trips = 3 if any(node.tls for node in self._nodes) else 2  # of a probe: TCP, TLS, and the request
-        self.choice = Choice(runtime, len(self._nodes), self._is_ready, trips * NEAR)
+        self._trips = 3 if any(node.tls for node in self._nodes) else 2  # of a probe: TCP, TLS, and the request
+        self.choice = Choice(runtime, len(self._nodes), self._is_ready, self._trips * NEAR)
         self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
 
     def close_idle(self) -> None:
@@ -247,9 +247,11 @@ class Nodes:
                 connection.silence, connection.end = request.patience, end
                 headers = {"Host": urlsplit(node.url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **self._headers, **request.headers}
                 attempts.unanswered += 1
+                sent = time.monotonic()
                 answer = await exchange(connection, request.method, target, headers, request.body)
                 if answer.status // 100 == 2:
                     result = await read(answer, index)
+                    self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
                     done, is_free = True, answer.frees_connection
                     if attempt:
                         self.choice.begin_with(index)

@@ -105,6 +105,11 @@ type Config struct {
 	// refuse to create such a session.
 	SessionLease time.Duration
 
+	// Persistent makes the sessions of [Client.NewSession] survive outages: see [Session]. Their
+	// Done can be closed after the cluster has deleted their files, so work that needs a lock must
+	// follow [Lock.Done]. Default: the client gives up a session that it cannot renew in time.
+	Persistent bool
+
 	// Boot is the URI of a cluster that serves as a name service (DzNS): its files
 	// /ctl/ns/<cluster>/<id> hold the addresses of other clusters' nodes. The client looks up a URI
 	// with the name of a cluster (cn) there, when it is dialed and again whenever no known node

@@ -88,7 +88,7 @@ func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: 
 // Run takes part in the election until ctx ends. Whenever it wins, it calls f, and joins again
 // after that with a new session. The context of f ends when the leadership does, and its cause is
 // the reason. f must return soon after that, because Run does not join again before. If f returns
-// earlier, Run resigns.
+// earlier, Run resigns. A candidate that waits keeps its place during an outage.
 //
 // If f returns an error while it leads, Run returns that error, wrapped. An error after the loss of
 // the leadership does not end Run. Run also returns the error of ctx, [ErrClosed], and refusals of
@@ -118,7 +118,7 @@ func (e *Election) runTerm(
 	value []byte,
 	f func(context.Context, *Leadership) error,
 ) (last bool, err error) {
-	s, err := e.client.NewSession(ctx)
+	s, err := e.client.newSession(ctx, true)
 	if err != nil {
 		return isFinal(err), err
 	}

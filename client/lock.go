@@ -38,8 +38,8 @@ type Lock struct {
 	stop  context.CancelCauseFunc
 }
 
-// Lock waits for the lock at path. The session holds it until Unlock, or until the session ends.
-// ctx limits only the wait.
+// Lock waits for the lock at path. The session holds it until Unlock, or until the session ends or
+// is in doubt. A session in doubt keeps its place in the queue. ctx limits only the wait.
 //
 // path is a directory that is used for this lock only. After an error the session does not keep its
 // place in the queue: its file is deleted in the background, or with the session. The error is
@@ -79,9 +79,14 @@ func (s *Session) acquireLock(
 ) (*Lock, error) {
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
+	var l *Lock
 	p, err := s.enqueue(ctx, path, value)
 	if err == nil {
-		if err = wait(p, ctx); err != nil {
+		err = wait(p, ctx)
+		if err == nil {
+			l, err = p.awaitGrant(ctx)
+		}
+		if err != nil {
 			_ = p.deleteFile(ctx) // otherwise it is deleted in the background
 		}
 	}
@@ -89,10 +94,39 @@ func (s *Session) acquireLock(
 		return nil, fmt.Errorf("lock %s: %w", path, s.endReasonOr(ctx, err))
 	}
 
-	l := &Lock{entry: p}
-	l.ctx, l.stop = context.WithCancelCause(s.ctx)
-	s.startBackground(l.watchFile)
+	s.startBackground(func() {
+		l.watchFile()
+		s.forgetLock(l)
+		l.releaseAfterDoubt()
+	})
 	return l, nil
+}
+
+// awaitGrant returns the lock for an entry that is the first, once its session is alive.
+func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
+	for {
+		l := p.session.grantLock(p)
+		if l != nil {
+			return l, nil
+		}
+		err := p.session.awaitAlive(ctx)
+		if err == nil {
+			_, err = p.findPredecessor(ctx) // another client may have deleted the file meanwhile
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// releaseAfterDoubt deletes the file of a lock that a doubt has ended, which would block the queue.
+// The program first gets the rest of the lease to stop its work, as if the session had expired.
+func (l *Lock) releaseAfterDoubt() {
+	s := l.entry.session
+	lease := s.age().lease
+	if errors.Is(endReason(l.ctx), ErrSessionLost) && sleep(s.ctx, lease-lostAfter(lease)) {
+		l.entry.deleteInBackground()
+	}
 }
 
 // joinContext returns a context that ends with ctx or with the session.
@@ -135,8 +169,8 @@ func (l *Lock) Path() string { return l.entry.file.Path }
 func (l *Lock) Check(t *Txn) *Txn { return t.Check(l.Path(), l.Token()) }
 
 // Done returns a channel that is closed when the lock is no longer held: Unlock was called, the
-// session has ended, or another client deleted or wrote the lock's file. In the first two cases it
-// is closed before another session gets the lock.
+// session has ended or is in doubt, or another client deleted or wrote the lock's file. Except in
+// the last case, it is closed before another session gets the lock.
 func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
 
 // Context returns a context that ends when the lock is no longer held. Use it for the work that the
@@ -144,7 +178,8 @@ func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
 func (l *Lock) Context() context.Context { return l.ctx }
 
 // Err returns why the lock is no longer held, or nil while it is: [ErrUnlocked], the error of the
-// session, or [ErrLockLost] if another client deleted or wrote the lock's file.
+// session, or [ErrLockLost] if another client deleted or wrote the lock's file. After a doubt it is
+// [ErrSessionLost], although the session may live on.
 func (l *Lock) Err() error {
 	l.entry.session.checkAge()
 	return endReason(l.ctx)

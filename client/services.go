@@ -27,7 +27,7 @@ type Registration struct {
 	done   chan struct{} // closed when err is final
 	wished chan struct{} // cap 1: value or unhealthy has changed
 
-	session    *Session // the latest; used by run only until done is closed
+	session    *Session // the latest; only run replaces it, under mu
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
 	sentNote   []byte   // the wanted note at the latest write
 
@@ -39,8 +39,8 @@ type Registration struct {
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until
 // Close is called, or until the client or the program ends. service is a directory, such as
-// /services/web. If the session is lost, or the file is deleted, Register creates the file again as
-// soon as a node can be reached.
+// /services/web. The file stays during an outage of the cluster. If the cluster ends the session,
+// or the file is deleted, Register creates it again as soon as a node can be reached.
 //
 // The last program to register an id gets it. So a restarted program need not wait for the end of
 // its old session. The previous registration ends with [ErrReplaced].
@@ -75,7 +75,7 @@ func (c *Client) register(
 
 // registerFirst registers for the first time, and replaces any other program.
 func (r *Registration) registerFirst(ctx context.Context) (err error) {
-	if r.session, err = r.client.NewSession(ctx); err != nil {
+	if r.session, err = r.client.newSession(ctx, true); err != nil {
 		return err
 	}
 	err = retry(ctx, isUnknown, func() error {
@@ -97,6 +97,20 @@ func (r *Registration) Update(value []byte) {
 	defer r.mu.Unlock()
 	r.value = value
 	notify(r.wished)
+}
+
+// State returns [SessionAlive] while the registration's session is alive, and [SessionEnded] once
+// the registration has ended. Otherwise it is in doubt: the file may be missing.
+func (r *Registration) State() SessionState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.err != nil:
+		return SessionEnded
+	case r.session.State() == SessionAlive:
+		return SessionAlive
+	}
+	return SessionInDoubt
 }
 
 // Done returns a channel that is closed when the registration has ended. The file is then gone, or
@@ -165,11 +179,13 @@ func (r *Registration) setError(err error) {
 // keepFile keeps the file as it should be until that fails.
 func (r *Registration) keepFile() error {
 	if r.session.Err() != nil {
-		s, err := r.client.NewSession(r.life)
+		s, err := r.client.newSession(r.life, true)
 		if err != nil {
 			return err
 		}
+		r.mu.Lock()
 		r.session = s
+		r.mu.Unlock()
 	}
 
 	ctx, cancel := r.session.joinContext(r.life)

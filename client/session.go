@@ -43,6 +43,16 @@ var (
 // write check the lock: see [Lock.Token].
 //
 // A change of /ctl/lease applies from the next renewal on.
+//
+// # Persistent sessions
+//
+// With [Config.Persistent], a session is not lost after 0.8 of a lease, but in doubt: see
+// [Session.State]. Its locks and leaderships end with [ErrSessionLost], and never return. Its other
+// files and its places in queues stay, and the client goes on renewing. The session is alive again
+// when a renewal is answered in time, and gets no lock before that. It is lost when the cluster has
+// ended it or refuses the client, or when a pinned client has no connection.
+//
+// The sessions of [Client.Register] and [Election.Run] are always persistent.
 type Session struct {
 	client  *Client
 	name    string
@@ -52,7 +62,8 @@ type Session struct {
 	stop    context.CancelCauseFunc
 	running sync.WaitGroup
 
-	shortened chan struct{} // cap 1: the lease has become shorter
+	persistent bool          // see Config.Persistent
+	shortened  chan struct{} // cap 1: the lease has become shorter
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
@@ -61,6 +72,10 @@ type Session struct {
 	attempted time.Duration // the lease of the latest renewal that was sent
 	loweredAt moment        // the begin of the latest renewal that lowered attempted
 
+	inDoubt      bool
+	doubtChanged chan struct{}      // closed and replaced when inDoubt changes
+	held         map[*Lock]struct{} // the locks that a doubt ends
+
 	entries   map[string]bool // by path, at most MaxLocks: true while in use, false while being deleted
 	sweptDirs []sweptDir      // the oldest first, at most maxSwept
 }
@@ -68,8 +83,13 @@ type Session struct {
 // NewSession creates a session with a random name. It lasts until Close is called, it is lost, or
 // the client is closed. In the last two cases the cluster ends it after its lease. The context
 // limits only the call. If the outcome of creating it is unknown, or it took too long, NewSession
-// tries another name, and the first session ends with its lease.
+// tries another name, and the first session ends with its lease. A persistent session that took too
+// long begins in doubt instead.
 func (c *Client) NewSession(ctx context.Context) (*Session, error) {
+	return c.newSession(ctx, c.conns.cfg.Persistent)
+}
+
+func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, error) {
 	cfg := c.conns.cfg
 	s := &Session{
 		client:    c,
@@ -79,11 +99,15 @@ func (c *Client) NewSession(ctx context.Context) (*Session, error) {
 		shortened: make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),
+
+		persistent:   persistent,
+		doubtChanged: make(chan struct{}),
+		held:         make(map[*Lock]struct{}),
 	}
 
 	for round := 1; ; round++ {
 		err := s.create(ctx)
-		if err == nil && s.age().until(lostAfter) > 0 {
+		if err == nil && (persistent || s.age().until(lostAfter) > 0) {
 			break
 		}
 		again := err == nil || isUnknown(err) ||

@@ -39,13 +39,6 @@ func (a sessionAge) until(part func(lease time.Duration) time.Duration) time.Dur
 	return part(a.lease) - a.Duration
 }
 
-// checkAge ends the session if it is too old.
-func (s *Session) checkAge() {
-	if s.age().until(lostAfter) <= 0 {
-		s.stop(ErrSessionLost)
-	}
-}
-
 // noteAttempt notes that a renewal is about to be sent. If its answer is lost, the members may
 // count its lease. So a lease that ends the session earlier counts at once.
 func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64) {
@@ -80,19 +73,15 @@ func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64
 	s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
 }
 
-// guardAge ends the session when it is too old, and tries other connections before that. It checks
+// guardAge notices when the session is too old, and tries other connections before that. It checks
 // several times in a lease, to notice that the machine slept.
 func (s *Session) guardAge() {
 	var hedging sync.WaitGroup
 	defer hedging.Wait()
 	var isHedging atomic.Bool
 
-	for s.ctx.Err() == nil {
+	for s.awaitAlive(s.ctx) == nil {
 		a := s.age()
-		if a.until(lostAfter) <= 0 {
-			s.stop(ErrSessionLost)
-			return
-		}
 		next := a.until(hedgeAfter)
 		if next <= 0 {
 			next = min(a.until(lostAfter), a.lease/12) // a renewal may succeed meanwhile
@@ -124,13 +113,17 @@ func (s *Session) keepRenewing() {
 			return
 		}
 		round++
-		if err := s.renew(s.ctx, s.client.askNodes); err != nil && s.ctx.Err() == nil {
+		err := s.renew(s.ctx, s.client.askNodes)
+		if s.State() == SessionInDoubt && s.isShutOut(err) {
+			s.stop(ErrSessionLost)
+		}
+		if err != nil && s.ctx.Err() == nil {
 			s.client.conns.cfg.Log.Debug("a session is not renewed", "session", s.name, "err", err)
 		}
 	}
 }
 
-// hedgeRenewal renews the session on other connections until that has succeeded.
+// hedgeRenewal renews the session on other connections until that has succeeded, or is too late.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
 	crowded := l.current.Load().spreadTime() >= time.Second
@@ -139,7 +132,7 @@ func (s *Session) hedgeRenewal() {
 	}
 	for round := 0; !l.cfg.Pinned; round++ {
 		a := s.age()
-		if a.until(hedgeAfter) > 0 || !sleep(s.ctx, backoff(round, a.lease/12)) {
+		if a.until(hedgeAfter) > 0 || a.until(lostAfter) <= 0 || !sleep(s.ctx, backoff(round, a.lease/12)) {
 			return
 		}
 		limit := a.lease / 6
@@ -149,6 +142,7 @@ func (s *Session) hedgeRenewal() {
 		ctx, cancel := context.WithTimeout(s.ctx, limit)
 		err := s.renewAside(ctx)
 		cancel()
+		s.checkAge()
 		level := slog.LevelDebug
 		if err != nil && round == 0 && s.ctx.Err() == nil {
 			level = slog.LevelInfo

@@ -39,6 +39,7 @@
 //   - The history of each file is linearizable.
 //   - No recovery has dropped a durable write, or in the durable mode anything that a client saw.
 //   - The lock had one holder at a time, and its tokens rose. No recovery undid a grant (lock.go).
+//     With three seeds of four the sessions are persistent. doubt_test.go aims at their rules.
 //   - A watch missed no change, unless it ended with "too late". It ended at each recovery in the
 //     fast mode, and in the durable mode only if the journals could lack history (watches.go).
 //   - The history of each node has the same changes, as far as it goes back, and none that a recovery

@@ -127,6 +127,9 @@ func (h *heldCommand) release(err error, giveUp func(context.Context) error) err
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.patience.closing)
 	defer cancel()
 	lost, isLost := context.Cause(h.life).(exitError)
+	if isLost && h.session != nil && h.session.State() == client.SessionInDoubt {
+		cancel() // the cluster does not answer, so the session is left to expire
+	}
 	closeErr := giveUp(ctx)
 	if isLost {
 		return lost

@@ -37,6 +37,7 @@ revision, so a write can depend on it:
 - Exit status 75: the lock was lost, with its session or because its file was
   deleted. The command is asked to end before another process can have the lock,
   unless the file was deleted.
+- A process that waits keeps its place during an outage of the cluster.
 - With -n, exit status 76: another process has the lock. 127: there has been no
   quorum for some seconds.
 - See also "doozer help commands".
@@ -91,6 +92,7 @@ func setupLocking(fs *flag.FlagSet) action {
 		if len(args) > 1 {
 			inv.warnOfNoValue(args[1])
 		}
+		inv.persistent = !*try
 		return inv.withSession(ctx, !*try, func(h *heldCommand) error { return h.runLocked(ctx, args, !*try) })
 	}
 }

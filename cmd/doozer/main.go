@@ -35,22 +35,23 @@ type invocation struct {
 	// dial connects to nodes; nil: by the machine's network. Tests in virtual time have their own.
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	verb     verb // that it executes
-	addr     string
-	addrs    int           // how often -a was given
-	tls      client.Files  // -tlsca and so on
-	limit    time.Duration // -t; 0: none
-	rev      *int64        // -r, or the revision that a write compares with; nil: not given
-	at       time.Time     // -at; zero: not given
-	atText   string        // as it was typed
-	local    bool          // -local
-	durable  bool          // -durable
-	force    bool          // -f
-	lifetime time.Duration // -ttl; 0: none
-	format   string        // -o
-	color    string        // -color
-	command  []string      // to run, of a verb that runs one
-	lease    time.Duration // of its session; 0: that of the cluster
+	verb       verb // that it executes
+	addr       string
+	addrs      int           // how often -a was given
+	tls        client.Files  // -tlsca and so on
+	limit      time.Duration // -t; 0: none
+	rev        *int64        // -r, or the revision that a write compares with; nil: not given
+	at         time.Time     // -at; zero: not given
+	atText     string        // as it was typed
+	local      bool          // -local
+	durable    bool          // -durable
+	force      bool          // -f
+	lifetime   time.Duration // -ttl; 0: none
+	format     string        // -o
+	color      string        // -color
+	command    []string      // to run, of a verb that runs one
+	lease      time.Duration // of its session; 0: that of the cluster
+	persistent bool          // its session survives outages
 
 	plainDash bool // the command line ends with "-- -", where the dash is a value, and not standard input
 }
@@ -161,7 +162,7 @@ func (inv *invocation) clientConfig(wait bool) client.Config {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}
 	cfg.DialContext = inv.dial
-	cfg.SessionLease = inv.lease
+	cfg.SessionLease, cfg.Persistent = inv.lease, inv.persistent
 	if len(inv.command) > 0 {
 		cfg.SessionLabel = client.ProcessLabel(inv.command[0])
 	}

@@ -40,6 +40,7 @@ and appears again after the next success. Meanwhile the file
 - -check-http: the service answers with a status 2xx. Redirects are failures.
 - -check: a command that ends with status 0, for example 'pg_isready -q'. The
   shell runs it. All processes that it leaves behind are killed.
+- The file stays during an outage of the cluster.
 - If the session is lost, the command continues. The file is written again as
   soon as a node can be reached.
 - Exit status 75: another process has registered the same path. The command is

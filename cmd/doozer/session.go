@@ -25,10 +25,14 @@ var sessionVerb = verb{
 ends with the command, or when doozer or its machine dies. Its files are deleted
 then.
 
-    $ doozer session -set /services/web/a=10.0.0.1:80 ./server
+    $ doozer session -persistent -set /services/web/a=10.0.0.1:80 ./server
 
 - DOOZER_SESSION tells the command the session's name, for "doozer eset".
 - Exit status 75: the session was lost. The command is asked to end then.
+- Without -persistent, doozer gives the session up after 0.8 of a lease without
+  a renewal. So the command is asked to end before the files are deleted.
+- With -persistent, the command and the files survive an outage of the cluster.
+  But a machine that is cut off runs the command after its files are deleted.
 - See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
@@ -38,7 +42,11 @@ then.
 				files = append(files, file)
 				return nil
 			})
-		return func(ctx context.Context, inv *invocation, _ []string) error { return inv.runInSession(ctx, files) }
+		persistent := fs.Bool("persistent", false, "keep the session until the cluster ends it")
+		return func(ctx context.Context, inv *invocation, _ []string) error {
+			inv.persistent = *persistent
+			return inv.runInSession(ctx, files)
+		}
 	},
 }
 

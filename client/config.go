@@ -46,7 +46,7 @@ type Config struct {
 	// life. After three times Keepalive without progress, the connection counts as lost. While
 	// large values are on their way, the limit is up to 4 s longer: 1 s for each 256 KiB. Any byte
 	// that the node sends or accepts counts as progress, so slow transfers are not interrupted. At
-	// a node with thousands of clients, which may only be busy, the limit is up to twice as long.
+	// a node with many clients, which may only be busy, the limit is up to twice as long.
 	//
 	// Default: 1 s, but for a Pinned client no check. Negative: no check.
 	Keepalive time.Duration
@@ -130,7 +130,8 @@ type Config struct {
 	TLS Files
 
 	// DialContext makes connections. It must return when its context ends. The time that it takes
-	// counts as the distance of the node. Default: that of a net.Dialer.
+	// counts as the distance of the node, unless the kernel knows the round trip: on Linux, for a
+	// *net.TCPConn to the given port. Default: that of a net.Dialer.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Log, if not nil, receives a record for each connection that is made or lost.

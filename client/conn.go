@@ -58,6 +58,7 @@ type conn struct {
 	spread    atomic.Int64 // a time.Duration: see noteSpread
 	dedicated atomic.Int32 // connections that end with this one: see tieTo
 	cutOff    atomic.Bool  // the node did not reach a majority when it was asked last
+	renewed   atomic.Bool  // it has renewed a session since the last tick of connHealth
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain

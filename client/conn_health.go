@@ -19,6 +19,10 @@ const (
 	askAt  = perPeriod
 	lostAt = maxSilent*perPeriod - 1 // silent ticks until the connection is lost; at most maxSilent periods
 
+	// ticks for which a renewal replaces other checks: until the next one of the default lease is late
+	provenFor = 2 * perPeriod
+	maxExtra  = 3 // see extraTicks
+
 	// slowest is the lowest accepted rate for values, in bytes per second. It matters when a
 	// request is in the network and neither end shows progress.
 	slowest = 256 << 10
@@ -33,6 +37,7 @@ type connHealth struct {
 	ticks       int
 	progress    uint64      // the connection's progress at the last tick
 	silent      int         // ticks in a row without progress
+	provenUntil int         // the last tick for which a renewal stands in
 	quorumAsked atomic.Bool // a majority check is open
 }
 
@@ -46,6 +51,9 @@ type connHealth struct {
 // For a node with many clients these questions are most of its work. So there the client asks for
 // the progress only together with the majority, and in place of a sign of life. It also waits
 // longer: see extraTicks.
+//
+// The renewal of a session proves that the node lives and reaches a majority. It replaces the check
+// of the majority, and at a node with many clients also the sign of life.
 func (h *connHealth) tick() {
 	h.ticks++
 	h.silent++
@@ -53,9 +61,17 @@ func (h *connHealth) tick() {
 		h.progress, h.silent = progress, 0
 	}
 
+	if h.conn.renewed.Swap(false) {
+		h.provenUntil = h.ticks + provenFor
+	}
+	proven := h.ticks <= h.provenUntil
+
 	period := h.conns.cfg.Keepalive
 	crowded := h.conn.spreadTime() > 0 && !h.conns.needsProgress.Load()
 	extra := extraTicks(h.conn.spreadTime())
+	if crowded && h.ticks-h.silent <= h.provenUntil { // constant during one silence
+		extra = maxExtra
+	}
 	switch {
 	case h.silent >= lostAt+2*extra+int(h.conn.transferTime()*perPeriod/period):
 		silence := time.Duration(h.silent) * period / perPeriod
@@ -67,8 +83,9 @@ func (h *connHealth) tick() {
 		return
 	}
 
-	checks := h.ticks%(checkEvery*perPeriod) == 0 && !h.quorumAsked.Swap(true)
-	if checks {
+	checks := h.ticks%(checkEvery*perPeriod) == 0 && !h.quorumAsked.Load()
+	if checks && (!proven || h.conn.cutOff.Load()) {
+		h.quorumAsked.Store(true)
 		h.conn.postRequest(&newCall(proto.Request_REV).request, h)
 	}
 	if crowded && checks || !crowded && !checks && h.ticks%perPeriod == 0 {
@@ -77,10 +94,10 @@ func (h *connHealth) tick() {
 }
 
 // extraTicks returns how much longer a client waits before it asks for a sign of life, and then for
-// the answer: a tick for each 1,000 clients of the node, and at most 3. The renewals of a session
-// then make that question needless. And a node that answers late because it is busy does not lose
-// thousands of clients, whose reconnections would overload the other nodes.
-func extraTicks(spread time.Duration) int { return int(min(spread/time.Second, 3)) }
+// the answer: a tick for each 1,000 clients of the node, and at most 3. So a node that answers late
+// because it is busy does not lose thousands of clients, whose reconnections would overload the
+// other nodes.
+func extraTicks(spread time.Duration) int { return int(min(spread/time.Second, maxExtra)) }
 
 // transferTime returns how long the values of open requests may take on their way to the node.
 // Later requests wait behind them. One value of the maximum size is enough to count, because its

@@ -135,3 +135,31 @@ func TestSilentNodeAmidLargeValue(t *testing.T) {
 		c.Close()
 	})
 }
+
+// At a node with many clients, renewals replace the signs of life and the checks of the majority.
+func TestRenewalsReplaceChecks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1")
+		w.do("a:1", namesSpread(500))
+		c := w.client(w.config(), "a:1")
+		defer c.Close()
+		s := &Session{client: c, name: "s", renewedAt: now(), lease: proto.DefaultLease}
+		renewFor := func(d time.Duration) (checks, queries int) {
+			checks, queries = w.got("a:1", proto.Request_REV), w.got("a:1", proto.Request_PROGRESS)
+			for range d / renewAfter(proto.DefaultLease) {
+				assert.Equal(t, nil, s.renew(t.Context(), c.askRenewal))
+				time.Sleep(renewAfter(proto.DefaultLease))
+			}
+			return w.got("a:1", proto.Request_REV) - checks, w.got("a:1", proto.Request_PROGRESS) - queries
+		}
+		time.Sleep(DefaultKeepalive / 4) // between two ticks
+		renewFor(10 * time.Second)
+		checks, queries := renewFor(time.Minute)
+		assert.Equal(t, 0, checks)
+		assert.Equal(t, 60/checkEvery, queries)
+
+		before := w.got("a:1", proto.Request_REV)
+		time.Sleep(2 * checkEvery * DefaultKeepalive)
+		assert.T(t, w.got("a:1", proto.Request_REV) > before, "without renewals the checks return")
+	})
+}

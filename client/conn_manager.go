@@ -273,7 +273,9 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 			if found == nil {
 				return nil
 			}
-			cancel() // reconnect tries all nodes, and ends the move
+			if !cn.isCrowdLeaving(cm.requestedMove()) {
+				cancel() // reconnect tries all nodes, and ends the move
+			}
 			return <-found
 		case <-tick:
 			h.tick()

@@ -169,7 +169,11 @@ func (cm *connManager) endMoveLocked(made bool) {
 
 // findBetterNode connects to a better node than that of cn, or returns nil.
 func (cm *connManager) findBetterNode(ctx context.Context, cn *conn, m *move) *conn {
-	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	limit := moveTimeout
+	if cn.isCrowdLeaving(m) {
+		limit = answerTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	cm.nodes.noteFailureOf(cn)
 	next, err := cm.dialer.dialAny(ctx, cm.nodes.dialOrder(cn), func(next *conn) bool {

@@ -42,6 +42,10 @@ func (c *conn) pauseBeforeLeaving() time.Duration {
 	return rand.N(leaveSpread + c.spreadTime())
 }
 
+// isCrowdLeaving reports whether a move leaves a node with many clients that is about to stop. The
+// client finishes such a move even if it is slow, because it would only have to dial again.
+func (c *conn) isCrowdLeaving(m *move) bool { return m != nil && m.urgent && c.spreadTime() > 0 }
+
 // awaitTurn waits for a random part of the spread of a lost connection, or until a call waits for
 // the next one.
 func (cm *connManager) awaitTurn(lost *conn) {

@@ -191,3 +191,31 @@ func TestWatchesAreCurrentBeforeLeaving(t *testing.T) {
 		assert.Equal(t, 1, w.got("a:1", proto.Request_PROGRESS))
 	})
 }
+
+// A client of a crowded node finishes a slow move, also after that node has closed the connection.
+func TestCrowdFinishesSlowMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "b:1")
+		w.do("a:1", namesSpread(100))
+		dials := 0
+		c := w.client(Config{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == "b:1" {
+				w.do(addr, func(*fakeMember) { dials++ })
+				if !sleep(ctx, moveTimeout+time.Second) {
+					return nil, ctx.Err()
+				}
+			}
+			return w.dial(ctx, network, addr)
+		}}, "a:1")
+		defer c.Close()
+		time.Sleep(stableAfter)
+		c.conns.nodes.setAddr("b:1", "b:1")
+		w.do("a:1", func(a *fakeMember) { a.refuse = true })
+		c.conns.moveFromLeavingNode(c.conns.current.Load().id)
+		time.Sleep(time.Second)
+		w.cut("a:1")
+		_, _, err := c.Get(t.Context(), "/a")
+		assert.Equal(t, nil, err)
+		w.do("b:1", func(*fakeMember) { assert.Equal(t, 1, dials) })
+	})
+}

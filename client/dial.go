@@ -136,6 +136,7 @@ type dialer struct {
 	isInUse    func(string) bool    // whether the client's connection leads to an address
 	patience   func() time.Duration // how much longer than usual a node may take for a handshake
 	stragglers sync.WaitGroup       // attempts that are being closed
+	budget     dialBudget
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet
@@ -156,6 +157,12 @@ func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 	if err != nil {
 		return attempt{addr: addr, err: orCause(ctx, err)}
 	}
+	defer func() {
+		if ctx.Err() != nil {
+			d.budget.spend(time.Now())
+		}
+	}()
+
 	if d.cfg.TLS != (Files{}) {
 		if nc, err = d.cfg.TLS.Call(ctx, nc, addr); err != nil {
 			return attempt{addr: addr, err: orCause(ctx, fmt.Errorf("%s: %w", addr, err))}

@@ -27,6 +27,7 @@ type race struct {
 	results chan attempt
 	running map[string]time.Time // by address: the start of the attempt
 	stagger *time.Timer          // until the next address is tried in parallel
+	latest  *link                // of the latest attempt
 
 	spare    attempt          // the best answer from a node without a majority, or of another cluster
 	enough   <-chan time.Time // when to accept the spare
@@ -65,6 +66,11 @@ func (d *dialer) dialAmong(
 	for r.startNext(ctx); len(r.running) > 0 || r.more != nil; {
 		select {
 		case <-r.stagger.C:
+			pause := r.budgetPause()
+			if pause > 0 {
+				r.stagger.Reset(pause)
+				continue
+			}
 		case others := <-r.more:
 			r.addrs, r.more = append(r.addrs, others...), nil
 		case <-r.enough:
@@ -101,7 +107,16 @@ func (r *race) startNext(ctx context.Context) {
 	r.running[addr] = time.Now()
 	r.stagger.Reset(max(minStagger, (dialStagger+r.dialer.patience())/time.Duration(len(r.running))))
 	l := r.takeLink(ctx, addr)
+	r.latest = l
 	go func() { r.results <- r.dialer.dialOver(ctx, l) }()
+}
+
+// budgetPause returns how much longer the latest attempt runs before the next one: see dialBudget.
+func (r *race) budgetPause() time.Duration {
+	if r.latest == nil || r.latest.asProbe().state != probeAnswered || !r.dialer.budget.isSpent(time.Now()) {
+		return 0
+	}
+	return slowStagger - time.Since(r.latest.begun)
 }
 
 // takeAttempt handles the result of an attempt, and reports whether it wins.

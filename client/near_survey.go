@@ -1,15 +1,20 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/socket"
 )
 
 // link is a connection that is being made, without TLS and the handshake.
 //
-// The time that it takes is the distance of the node. The node's kernel answers, so a busy node
+// Its round trip is the distance of the node. The node's kernel answers, so a busy node
 // does not look far away, and a link that is not used costs the node almost nothing.
 type link struct {
 	addr   string
@@ -30,11 +35,28 @@ func (d *dialer) beginLink(ctx context.Context, addr string, ended chan<- struct
 		if l.nc, l.err = d.cfg.DialContext(ctx, "tcp", addr); l.err != nil {
 			l.err = orCause(ctx, l.err)
 		}
-		l.took = time.Since(l.begun)
+		l.took = distanceOf(l.nc, addr, time.Since(l.begun))
 		close(l.done)
 		notify(ended)
 	}()
 	return l
+}
+
+// distanceOf returns the kernel's least round trip of a new connection to addr, which no load on
+// either machine changes. It returns the time that dialing took if the system does not tell, or if
+// the connection leads to another port, as that of a proxy.
+func distanceOf(nc net.Conn, addr string, took time.Duration) time.Duration {
+	tcp, _ := nc.(*net.TCPConn)
+	if tcp == nil {
+		return took
+	}
+	var s socket.Conn
+	s.Init(tcp)
+	remote, ok := tcp.RemoteAddr().(*net.TCPAddr)
+	if !ok || !s.OK() || !strings.HasSuffix(addr, ":"+strconv.Itoa(remote.Port)) {
+		return took
+	}
+	return min(took, cmp.Or(s.RoundTrip(), took))
 }
 
 // await waits for the end of the link. The end of ctx cancels it.
@@ -64,6 +86,15 @@ func (l *link) asProbe() probe {
 func (d *dialer) survey(ctx context.Context, addrs []string) (winner int, links map[string]*link) {
 	links = make(map[string]*link)
 	ended := make(chan struct{}, 1)
+	headStart := min(d.patience(), dialStagger)
+	if headStart > 0 {
+		// When many clients move, a probe is often noticed late. Its round trip tells if it was far.
+		links[addrs[0]] = d.beginLink(ctx, addrs[0], ended)
+		select {
+		case <-ended: // also with ctx
+		case <-time.After(headStart):
+		}
+	}
 	tooLong := time.After(dialStagger)
 	for {
 		probes := make([]probe, len(links))
@@ -122,7 +153,7 @@ func (r *race) putNearFirst(ctx context.Context) {
 	if slices.ContainsFunc(addrs, nodes.isFound) {
 		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return !nodes.isFound(addr) })
 	}
-	if len(addrs) < 2 {
+	if len(addrs) < 2 || r.dialer.budget.isSpent(time.Now()) {
 		return
 	}
 	var winner int

@@ -113,7 +113,7 @@ func (s *Session) keepRenewing() {
 			return
 		}
 		round++
-		err := s.renew(s.ctx, s.client.askNodes)
+		err := s.renew(s.ctx, s.client.askRenewal)
 		if s.State() == SessionInDoubt && s.isShutOut(err) {
 			s.stop(ErrSessionLost)
 		}
@@ -124,10 +124,16 @@ func (s *Session) keepRenewing() {
 }
 
 // hedgeRenewal renews the session on other connections until that has succeeded, or is too late.
+// At a node with many clients, a session that a doubt costs nothing does not add to other dials.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
-	crowded := l.current.Load().spreadTime() >= time.Second
+	spread := l.current.Load().spreadTime()
+	patient := spread > 0 && s.survivesDoubt()
+	crowded := patient || spread >= time.Second
 	if crowded && !s.awaitTurnToHedge() {
+		return
+	}
+	if patient && (l.requestedMove() != nil || l.dialer.budget.isSpent(time.Now())) {
 		return
 	}
 	for round := 0; !l.cfg.Pinned; round++ {
@@ -138,6 +144,9 @@ func (s *Session) hedgeRenewal() {
 		limit := a.lease / 6
 		if crowded { // the nodes are probably busy, and another attempt would add to that
 			limit = a.until(lostAfter)
+		}
+		if patient { // a late renewal still saves the session
+			limit = a.lease - a.Duration
 		}
 		ctx, cancel := context.WithTimeout(s.ctx, limit)
 		err := s.renewAside(ctx)
@@ -151,7 +160,7 @@ func (s *Session) hedgeRenewal() {
 	}
 }
 
-// awaitTurnToHedge delays the first attempt at a node with 1,000 clients or more. A late answer is
+// awaitTurnToHedge delays the first attempt at a node with many clients. A late answer is
 // then more often due to load than to a failure. If all clients dialed at once, their handshakes
 // would delay the renewals further, until all sessions are lost. It returns false if the client is
 // dialing anyway, because it has lost its node.
@@ -180,6 +189,16 @@ func (s *Session) renewAside(ctx context.Context) error {
 
 // askFunc sends a call to a node and returns the answer.
 type askFunc func(ctx context.Context, cl *call) reply
+
+// askRenewal is askNodes for the calls of renew. It tells connHealth about a renewal.
+func (c *Client) askRenewal(ctx context.Context, cl *call) reply {
+	cn := c.conns.current.Load()
+	r := c.askNodes(ctx, cl)
+	if r.err == nil && cl.verb == proto.Request_TXN {
+		cn.renewed.Store(true) // if another node has answered, cn is no longer checked
+	}
+	return r
+}
 
 // renew renews the session, and returns when the renewal is applied. Its one request is a
 // transaction, which is answered at once; the answer to a CHECKIN comes half a lease late. The

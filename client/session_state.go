@@ -103,6 +103,13 @@ func (s *Session) forgetLock(l *Lock) {
 	delete(s.held, l)
 }
 
+// survivesDoubt reports whether a doubt would end neither the session nor a lock.
+func (s *Session) survivesDoubt() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.persistent && len(s.held) == 0
+}
+
 // isShutOut reports whether the error of a renewal means that the client cannot find out about its
 // session: the cluster refuses the client, or a pinned client has lost its only connection.
 func (s *Session) isShutOut(err error) bool {

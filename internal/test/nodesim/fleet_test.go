@@ -72,7 +72,8 @@ func (f *fleet) start(t *testing.T, w *world) {
 		f.mu.Unlock()
 		return w.desk.dial(ctx, network, addr)
 	}
-	for range fleetPrograms {
+	for i := range fleetPrograms {
+		cfg.Persistent = i%2 == 0
 		c := dial(cfg)
 		m, err := c.Mirror(t.Context(), fleetFile)
 		assert.Equal(t, nil, err)

@@ -177,7 +177,7 @@ func TestSessionReceivesNoRenewals(t *testing.T) {
 
 // A program that reaches no node loses its session before the cluster ends it.
 //
-// Promise: The Go client ends a session, and releases its locks, before the members can give them
+// Promise: The Go client gives up its locks before the members can give them
 // to another process.
 func TestSessionOfTheCutOff(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {

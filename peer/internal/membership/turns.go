@@ -11,8 +11,9 @@ import "github.com/ha/doozer/consensus"
 
 // Turn is the position of a member in the order in which members act.
 type Turn struct {
-	First  bool  // it has the lowest id of all members
-	Before int64 // how many healthy members come before it
+	First   bool  // it has the lowest id of all members
+	Before  int64 // how many healthy members come before it
+	Healthy int   // how many members are healthy
 }
 
 // TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has
@@ -21,6 +22,9 @@ func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
 	at.First = true
 	for _, m := range info.Members {
 		at.First = at.First && m.ID >= self
+		if m.Links >= info.Quorum {
+			at.Healthy++
+		}
 		switch {
 		case m.Links < info.Quorum:
 		case m.ID == self:

@@ -31,7 +31,7 @@ func TestTurnOf(t *testing.T) {
 		Members: []consensus.MemberInfo{{ID: "a", Links: 1}, {ID: "b", Links: 2}, {ID: "c", Links: 3}},
 	}
 
-	for id, want := range map[string]Turn{"b": {}, "c": {Before: 1}} {
+	for id, want := range map[string]Turn{"b": {Healthy: 2}, "c": {Before: 1, Healthy: 2}} {
 		at, ok := TurnOf(id, info)
 		assert.Equal(t, want, at, id)
 		assert.T(t, ok, id)

@@ -47,7 +47,7 @@ func TestDeleteAll(t *testing.T) {
 // A session that is renewed at the last moment lives on, and the others that were silent end.
 func TestRenewedAmongSilent(t *testing.T) {
 	l := newTree(t)
-	all := liveSessions{l.keeper(0), newTable()}
+	all := liveSessions{l.keeper(0), newTable(), new(grace)}
 	for i := range 2 * maxTogether {
 		name := fmt.Sprint("s", i)
 		l.put(t, "/ctl/sess/"+name, "")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
@@ -48,6 +49,9 @@ type expirer struct {
 	glob  string       // matches the files that all depends on
 	watch *store.Watch // of these files
 	clock membership.AwakeClock
+
+	grace  *grace // shared with all
+	looked int64  // the time of the latest look, by Keeper.Now
 }
 
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends
@@ -59,6 +63,9 @@ func (e *expirer) run(ctx context.Context) {
 		return
 	}
 	defer func() { e.watch.Close() }()
+	if !e.all.isEmpty() {
+		e.grace.noteOutage(e.clock.Now) // the node has just started
+	}
 	for e.awaitNextCheck(ctx) {
 		if err := e.expireAll(ctx); err != nil && ctx.Err() == nil {
 			e.Log.Warn("cannot delete what has expired, trying again", "of", e.name, "err", err)
@@ -94,8 +101,15 @@ func (e *expirer) readAll() (err error) {
 // look reads the tree, and then the clock: on a busy machine much time may pass in between.
 func (e *expirer) look() look {
 	v := e.Store.View()
-	_, most := e.all.pace()
-	e.clock.Advance(e.Now(), int64(most))
+	pause, most := e.all.pace()
+	at := e.Now()
+	e.clock.Advance(at, int64(most))
+	if e.all.isEmpty() {
+		*e.grace = grace{} // no check was due, and no client has to return
+	} else {
+		e.grace.noteCheck(e.clock.Now, at-e.looked-int64(pause), int64(api.Lease(v)))
+	}
+	e.looked = at
 	return look{v, e.clock.Now}
 }
 
@@ -125,8 +139,10 @@ func (e *expirer) expireAll(ctx context.Context) error {
 		at, ok := e.Node.Turn(ctx)
 		if !ok {
 			e.all.renewAll(seen.now) // no majority heard this node, so clients may have had no way to renew
+			e.grace.noteOutage(seen.now)
 			return nil
 		}
+		e.grace.noteMembers(seen.now, at.Healthy)
 		if more, err = e.all.expireLot(ctx, at, seen); err != nil {
 			return err
 		}

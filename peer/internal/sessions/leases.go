@@ -110,13 +110,16 @@ func (s *table) takeExpired(now, present, grace int64, leaseAt func(rev int64) i
 type liveSessions struct {
 	*Keeper
 	*table
+	grace *grace
 }
 
 // Expire ends sessions that were not renewed, until ctx ends.
 func (k *Keeper) Expire(ctx context.Context) { k.sessionExpirer().run(ctx) }
 
 func (k *Keeper) sessionExpirer() *expirer {
-	return &expirer{Keeper: k, all: liveSessions{k, newTable()}, name: "sessions", glob: ctl.Sessions + "/*"}
+	g := new(grace)
+	all := liveSessions{k, newTable(), g}
+	return &expirer{Keeper: k, all: all, grace: g, name: "sessions", glob: ctl.Sessions + "/*"}
 }
 
 func (s liveSessions) isEmpty() bool { return len(s.lives) == 0 }
@@ -144,13 +147,18 @@ func (s liveSessions) readAll(seen look, sessions store.Glob) {
 }
 
 func (s liveSessions) applyEvents(events []store.Event, now int64) {
+	lease := int64(api.Lease(s.Store.View()))
 	for _, ev := range events {
 		name := strings.TrimPrefix(ev.Path, ctl.Sessions+"/")
 		if ev.Del || hasOwnLease(s.Store.View(), name) {
 			s.remove(name)
-		} else {
-			s.noteRenewal(name, life{ev.Seqn, now})
+			continue
 		}
+		before, ok := s.lives[name]
+		if ok {
+			s.grace.noteRenewal(now, before.seen, lease)
+		}
+		s.noteRenewal(name, life{ev.Seqn, now})
 	}
 }
 
@@ -166,7 +174,7 @@ func hasOwnLease(v store.View, session string) bool {
 func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
 	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) }
-	over := s.takeExpired(seen.now, present, at.Delay(present), leaseAt, maxEnding)
+	over := s.takeExpired(seen.now, present, at.Delay(present)+s.grace.extraTime(seen.now, present), leaseAt, maxEnding)
 	var due []deletion
 	for _, o := range over {
 		due = append(due, deletion{{Kind: store.Del, Path: ctl.Sessions + "/" + o.name, Rev: o.rev}})

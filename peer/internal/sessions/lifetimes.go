@@ -128,13 +128,16 @@ type limitedFiles struct {
 	*Keeper
 	*fileTable
 	served *servedTime
+	grace  *grace // for the sessions among the files
 }
 
 // ExpireFiles deletes files at the end of their lifetimes, until ctx ends.
 func (k *Keeper) ExpireFiles(ctx context.Context) {
+	g := new(grace)
 	e := &expirer{
 		Keeper: k,
-		all:    limitedFiles{k, newFileTable(), new(servedTime)},
+		all:    limitedFiles{k, newFileTable(), new(servedTime), g},
+		grace:  g,
 		name:   "files with a lifetime",
 		glob:   ctl.Links + "/**",
 	}
@@ -183,7 +186,7 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 // more.
 func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	v, now := seen.v, seen.now
-	grace := at.Delay(int64(api.Lease(v)))
+	standby := at.Delay(int64(api.Lease(v)))
 	s.served.count(seen)
 	var due []deletion
 	looks := 0
@@ -192,7 +195,14 @@ func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen lo
 		_, rev := v.Get(f.path)
 		_, linkRev := v.Get(ctl.Links + f.path)
 		written := max(rev, linkRev)
-		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), grace)
+		delay := standby
+		if store.IsSession(f.path) {
+			if f.rev != written && f.rev != unknownRev {
+				s.grace.noteRenewal(now, f.seen, f.lifetime)
+			}
+			delay += s.grace.extraTime(now, f.lifetime)
+		}
+		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), delay)
 		s.reschedule(f)
 		if over {
 			due = append(due, deleteLinked(v, f.path, rev, linkRev))

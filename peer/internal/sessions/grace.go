@@ -1,0 +1,85 @@
+package sessions
+
+import "time"
+
+// maxGrace is how long trouble can delay the end of a session, and how long it counts.
+const maxGrace = int64(45 * time.Second)
+
+// graceLimit returns maxGrace, or less for a short lease.
+func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace) }
+
+// grace decides whether the silence of a client can be the cluster's fault. It only delays the end
+// of sessions, so the safety of locks does not depend on it. It knows two kinds of trouble:
+//
+//   - In an outage no client could renew here: the member has started, was paused, or has lost
+//     quorum. No session ends until a lease has passed in which no overdue session returned.
+//   - Under strain some clients are late: a member has left or joined, or this one is overloaded.
+//     That alone delays nothing, and an overdue session that returns delays the others by only a
+//     sixth of a lease. So a failover takes its usual time, unless clients keep returning.
+//
+// All times are by the clock of an expirer.
+type grace struct {
+	outage, strain moment
+	afterOutage    moment // the outage, or the latest return that has extended the wait after it
+	returned       moment // the latest return of an overdue session
+	healthy        int    // members, at the latest check
+}
+
+// moment is when something last happened. The zero moment means never.
+type moment struct {
+	at    int64
+	isSet bool
+}
+
+func (m *moment) set(now int64) { *m = moment{now, true} }
+
+func (m *moment) isWithin(span, now int64) bool { return m.isSet && now-m.at < span }
+
+// noteOutage notes that clients may have had no way to renew until now.
+func (g *grace) noteOutage(now int64) {
+	g.outage.set(now)
+	g.afterOutage.set(now)
+	g.strain.set(now)
+}
+
+// noteCheck notes by how much a check of the member is late.
+func (g *grace) noteCheck(now, late, lease int64) {
+	switch {
+	case late > lease/4:
+		g.noteOutage(now)
+	case late > lease/24:
+		g.strain.set(now)
+	}
+}
+
+// noteMembers notes the number of healthy members.
+func (g *grace) noteMembers(now int64, healthy int) {
+	if g.healthy != 0 && g.healthy != healthy {
+		g.strain.set(now)
+	}
+	g.healthy = healthy
+}
+
+// noteRenewal notes the renewal of a session whose previous one was at the time before. The session
+// was overdue if its client was in doubt, or if there was an outage in between.
+func (g *grace) noteRenewal(now, before, lease int64) {
+	isOverdue := now-before > lease-lease/5 || g.outage.isSet && before <= g.outage.at
+	if !isOverdue {
+		return
+	}
+	g.returned.set(now)
+	if g.afterOutage.isWithin(lease, now) {
+		g.afterOutage.set(now)
+	}
+}
+
+// extraTime returns how much longer than its lease a session may be silent now. It is finite, so
+// sessions end even if the trouble never does.
+func (g *grace) extraTime(now, lease int64) int64 {
+	limit := graceLimit(lease)
+	if g.outage.isWithin(limit, now) && g.afterOutage.isWithin(lease, now) ||
+		g.strain.isWithin(limit, now) && g.returned.isWithin(lease/6, now) {
+		return limit
+	}
+	return 0
+}

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"runtime"
 	"sync"
+	"unsafe"
 
 	"github.com/ha/doozer/proto"
 )
@@ -19,6 +20,11 @@ const (
 	maxQueue      = 1024    // answers
 	maxQueueBytes = 1 << 20 // bytes of values
 )
+
+// maxRevisionBytes limits the memory of the queue while it ends within a revision. A request can
+// only begin at the start of a revision, so a watch takes all of one before it is cancelled. This
+// is enough for the deletion of about a million files.
+const maxRevisionBytes = 256 << 20
 
 // cursor knows the position of a stream, so that a new request continues where the last one ended.
 type cursor interface {
@@ -89,6 +95,7 @@ type stream struct {
 	queue     []reply
 	head      int // of queue
 	bytes     int // of the values in queue[head:]
+	memory    int // of queue[head:]: see queuedSize
 }
 
 // subscription is one request of a stream. Only the answers to the latest one count.
@@ -266,8 +273,12 @@ func (s *stream) popReply() (r reply) {
 	r, s.queue[s.head] = s.queue[s.head], reply{}
 	s.head++
 	s.bytes -= len(r.value)
+	s.memory -= queuedSize(&r)
 	if s.head == len(s.queue) {
 		s.queue, s.head = s.queue[:0], 0
+		if cap(s.queue) > 4*maxQueue { // it has held a large revision
+			s.queue = nil
+		}
 		s.drained.Broadcast()
 	}
 	return r
@@ -337,7 +348,23 @@ func (sub *subscription) takeReply(r reply) {
 
 // isFull reports whether the open request must stop. mu is held.
 func (s *stream) isFull() bool {
-	return s.state == streamOpen && (len(s.queue)-s.head >= maxQueue || s.bytes >= maxQueueBytes)
+	queued := len(s.queue) - s.head
+	switch {
+	case s.state != streamOpen || queued == 0:
+		return false
+	case s.queue[len(s.queue)-1].has(proto.Response_MORE):
+		return s.memory+queued*int(unsafe.Sizeof(reply{})) >= maxRevisionBytes
+	}
+	return queued >= maxQueue || s.bytes >= maxQueueBytes
+}
+
+// queuedSize returns the bytes that an answer refers to.
+func queuedSize(r *reply) int {
+	size := len(r.path) + len(r.value) + len(r.origin)
+	if r.previous != nil {
+		size += int(unsafe.Sizeof(*r.previous)) + len(r.previous.Value)
+	}
+	return size
 }
 
 // cancelIfFull cancels the request if the queue is still full.
@@ -375,11 +402,12 @@ func (s *stream) handleError(err error) {
 func (s *stream) pushReply(r reply) {
 	s.refusals, s.from = 0, s.latest.conn.cluster
 	if r.has(proto.Response_VALID) && s.cursor.noteReply(&r) {
-		if s.head >= maxQueue {
+		if s.head >= max(maxQueue, len(s.queue)/2) {
 			s.compactQueue()
 		}
 		s.queue = append(s.queue, r)
 		s.bytes += len(r.value)
+		s.memory += queuedSize(&r)
 	}
 	if r.has(proto.Response_DONE) {
 		s.endLocked(io.EOF)
@@ -412,7 +440,7 @@ func (s *stream) endAfterQueue(why error) {
 func (s *stream) stop(why error) {
 	s.mu.Lock()
 	s.endLocked(why)
-	s.queue, s.head, s.bytes = nil, 0, 0
+	s.queue, s.head, s.bytes, s.memory = nil, 0, 0, 0
 	sub, tag := s.latest, s.latest.tag
 	s.mu.Unlock()
 	sub.conn.cancelRequest(tag, sub)

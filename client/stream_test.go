@@ -10,6 +10,7 @@ import (
 	"sort"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -251,7 +252,11 @@ func TestQueueNeverEmpty(t *testing.T) {
 func isStreamFull(s *stream) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := len(s.queue) - s.head; n > maxQueue || s.bytes > maxQueueBytes+proto.LargestValue {
+	n := len(s.queue) - s.head
+	for n > 1 && s.queue[s.head+n-2].has(proto.Response_MORE) {
+		n-- // the last revision counts as one answer
+	}
+	if n > maxQueue || s.bytes > maxQueueBytes+proto.LargestValue {
 		panic("the queue has no bound")
 	}
 	return s.state != streamOpen
@@ -440,4 +445,45 @@ func TestWatchAll(t *testing.T) {
 	assert.Equal(t, 3, len(revs))
 	assert.T(t, revs[0] < revs[1] && revs[1] < revs[2], revs)
 	assert.T(t, errors.Is(last, context.Canceled), last)
+}
+
+// A slow reader does not make the node repeat a large revision.
+func TestWatchTakesWholeRevision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		history := make([]Event, 10*maxQueue)
+		for i := range history {
+			history[i] = Event{Path: fmt.Sprint("/", i), Rev: 1, More: i < len(history)-1}
+		}
+		c, p := pipeClient(t)
+		defer c.Close()
+		asked := make(chan *proto.Request, len(history))
+		go p.serve(history, nil, func() int { return 100 }, asked)
+		w, err := c.Watch(t.Context(), "/**", 1)
+		assert.Equal(t, nil, err)
+		for _, want := range history {
+			synctest.Wait()
+			ev, err := w.Next()
+			assert.Equal(t, nil, err)
+			assert.Equal(t, want.Path, ev.Path)
+		}
+		assert.Equal(t, 1, len(asked))
+		assert.Equal(t, 0, cap(w.stream.queue)+w.stream.memory)
+	})
+}
+
+// The memory for one revision has a limit, too.
+func TestRevisionIsBounded(t *testing.T) {
+	c, p := pipeClient(t)
+	go func() {
+		for p.recv() != nil {
+		}
+	}()
+	w, err := c.WatchPrevious(shortContext(t), "/**", 1)
+	assert.Equal(t, nil, err)
+	s, deleted := w.stream, &File{Value: make([]byte, 1<<20)}
+	for i := range maxRevisionBytes >> 20 {
+		assert.T(t, !isStreamFull(s), i)
+		s.latest.takeReply(reply{tag: s.latest.tag, flags: 1 | 8 | 16, rev: 1, path: fmt.Sprint(i), previous: deleted})
+	}
+	assert.T(t, isStreamFull(s))
 }

@@ -48,7 +48,7 @@ func newEvent(r *reply) Event {
 
 // A Watch returns every change to the files that match a glob, in order. Its reader may be slow:
 // the client keeps a limited number of changes, and requests later ones again from the node's
-// history.
+// history. It keeps the changes of one revision together, up to 256 MiB.
 type Watch struct {
 	glob   string
 	stream *stream
@@ -178,7 +178,7 @@ func (w *Watch) All() iter.Seq2[Event, error] {
 // buf unchanged.
 func (w *Watch) NextBatch(buf []Event) ([]Event, error) {
 	err := w.stream.awaitReplies(func() {
-		for range len(w.stream.queue) - w.stream.head {
+		for range min(len(w.stream.queue)-w.stream.head, maxQueue) {
 			r := w.stream.popReply()
 			buf = append(buf, newEvent(&r))
 		}

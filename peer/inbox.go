@@ -17,12 +17,13 @@ const maxUnread = 32 << 20
 type inbox struct {
 	exec *executor
 
-	mu     sync.Mutex
-	room   sync.Cond // signals that unread <= maxUnread, or that the inbox is closed
-	closed bool
-	next   batch
-	unread int
-	free   [][]consensus.Message // buffers to decode into
+	mu       sync.Mutex
+	room     sync.Cond // signals that unread <= maxUnread, or that the inbox is closed
+	closed   bool
+	next     batch
+	gathered gathered
+	unread   int
+	free     [][]consensus.Message // buffers to decode into
 }
 
 // batch is the work that one turn takes. The server limits the outstanding requests of each
@@ -63,7 +64,26 @@ func (in *inbox) add(change func(*batch)) bool {
 
 // addProposals and addReader leave it to the caller that a turn follows: often more is to come.
 func (in *inbox) addProposals(ps []server.Proposal) bool {
-	return in.add(func(b *batch) { b.proposals = append(b.proposals, ps...) })
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.closed {
+		return false
+	}
+	for i := range ps {
+		p := &ps[i]
+		if p.MayWait > 0 {
+			in.gatherLocked(p)
+			continue
+		}
+		if len(in.gathered.from) > 0 && in.gathered.from[p.To] {
+			in.releaseLocked() // the writes of a connection keep their order
+		}
+		in.next.proposals = append(in.next.proposals, *p)
+	}
+	if len(in.next.proposals) > 0 {
+		in.exec.pending.Store(true)
+	}
+	return true
 }
 
 func (in *inbox) addReader(r server.Reader) bool {
@@ -165,6 +185,7 @@ func resetSlice[T any](s []T) []T {
 func (in *inbox) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	in.releaseLocked()
 	in.closed = true
 	in.room.Broadcast()
 }

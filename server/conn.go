@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -48,6 +49,7 @@ type conn struct {
 	open       bool           // requests are served without asking Config.Closed
 	author     string         // of the changes that the client makes: see rights.Login.Author
 	fields     []byte         // see changeFields
+	renewed    time.Time      // when the latest renewal of a session arrived
 
 	live *sync.WaitGroup // counts the connection until it has ended
 

@@ -1,6 +1,10 @@
 package server
 
-import "github.com/ha/doozer/internal/rights"
+import (
+	"time"
+
+	"github.com/ha/doozer/internal/rights"
+)
 
 // Node is what the server needs from its node. The methods are called from many goroutines, and
 // never block.
@@ -24,6 +28,7 @@ type Proposal struct {
 	To       Completer
 
 	Guarded *rights.GuardedWrite // decides whether the client may write this; nil: it may
+	MayWait time.Duration        // how long the node may keep it, to propose it together with others
 }
 
 // Completer receives the results of proposals. The node's loop calls it, so it must be quick, and

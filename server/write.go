@@ -87,7 +87,11 @@ func (c *conn) serveTxn(i int32) error {
 		return c.propose(i, m, numberStep(err))
 	}
 	m, err := store.EncodeTxn(steps)
-	return c.propose(i, m, err)
+	err = c.propose(i, m, err)
+	if err == nil && isRenewal(steps) {
+		c.proposals[len(c.proposals)-1].MayWait = c.noteRenewal(steps[len(steps)-1].Path)
+	}
+	return err
 }
 
 // isPlainChange reports whether a step alone can be proposed as a single change, which costs all

@@ -1,0 +1,58 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/ha/doozer/server"
+)
+
+// maxGathered limits the writes that wait for each other. More would save little, and delay the
+// write that follows them.
+const maxGathered = 64
+
+// gathered holds the writes that may wait, which are renewals of sessions. Proposed in one turn,
+// they share the packets and wake-ups of consensus. Each still gets its own revision.
+type gathered struct {
+	proposals []server.Proposal
+	from      map[server.Completer]bool // their connections
+	due       time.Time                 // the earliest end of their waits
+	timer     *time.Timer               // fires then
+}
+
+// gatherLocked keeps a write from the loop for up to p.MayWait.
+func (in *inbox) gatherLocked(p *server.Proposal) {
+	g := &in.gathered
+	if g.timer == nil {
+		g.from = make(map[server.Completer]bool)
+		g.timer = time.AfterFunc(p.MayWait, in.releaseGathered)
+	}
+	due := time.Now().Add(p.MayWait)
+	if len(g.proposals) == 0 || due.Before(g.due) {
+		g.due = due
+		g.timer.Reset(p.MayWait)
+	}
+
+	g.proposals = append(g.proposals, *p)
+	g.from[p.To] = true
+	if len(g.proposals) == maxGathered {
+		in.releaseLocked()
+	}
+}
+
+// releaseGathered passes the gathered writes to the loop, and wakes it.
+func (in *inbox) releaseGathered() {
+	in.add(func(*batch) { in.releaseLocked() })
+	in.exec.wakeLoop()
+}
+
+// releaseLocked moves the gathered writes to the next batch.
+func (in *inbox) releaseLocked() {
+	g := &in.gathered
+	if len(g.proposals) == 0 {
+		return
+	}
+	g.timer.Stop()
+	in.next.proposals = append(in.next.proposals, g.proposals...)
+	g.proposals = resetSlice(g.proposals)
+	clear(g.from)
+}

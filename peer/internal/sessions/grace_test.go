@@ -55,7 +55,7 @@ func TestGrace(t *testing.T) {
 	}
 
 	for name, c := range map[string]graceCase{
-		"healthy, late clients":       {healthy, 2, s / 2, 6 * s},
+		"healthy, late clients":       {healthy, 21, s / 2, 6 * s},
 		"failover":                    {failover, 0, 0, 6 * s},
 		"failover, a late client":     {failover, 1, 0, 6 * s},
 		"failover, many late clients": {failover, 21, s / 2, 16 * s},

@@ -124,16 +124,13 @@ func (s *Session) keepRenewing() {
 }
 
 // hedgeRenewal renews the session on other connections until that has succeeded, or is too late.
-// At a node with many clients, a session that a doubt costs nothing does not add to other dials.
+// At a node with many clients, a session that a doubt costs nothing makes one long attempt.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
 	spread := l.current.Load().spreadTime()
 	patient := spread > 0 && s.survivesDoubt()
 	crowded := patient || spread >= time.Second
 	if crowded && !s.awaitTurnToHedge() {
-		return
-	}
-	if patient && (l.requestedMove() != nil || l.dialer.budget.isSpent(time.Now())) {
 		return
 	}
 	for round := 0; !l.cfg.Pinned; round++ {

@@ -255,7 +255,8 @@ export class Session {
    */
   async leave(path: string, token: number, free: () => void): Promise<void> {
     if (this.state === "in doubt") {
-      void this.waitChange("in doubt").then(() => this.leave(path, token, free));
+      const stopping = sleep(this.lease / 5, this.end.signal); // the holder gets as long to stop as before an expiry
+      void Promise.all([stopping, this.waitChange("in doubt")]).then(() => this.leave(path, token, free));
       return;
     }
     try {
@@ -272,7 +273,7 @@ export class Session {
     try {
       await this.client.send([del(place, token || (await this.client.get(place)).rev)], true);
     } catch (why) {
-      const isGone = why instanceof DoozerError && why.status >= 400 && why.status < 500; // or this session may not have one
+      const isGone = why instanceof DoozerError && why.status >= 400 && why.status < 500 && ![408, 429].includes(why.status); // or this session may not have one
       if (!isGone) throw why;
     }
   }

@@ -58,6 +58,7 @@ class BaseSession:
         self._keeper: Job | None = None
         self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
+        self._lost_at = -inf  # when a doubt last cost the program its locks
         self._places: dict[str, int] = {}  # the locks of this session: HELD, or the token of a place that is still to be deleted
         self._doubts: dict[str, tuple[float, float]] = {}  # locks that a lost request may still join: since when, and the next look
 
@@ -109,6 +110,8 @@ class BaseSession:
             if not self.persistent:
                 self._end()
                 return "ended"
+            if self._held:
+                self._lost_at = _now()
             self._places.update(self._held)  # others may have these locks soon, so they are lost for good
             self._held.clear()
             return "in doubt"
@@ -362,6 +365,8 @@ class BaseSession:
 
     async def _delete_places(self) -> None:
         """Delete the places that are left, while there is time until the next renewal."""
+        if _now() - self._lost_at < 0.2 * self._lease:
+            return  # the holder gets as long to stop as before an expiry
         for path, token in list(self._places.items()):
             if token != HELD and _now() - self._renewed < self._lease / 3:
                 await self._delete_place(path, token, self._lease / 6)
@@ -375,7 +380,7 @@ class BaseSession:
         try:
             await self.client._send([delete(f"{path}/{self.name}-http", rev or ANY)], repeatable=True, timeout=timeout)
         except DoozerError as why:
-            if why.status // 100 != 4:
+            if why.status // 100 != 4 or why.status in (408, 429):  # a proxy's way to say "later"
                 raise
             # The place is a later one, or this session may not have one.
 
@@ -402,6 +407,7 @@ class BaseLock:
         self.path = path
         self.token = token  # higher than that of each earlier holder
         self._released = False
+        self._after_loss = session._lost_at  # a later grant can have the same token
 
     @property
     def check(self) -> Step:
@@ -411,13 +417,13 @@ class BaseLock:
     @property
     def held(self) -> bool:
         """Whether the program may use the lock: it is not released, and its session has been alive all the time."""
-        return not self._released and self.session._holds(self.path, self.token)
+        return not self._released and self.session._holds(self.path, self.token) and self._after_loss == self.session._lost_at
 
     async def _wait_lost(self, timeout: float | None) -> bool:
         return await self.session._until(lambda: not self.held, timeout)
 
     async def _release(self) -> None:
-        if not self._released:
+        if self.held:
             self._released = True
             await self.session._release(self.path, self.token)
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 )

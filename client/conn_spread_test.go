@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 )
 

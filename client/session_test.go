@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )

@@ -7,7 +7,7 @@
 //	go test ./internal/test/nodesim -run RandomFaults -seed 7 -count 20  # one seed
 //	go test ./internal/test/nodesim -run Scripts/power_cut -v -log       # print the logs
 //
-// The scripts and some 30 seeds reach 77 % of the statements of these packages:
+// This shows how much of the product the scripts and seeds reach:
 //
 //	go test ./internal/test/nodesim -simtime 1m \
 //		-coverpkg ./peer/...,./server,./internal/durable,./internal/journaling/...

@@ -51,11 +51,12 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	if err != nil {
 		return err
 	}
+	s.own.Decision.Follow = cluster
 	own := s.own
-	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && r.State.Cluster == cluster })
+	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && own.HasChosen(r.State) })
 	switch {
 	case own.HasTree && own.State.Cluster == cluster:
-		return op.awaitServing(ctx, own.Addr, cluster)
+		return op.awaitServing(ctx, own)
 	case own.Quorum:
 		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and gives up no data: "+
 			"type the command on the machine of the node that waits", own.Addr, own.State.Cluster)
@@ -64,7 +65,7 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	}
 
 	plan := fmt.Sprintf("The node at %s has %s.\nIt will give that up, and join the cluster %s of %s.\n"+
-		"Its journal saves the old tree first, as %s.\n", own.Addr, describeState(own), cluster, s.replies[i].Addr,
+		"Its journal saves the old tree first, as %s.\n", own.Addr, describeState(own), s.replies[i].State.Cluster, s.replies[i].Addr,
 		journal.DiscardedPattern(op.Config.Recover))
 	return op.carryOut(ctx, s, plan, []recovery.Reply{own}, cluster, nil)
 }
@@ -142,20 +143,19 @@ func (op Operator) carryOut(
 		d := &proto.Decision{Journal: r.Journal, Tree: s.byAddr[r.Addr].Tree, Follow: follow, Force: force}
 		sending.Go(func() { op.repeatDecision(ctx, r.Addr, d) })
 	}
-	return op.awaitServing(ctx, s.own.Addr, follow)
+	return op.awaitServing(ctx, s.own)
 }
 
-// awaitServing returns when the node at addr serves, and its journal has that cluster. follow is the
-// id that the cluster must have; "": any.
-func (op Operator) awaitServing(ctx context.Context, addr, follow string) error {
+// awaitServing returns when the node of own serves as decided, and its journal has that cluster.
+func (op Operator) awaitServing(ctx context.Context, own recovery.Reply) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	for wait.Sleep(ctx, repeatPause) {
-		hello, err := op.Me.Ask(ctx, addr)
+		hello, err := op.Me.Ask(ctx, own.Addr)
 		state := handshake.DecodeState(hello.GetOffer().GetState())
 		switch {
 		case err != nil || !hello.GetOffer().GetQuorum() || len(state.Groups) > 0 && state.Durable == 0:
-		case follow != "" && state.Cluster != follow:
+		case own.Decision.Follow != "" && !own.HasChosen(state):
 			return fmt.Errorf("the node serves the cluster %s now", state.Cluster)
 		case op.journalIsOf(ctx, state.Cluster):
 			return nil

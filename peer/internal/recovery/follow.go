@@ -63,7 +63,7 @@ func (r Reply) Following(next State) Following {
 		return Freely
 	case next.Cluster == own.Cluster:
 		return Refused // a founding from an older state of this cluster
-	case next.Cluster == r.Decision.Follow:
+	case r.HasChosen(next):
 		return Discarding
 	case stopped:
 		return Refused
@@ -73,6 +73,15 @@ func (r Reply) Following(next State) Following {
 		return Discarding
 	}
 	return Refused
+}
+
+// HasChosen reports whether next is of the cluster that the node of r is to follow. That may have
+// been recovered since the operator read its id. The node's own branch does not count.
+func (r Reply) HasChosen(next State) bool {
+	id := r.Decision.Follow
+	fork, left := next.Line.ForkFrom(id)
+	return id != "" && next.Cluster == id ||
+		left && fork.Kind == ctl.ForkRecovered && id != r.State.Cluster && !slices.Contains(r.State.Line, fork)
 }
 
 // MayFollow reports whether the node of r may take a tree with the state next.
@@ -128,7 +137,7 @@ func ServedByMost(own Reply, replies []Reply) string {
 // several, unless an operator has chosen it.
 func withoutStrays(own Reply, replies []Reply) []Reply {
 	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
-		return r.ID != own.ID && r.State.IsLone() && r.State.Cluster != own.Decision.Follow &&
+		return r.ID != own.ID && r.State.IsLone() && !own.HasChosen(r.State) &&
 			slices.ContainsFunc(replies, func(q Reply) bool { return q.Quorum && q.State.HasSeveral() && InConflict(q, r) })
 	})
 }

@@ -111,6 +111,14 @@ func TestFollowing(t *testing.T) {
 	}
 }
 
+func TestDecisionOutlivesRecovery(t *testing.T) {
+	own := freeAt("C", recovered(firstAt(10, "C"), "S", 1000, "C"))
+	own.Decision.Follow = "K"
+	assert.Equal(t, Discarding, own.Following(recovered(firstAt(100, "ABC"), "L", 2000, "ABC")))
+	assert.Equal(t, false, own.HasChosen(recovered(own.State, "T", 3000, "C")))
+	assert.Equal(t, false, own.HasChosen(recovered(restoredTo("X", "x"), "M", 6000, "XYZ")))
+}
+
 // outcome describes what the first node does after two equal rounds.
 func outcome(replies ...Reply) string {
 	switch next := Decide(replies[0].ID, replies, replies); {

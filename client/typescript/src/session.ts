@@ -255,7 +255,7 @@ export class Session {
    */
   async leave(path: string, token: number, free: () => void): Promise<void> {
     if (this.state === "in doubt") {
-      const stopping = sleep(this.lease / 5, this.end.signal); // the holder gets as long to stop as before an expiry
+      const stopping = sleep(Math.max(0, this.left + this.lease / 5), this.end.signal); // the holder gets as long to stop as before an expiry
       void Promise.all([stopping, this.waitChange("in doubt")]).then(() => this.leave(path, token, free));
       return;
     }

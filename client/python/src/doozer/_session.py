@@ -111,7 +111,7 @@ class BaseSession:
                 self._end()
                 return "ended"
             if self._held:
-                self._lost_at = _now()
+                self._lost_at = _now() + self._left
             self._places.update(self._held)  # others may have these locks soon, so they are lost for good
             self._held.clear()
             return "in doubt"

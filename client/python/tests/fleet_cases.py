@@ -42,6 +42,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.files, self.rev = {"/m/a": "1"}, 5
         self.refusals: dict[str, tuple] = {}  # by the path of the request
+        self.cluster = "A"
         self.is_old = False  # it does not know values=1
         self.requests: list[tuple] = []
         self.watches: list[queue.Queue] = []  # for the text of each stream; None ends it
@@ -90,6 +91,10 @@ class Answer(http.server.BaseHTTPRequestHandler):
             self.send_json(*refusal)
         elif url.path == "/v1/watch":
             self.send_events(node)
+        elif url.path == "/v1/files/ctl/recovery/begun":
+            self.send_json(404, {"error": "NOENT"})
+        elif url.path == "/v1/files/ctl/id":
+            self.send_text(200, node.cluster, {"ETag": '"1"'})
         elif url.path.startswith("/v1/files"):
             self.send_text(200, node.files[url.path.removeprefix("/v1/files")], {"ETag": '"1"'})
         elif node.is_old and "values" in query:
@@ -291,7 +296,7 @@ def check_wait(node: Node, file: Path) -> None:
     load = _saved_copy.CopyFile.read
     try:
         node.go_down()
-        _saved_copy.CopyFile.read = lambda copy: node.refusals.clear() or load(copy)
+        _saved_copy.CopyFile.read = lambda *args: node.refusals.clear() or load(*args)
         with db.mirror("/m/*", save=file) as mirror:
             assert mirror.problem is None
         _saved_copy.CopyFile.read = load
@@ -442,6 +447,108 @@ def check_full_disk(node: Node, file: Path) -> None:
         await_true(lambda: '"value":"2"' in file.read_text())
 
 
+def start_checked(node: Node, file: Path | None, check: Callable = lambda view: int(view["/m/a"].text)) -> doozer.Mirror:
+    return doozer.Client(node.url, timeout=60).mirror("/m/*", save=file, wait=60, check=check)
+
+
+def check_rejected_states(node: Node, file: Path) -> None:
+    """A mirror shows and saves only states that pass, and starts with its copy while the files are broken."""
+    with start_checked(node, file) as mirror:
+        node.change("/m/a", "broken")
+        rev = node.change("/m/b", "2")
+        why = failure(doozer.Rejected, lambda: mirror.wait(rev))
+        assert why is mirror.rejected is mirror.problem and why.rev == rev and isinstance(why.__cause__, ValueError)
+        assert (mirror.value, texts(mirror)) == (1, {"/m/a": "1"})
+    good = file.read_text()
+    assert "broken" not in good
+
+    failure(doozer.Rejected, lambda: start_checked(node, None))
+    assert "copy cannot be used" in str(failure(doozer.Rejected, lambda: start_checked(node, file, lambda _: False)))
+    with Node() as moved:  # the same cluster at other addresses, and then another one
+        moved.files = {}
+        start_checked(moved, file).close()
+        moved.cluster = "B"
+        assert "other addresses" in str(failure(doozer.Rejected, lambda: start_checked(moved, file)))
+    assert file.read_text() == good
+
+    with start_checked(node, file) as mirror:
+        assert mirror.value == 1 and "broken" in str(mirror.rejected)
+        changes = mirror.changes()
+        node.change("/m/a", "3")
+        assert [(path, old and old.text, new.text) for path, old, new in next(changes)] == [("/m/a", "1", "3"), ("/m/b", None, "2")]
+        assert (mirror.value, mirror.problem) == (3, None)
+        node.change("/m/a", "broken")
+        node.end_watch(DENIED[1])
+        await_true(lambda: isinstance(mirror.problem, doozer.Denied))
+        assert not file.exists()
+
+
+def check_copy_survives(node: Node, file: Path) -> None:
+    """A copy survives an empty cluster, a new address and fsGroup. Its own cluster can empty it."""
+    start_mirror(node, file).close()
+    good = file.read_text()
+    node.files, node.cluster = {}, "B"
+    start_mirror(node, file).close()
+    assert file.read_text() == good
+
+    file.write_text(good.replace(',"cluster":"A"', "").replace('"addresses":[', '"addresses":["http://replaced",'))
+    file.chmod(0o660)
+    node.go_down()
+    with start_mirror(node, file, 0.05) as mirror:
+        assert texts(mirror) == {"/m/a": "1"}
+
+    file.write_text(good)
+    node.refusals, node.cluster = {}, "A"
+    start_mirror(node, file).close()
+    assert json.loads(file.read_text())["files"] == []
+
+
+def check_other_file(node: Node, file: Path) -> None:
+    """A file that is no copy is neither replaced nor deleted."""
+    file.write_text('{"version":1,"db":"mine"}')
+    start_mirror(node, file).close()
+    node.refusals["/v1/walk"] = DENIED
+    failure(doozer.Denied, lambda: start_mirror(node, file))
+    assert "mine" in file.read_text()
+
+
+WORKER = """
+import doozer, os, sys
+mirror = doozer.Client(sys.argv[1], timeout=60).mirror("/m/*", sys.argv[2] or None, float(sys.argv[3]), lambda view: int(view["/m/a"].text))
+if os.fork():
+    sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+print("forked")
+for _ in sys.stdin:
+    print(type(mirror.problem).__name__, mirror.value)
+"""
+
+
+def check_forked_worker(node: Node, file: Path) -> None:
+    """A worker has the inherited files in an outage. One that was idle gets the last good state from the copy."""
+
+    def fork(save: str, wait: str) -> subprocess.Popen:
+        command = [sys.executable, "-u", "-W", "ignore", "-c", WORKER, node.url, save, wait]
+        worker = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        assert worker.stdout.readline() == "forked\n"
+        return worker
+
+    def ask(worker: subprocess.Popen) -> str:
+        print(file=worker.stdin, flush=True)
+        return worker.stdout.readline().strip()
+
+    with fork("", "0.05") as worker:
+        node.go_down()
+        assert ask(worker) == "Unavailable 1"
+        node.files, node.refusals = {"/m/a": "2"}, {}
+        await_true(lambda: ask(worker) == "NoneType 2")
+
+    with fork(str(file), "60") as worker:
+        node.change("/m/a", "3")
+        node.change("/m/a", "broken")
+        await_true(lambda: '"value":"3"' in file.read_text())
+        assert ask(worker) == "Rejected 3"
+
+
 def main() -> None:
     ignore_stalls()
     check_trust_of_health_checks()
@@ -453,8 +560,9 @@ def main() -> None:
 
     _attempts.Backoff.of_watches = lambda: _attempts.Backoff(0.01, 0.04, 0)
     copies = check_start_from_copy, check_unusable_copies, check_refused_user, check_age, check_full_disk, check_secret_with_colon, check_wait
+    copies += check_rejected_states, check_copy_survives, check_other_file
     if "ON_LOOP" not in globals():  # see on_loop.py
-        copies += check_daemon, check_close_during_read
+        copies += check_daemon, check_close_during_read, check_forked_worker
     for check in (check_loading, check_refused_watch, check_watch_refused_later, check_rights, *copies):
         with Node() as node, tempfile.TemporaryDirectory() as folder:
             check(node, Path(folder, "copy.json"))

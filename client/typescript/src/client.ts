@@ -243,9 +243,9 @@ export class Client {
 
   /**
    * Returns a live copy of the files that match a glob, once it is complete and follows the changes. Close it when it is no longer
-   * needed. With the option `save`, the program can start while the cluster is down.
+   * needed. With the option `save`, the program can start while the cluster is down. With `check`, it sees only valid files.
    */
-  mirror(glob = "/**", options: MirrorOptions = {}): Promise<Mirror> {
+  mirror<T = unknown>(glob = "/**", options: MirrorOptions<T> = {}): Promise<Mirror<T>> {
     return Mirror.begin(this, glob, options);
   }
 

@@ -4,7 +4,7 @@ import type { File } from "./client.js";
 import { toBase64, valueIn } from "./values.js";
 import { newFile } from "./walk.js";
 
-/** Says whose files a copy has. A copy is used only for the same source. */
+/** Says whose files a copy has. A copy is used only for the same glob, user and cluster. */
 export interface Source {
   addresses: string[];
   glob: string;
@@ -17,15 +17,17 @@ export interface Snapshot {
   rev: number;
   /** When a node last confirmed that they were current, by `Date.now()`. */
   time: number;
+  /** The id that their cluster had before any recovery, or "" if that is unknown. */
+  cluster: string;
 }
 
 const version = 1;
 const partSize = 1 << 16; // characters that are encoded at a time, so that a large copy does not stall the program
 
 /** Returns the text up to the first file. The time has a fixed length and lies in the first sector, so it can be overwritten in place. */
-export function encodeHead({ addresses, glob, user }: Source, rev: number, time: number): string {
+export function encodeHead({ addresses, glob, user }: Source, { rev, time, cluster }: Snapshot): string {
   const inSeconds = new Date(time).toISOString().replace(/\.\d+/, "");
-  return `${JSON.stringify({ version, time: inSeconds, addresses, glob, user, rev }).slice(0, -1)},"files":[`;
+  return `${JSON.stringify({ version, time: inSeconds, addresses, glob, user, cluster, rev }).slice(0, -1)},"files":[`;
 }
 
 /** Splits the beginning of a copy into its time and what follows that. The time is NaN for another text. */
@@ -34,11 +36,27 @@ export function splitHead(head: string): { time: number; rest: string } {
   return { time: Date.parse(time), rest };
 }
 
+/** Returns whether a text is the beginning of a copy, which may be cut off. */
+export function beginsCopy(start: string): boolean {
+  const compact = start.replace(/\s/g, "");
+  return /^\{"version":\d+,"time":"/.test(compact) || `{"version":${version},"time":"`.startsWith(compact);
+}
+
+/** Returns whether the text of a copy has files that are not known to be from a cluster. */
+export function hasFilesOfOther(text: string, cluster: string): boolean {
+  try {
+    const told = JSON.parse(text) as { files: unknown[]; cluster?: string };
+    return told.files.length > 0 && (told.cluster ?? "") !== cluster;
+  } catch {
+    return false; // it is damaged
+  }
+}
+
 /** Yields the text of a copy in parts, with one file on each line. */
-export function* encodeCopy(source: Source, { files, rev, time }: Snapshot): Generator<string, void, undefined> {
-  let part = encodeHead(source, rev, time);
+export function* encodeCopy(source: Source, snapshot: Snapshot): Generator<string, void, undefined> {
+  let part = encodeHead(source, snapshot);
   let separator = "\n";
-  for (const file of files) {
+  for (const file of snapshot.files) {
     part += separator + JSON.stringify({ path: file.path, rev: file.rev, ...encodeValue(file.value) });
     separator = ",\n";
     if (part.length < partSize) continue;
@@ -62,8 +80,8 @@ export class OtherSource extends Error {}
 
 type Fields = Record<string, unknown>;
 
-/** Returns the files in the text of a copy, or throws why they must not be used. */
-export function decodeCopy(text: string, source: Source): Snapshot {
+/** Returns the files in the text of a copy, or throws why they must not be used. `answering` is the cluster that answers, or "". */
+export function decodeCopy(text: string, source: Source, answering: string): Snapshot {
   let told: Fields;
   try {
     told = { ...JSON.parse(text) };
@@ -72,13 +90,15 @@ export function decodeCopy(text: string, source: Source): Snapshot {
   }
   const { addresses, glob, user, rev, time, files } = told;
   if (told.version !== version) throw new Error(`it is no saved copy of version ${version}`);
-  if (JSON.stringify(addresses) !== JSON.stringify(source.addresses)) throw new OtherSource("it is for other addresses");
+  const cluster = typeof told.cluster === "string" ? told.cluster : "";
+  const sharesAddress = Array.isArray(addresses) && source.addresses.some((address) => addresses.includes(address));
+  if (!sharesAddress && !(cluster && cluster === answering)) throw new OtherSource("it is for other addresses");
   if (glob !== source.glob) throw new OtherSource("it is for another glob");
   if (user !== source.user) throw new OtherSource("it is for another user");
 
   const confirmed = typeof time === "string" ? Date.parse(time) : Number.NaN;
   if (!isRev(rev) || Number.isNaN(confirmed) || !Array.isArray(files)) throw new Error("it is damaged");
-  return { files: files.map((file) => decodeFile({ ...file })), rev, time: confirmed };
+  return { files: files.map((file) => decodeFile({ ...file })), rev, time: confirmed, cluster };
 }
 
 const isRev = (rev: unknown): rev is number => Number.isSafeInteger(rev) && (rev as number) >= 0;

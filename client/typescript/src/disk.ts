@@ -14,7 +14,7 @@ interface System {
   };
   path: { resolve(...parts: string[]): string; dirname(path: string): string; basename(path: string): string };
   crypto: { createHash(algorithm: string): { update(text: string): { digest(encoding: "hex"): string } } };
-  process: { geteuid?: () => number };
+  process: { geteuid?: () => number; getgroups?: () => number[] };
 }
 
 interface Handle {
@@ -29,6 +29,7 @@ interface Handle {
 interface Status {
   mode: number;
   uid: number;
+  gid: number;
   mtimeMs: number;
   isFile(): boolean;
   isSymbolicLink(): boolean;
@@ -71,6 +72,12 @@ async function resolveFile({ fs, path }: System, name: string): Promise<string> 
   throw new Error("that is not a regular file");
 }
 
+async function readStart(handle: Handle, length: number): Promise<string> {
+  const start = new Uint8Array(length);
+  const { bytesRead } = await handle.read(start, 0, length, 0);
+  return new TextDecoder().decode(start.subarray(0, bytesRead));
+}
+
 /** Writes a text at a position of a file, and returns its length in bytes. */
 async function writeAt(handle: Handle, text: string, position: number): Promise<number> {
   const bytes = new TextEncoder().encode(text);
@@ -111,12 +118,22 @@ export class PrivateFile {
     }
   }
 
-  /** Returns the text. It throws if a user other than root and that of this program may have written it. */
+  /** Returns the text, or its first bytes, regardless of its owner. A missing file has "". */
+  peek(length?: number): Promise<string> {
+    const read = (handle: Handle) => (length === undefined ? handle.readFile("utf8") : readStart(handle, length));
+    return this.use(this.path, "r", read).catch((why) => (isMissing(why) ? "" : Promise.reject(why)));
+  }
+
+  /**
+   * Returns the text. It throws if a user other than root and that of this program may have written it. The groups of the program are
+   * trusted, because Kubernetes lets a pod's fsGroup write all files of a volume.
+   */
   read(): Promise<string> {
     return this.use(this.path, "r", async (handle) => {
-      const { mode, uid } = await handle.stat();
+      const { mode, uid, gid } = await handle.stat();
+      const others = this.system.process.getgroups?.().includes(gid) ? 0o002 : 0o022;
       const own = this.system.process.geteuid?.(); // Windows has none
-      if (own !== undefined && (mode & 0o022 || (uid !== own && uid !== 0))) throw new Error("other users can write it");
+      if (own !== undefined && (mode & others || (uid !== own && uid !== 0))) throw new Error("other users can write it");
       return handle.readFile("utf8");
     });
   }
@@ -142,9 +159,7 @@ export class PrivateFile {
   /** Shows the first bytes of the file to `edit`, and overwrites its beginning with the result, if there is one. It does not sync. */
   editStart(length: number, edit: (start: string) => string | undefined): Promise<void> {
     return this.use(this.path, "r+", async (handle) => {
-      const start = new Uint8Array(length);
-      const { bytesRead } = await handle.read(start, 0, length, 0);
-      const edited = edit(new TextDecoder().decode(start.subarray(0, bytesRead)));
+      const edited = edit(await readStart(handle, length));
       if (edited !== undefined) await writeAt(handle, edited, 0);
     });
   }

@@ -38,6 +38,16 @@ export class OldCopy extends Unavailable {
     super(`the files are from the saved copy ${path}, which is ${age} s old (${time.toISOString()}): ${why}`);
   }
 }
+/** The files of a mirror at the revision `rev` did not pass its check, which has thrown `cause`. */
+export class Rejected extends DoozerError {
+  constructor(
+    readonly rev: number,
+    override readonly cause: unknown,
+    more = "",
+  ) {
+    super(`the files of revision ${rev} did not pass the check: ${String(cause)}${more}`);
+  }
+}
 /** The write may have happened, or not. */
 export class OutcomeUnknown extends DoozerError {}
 /** The session has ended, and the cluster deletes its files and locks. */

@@ -4,7 +4,7 @@ export * from "./errors.js";
 export { checkHTTP } from "./health.js";
 export type { HealthCheck } from "./health.js";
 export { Mirror } from "./mirror.js";
-export type { Difference, MirrorOptions, View } from "./mirror.js";
+export type { CheckedView, Difference, MirrorOptions, View } from "./mirror.js";
 export { Lock, Registration, Session } from "./session.js";
 export type { Leader, SessionOptions, SessionState } from "./session.js";
 export type { Value } from "./values.js";

@@ -1,9 +1,9 @@
 import { Backoff } from "./backoff.js";
-import type { Client, File, Walk } from "./client.js";
+import type { Client, File } from "./client.js";
 import type { Snapshot } from "./copy_format.js";
-import { Denied, DoozerError, errorOf, NotFound, OldCopy, TooLate, Unavailable } from "./errors.js";
+import { Denied, DoozerError, errorOf, NotFound, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import { checkPath } from "./nodes.js";
-import { SavedCopy } from "./saved_copy.js";
+import { readCluster, SavedCopy } from "./saved_copy.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -12,7 +12,12 @@ import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 
 /** The options of a mirror. */
-export interface MirrorOptions {
+export interface MirrorOptions<T = unknown> {
+  /**
+   * Gets each state, and returns the mirror's `value`, such as parsed settings. It rejects the state if it throws or returns false. The
+   * mirror shows and saves only states that pass. It must not be async.
+   */
+  check?: ((view: View) => T) | undefined;
   /** The name of a file on this machine in which the mirror keeps a copy. Its folder has to exist. Each glob needs a file of its own. */
   save?: string | undefined;
   /** With `save`: after so many milliseconds without the files from a node, the mirror starts with the copy. 3,000 by default. */
@@ -32,43 +37,64 @@ export interface View {
   rev: number;
 }
 
+/** A view with the result of the mirror's check, which is undefined without a check. */
+export interface CheckedView<T> extends View {
+  readonly value: T;
+}
+
 type Changed = Map<string, File | undefined>; // undefined: the file is deleted
 type Changes = AsyncIterable<Change>;
 
-/** Files by their paths. A view takes O(sqrt(n)) steps until its files are read, so one after each change stays cheap. */
-class Files {
-  private later: Changed | undefined; // the changes since a view has the base, which then never changes
+/** The files at a revision. They never change, and share most of their memory with the next state, which takes O(sqrt(n)) steps. */
+class State {
+  private constructor(
+    private readonly base: ReadonlyMap<string, File>,
+    private readonly later: Changed, // the changes since the base
+    readonly rev: number,
+    readonly cluster: string, // known only to a mirror with a saved copy
+  ) {}
 
-  constructor(private base: Map<string, File>) {}
-
-  get(path: string): File | undefined {
-    return this.later?.has(path) ? this.later.get(path) : this.base.get(path);
+  static of(files: Iterable<File>, rev: number, cluster: string): State {
+    return new State(new Map(Array.from(files, (file) => [file.path, file])), new Map(), rev, cluster);
   }
 
-  set(path: string, file: File | undefined): void {
-    if (!this.later) return setIn(this.base, path, file);
+  get(path: string): File | undefined {
+    return this.later.has(path) ? this.later.get(path) : this.base.get(path);
+  }
 
-    this.later.set(path, file);
-    if (this.later.size ** 2 > this.base.size) [this.base, this.later] = [this.toMap(), undefined];
+  /** Returns the state after a transaction. */
+  after(changed: Changed, rev: number): State {
+    const next = new State(this.base, new Map([...this.later, ...changed]), rev, this.cluster);
+    return next.later.size ** 2 > this.base.size ? new State(next.toMap(), new Map(), rev, this.cluster) : next;
   }
 
   toMap(): Map<string, File> {
     const files = new Map(this.base);
-    for (const [path, file] of this.later ?? []) setIn(files, path, file);
+    for (const [path, file] of this.later) setIn(files, path, file);
     return files;
   }
 
-  toView(rev: number): View {
-    const copy = new Files(this.base);
-    copy.later = new Map((this.later ??= new Map()));
-
+  /** Returns a view, which collects its files when they are first read, or why it does not pass a check. */
+  toView<T>(check: MirrorOptions<T>["check"]): CheckedView<T> | Rejected {
     let sorted: Map<string, File> | undefined;
-    return {
+    const sort = () => new Map([...this.toMap()].sort(([a], [b]) => comparePaths(a, b)));
+    const view: View = {
       get files() {
-        return (sorted ??= new Map([...copy.toMap()].sort(([a], [b]) => comparePaths(a, b))));
+        return (sorted ??= sort());
       },
-      rev,
+      rev: this.rev,
     };
+    if (!check) return view as CheckedView<T>;
+
+    try {
+      const value = check(view);
+      if (value === false) throw new Error("the check has returned false");
+      if (!(value instanceof Promise)) return Object.assign(view, { value });
+      value.catch(() => undefined); // an unhandled rejection would end the program
+      throw new TypeError("the check must not be async");
+    } catch (why) {
+      return new Rejected(this.rev, why);
+    }
   }
 }
 
@@ -90,7 +116,7 @@ class Loop {
   }
 
   /** Returns the differences, after which the loop knows these files. */
-  take(files: Files): Difference[] {
+  take(files: State): Difference[] {
     const { known } = this;
     this.known = new Map();
     const found = [...known].map(([path, old]) => ({ path, old, now: files.get(path) }));
@@ -107,16 +133,17 @@ class Loop {
  * During an outage the mirror keeps the latest files, and `problem` says why they may be old. After `close`, or an error that another
  * attempt would not solve, reads throw the reason.
  */
-export class Mirror {
+export class Mirror<T = unknown> {
   private readonly closed = new AbortController();
   private first: View | undefined; // undefined until the mirror has files
   private readonly loops = new Set<Loop>();
-  private readonly files = new Files(new Map());
-  private rev = 0;
+  private latest = State.of([], 0, ""); // the latest state from a node
+  private shown = this.latest; // the latest state that has passed the check
+  private shownView!: CheckedView<T>; // set before begin returns
+  private rejection: Rejected | undefined; // why the latest state is not shown
   private confirmed = 0; // when the files were last known to be current, by Date.now()
   private mustRead = true; // no watch can continue from the present files
   private isFromDisk = false; // the files are those of the saved copy
-  private latest: View | undefined; // of the present files, if there is one yet
   private end: Error | undefined; // why the mirror has ended
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
@@ -125,12 +152,14 @@ export class Mirror {
     readonly client: Client,
     readonly glob: string,
     private readonly copy: SavedCopy | undefined,
+    private readonly parse: MirrorOptions<T>["check"],
   ) {}
 
   /** Returns a mirror that has all files and a watch, or else the files of its saved copy. */
-  static async begin(client: Client, glob: string, options: MirrorOptions = {}): Promise<Mirror> {
+  static async begin<T = unknown>(client: Client, glob: string, options: MirrorOptions<T> = {}): Promise<Mirror<T>> {
     checkOptions(options, 'save: "config.json"');
-    const { save, wait = 3000 } = options;
+    const { save, wait = 3000, check } = options;
+    if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");
     if (save !== undefined && (typeof save !== "string" || save === "")) throw new TypeError("save is the name of a file");
     if (typeof wait !== "number" || !(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
     // A node would take an empty glob, such as a variable that is not set, for all files.
@@ -138,7 +167,7 @@ export class Mirror {
 
     const { addresses, user } = client.nodes;
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });
-    const mirror = new Mirror(client, glob, copy);
+    const mirror = new Mirror(client, glob, copy, check);
     await mirror.start(wait);
     return mirror;
   }
@@ -152,21 +181,29 @@ export class Mirror {
       (why) => (isAnswered = !(why instanceof Unavailable)),
     );
 
-    let unusable: Error | undefined; // why the copy is of no help
+    let unusable = ""; // why the copy is of no help, as the end of a message
+    const useCopy = async (isNeeded: () => boolean) => {
+      try {
+        const saved = isNeeded() && (await this.copy?.read(this.latest.cluster));
+        if (saved && isNeeded()) this.showSaved(saved);
+      } catch (why) {
+        unusable = `; the saved copy ${this.copy?.path} cannot be used: ${(why as Error).message}`;
+      }
+    };
     if (this.copy) await within(ended, wait);
-    if (this.copy && !isAnswered) {
-      const saved = await this.copy.read().catch((why: Error) => void (unusable = why));
-      if (saved && !isAnswered) this.showSaved(saved);
-    }
+    await useCopy(() => !isAnswered);
 
     try {
       if (!this.isFromDisk) await connecting;
+      await useCopy(() => !this.shownView);
+      if (this.rejection && !this.shownView) throw new Rejected(this.rejection.rev, this.rejection.cause, unusable);
     } catch (why) {
+      this.closed.abort();
       await this.fail(why as Error);
       if (!unusable || !(why instanceof Unavailable)) throw why;
-      const detail = `${why.detail}; the saved copy ${this.copy?.path} cannot be used: ${unusable.message}`;
-      throw new Unavailable(detail, why.code, why.status, why.reason);
+      throw new Unavailable(why.detail + unusable, why.code, why.status, why.reason);
     }
+    if (this.rejection) console.warn(`doozer: the mirror of ${this.glob} starts with its saved copy: ${this.rejection.detail}`);
     this.first = this.view;
     void this.run(connecting);
     if (!this.isFromDisk) await this.save(false); // so a program that ends soon has its copy, too
@@ -183,10 +220,13 @@ export class Mirror {
     }
   }
 
-  private showSaved({ files, rev, time }: Snapshot): void {
-    for (const file of files) this.files.set(file.path, file);
-    [this.rev, this.confirmed, this.isFromDisk] = [rev, time, true];
-    this.outage = new Unavailable("no node has answered in time");
+  /** Shows a saved copy, or throws. It may be from a program with another check. */
+  private showSaved({ files, rev, time, cluster }: Snapshot): void {
+    const state = State.of(files, rev, cluster);
+    const view = state.toView(this.parse);
+    if (view instanceof Rejected) throw view;
+    [this.shown, this.shownView, this.confirmed, this.isFromDisk] = [state, view, time, true];
+    if (!this.rejection) this.outage = new Unavailable("no node has answered in time");
   }
 
   /** Follows the files until another attempt would not help. */
@@ -208,10 +248,9 @@ export class Mirror {
   private async connect(): Promise<Changes> {
     const { client, glob } = this;
     const [asked, inBackground] = [Date.now(), this.first !== undefined];
-    const read = this.mustRead ? await readFiles(client, glob, { signal: this.closed.signal, inBackground }) : undefined;
-    if (read?.files.length === 0 && !inBackground) await checkNoDirectory(client, glob);
+    const read = this.mustRead ? await this.readState(inBackground) : undefined;
 
-    const seen = read?.rev ?? this.rev;
+    const seen = (read ?? this.latest).rev;
     const progress: Progress = { seen, keepsCopy: true, confirm: () => this.confirm() };
     const end = new AbortController();
     const stop = () => end.abort();
@@ -219,15 +258,23 @@ export class Mirror {
     if (this.closed.signal.aborted) stop();
     try {
       const stream = await beginWatch(client, glob, { rev: seen + 1, inBackground }, progress, end.signal);
-      if (read) this.replace(read, asked);
+      if (read) this.offer(read, asked);
       [this.outage, this.progress] = [undefined, progress];
       return changesOf(client, glob, Promise.resolve(stream), end, progress);
     } catch (why) {
       stop();
       // Without a watch these files are still the newest ones, and they need not be read again.
-      if (read && this.first && why instanceof Unavailable) this.replace(read, asked);
+      if (read && this.first && why instanceof Unavailable) this.offer(read, asked);
       throw why;
     }
+  }
+
+  private async readState(inBackground: boolean): Promise<State> {
+    const { client, glob } = this;
+    const more = { signal: this.closed.signal, inBackground };
+    const { files, rev } = await readFiles(client, glob, more);
+    if (files.length === 0 && !inBackground) await checkNoDirectory(client, glob);
+    return State.of(files, rev, this.copy ? await readCluster(client, rev, more) : "");
   }
 
   /** Applies transactions when they are complete. */
@@ -236,35 +283,36 @@ export class Mirror {
     for await (const { path, value, rev } of changes) {
       changed.set(path, value && newFile(path, value, rev));
       if (this.progress.hasMore) continue;
-      this.apply(changed, rev, this.progress.isLive ? Date.now() : this.confirmed);
+      const paths = this.shown === this.latest ? changed.keys() : undefined;
+      this.offer(this.latest.after(changed, rev), this.progress.isLive ? Date.now() : this.confirmed, paths);
       changed = new Map();
     }
   }
 
-  /** Applies the differences from files that were current at a time. */
-  private replace({ files, rev }: Walk, time: number): void {
-    const changed: Changed = new Map();
-    for (const path of this.files.toMap().keys()) changed.set(path, undefined);
-    for (const file of files) changed.set(file.path, file);
-    [this.mustRead, this.isFromDisk] = [false, false];
-    if (!this.end) this.apply(changed, rev, time);
-  }
-
-  /** Sets files, and deletes those that are undefined. The result was current at `time`. */
-  private apply(changed: Changed, rev: number, time: number): void {
-    for (const [path, now] of changed) {
-      const old = this.files.get(path);
-      if (isSame(old, now)) continue;
-      for (const { known } of this.loops) if (!known.has(path)) known.set(path, old);
-      this.files.set(path, now);
+  /** Takes a state that was current at `time`, and shows it if it passes the check. `paths` may differ, by default all files. */
+  private offer(state: State, time: number, paths?: Iterable<string>): void {
+    if (this.end) return;
+    [this.latest, this.mustRead] = [state, false];
+    const view = state.toView(this.parse);
+    if (view instanceof Rejected) {
+      if (this.first && !this.rejection) console.warn(`doozer: the mirror of ${this.glob} keeps its files: ${view.detail}`);
+      this.rejection = view;
+    } else {
+      for (const path of paths ?? [...this.shown.toMap().keys(), ...state.toMap().keys()]) {
+        const old = this.shown.get(path);
+        if (isSame(old, state.get(path))) continue;
+        for (const { known } of this.loops) if (!known.has(path)) known.set(path, old);
+      }
+      [this.shown, this.shownView, this.confirmed] = [state, view, time];
+      [this.rejection, this.isFromDisk] = [undefined, false];
+      void this.save(true);
     }
-    [this.rev, this.confirmed, this.latest] = [rev, time, undefined];
-    void this.save(true);
     this.wake();
   }
 
   /** Notes that the files are current. */
   private confirm(): void {
+    if (this.rejection) return;
     this.confirmed = Date.now();
     void this.save(false);
   }
@@ -273,8 +321,8 @@ export class Mirror {
   private save(hasChanged: boolean): Promise<void> | undefined {
     if (!this.copy || this.end) return undefined;
     const snapshot = (): Snapshot => {
-      const view = this.files.toView(this.rev); // its files are collected only if they are written
-      return { files: { [Symbol.iterator]: () => view.files.values() }, rev: this.rev, time: this.confirmed };
+      const view = this.shownView; // its files are collected only if they are written
+      return { files: { [Symbol.iterator]: () => view.files.values() }, rev: view.rev, time: this.confirmed, cluster: this.shown.cluster };
     };
     return this.copy.save(snapshot, hasChanged);
   }
@@ -282,7 +330,7 @@ export class Mirror {
   /** Ends the mirror after an error. The program learns of a refusal only when the saved copy is gone, since it may exit then. */
   private async fail(why: Error): Promise<void> {
     this.outage = why;
-    await (why instanceof Denied && why.reason === "PERMISSION_DENIED" ? this.copy?.discard() : this.copy?.close());
+    await (why instanceof Denied && why.reason === "PERMISSION_DENIED" ? this.copy?.discard(this.shown.cluster) : this.copy?.close());
     this.finish(why);
   }
 
@@ -299,15 +347,25 @@ export class Mirror {
     if (this.end) throw this.end;
   }
 
-  /** All files, as they were at the latest revision that the mirror has. */
-  get view(): View {
+  /** All files, as they were at the latest revision that has passed the check. */
+  get view(): CheckedView<T> {
     this.check();
-    return (this.latest ??= this.files.toView(this.rev));
+    return this.shownView;
+  }
+
+  /** The result of the check for the present view. */
+  get value(): T {
+    return this.view.value;
+  }
+
+  /** Why the latest state did not pass the check, or undefined if the mirror shows it. */
+  get rejected(): Rejected | undefined {
+    return this.rejection;
   }
 
   /** Why the files may be old, or why the mirror has ended. Undefined while it follows the cluster. It is `OldCopy` for saved files. */
   get problem(): Error | undefined {
-    const problem = this.outage ?? this.progress.problem;
+    const problem = this.outage ?? this.progress.problem ?? this.rejection;
     if (this.end || !this.isFromDisk || !problem || !this.copy) return this.end ?? problem;
     return new OldCopy(this.copy.path, new Date(this.confirmed), problem);
   }
@@ -326,7 +384,7 @@ export class Mirror {
   get(path: string): File | undefined {
     checkPath(path);
     this.check();
-    return this.files.get(path);
+    return this.shown.get(path);
   }
 
   /**
@@ -348,11 +406,11 @@ export class Mirror {
   }
 
   private async *differences(since: View, loop: Loop): AsyncGenerator<Difference[], void, undefined> {
-    for (const path of new Set([...since.files.keys(), ...this.files.toMap().keys()])) loop.known.set(path, since.files.get(path));
+    for (const path of new Set([...since.files.keys(), ...this.shown.toMap().keys()])) loop.known.set(path, since.files.get(path));
     this.loops.add(loop);
     try {
       while (!loop.isOver) {
-        const found = loop.take(this.files);
+        const found = loop.take(this.shown);
         if (found.length > 0) yield found;
         else if (this.closed.signal.aborted) return;
         else if (this.end) throw this.end;
@@ -365,9 +423,10 @@ export class Mirror {
 
   /**
    * Waits until the mirror has the change of a revision, such as one of your own, and returns all files. The change must match the glob.
-   * `timeout` is in milliseconds, by default that of the client. The error is `Unavailable` if it was too short.
+   * `timeout` is in milliseconds, by default that of the client. The error is `Unavailable` if it was too short, and `Rejected` if
+   * the files did not pass the check.
    */
-  async wait(rev: number, timeout = this.client.timeout): Promise<View> {
+  async wait(rev: number, timeout = this.client.timeout): Promise<CheckedView<T>> {
     checkRev(rev); // such as the promise of a write
     const loop = new Loop();
     this.loops.add(loop);
@@ -375,12 +434,13 @@ export class Mirror {
       loop.isOver = true;
       loop.wake();
     });
-    while (this.rev < rev && !this.end && !loop.isOver) await loop.sleep();
+    while (Math.max(this.shown.rev, this.latest.rev) < rev && !this.end && !loop.isOver) await loop.sleep();
     clearTimeout(timer);
     this.loops.delete(loop);
     this.check();
-    if (this.rev < rev) throw new Unavailable(`the mirror of ${this.glob} is at revision ${this.rev}, not yet at ${rev}`);
-    return this.view;
+    if (this.shown.rev >= rev) return this.view;
+    if (this.rejection && this.latest.rev >= rev) throw this.rejection;
+    throw new Unavailable(`the mirror of ${this.glob} is at revision ${this.shown.rev}, not yet at ${rev}`);
   }
 
   /** Ends the mirror and its loops. The latest changes are still saved, unless the program calls `process.exit` at once. */

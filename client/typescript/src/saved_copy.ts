@@ -1,11 +1,27 @@
-import { decodeCopy, encodeCopy, encodeHead, OtherSource, type Snapshot, type Source, splitHead } from "./copy_format.js";
+import type { Client } from "./client.js";
+import { beginsCopy, decodeCopy, encodeCopy, encodeHead, hasFilesOfOther, OtherSource, type Snapshot, type Source, splitHead } from "./copy_format.js";
 import { hashOf, PrivateFile } from "./disk.js";
+import { Denied, NotFound } from "./errors.js";
+import type { Request } from "./nodes.js";
 import { sleep } from "./time.js";
 import { encode } from "./values.js";
 
 const pause = 1000; // milliseconds between two writes, at least
 const share = 10; // the pause is at least so many times as long as the write before it
 const keptByOthers = 60_000; // milliseconds. A file with such a recent time is kept by another program, such as a worker of the same server
+
+/** Returns the id that the cluster of a revision had before any recovery, or "" if its nodes do not say. */
+export async function readCluster(client: Client, rev: number, more: Partial<Request>): Promise<string> {
+  for (const path of ["/ctl/recovery/begun", "/ctl/id"]) {
+    try {
+      const answer = await client.ask("GET", `/v1/files${path}`, { rev }, more);
+      return (await answer.text()).replace(/ .*/s, "");
+    } catch (why) {
+      if (!(why instanceof NotFound || why instanceof Denied)) throw why;
+    }
+  }
+  return "";
+}
 
 /** Keeps the files of a mirror on disk. It writes in the background, so a slow or full disk neither delays nor ends the mirror. */
 export class SavedCopy {
@@ -33,9 +49,9 @@ export class SavedCopy {
     return this.file.path;
   }
 
-  /** Returns the saved files, or throws why they must not be used. */
-  async read(): Promise<Snapshot> {
-    return decodeCopy(await this.file.read(), this.source);
+  /** Returns the saved files, or throws why they must not be used. `cluster` is the one that answers, or "". */
+  async read(cluster: string): Promise<Snapshot> {
+    return decodeCopy(await this.file.read(), this.source, cluster);
   }
 
   /**
@@ -63,7 +79,7 @@ export class SavedCopy {
 
   private async write(snapshot: Snapshot, hasChanged: boolean): Promise<void> {
     try {
-      if (hasChanged || !(await this.renewTime(snapshot))) await this.file.replace(encodeCopy(this.source, snapshot));
+      if (hasChanged || !(await this.renewTime(snapshot))) await this.replace(snapshot);
       this.problem = undefined;
     } catch (why) {
       this.hasChanged = true; // the next confirmation causes another attempt
@@ -71,14 +87,28 @@ export class SavedCopy {
     }
   }
 
+  /** Replaces the file, unless that would destroy data that the cluster does not have. */
+  private async replace(snapshot: Snapshot): Promise<void> {
+    if (await this.isOtherFile()) throw new Error("that file is no saved copy: name another one, or delete it");
+    const [first] = snapshot.files;
+    if (!first && hasFilesOfOther(await this.file.peek(), snapshot.cluster)) {
+      throw new Error("it has the files of another cluster, and this cluster has none: delete it if that is right");
+    }
+    await this.file.replace(encodeCopy(this.source, snapshot));
+  }
+
+  private async isOtherFile(): Promise<boolean> {
+    return !beginsCopy(await this.file.peek(512));
+  }
+
   /** Overwrites the time alone. It returns false if the whole file has to be written. */
-  private async renewTime({ rev, time }: Snapshot): Promise<boolean> {
-    const head = encodeHead(this.source, rev, time);
+  private async renewTime(snapshot: Snapshot): Promise<boolean> {
+    const head = encodeHead(this.source, snapshot);
     let isKept = false;
     const edit = (start: string) => {
       const found = splitHead(start);
       const isSame = found.rest === splitHead(head).rest;
-      isKept = isSame || Math.abs(time - found.time) < keptByOthers;
+      isKept = isSame || Math.abs(snapshot.time - found.time) < keptByOthers;
       return isSame ? head : undefined;
     };
     return this.file.editStart(encode(head).length, edit).then(
@@ -100,11 +130,12 @@ export class SavedCopy {
     await this.running;
   }
 
-  /** Deletes the copy, because a node has refused its user. The copy of another source stays. The caller must not save again. */
-  async discard(): Promise<void> {
+  /** Deletes the copy, because a node has refused its user. Any other file stays. The caller must not save again. */
+  async discard(cluster: string): Promise<void> {
     this.wanted = undefined;
     await this.close();
-    if ((await this.read().catch((why: unknown) => why)) instanceof OtherSource) return;
+    if (await this.isOtherFile().catch(() => false)) return;
+    if ((await this.read(cluster).catch((why: unknown) => why)) instanceof OtherSource) return;
     await this.file.delete().catch((why) => this.report(`a node has refused the user, but ${this.path} is not deleted`, why));
   }
 }

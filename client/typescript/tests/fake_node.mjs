@@ -16,6 +16,7 @@ export async function until(what, holds) {
 /** Serves walks, watches and sessions. */
 export class FakeNode {
   rev = 5;
+  cluster = "A";
   /** The files as a walk has them. */
   files = [{ path: "/m/a", rev: 2, value: "1" }];
   /** The errors to send, by the beginning of a URL. */
@@ -40,6 +41,7 @@ export class FakeNode {
     if (refusal) send(refusal);
     else if (url.startsWith("/v1/walk")) send({ rev: this.rev, files: this.files });
     else if (url.startsWith("/v1/sessions")) send({ session: "s", lease_ms: 3000 });
+    else if (url.startsWith("/v1/files/ctl/recovery/begun")) response.writeHead(200, { ETag: '"1"' }).end(`${this.cluster} LATEST 1`);
     else if (url.startsWith("/v1/files")) response.writeHead(200, { ETag: '"2"' }).end("the whole value");
     else {
       this.stream = response.writeHead(200, { "Content-Type": "text/event-stream" });

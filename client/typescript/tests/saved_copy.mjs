@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
-import { Client, Denied, OldCopy, Unavailable } from "doozer-client";
+import { Client, Denied, OldCopy, Rejected, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
 import { ignoreStalls } from "./stalls.mjs";
 
@@ -32,7 +32,7 @@ async function checkContent(node) {
   node.files.unshift({ path: "/m/0", rev: 4, value: "é".repeat(100_000) }); // more than one part
   const mirror = await begin(node);
   const { time, ...rest } = saved();
-  assert.deepEqual(rest, { version: 1, addresses: [node.url], glob: "/m/*", user, rev: 5, files: node.files });
+  assert.deepEqual(rest, { version: 1, addresses: [node.url], glob: "/m/*", user, cluster: "A", rev: 5, files: node.files });
   assert.match(time, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
   assert.deepEqual([fs.statSync(save).mode & 0o777, fs.readdirSync("copies"), mirror.age], [0o600, ["m.json"], 0]);
 
@@ -89,7 +89,7 @@ async function checkUnusable(node) {
     return assert.rejects(started, (why) => why instanceof Unavailable && why.message.includes(says));
   };
   for (const [says, text] of [
-    ["other addresses", JSON.stringify({ ...good, addresses: [node.url, "http://127.0.0.1:1"] })],
+    ["other addresses", JSON.stringify({ ...good, addresses: ["http://127.0.0.1:1"] })],
     ["another glob", JSON.stringify({ ...good, glob: "/m/**" })],
     ["another user", JSON.stringify({ ...good, user: "" })],
     ["version 1", JSON.stringify({ ...good, version: 2 })],
@@ -152,7 +152,71 @@ async function checkPlaces(node) {
   mirror.close();
 }
 
-for (const check of [checkContent, checkSecrets, checkStart, checkUnusable, checkRefusal, checkPlaces]) {
+/** A mirror shows and saves only states that pass, and starts with its copy while the files are broken. */
+async function checkRejected(node) {
+  console.warn = () => undefined;
+  const start = (more) => connect(node).mirror("/m/*", { save, wait: 60_000, check: ({ files }) => JSON.parse(files.get("/m/a").text), ...more });
+  const first = await start();
+  const rev = node.set("/m/a", "{");
+  await assert.rejects(first.wait(rev), (why) => why === first.rejected && why.rev === rev && why.cause instanceof SyntaxError);
+  assert.deepEqual([first.value, first.get("/m/a").text, first.problem], [1, "1", first.rejected]);
+  first.close();
+  await first.copy.close();
+
+  node.files = [{ path: "/m/a", rev, value: "{" }, { path: "/m/b", rev, value: "2" }];
+  await assert.rejects(start({ save: undefined }), Rejected);
+  await assert.rejects(start({ check: () => false }), /returned false; the saved copy .* cannot be used/);
+  await assert.rejects(start({ check: () => Promise.reject(new Error("late")) }), /must not be async/);
+
+  fs.writeFileSync(save, JSON.stringify({ ...saved(), addresses: ["http://replaced"] })); // the cluster is the same
+  const mirror = await start();
+  assert.ok(mirror.value === 1 && mirror.rejected && mirror.problem instanceof OldCopy);
+  const next = mirror.changes().next();
+  node.set("/m/a", "3");
+  assert.deepEqual((await next).value.map(({ old, now }) => [old?.text, now.text]), [["1", "3"], [undefined, "2"]]);
+  assert.deepEqual([mirror.value, mirror.problem], [3, undefined]);
+
+  await assert.rejects(mirror.wait(node.set("/m/a", "{")), Rejected);
+  node.refusals.set("/", denied);
+  node.stream.destroy();
+  await assert.rejects(mirror.changes(mirror.view).next(), Denied);
+  assert.deepEqual(fs.readdirSync("copies"), []);
+}
+
+/** A copy survives an empty cluster, a new address and fsGroup. Its own cluster can empty it. */
+async function checkSurvival(node) {
+  await saveOnce(node);
+  const good = saved();
+  [node.files, node.cluster] = [[], "B"];
+  await saveOnce(node);
+  assert.deepEqual(saved(), good);
+
+  fs.writeFileSync(save, JSON.stringify({ ...good, cluster: undefined, addresses: [node.url, "http://replaced"] }));
+  fs.chmodSync(save, 0o660);
+  node.refusals.set("/", down);
+  const mirror = await begin(node, 0);
+  assert.equal(mirror.get("/m/a").text, "1");
+  mirror.close();
+
+  fs.writeFileSync(save, JSON.stringify(good));
+  node.refusals.clear();
+  node.cluster = "A";
+  await saveOnce(node);
+  assert.deepEqual(saved().files, []);
+}
+
+/** A file that is no copy is neither replaced nor deleted. */
+async function checkOtherFile(node) {
+  fs.writeFileSync(save, '{"version":1,"db":"mine"}');
+  const mirror = await begin(node);
+  assert.match(mirror.saveProblem.message, /no saved copy/);
+  mirror.close();
+  node.refusals.set("/", denied);
+  await assert.rejects(begin(node), Denied);
+  assert.equal(saved().db, "mine");
+}
+
+for (const check of [checkContent, checkSecrets, checkStart, checkUnusable, checkRefusal, checkPlaces, checkRejected, checkSurvival, checkOtherFile]) {
   process.chdir(fs.mkdtempSync("check"));
   fs.mkdirSync("copies");
   const node = await new FakeNode().start();

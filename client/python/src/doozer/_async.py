@@ -13,7 +13,7 @@ from ._choice import LOOK_JOB
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
 from ._errors import DoozerError
 from ._health import HealthCheck
-from ._mirror import BaseMirror, Difference, View, _Loop
+from ._mirror import BaseMirror, Check, Difference, View, _Loop
 from ._registration import BaseRegistration, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
@@ -138,11 +138,11 @@ class AsyncClient(BaseClient, _Closing):
         """Return every file that matches glob, as a change, and then each change, for async for. See Client.follow."""
         return self._track(AsyncFollower(self, glob))
 
-    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None) -> Opening[AsyncMirror]:
+    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Opening[AsyncMirror]:
         """Return a live copy of the files that match glob. With save, it can start from that file during an outage. See Client.mirror."""
 
         async def begin() -> AsyncMirror:
-            mirror = AsyncMirror(self, glob, save, wait)
+            mirror = AsyncMirror(self, glob, save, wait, check)
             await mirror._begin()
             return self._track(mirror)
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from ._blocking_nodes import BlockingNodes
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
 from ._health import HealthCheck
-from ._mirror import BaseMirror, Difference, View, _Files
+from ._mirror import BaseMirror, Check, Difference, View
 from ._registration import BaseRegistration, service_path
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
@@ -110,13 +110,16 @@ class Client(BaseClient):
         finally:
             follower._drop()
 
-    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None) -> Mirror:
+    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Mirror:
         """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
 
         With save, the mirror keeps a private copy in that file. If no node answers within wait seconds, it starts with that copy, and
         becomes live when it can. Until then, its problem and age say so. wait is by default 3, or the client's timeout if that is shorter.
+
+        check gets each state as a View. It returns the mirror's value, such as parsed settings, or rejects the state by an exception or
+        False. The mirror shows and saves only states that pass. If neither the first one nor the saved copy does, the error is Rejected.
         """
-        return Mirror(self, glob, save, wait)
+        return Mirror(self, glob, save, wait, check)
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
         """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
@@ -192,20 +195,20 @@ class Mirror(BaseMirror):
     or another cluster has replaced this one, it reads the files again, and the differences appear as changes.
 
     During an outage the mirror keeps the latest files, and problem says why they may be old. After close, or an error that another attempt
-    would not solve, reads raise the reason. A forked process reads the files again.
+    would not solve, reads raise the reason. A forked process inherits the files, and follows them from its first read on.
     """
 
-    def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None) -> None:
-        super().__init__(client, glob, save, wait)
+    def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> None:
+        super().__init__(client, glob, save, wait, check)
         run_blocking(self._begin())
 
-    def _check_process(self) -> None:
-        """Begin again in a forked process: the thread is not there."""
+    def _resume(self) -> None:
         if self._process != os.getpid():
             with _forked:
                 if self._process != os.getpid():
-                    self._files = _Files(self._files.as_dict())  # the thread may have been within a change
-                    run_blocking(self._begin())
+                    self._begin_in_child()
+        if self._catch_up_by:
+            run_blocking(self._await_catch_up())
 
     def changes(self, since: View | None = None) -> Iterator[list[Difference]]:
         """Yield what has changed since a view, or since the mirror was made, and then each change as it happens.

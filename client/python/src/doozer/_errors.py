@@ -45,6 +45,12 @@ class OutcomeUnknown(DoozerError):
     """The write may have happened, or not."""
 
 
+class Rejected(DoozerError):
+    """The files of a mirror did not pass its check. __cause__ is the error of the check."""
+
+    rev = 0  # of these files
+
+
 class SessionLost(DoozerError):
     """The session has ended, and the cluster deletes its files and locks."""
 

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
+import inspect
 import logging
 import numbers
 import os
 import time
-from collections.abc import ItemsView, Iterator, KeysView, Mapping, ValuesView
-from typing import NamedTuple, TypeVar, overload
+from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
+from typing import Any, Callable, NamedTuple, TypeVar, overload
 
 from ._attempts import Backoff
-from ._client import BaseClient, File, Walk
-from ._errors import OUTAGES, Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
+from ._client import BaseClient, File
+from ._errors import OUTAGES, Denied, DoozerError, NotFound, Rejected, TooLate, Unavailable, error_of
 from ._nodes import check_path
 from ._runtime import Job
-from ._saved_copy import FilePath, Saved, Saver, resolve_path
+from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
 from ._values import check_rev, wait_limit
 from ._watch import BaseWatch, Change, check_glob
 
@@ -22,8 +24,11 @@ log = logging.getLogger(__package__)
 
 PAUSE = 0.1  # seconds between two attempts to read the files while the caller waits
 SAVED_WAIT = 3.0  # seconds without an answer after which a mirror starts with its saved copy, by default
+FORK_WAIT = 0.25  # seconds that the first read waits for a node in a process that was forked during an outage
 
 _T = TypeVar("_T")
+
+Check = Callable[["View"], object]
 
 
 class Difference(NamedTuple):
@@ -80,10 +85,12 @@ def _set(files: dict[str, File], path: str, file: File | None) -> None:
 class View(Mapping[str, "File"]):
     """The files of a mirror by their paths, all as they were at the revision rev. It never changes."""
 
-    def __init__(self, files: _Files, rev: int) -> None:
+    def __init__(self, files: _Files, rev: int, cluster: str = "") -> None:
         self._files = files
+        self._cluster = cluster  # known only to a mirror with a saved copy
         self._paths: list[str] | None = None  # in the order of a walk; None: not sorted yet
         self.rev = rev
+        self.value: Any = None  # the result of the mirror's check
 
     def __getitem__(self, path: str) -> File:
         file = self._files.get(path)
@@ -104,31 +111,37 @@ class View(Mapping[str, "File"]):
 
 
 class BaseMirror:
-    """The logic of Mirror and AsyncMirror."""
+    """The logic of Mirror and AsyncMirror.
 
-    def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: float | None) -> None:
+    Each state is a new View, which one assignment publishes. So neither a reader nor a forked process sees half of a transaction.
+    """
+
+    def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: float | None, check: Check | None = None) -> None:
         check_glob(glob)
         if not glob:  # such as a variable that is not set, which a node would take for all files
             raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
         if wait is not None and not (isinstance(wait, numbers.Real) and wait > 0):
             raise ValueError("wait is a number of seconds above 0")
+        if check is not None and (not callable(check) or inspect.iscoroutinefunction(check)):
+            raise TypeError("check is a function that takes a view, and is not async")
 
-        self._client, self._glob = client, glob
+        self._client, self._glob, self._parse = client, glob, check
         self._saved_as = None if save is None else resolve_path(save)
         self._saved_wait = wait or min(SAVED_WAIT, client.timeout)
         self._process = os.getpid()
         self._confirmed = 0.0  # the time of day when a node last confirmed that the files were current; 0: there are none yet
         self._end: DoozerError | None = None  # why the mirror has ended
         self._closed = False
-        self._files, self._rev = _Files({}), 0
-        self._view: View | None = None  # of the present files; None: there is none yet
+        self._latest = View(_Files({}), 0)  # the latest state from a node
+        self._view = self._latest  # the latest state that has passed the check
+        self._rejected: Rejected | None = None  # why these two differ
+        self._catch_up_by = 0.0  # until when reads in a forked process wait for current files, by time.monotonic; 0: they do not
         self._first: View | None = None
         self._loops: set[_Loop] = set()
 
-    async def _begin(self) -> None:
-        """Read all files, and start the job that follows them. A forked process calls this again."""
-        runtime = self._client._runtime
-        self._changed = runtime.signal()  # guards the files, their revision, the view and the loops
+    def _reset(self) -> None:
+        """Set the state that a process cannot inherit."""
+        self._changed = self._client._runtime.signal()  # guards changes of the views, and the loops
         self._watch: BaseWatch | None = None
         self._outage: DoozerError | None = None  # why there is no watch
         self._is_late = True  # no watch can continue from the present files, so all have to be read
@@ -136,10 +149,16 @@ class BaseMirror:
         self._backoff = Backoff.of_watches()
         self._job: Job | None = None
         self._saver = None if self._saved_as is None else Saver(self._saved_as, self._client, self._glob, self._snapshot)
+
+    async def _begin(self) -> None:
+        """Read all files, and start the job that follows them."""
+        self._reset()
         try:
             await self._load_or_use_saved()
+            if self._rejected is not None and not self._confirmed:
+                await self._use_saved_instead(self._rejected)
             if self._saver is not None:
-                await self._saver.begin(is_current=not self._is_late)
+                await self._saver.begin(is_current=self._view is self._latest)
         except BaseException as why:
             if self._watch is not None:
                 self._watch._drop()
@@ -147,10 +166,32 @@ class BaseMirror:
                 await self._saver.discard()
             raise
 
-        if self._first is None:
-            self._first = self._present_view()
+        self._first = self._view
+        self._job = self._client._runtime.spawn(self._run(), "doozer-mirror")
+
+    def _begin_in_child(self) -> None:
+        """Start the job in a forked process. The inherited files stay until there are newer ones."""
+        outage = self._outage or (self._watch.problem if self._watch is not None else None)
+        self._reset()
+        self._outage = outage or Unavailable("the files are those of the parent process, and no node has confirmed them yet")
+        self._catch_up_by = time.monotonic() + (self._saved_wait if outage is None else FORK_WAIT)
+        self._job = self._client._runtime.spawn(self._run_in_child(), "doozer-mirror")
         self._process = os.getpid()
-        self._job = runtime.spawn(self._run(), "doozer-mirror")
+
+    async def _run_in_child(self) -> None:
+        if self._saver is not None:
+            with contextlib.suppress(OSError, ValueError):
+                saved = await self._saver.load(self._view._cluster)
+                if saved.rev > self._view.rev:  # another process has saved it since the fork, and the nodes may no longer give it
+                    self._show_saved(saved)
+            await self._saver.begin(is_current=False)
+        await self._run()
+
+    async def _await_catch_up(self) -> None:
+        """Wait briefly for current files, because the first read can come long after the fork."""
+        with self._changed:
+            await self._changed.until(lambda: self._outage is None or self._end, max(0.0, self._catch_up_by - time.monotonic()))
+        self._catch_up_by = 0.0
 
     async def _load_or_use_saved(self) -> None:
         """Read all files and begin the watch, or else take the saved copy. Without a usable one, the nodes get the client's whole timeout."""
@@ -161,7 +202,7 @@ class BaseMirror:
         except OUTAGES as outage:
             why: DoozerError = outage
         try:
-            return self._use_saved(await self._saver.load(), why)
+            return self._use_saved(await self._saver.load(self._latest._cluster), why)
         except (OSError, ValueError) as error:
             unusable = error
 
@@ -189,9 +230,29 @@ class BaseMirror:
     def _use_saved(self, saved: Saved, why: DoozerError) -> None:
         """Continue with old files during an outage."""
         if not self._confirmed:  # otherwise the mirror has files that are newer
-            self._replace(Walk(list(saved.files), saved.rev), saved.confirmed)
+            self._show_saved(saved)
         self._outage, self._is_saved = why, True
         log.warning("the mirror of %s is not live: %s", self._glob, self.problem)
+
+    async def _use_saved_instead(self, rejected: Rejected) -> None:
+        """Start with the saved copy in place of files that did not pass the check."""
+        if self._saver is None:
+            raise rejected
+        try:
+            self._show_saved(await self._saver.load(self._latest._cluster))
+        except (OSError, ValueError) as unusable:
+            rejected.detail += f"; the saved copy cannot be used: {unusable}"
+            raise rejected from rejected.__cause__
+        log.warning("the mirror of %s starts with its saved copy, which is %.0f s old: %s", self._glob, self.age, rejected.detail)
+
+    def _show_saved(self, saved: Saved) -> None:
+        """Show a saved copy, or raise ValueError. It may be from a program with another check."""
+        view = _view_of(saved.files, saved.rev, saved.cluster)
+        rejected = _run_check(self._parse, view)
+        if rejected is not None:
+            raise ValueError(rejected.detail)
+        with self._changed:
+            self._show(view, None, saved.confirmed)
 
     async def _load(self, timeout: float | None = None) -> None:
         """Read all files, and begin a watch from there. Only with that watch the mirror is live."""
@@ -199,15 +260,14 @@ class BaseMirror:
         walk = await self._client._walk(self._glob, timeout)
         if not walk.files and not self._confirmed:
             await self._check_no_directory()
+        cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
+        view = _view_of(walk.files, walk.rev, cluster)
         try:
             await self._open_watch(walk.rev, timeout)
-        except OUTAGES:
-            self._replace(walk, begun)
-            self._is_late = False
+        except OUTAGES as outage:
+            self._offer(view, None, begun, outage)
             raise
-        with self._changed:
-            self._replace(walk, begun)
-            self._is_late, self._outage = False, None
+        self._offer(view, None, begun)
 
     async def _open_watch(self, rev: int, timeout: float | None = None) -> BaseWatch:
         watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
@@ -264,7 +324,7 @@ class BaseMirror:
         """Apply transactions when they are complete."""
         if self._is_late:
             await self._load()
-        watch = self._watch or await self._open_watch(self._rev)
+        watch = self._watch or await self._open_watch(self._latest.rev)
         self._outage, self._is_saved = None, False
         changed: dict[str, File | None] = {}
         while self._end is None:
@@ -274,35 +334,41 @@ class BaseMirror:
                 if not watch.has_more:
                     self._apply(changed, change.rev, max(self._confirmed, watch._confirmed))
                     changed = {}
-            else:
+            elif self._rejected is None:
                 self._confirmed = max(self._confirmed, watch._confirmed)
                 if self._saver is not None:
                     self._saver.note(has_changed=False)
 
     def _snapshot(self) -> Saved:
         with self._changed:
-            return Saved(self._present_view().values(), self._rev, self._confirmed)
-
-    def _replace(self, walk: Walk, confirmed: float) -> None:
-        """Apply the differences to all files."""
-        changed: dict[str, File | None] = dict.fromkeys(self._files.as_dict())
-        changed.update({file.path: file for file in walk.files})
-        self._apply(changed, walk.rev, confirmed)
+            return Saved(self._view.values(), self._view.rev, self._confirmed, self._view._cluster)
 
     def _apply(self, changed: dict[str, File | None], rev: int, confirmed: float) -> None:
         """Set files, and delete those that are None."""
+        files = self._latest._files.copy()
+        for path, file in changed.items():
+            files.set(path, file)
+        self._offer(View(files, rev, self._latest._cluster), changed if self._view is self._latest else None, confirmed)
+
+    def _offer(self, view: View, paths: Iterable[str] | None, confirmed: float, outage: DoozerError | None = None) -> None:
+        """Take a state from a node, and show it if it passes the check. outage says why no watch follows it."""
+        rejected = _run_check(self._parse, view)  # without the lock, since it can be slow
+        if rejected is not None and self._rejected is None and self._confirmed:
+            log.warning("the mirror of %s keeps its files: %s", self._glob, rejected.detail)
         with self._changed:
-            for path, new in changed.items():
-                old = self._files.get(path)
-                if new == old:
-                    continue
-                for loop in tuple(self._loops):  # a loop that ends takes no lock
-                    loop.known.setdefault(path, old)
-                self._files.set(path, new)
-            self._rev, self._view, self._confirmed = rev, None, confirmed
+            self._latest, self._is_late, self._outage, self._rejected = view, False, outage, rejected
             self._changed.notify_all()
-            if self._saver is not None:
-                self._saver.note(has_changed=True)
+            if rejected is None:
+                self._show(view, paths, confirmed)
+                if self._saver is not None:
+                    self._saver.note(has_changed=True)
+
+    def _show(self, view: View, paths: Iterable[str] | None, confirmed: float) -> None:
+        """Replace the view. paths are the files that may differ, or None for all. The caller holds the lock."""
+        for loop in tuple(self._loops):  # a loop that ends takes no lock
+            loop.note(self._view._files, view._files, paths)
+        self._view, self._confirmed = view, confirmed
+        self._changed.notify_all()
 
     def _finish(self, why: DoozerError) -> None:
         with self._changed:
@@ -311,35 +377,48 @@ class BaseMirror:
 
     def _check(self) -> None:
         """Raise an error if the mirror has ended."""
+        if self._end is None:
+            self._check_process()
         if self._end is not None:
             raise self._end.with_traceback(None)
-        self._check_process()
+
+    def _resume(self) -> None:
+        """Continue in a forked process, if this kind of mirror can."""
 
     def _check_process(self) -> None:
-        """Raise an error in a forked process: the job is not there."""
+        """Raise an error in a forked process that cannot have the job."""
+        self._resume()
         if self._process != os.getpid():
             raise DoozerError(f"the mirror of {self._glob} belongs to the process that has forked this one: begin another mirror here")
 
     @property
     def view(self) -> View:
-        """All files, as they were at the latest revision that the mirror has."""
+        """All files, as they were at the latest revision that has passed the check."""
         self._check()
-        return self._present_view()
-
-    def _present_view(self) -> View:
         with self._changed:
-            if self._view is None:
-                self._view = View(self._files.copy(), self._rev)
             return self._view
 
     @property
+    def value(self) -> Any:
+        """The result of the check for the present view, or None without a check."""
+        return self.view.value
+
+    @property
+    def rejected(self) -> Rejected | None:
+        """Why the latest state did not pass the check, or None if the mirror shows it."""
+        if self._end is None:
+            self._resume()
+        return self._rejected
+
+    @property
     def problem(self) -> DoozerError | None:
-        """Why the files may be old, or why the mirror has ended. None while it follows the cluster."""
+        """Why the files may be old, or why the mirror has ended. None while it shows the state of the cluster."""
+        rejected = self.rejected
         watch, outage = self._watch, self._outage
         if outage is not None and self._is_saved:
             age = max(0.0, time.time() - self._confirmed)
             outage = _outage_with(f"the files are a saved copy that is {age:.0f} s old: {outage.detail}", outage)
-        return self._end or outage or (watch.problem if watch is not None else None)
+        return self._end or outage or (watch.problem if watch is not None else None) or rejected
 
     @property
     def age(self) -> float:
@@ -355,9 +434,7 @@ class BaseMirror:
     def get(self, path: str, default: object = None) -> object:
         """Return the latest state of a file, or default if there is no such file."""
         check_path(path)
-        self._check()
-        with self._changed:  # not between the changes of a transaction
-            file = self._files.get(path)
+        file = self.view._files.get(path)
         return default if file is None else file
 
     def keys(self) -> KeysView[str]:
@@ -393,8 +470,7 @@ class BaseMirror:
         loop, since = _Loop(), self._first if since is None else since
         assert since is not None  # the mirror has begun
         with self._changed:
-            then, now = since._files.as_dict(), self._files.as_dict()
-            loop.known.update({path: then.get(path) for path in {**then, **now} if then.get(path) != now.get(path)})
+            loop.note(since._files, self._view._files, None)
             self._loops.add(loop)
         return loop
 
@@ -405,7 +481,7 @@ class BaseMirror:
                 self._check_process()  # the body of the loop may have forked
             with self._changed:
                 await self._changed.until(lambda: loop.known or self._end)
-                found = loop.take(self._files)
+                found = loop.take(self._view._files)
             if found or self._closed:
                 return found
             if self._end is not None:
@@ -416,8 +492,10 @@ class BaseMirror:
         limit = wait_limit(self._client.timeout if timeout is None else timeout)
         self._check()
         with self._changed:
-            if not await self._changed.until(lambda: self._rev >= rev or self._end, limit):
-                raise Unavailable(f"the mirror of {self._glob} is at revision {self._rev}, not yet at {rev}")
+            if not await self._changed.until(lambda: max(self._view.rev, self._latest.rev) >= rev or self._end, limit):
+                raise Unavailable(f"the mirror of {self._glob} is at revision {self._view.rev}, not yet at {rev}")
+            if self._end is None and self._rejected is not None and self._view.rev < rev:
+                raise self._rejected.with_traceback(None)
         return self.view
 
     async def _close(self) -> None:
@@ -443,10 +521,35 @@ class _Loop:
     def __init__(self) -> None:
         self.known: dict[str, File | None] = {}  # the files that have changed since, as the loop knows them
 
+    def note(self, old: _Files, new: _Files, paths: Iterable[str] | None) -> None:
+        """Note the differences between two states, at some paths or at all."""
+        for path in {**old.as_dict(), **new.as_dict()} if paths is None else paths:
+            if old.get(path) != new.get(path):
+                self.known.setdefault(path, old.get(path))
+
     def take(self, files: _Files) -> list[Difference]:
         """Return the differences, after which the loop knows these files."""
         known, self.known = self.known, {}
         return [Difference(path, known[path], files.get(path)) for path in sorted(known, key=_place) if known[path] != files.get(path)]
+
+
+def _view_of(files: Iterable[File], rev: int, cluster: str) -> View:
+    return View(_Files({file.path: file for file in files}), rev, cluster)
+
+
+def _run_check(check: Check | None, view: View) -> Rejected | None:
+    """Set the value of a view, or return why it does not pass."""
+    try:
+        view.value = None if check is None else check(view)
+        if view.value is False:
+            raise ValueError("the check has returned False")
+        if check is not None and inspect.isawaitable(view.value):
+            raise TypeError("the check must not be async")
+    except (Exception, SystemExit) as why:  # parsers of settings often call sys.exit
+        rejected = Rejected(f"the files of revision {view.rev} did not pass the check: {type(why).__name__}: {why}")
+        rejected.rev, rejected.__cause__ = view.rev, why
+        return rejected
+    return None
 
 
 def _outage_with(detail: str, cause: DoozerError) -> Unavailable:

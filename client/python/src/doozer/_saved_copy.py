@@ -11,11 +11,12 @@ import re
 import tempfile
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Collection
 from datetime import datetime
 from typing import Any, Callable, NamedTuple, Union
 
 from ._client import BaseClient, File
+from ._errors import Denied, NotFound
 from ._runtime import Flag, Job
 
 log = logging.getLogger(__package__)
@@ -29,11 +30,12 @@ ABANDONED = 60.0  # seconds without a write after which no other process is take
 LEFT_OVER = 600.0  # seconds after which a temporary file is not that of a running process
 
 _BEFORE_TIME = b'{"version":%d,"time":"' % VERSION
+_START = re.compile(rb'{"version":[0-9]+,"time":"')  # of every copy, without white space
 _TIME = re.compile(r"(.{19})(?:\.[0-9]+)?(Z|[+-].{5})")  # RFC 3339; Python before 3.11 reads only some fractions
 
 
 class Owner(NamedTuple):
-    """What a copy is a copy of. No mirror uses that of another owner."""
+    """What a copy is a copy of. No mirror uses that of another glob, user or cluster."""
 
     addresses: list[str]
     glob: str
@@ -43,9 +45,19 @@ class Owner(NamedTuple):
 class Saved(NamedTuple):
     """The files of a mirror."""
 
-    files: Iterable[File]
+    files: Collection[File]
     rev: int
     confirmed: float  # the time of day when a node last confirmed that they were current
+    cluster: str  # see read_cluster; empty if unknown
+
+
+async def read_cluster(client: BaseClient, rev: int, timeout: float | None) -> str:
+    """Return the id that the cluster of a revision had before any recovery, or "" if its nodes do not say."""
+    for path in ("/ctl/recovery/begun", "/ctl/id"):
+        with contextlib.suppress(NotFound, Denied):
+            answer = await client._nodes.ask("GET", "/v1/files" + path, {"rev": rev}, timeout=timeout or client.timeout)
+            return answer.body.decode(errors="replace").partition(" ")[0]
+    return ""
 
 
 def resolve_path(save: FilePath) -> str:
@@ -74,19 +86,37 @@ class CopyFile:
         self._lock = threading.Lock()  # protects the file and the next one
         self._refused = False
 
-    def _after_time(self, rev: int) -> bytes:
-        return b'",' + json.dumps({"rev": rev, **self._owner._asdict()}, separators=(",", ":"))[1:-1].encode() + b',"files":['
+    def _after_time(self, saved: Saved) -> bytes:
+        fields = {"rev": saved.rev, **self._owner._asdict(), "cluster": saved.cluster}
+        return b'",' + json.dumps(fields, separators=(",", ":"))[1:-1].encode() + b',"files":['
+
+    def _is_other_file(self) -> bool:
+        """Return whether the file has never been a copy, not even one that is cut off."""
+        with contextlib.suppress(FileNotFoundError), open(self.path, "rb") as file:
+            start = b"".join(file.read(512).split())
+            return not (_START.match(start) or _BEFORE_TIME.startswith(start))
+        return False
+
+    def _has_files_of_other(self, cluster: str) -> bool:
+        with contextlib.suppress(FileNotFoundError, ValueError), open(self.path, "rb") as file:
+            told = json.load(file)
+            return bool(told.get("files") and told.get("cluster", "") != cluster)
+        return False
 
     def write(self, saved: Saved) -> None:
-        """Replace the file."""
+        """Replace the file, unless that would destroy data that the cluster does not have."""
         with self._lock:
             if self._refused:
                 return
+            if self._is_other_file():
+                raise FileExistsError("that file is no saved copy: name another one, or delete it")
+            if not saved.files and self._has_files_of_other(saved.cluster):
+                raise FileExistsError("it has the files of another cluster, and this cluster has none: delete it if that is right")
             self._delete_leftovers(LEFT_OVER)
             number, temporary = tempfile.mkstemp(prefix=self._prefix, dir=self._folder)  # with mode 0600
             try:
                 with open(number, "wb") as out:
-                    out.write(_BEFORE_TIME + _time_text(saved.confirmed) + self._after_time(saved.rev))
+                    out.write(_BEFORE_TIME + _time_text(saved.confirmed) + self._after_time(saved))
                     out.writelines((b",\n" if index else b"\n") + _file_text(file) for index, file in enumerate(saved.files))
                     out.write(b"]}\n")
                     out.flush()
@@ -98,9 +128,9 @@ class CopyFile:
                 raise
             self._sync_folder()
 
-    def stamp(self, rev: int, confirmed: float) -> bool:
+    def stamp(self, saved: Saved) -> bool:
         """Set the time if the file has that revision. Return False if it has to be written whole: it is gone, or no process keeps it."""
-        text, after = _time_text(confirmed), self._after_time(rev)
+        text, after = _time_text(saved.confirmed), self._after_time(saved)
         with self._lock, contextlib.suppress(FileNotFoundError), open(self.path, "r+b", buffering=0) as file:
             head = file.read(len(_BEFORE_TIME + text + after))
             if not (head.startswith(_BEFORE_TIME) and head.endswith(after)):
@@ -110,15 +140,14 @@ class CopyFile:
             return True
         return False
 
-    def read(self) -> Saved:
-        """Return the copy. The error is OSError or ValueError, and says why the file cannot be used."""
+    def read(self, cluster: str) -> Saved:
+        """Return the copy, or raise OSError or ValueError. cluster is the one that answers, or empty."""
         with open(self.path, "rb") as file:
-            status = os.fstat(file.fileno())
-            if os.name == "posix" and (status.st_mode & 0o022 or status.st_uid not in (0, os.geteuid())):
+            if os.name == "posix" and _others_can_write(os.fstat(file.fileno())):
                 raise ValueError(f"other users can write {self.path}")
             text = file.read()
         try:
-            return _parse(json.loads(text), self._owner)
+            return _parse(json.loads(text), self._owner, cluster)
         except (KeyError, TypeError, AttributeError, json.JSONDecodeError, UnicodeError, RecursionError):
             raise ValueError(f"{self.path} is damaged, or no copy of a mirror") from None
         except ValueError as why:
@@ -129,6 +158,8 @@ class CopyFile:
         with self._lock:
             self._refused = True
             self._delete_leftovers(0)
+            if self._is_other_file():
+                return
             try:
                 os.remove(self.path)
             except FileNotFoundError:
@@ -153,6 +184,12 @@ class CopyFile:
                 os.close(folder)
 
 
+def _others_can_write(status: os.stat_result) -> bool:
+    """The groups of this process are trusted, because Kubernetes lets a pod's fsGroup write all files of a volume."""
+    others = 0o002 if status.st_gid in (os.getegid(), *os.getgroups()) else 0o022
+    return bool(status.st_mode & others) or status.st_uid not in (0, os.geteuid())
+
+
 def _time_text(seconds: float) -> bytes:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)).encode()
 
@@ -165,19 +202,22 @@ def _file_text(file: File) -> bytes:
     return json.dumps({"path": file.path, "rev": file.rev, **value}, separators=(",", ":")).encode()
 
 
-def _parse(told: dict[str, Any], owner: Owner) -> Saved:
+def _parse(told: dict[str, Any], owner: Owner, cluster: str) -> Saved:
     if told["version"] != VERSION:
         raise ValueError(f"it has version {told['version']!r}, and this client reads version {VERSION}")
-    for name, value in owner._asdict().items():
+    saved_from = str(told.get("cluster", ""))
+    if set(owner.addresses).isdisjoint(told["addresses"]) and not (cluster and cluster == saved_from):
+        raise ValueError("it was saved with other addresses")
+    for name, value in (("glob", owner.glob), ("user", owner.user)):
         if told[name] != value:
-            raise ValueError(f"it was saved with {'other addresses' if name == 'addresses' else 'another ' + name}")
+            raise ValueError(f"it was saved with another {name}")
     found = _TIME.fullmatch(told["time"])
     if found is None:
         raise ValueError("it has no valid time")
     confirmed = datetime.fromisoformat(found[1] + found[2].replace("Z", "+00:00")).timestamp()
     if not isinstance(told["files"], list) or not isinstance(told["rev"], int):
         raise TypeError("no files, or no revision")
-    return Saved([_parse_file(file) for file in told["files"]], told["rev"], confirmed)
+    return Saved([_parse_file(file) for file in told["files"]], told["rev"], confirmed, saved_from)
 
 
 def _parse_file(told: dict[str, Any]) -> File:
@@ -198,9 +238,9 @@ class Saver:
         self._rev, self._confirmed = 0, 0.0  # of the saved files
         self._fails = False  # the log has said so
 
-    async def load(self) -> Saved:
+    async def load(self, cluster: str) -> Saved:
         """Return the saved files. See CopyFile.read."""
-        return await self._runtime.offload(self._file.read)
+        return await self._runtime.offload(lambda: self._file.read(cluster))
 
     async def begin(self, is_current: bool) -> None:
         """Save the files if they are from a node, and begin the job."""
@@ -208,7 +248,7 @@ class Saver:
         if is_current:
             await self._runtime.finish(self._save())
         else:
-            _, self._rev, self._confirmed = self._snapshot()
+            _, self._rev, self._confirmed, _ = self._snapshot()
         self._job = self._runtime.spawn(self._run(), "doozer-saver")
 
     def note(self, has_changed: bool) -> None:
@@ -236,7 +276,7 @@ class Saver:
             return
 
         def write() -> None:
-            if has_changed or not self._file.stamp(saved.rev, saved.confirmed):
+            if has_changed or not self._file.stamp(saved):
                 self._file.write(saved)
 
         try:

@@ -167,13 +167,16 @@ func TestBrowserPausesRequestedChanges(t *testing.T) {
 	}`)
 	w.set("/a", "2")
 	b.until("window.held === true", true)
+	shown := b.eval(tops) // an earlier request may have brought revision 2
+	w.set("/a", "3")
+	b.until(texts("#rev"), []any{"rev 3"})
 	b.press("Pause")
 	b.eval("release()")
 	b.until(texts("#changes .tools button"), []any{"Go on", "Newer changes"})
-	b.until(tops, []any{"1set/a1 B1"})
+	b.until(tops, shown)
 
 	b.press("Newer changes")
-	b.until(tops, []any{"2set/a1 B2", "1set/a1 B1"})
+	b.until(tops, []any{"3set/a1 B3", "2set/a1 B2", "1set/a1 B1"})
 	b.assertClean(url)
 }
 

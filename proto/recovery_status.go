@@ -111,6 +111,10 @@ type Recovered struct {
 	// LostAt is a node that has appeared after the recovery, with durable writes that the cluster
 	// lacks. Complete is false then.
 	LostAt *RecoverSource `json:"lost_at,omitempty"`
+
+	// EarlierLoss is the time of the latest earlier recovery that may have lost writes, or began from
+	// a restore. Complete says nothing about those writes.
+	EarlierLoss time.Time `json:"earlier_loss,omitzero"`
 }
 
 // RecoverSource is a node that took part in a recovery, with the state that it had.

@@ -210,6 +210,10 @@ func lastLine(r *proto.Recovered) string {
 	if r.LostAt != nil {
 		return line + fmt.Sprintf(". Durable changes are missing: %s had them, up to revision %d", r.LostAt.Addr, r.LostAt.Rev)
 	}
+	if r.Complete && !r.EarlierLoss.IsZero() {
+		return line + ". It has kept all durable writes since " + r.EarlierLoss.Format(time.RFC3339) +
+			", when a recovery or restore may have lost some"
+	}
 	if r.Complete {
 		return line + ". No write that was acknowledged in the durable mode is missing"
 	}

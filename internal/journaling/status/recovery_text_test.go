@@ -35,6 +35,11 @@ func TestLines(t *testing.T) {
 				"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. No write that was acknowledged in the durable mode is missing"},
 		},
 		{
+			&proto.RecoveryStatus{Last: &proto.Recovered{At: at, Rev: 70, Complete: true, EarlierLoss: at.Add(-time.Hour)}},
+			[]string{"recovery is off",
+				"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. It has kept all durable writes since 2026-12-24T07:00:00Z, when a recovery or restore may have lost some"},
+		},
+		{
 			&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 400},
 			[]string{"recovery is on: a majority of the journals has revision 90 on disk"},
 		},

@@ -100,7 +100,7 @@ func (w *world) expectHonesty(h *host) error {
 			return nil
 		}
 		s, err := w.readRecovery(h)
-		if err != nil || s.Last == nil || !s.Last.Complete || s.Last.RestoredRev != 0 {
+		if err != nil || s.Last == nil || !s.Last.Complete || s.Last.RestoredRev != 0 || !s.Last.EarlierLoss.IsZero() {
 			return err
 		}
 		withoutWaivers := ledger{receipts: w.ledger.receipts}

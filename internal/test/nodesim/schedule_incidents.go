@@ -222,13 +222,11 @@ func (d *draft) drawForce() (left, lost string) {
 	d.add(sleep(oneOf(d, reportTime, d.upTo(reportTime))), cutPower.on(lost), endWaivers.on(""),
 		cutPower.on(d.some(left, d.rand.IntN(3))), noteHeld.on(left+backupHost), heal.on(left), sleep(d.upTo(reportTime)),
 		forceQuorum.on(d.some(left, 1+d.rand.IntN(2))))
-	if !has(d.steps, interruptCommand) { // the status describes only the latest recovery
-		d.add(expectHonesty.on(left))
-	}
+	d.add(expectHonesty.on(left))
 	if d.oneIn(4) {
 		d.add(cutPower.on(left), start.on(left))
 	}
-	d.add(expectLedger.on(left), expectHeld.on(left), expectNoForce.on(left))
+	d.add(expectLedger.on(left), expectHonesty.on(left), expectHeld.on(left), expectNoForce.on(left))
 	return left, lost
 }
 

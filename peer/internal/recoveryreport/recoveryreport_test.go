@@ -172,6 +172,20 @@ func TestDescribeRecovery(t *testing.T) {
 		again := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, interrupted, replies, at)
 		assert.Equal(t, complete, again.Complete)
 	}
+	earlier := at.Add(-time.Hour).UTC().Truncate(time.Second)
+	for _, c := range []struct {
+		before proto.Recovered
+		want   time.Time
+	}{
+		{proto.Recovered{At: earlier, Complete: true}, time.Time{}},
+		{proto.Recovered{At: earlier}, earlier},
+		{proto.Recovered{At: earlier, Complete: true, RestoredRev: 5}, earlier},
+		{proto.Recovered{At: at, Complete: true, EarlierLoss: earlier}, earlier},
+	} {
+		served := storeOf(t, ctl.Last, string(FormatRecovered(&c.before))).View()
+		again := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, served, replies, at)
+		assert.Equal(t, c.want, again.EarlierLoss, c.before)
+	}
 	newest.State.Fast = true
 	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, old, replies, at).Complete)
 	assert.Equal(t, want, ReadRecovered(storeOf(t, ctl.Last, string(FormatRecovered(r))).View()))

@@ -164,10 +164,18 @@ func DescribeRecovery(
 		saved, _ := old.Get(ctl.RestoredTime)
 		r.RestoredTime, _ = time.Parse(time.RFC3339, string(saved)) // zero without the file
 	}
-	if before := ReadRecovered(old); before != nil && !recovery.IsServing(old) {
-		// That recovery was interrupted, so what it lacked is still missing.
+
+	before := ReadRecovered(old)
+	if before == nil {
+		return r
+	}
+	r.EarlierLoss = before.EarlierLoss
+	switch {
+	case !recovery.IsServing(old): // that recovery was interrupted, so what it lacked is still missing
 		r.Complete = r.Complete && before.Complete
 		r.RestoredRev, r.RestoredTime = before.RestoredRev, before.RestoredTime
+	case !before.Complete || before.RestoredRev > 0:
+		r.EarlierLoss = before.At
 	}
 	return r
 }
@@ -204,6 +212,9 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 	}
 	if !r.RestoredTime.IsZero() {
 		args = append(args, "restored_time", r.RestoredTime.Format(time.RFC3339))
+	}
+	if !r.EarlierLoss.IsZero() {
+		args = append(args, "earlier_loss", r.EarlierLoss.Format(time.RFC3339))
 	}
 	if r.RestoredRev > 0 {
 		log.Warn("the cluster continues with restored data: later writes of the old cluster are missing",

@@ -57,6 +57,25 @@ func (l Line) With(next ctl.Fork) Line {
 	return append(slices.Clone(l[max(0, len(l)-maxForks+1):]), next)
 }
 
+// WithDurable returns the line with the knowledge that some states were durable, as far as its
+// recoveries have kept them.
+func (l Line) WithDurable(known []ctl.Source) Line {
+	l = slices.Clone(l)
+	for i, f := range l {
+		for _, k := range known {
+			if k.Cluster == f.From && f.Kind != ctl.ForkRestored {
+				l[i].Durable = max(l[i].Durable, min(k.Rev, f.Last))
+			}
+		}
+	}
+	return l
+}
+
+// Has reports whether the line has a fork, whatever it knows to be durable there.
+func (l Line) Has(fork ctl.Fork) bool {
+	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.To == fork.To })
+}
+
 // ForkFrom returns the fork at which the line has left a cluster.
 func (l Line) ForkFrom(cluster string) (f ctl.Fork, ok bool) {
 	i := slices.IndexFunc(l, func(f ctl.Fork) bool { return f.From == cluster })
@@ -68,7 +87,7 @@ func (l Line) ForkFrom(cluster string) (f ctl.Fork, ok bool) {
 
 // IsForcedSince reports whether an operator has forced a fork of l that the other line lacks.
 func (l Line) IsForcedSince(other Line) bool {
-	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.Kind == ctl.ForkForced && !slices.Contains(other, f) })
+	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.Kind == ctl.ForkForced && !other.Has(f) })
 }
 
 // IsFirstAfterRestore reports whether no cluster has served between a restored one and the end of
@@ -100,6 +119,14 @@ func (t Tip) LastDurable() ctl.Source {
 		last = ctl.Source{Cluster: f.From, Rev: f.Durable}
 	}
 	return last
+}
+
+// KnowsMoreThan reports whether t shows a state to be durable of which next, a tree that covers it,
+// does not show that. This ends when the cluster of next serves.
+func (t Tip) KnowsMoreThan(next Tip) bool {
+	informed := next
+	informed.Line = next.Line.WithDurable([]ctl.Source{t.LastDurable()})
+	return informed.LastDurable() != next.LastDurable()
 }
 
 // IsAtRestore reports whether no cluster is known to have served after the restored one.

@@ -121,13 +121,12 @@ func continueTree(
 	}
 
 	id := handshake.NewID()
-	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, To: id, Kind: ctl.ForkRecovered}
-	fork.Durable = max(state.Durable, plan.Durable)
+	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, Durable: state.Durable, To: id, Kind: ctl.ForkRecovered}
 	if plan.Forced {
 		fork.Kind = ctl.ForkForced
 	}
 	next.added = append(next.added,
-		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork))},
+		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork).WithDurable(plan.Durable))},
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: ctl.FormatLost(lineage.LostIn(v).With(state.Rev, first))})

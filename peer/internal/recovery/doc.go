@@ -46,7 +46,7 @@
 // journal with an old id breaks it, too. A recovery that needs one says that writes may be missing.
 //
 // Without assumptions 2 to 4, two clusters can serve. But a journal still replaces its tree only by
-// one with everything that this tree shows to be durable: see "Two clusters".
+// one with everything that it has known to be durable: see "Two clusters".
 //
 // # Rules
 //
@@ -184,6 +184,8 @@
 //     durable. The revision at which the other line left its own decides. Within the assumptions
 //     this always holds, since nothing durable is missed. If that record has expired, a node whose
 //     journal the other cluster lists saves a snapshot, and follows.
+//   - A node never forgets what it knew to be durable. A founder notes that in the line, for all
+//     nodes that have answered. A late node that knows more joins only when the cluster serves.
 //   - A node with quorum never gives up its tree for another cluster. A cluster of one always has
 //     quorum. It stops, and keeps its data, when a cluster of several with quorum lists its member.
 //   - Two nodes are in conflict if neither may follow the other. A journal counts for no recovery
@@ -193,8 +195,6 @@
 //
 // Reports reach a tree about a second after the write. So outside the assumptions a node can follow
 // without knowing that its last writes were durable. They then stay in the history of its journal.
-// Only the present tree counts. A node that joins a recovered cluster before it serves knows no
-// more than the founder did, until its journal has a tree that serves.
 //
 // # Restores
 //

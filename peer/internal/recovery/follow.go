@@ -81,11 +81,18 @@ func (r Reply) HasChosen(next State) bool {
 	id := r.Decision.Follow
 	fork, left := next.Line.ForkFrom(id)
 	return id != "" && next.Cluster == id ||
-		left && fork.Kind == ctl.ForkRecovered && id != r.State.Cluster && !slices.Contains(r.State.Line, fork)
+		left && fork.Kind == ctl.ForkRecovered && id != r.State.Cluster && !r.State.Line.Has(fork)
 }
 
 // MayFollow reports whether the node of r may take a tree with the state next.
 func (r Reply) MayFollow(next State) bool { return r.Following(next) != Refused }
+
+// joinsTooEarly reports whether the journal of r would forget that some writes are durable, if it
+// took the tree of a recovered cluster now. The founder has noted what its members knew.
+func (r Reply) joinsTooEarly(tree Reply) bool {
+	return r.Journal != "" && !tree.Member && len(tree.State.Groups) > 0 &&
+		r.Following(tree.State) == Freely && r.State.Tip().KnowsMoreThan(tree.State.Tip())
+}
 
 // InConflict reports whether neither of two nodes may follow the other. An operator has to decide
 // then.

@@ -241,3 +241,37 @@ func TestServedByMost(t *testing.T) {
 	other.Root = "X"
 	assert.Equal(t, "", ServedByMost(own, []Reply{servesAt("A", other)}))
 }
+
+func TestNoNodeForgetsWhatIsDurable(t *testing.T) {
+	informed, lagging := firstAt(100, "ABC"), firstAt(100, "ABC")
+	lagging.Durable = 90
+	founded := founding(lagging, "L", ctl.ForkRecovered, "ABC")
+	recorded := serving(founded, 1000)
+	recorded.Durable = 0
+
+	for name, c := range map[string]struct {
+		own, tree State
+		member    bool
+		joins     bool
+	}{
+		"knows more":            {informed, founded, false, false},
+		"after the record":      {informed, recorded, false, false},
+		"the cluster serves":    {informed, serving(founded, 1000), false, true},
+		"knows as much":         {lagging, founded, false, true},
+		"a founding member":     {informed, founded, true, true},
+		"a second founding":     {informed, founding(recorded, "M", ctl.ForkRecovered, "ABC"), false, false},
+		"after one that served": {informed, founding(serving(founded, 1000), "M", ctl.ForkRecovered, "ABC"), false, true},
+	} {
+		replies := []Reply{freeAt("C", c.own), servesAt("A", c.tree)}
+		replies[1].Member = c.member
+		next := Decide("C", replies, replies)
+		assert.Equal(t, c.joins, next.AttachTo != nil, name)
+		assert.Equal(t, false, next.CanForce, name)
+	}
+
+	// A founder also notes what is known of the cluster before the one that it continues.
+	replies := []Reply{freeAt("A", recorded), freeAt("C", informed)}
+	first := founding(recorded, "M", ctl.ForkRecovered, "ABC")
+	first.Line = first.Line.WithDurable(Decide("A", replies, replies).Continue.Durable)
+	assert.Equal(t, ctl.Source{Cluster: "K", Rev: 100}, first.Tip().LastDurable())
+}

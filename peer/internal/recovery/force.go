@@ -79,7 +79,7 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
 	}
 	next := &RecoveredCluster{
 		From: p.From, Above: highestRev(now), Members: make(map[string]string),
-		Durable: knownDurable(p.From.State, now), MayLack: true, Regroups: true, Forced: true,
+		Durable: knownDurable(now), MayLack: true, Regroups: true, Forced: true,
 	}
 	for _, r := range p.Survivors {
 		if r.HasTree {

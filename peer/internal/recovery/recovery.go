@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/lineage"
 )
@@ -147,7 +148,7 @@ type Action struct {
 type RecoveredCluster struct {
 	From    Reply             // the node that offers the newest state; it may still have its tree
 	Above   int64             // the revisions of the new cluster are higher
-	Durable int64             // one of the nodes knows that state to be durable up to this revision
+	Durable []ctl.Source      // the states that the nodes know to be durable
 	Members map[string]string // process ids, by journal; empty where none has answered
 	// durable writes may be lost, because too few journals have data: a person has replaced some
 	MayLack bool
@@ -171,6 +172,9 @@ func Decide(self string, before, now []Reply) Action {
 	now = withoutStrays(own, now)
 	if addrs := treesToCopy(own, now); addrs != nil {
 		return Action{AttachTo: addrs}
+	}
+	if slices.ContainsFunc(now, func(r Reply) bool { return r.Quorum && own.joinsTooEarly(r) && !isOutdated(r.State, now) }) {
+		return Action{WaitFor: "the other nodes, which save their recovered cluster: if this takes long, look at their logs"}
 	}
 	own.Decision.Follow = "" // it counts only for a cluster that has quorum
 	if rivals := Rivals(own, now); rivals != nil {
@@ -226,6 +230,7 @@ func treesToCopy(own Reply, replies []Reply) []string {
 		switch {
 		case r.Problem != nil || !r.HasTree || !own.MayFollow(r.State):
 		case own.State.Root != "" && isOutdated(r.State, replies):
+		case own.joinsTooEarly(r):
 		case r.Quorum:
 			living = append(living, r.Addr)
 		case r.Member:
@@ -284,15 +289,16 @@ func highestRev(replies []Reply) (rev int64) {
 	return rev
 }
 
-// knownDurable returns up to which revision any of the nodes knows a state to be durable. Each of
-// them would forget that when it takes the next tree.
-func knownDurable(s State, replies []Reply) (rev int64) {
+// knownDurable returns the states that the nodes know to be durable. Each node would forget its own
+// when it takes the next tree.
+func knownDurable(replies []Reply) (known []ctl.Source) {
 	for _, r := range replies {
-		if last := r.State.Tip().LastDurable(); last.Cluster == s.Cluster {
-			rev = max(rev, min(last.Rev, s.Rev))
+		last := r.State.Tip().LastDurable()
+		if last.Rev > 0 {
+			known = append(known, last)
 		}
 	}
-	return rev
+	return known
 }
 
 // awaitFounder is the action of a node that leaves the founding to the node next to a journal.
@@ -339,7 +345,7 @@ func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	}
 
 	next := &RecoveredCluster{From: newest, Above: highestRev(offers), Members: make(map[string]string), Back: back}
-	next.Durable = knownDurable(newest.State, offers)
+	next.Durable = knownDurable(offers)
 	next.Shared = len(all) < len(Union(groups))
 	filled := maps.Clone(free)
 	for _, r := range offers {

@@ -467,9 +467,9 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 
 	id := fmt.Sprint("cluster", w.clusters)
 	state := from.state()
-	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, Durable: max(state.Durable, next.Durable), To: id, Kind: ctl.ForkRecovered}
+	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, Durable: state.Durable, To: id, Kind: ctl.ForkRecovered}
 	files := append(memberFiles(members, slots),
-		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork))},
+		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork).WithDurable(next.Durable))},
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", state.Cluster, state.Rev)})
 	if off {

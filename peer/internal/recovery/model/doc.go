@@ -21,7 +21,7 @@
 //
 // Also with emptied, rolled-back and restored journals, and with a forced quorum:
 //
-//   - Kept: a journal replaces its tree only by one with all that this tree shows to be durable.
+//   - Kept: a journal replaces its tree only by one with all that it has ever known to be durable.
 //
 // # Abstractions
 //

@@ -30,9 +30,10 @@ hidden int checks, reach;
 #define InheritsLoss 19    /* and one that continues a lossy cluster that has not served */
 #define GoneBack 20        /* a journal that offers less than it has reported does not count */
 #define KeepsKnown 21      /* a node follows only a cluster with all that it knows to be durable */
-#define KnownDurable 22    /* a founder records what the newest state knows to be durable */
+#define KnownDurable 22    /* a founder records what the nodes know to be durable */
 #define AllSeeds 23        /* the group of a restored cluster has a journal for every seed */
 #define StaysBound 24      /* a bound journal follows another founder only once that serves */
+#define LateWaits 25       /* a late node that knows more to be durable joins once the cluster serves */
 #define off(rule) (without == rule)
 
 /* The bits of checks: the properties in recovery.pml. */

@@ -95,6 +95,7 @@ var counterexamples = map[string]instance{
 
 	"KeepsKnown":   {group: "012", foundings: 1, writes: 2, rollbacks: 1, checks: "Kept"},
 	"KnownDurable": {group: "012", foundings: 2, writes: 2, forced: 1, reach: "12 0", checks: "Kept"},
+	"LateWaits":    {group: "012", foundings: 2, writes: 2, forced: 1, reach: "01 0", checks: "Kept"},
 
 	"AllSeeds":   {group: "01234", foundings: 2, lost: true, restorable: "04", reach: "012 234", checks: "OneServes"},
 	"StaysBound": {group: "012", foundings: 3, lost: true, restorable: "02", reach: "12 01 12", checks: "Follows"},

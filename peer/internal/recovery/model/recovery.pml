@@ -33,15 +33,11 @@ inline checkProperties() {
 	}
 }
 
-/*
- * The tree that h has saved has all that the tree before it showed to be durable. A founding member
- * also remembers that for its next tree, if its cluster c continues one that served.
- */
+/* The tree that h has saved has all that its earlier trees showed to be durable. */
 inline checkKept() {
 	require(Kept, contains(disk[h], knew[h]));
 	j = (checked(Kept) && !isUnstarted(disk[h]) -> tree[disk[h]].known : NONE);
-	k = has(cluster[c].founders, h) && tree[cluster[c].source].phase == SERVING;
-	knew[h] = (k && knew[h] > j -> knew[h] : j)
+	knew[h] = (knew[h] > j -> knew[h] : j)
 }
 
 /* A model that does nothing has all these properties. So each goal has to fail this assertion. */
@@ -162,8 +158,8 @@ inline takeTree() {
 inline join() {
 	j = offer(h); k = cluster[c].last;
 	if
-	:: node[h] == NONE && (has(cluster[c].founders, h) || quorum(c)) && mayFollow(j, k) -> takeTree()
-	:: registers(c) && mayFollow(disk[h], k) -> become(h, NONE); takeTree()
+	:: node[h] == NONE && (has(cluster[c].founders, h) || quorum(c) && !tooEarly(j, k)) && mayFollow(j, k) -> takeTree()
+	:: registers(c) && !tooEarly(disk[h], k) && mayFollow(disk[h], k) -> become(h, NONE); takeTree()
 	:: else
 	fi
 }
@@ -264,6 +260,10 @@ inline found(rank) {
 	cluster[c].changed = trees;
 	tip(c).phase = FOUNDED;
 	tip(c).report = NONE;
+	for (k : 0 .. hosts - 1) { /* Line.WithDurable */
+		j = (has(counted, k) && !isUnstarted(answer(k)) -> tree[answer(k)].known : NONE);
+		tip(c).known = (j > tip(c).known && contains(newest, j) -> j : tip(c).known)
+	}
 	tip(c).known = (off(KnownDurable) -> NONE : tip(c).known);
 	if
 	:: force || isUnbound(newest) -> tip(c).older = listed; tip(c).newer = listed; cluster[c].foreign = 0

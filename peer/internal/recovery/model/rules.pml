@@ -38,6 +38,10 @@
 /* Reply.MayFollow, without the command of an operator. */
 #define mayFollow(own, t) (own == NONE || t == NONE || isCovered(own, t) || yields(own, t))
 
+/* Reply.joinsTooEarly, for a process that is no founding member. */
+#define tooEarly(own, t) (tree[t].phase != SERVING && !isUnstarted(own) && tree[own].known > tree[t].known && \
+	!off(LateWaits))
+
 #define answer(h) polls[p].state[h]
 
 /* newestOffer, for the founder h and the answers of some hosts. It sets newest. */

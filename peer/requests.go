@@ -163,6 +163,17 @@ func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte
 	return l.node.writeFrom(ctx, gateRights, mutation, who)
 }
 
+// CommitGathered is CommitAs for a write that may wait for others, up to some time. Writes that are
+// proposed together cost less.
+func (l *Local) CommitGathered(
+	ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration,
+) (rev int64, err error) {
+	w := newWaiter()
+	l.node.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who), MayWait: mayWait}})
+	l.node.Hurry()
+	return w.await(ctx)
+}
+
 // Users returns the table of the users in the tree.
 func (l *Local) Users() *rights.Users { return &l.node.users }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -42,25 +41,9 @@ func isRenewal(steps []store.Step) bool {
 // noteRenewal notes that the client renews the session with a file, and returns how long that
 // renewal may wait for others.
 func (c *conn) noteRenewal(file string) time.Duration {
-	v, before := c.cfg.Store.View(), c.renewed
+	before := c.renewed
 	c.renewed = time.Now()
-	sessions, _ := v.Stat(ctl.Sessions)
-	return renewalWait(sessions, c.renewed.Sub(before), api.LeaseOf(v, path.Base(file)))
-}
-
-const (
-	gatherFrom     = 100 // sessions; the renewals of fewer ones would rarely meet
-	maxRenewalWait = 100 * time.Millisecond
-)
-
-// renewalWait returns how long a renewal may wait, if it arrives so long after the previous one of
-// its connection. Only a renewal on the usual schedule waits. A client that is late or has just
-// connected has no time to lose, and a wait would limit the rate of one that renews more often.
-func renewalWait(sessions int, since, lease time.Duration) time.Duration {
-	if sessions < gatherFrom || since < lease/6 || since > lease/2 {
-		return 0
-	}
-	return min(lease/60, maxRenewalWait)
+	return api.RenewalWait(c.cfg.Store.View(), path.Base(file), c.renewed.Sub(before))
 }
 
 // serveESet sets a file that is deleted when the session ends.

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
@@ -35,8 +36,18 @@ func canCommitAs(node Node, who *rights.Login) bool {
 	return checksRights || who.User().IsAdmin()
 }
 
+// gatheringNode is a node that can let a write wait for others.
+type gatheringNode interface {
+	CommitGathered(ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration) (int64, error)
+}
+
 // commitAs commits a mutation for a client for which canCommitAs is true.
-func commitAs(ctx context.Context, node Node, who *rights.Login, mutation []byte) (rev int64, err error) {
+func commitAs(
+	ctx context.Context, node Node, who *rights.Login, mutation []byte, mayWait time.Duration,
+) (rev int64, err error) {
+	if node, ok := node.(gatheringNode); ok && mayWait > 0 {
+		return node.CommitGathered(ctx, who, mutation, mayWait)
+	}
 	if node, ok := node.(userNode); ok {
 		return node.CommitAs(ctx, who, mutation)
 	}

@@ -21,6 +21,8 @@ type request struct {
 	who *rights.Login   // the sender: see admit
 
 	place *api.Request // what it holds of the limits: see route
+
+	mayWait time.Duration // how long its write may wait for others: see api.RenewalWait
 }
 
 // endpoint serves one kind of request. If it returns an error, it has sent no answer, and the

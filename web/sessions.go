@@ -42,6 +42,8 @@ func (rq *request) renewSession() error {
 	if err != nil {
 		return err
 	}
+	v := rq.cfg.Store.View()
+	rq.mayWait = api.RenewalWait(v, name, api.SinceRenewal(v, name))
 	if err = rq.commitSession(name, store.Clobber, 0, ""); errors.Is(err, store.ErrRevMismatch) {
 		return api.ErrNoSession
 	}

@@ -182,7 +182,7 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		return 0, rights.ErrDenied
 	}
 
-	rev, err = commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation)
+	rev, err = commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
 	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err); waits {
 		err = rq.awaitDurable(&wait)
 	}

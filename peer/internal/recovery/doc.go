@@ -224,6 +224,9 @@
 // of the other: a node asks its seeds, the members in its journal, and the nodes that have asked
 // it. Safety does not depend on addresses.
 //
+// A late node that waits until a recovered cluster serves cannot stand in for a founding member
+// whose disk fails. The wait ends when that disk works, or that member stops.
+//
 // A node without seeds answers the others once its journal names other journals. A node with
 // neither seeds nor a journal takes no part in a recovery. It keeps its tree until it meets a
 // cluster that continues its own, and then attaches only to that cluster or to a later one.

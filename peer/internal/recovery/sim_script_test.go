@@ -321,6 +321,9 @@ func scriptSiblings(w *simWorld, h []*simHost) {
 	w.off(b, d)
 	w.apart(d)
 	w.on(b)
+	if w.reply(a.node, b.node).Quorum { // an older release joins at once, although it knows more
+		w.attach(b.node, []string{a.addr()})
+	}
 	last := w.writes
 	w.until(func() bool { return w.writes > last+10 })
 	w.off(a, b, c)

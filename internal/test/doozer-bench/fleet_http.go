@@ -23,6 +23,10 @@ const (
 	httpFirstPause = 20 * time.Millisecond
 	httpMaxPause   = time.Second // between two rounds through all nodes
 
+	// The same pauses if no caller waits.
+	httpFirstLaterPause = 250 * time.Millisecond
+	httpMaxLaterPause   = 2 * time.Second
+
 	// The pause before a watch continues is a random part of a limit, which doubles until there was
 	// no pause for httpCalm.
 	httpFirstSpread = time.Second
@@ -61,7 +65,7 @@ func runHTTPProgram(ctx context.Context, addrs []string, file string, tally *fle
 		tally.noteEnded()
 	}()
 
-	m := &httpMirror{httpChannel: httpChannel{httpProgram: p}, version: -1}
+	m := &httpMirror{httpChannel: httpChannel{httpProgram: p, inBackground: true}, version: -1}
 	for {
 		if err := m.follow(ctx); statusOf(err) != http.StatusGone {
 			return err
@@ -87,7 +91,8 @@ func isOutage(err error) bool {
 // httpChannel sends one request of a program at a time, and keeps the connection for the next one.
 type httpChannel struct {
 	*httpProgram
-	conn *httpConn // or nil
+	conn         *httpConn // or nil
+	inBackground bool      // no caller waits for its requests
 }
 
 // send sends a request to one node after the other, until read has accepted the body of a
@@ -118,6 +123,9 @@ func (c *httpChannel) send(
 
 		if (attempt+1)%count == 0 {
 			pause := min(httpMaxPause, httpFirstPause<<min(attempt/count, 10))
+			if c.inBackground {
+				pause = min(httpMaxLaterPause, httpFirstLaterPause<<min(attempt/count, 10))
+			}
 			_ = pauseFor(ctx, pause/2+rand.N(pause/2)) // ctx is checked below
 		}
 		if ctx.Err() != nil {
@@ -169,18 +177,23 @@ func (c *httpChannel) ask(ctx context.Context, r httpRequest, timeout time.Durat
 	})
 }
 
-// keepSession renews a session after each third of its lease. It returns when the cluster has ended
-// the session, or when the last renewal that succeeded began 0.8 of a lease ago.
+// keepSession renews a session after each third of its lease, until the cluster has ended it.
 func (c *httpChannel) keepSession(ctx context.Context, name string, lease time.Duration, renewed time.Time) {
 	defer c.close()
+	var inDoubt atomic.Bool
+	c.tally.addSession(inDoubt.Load)
+	defer inDoubt.Store(false)
+
 	renewal := httpRequest{method: "PUT", target: "/v1/sessions/" + name}
 	for pause := lease/3 - time.Since(renewed); pauseFor(ctx, pause) == nil; {
-		begun, left := time.Now(), lease*4/5-time.Since(renewed)
-		if left <= 0 {
-			return
+		begun, timeout := time.Now(), min(lease/6, lease*4/5-time.Since(renewed))
+		if timeout <= 0 {
+			inDoubt.Store(true)
+			timeout = lease
 		}
-		switch err := c.ask(ctx, renewal, min(lease/6, left), nil); {
+		switch err := c.ask(ctx, renewal, timeout, nil); {
 		case err == nil:
+			inDoubt.Store(false)
 			renewed, pause = begun, lease/3-time.Since(begun)
 		case statusOf(err) == http.StatusNotFound:
 			return

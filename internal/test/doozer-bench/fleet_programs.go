@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path"
 	"runtime"
 	"runtime/debug"
 	"strconv"
@@ -24,7 +25,7 @@ const fleetCommand = "fleet"
 // fleetPart is the programs of one process.
 type fleetPart struct {
 	Addrs        []string // of the nodes
-	OverHTTP     bool
+	Kind         string
 	First, Count int           // the numbers of the programs
 	StartTime    time.Duration // they start at an even pace in this time, or later
 }
@@ -34,15 +35,15 @@ const startingAtOnce = 16
 
 // fleetReport is the state of some programs.
 type fleetReport struct {
-	Version   int // that all of them have; -1 until all have started
-	Rereads   int // how often a mirror has read its files again
-	Ended     int // sessions
-	Dials     int // attempts to connect since all have started
-	MostDials int // of these, between two reports
+	Version int // that all of them have; -1 until all have started
+	Rereads int // how often a mirror has read its files again
+	Ended   int // sessions
+	Dials   int // attempts to connect since all have started
+	InDoubt int // sessions
 }
 
 // reportPeriod is the time between two reports.
-const reportPeriod = 100 * time.Millisecond
+const reportPeriod = 200 * time.Millisecond
 
 // lastReport returns the last complete report in the output of a process.
 func lastReport(output string) fleetReport {
@@ -57,10 +58,10 @@ type fleetTally struct {
 	programs int
 	started  chan struct{} // receives a value when a program has its first configuration
 
-	mu       sync.Mutex
-	report   fleetReport
-	reached  map[int]int // by version: how many programs have it, or a later one
-	reported int         // report.Dials at the last report
+	mu      sync.Mutex
+	report  fleetReport
+	reached map[int]int   // by version: how many programs have it, or a later one
+	doubts  []func() bool // for each session that can be in doubt, whether it is
 }
 
 func newFleetTally(programs int) *fleetTally {
@@ -113,14 +114,30 @@ func (t *fleetTally) noteDial() {
 	}
 }
 
-// nextReport returns the present state. elapsed is the time since the last call, which is longer
-// than reportPeriod on a busy machine.
-func (t *fleetTally) nextReport(elapsed time.Duration) fleetReport {
+// dial connects, and counts the attempt.
+func (t *fleetTally) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	t.noteDial()
+	return new(net.Dialer).DialContext(ctx, network, addr)
+}
+
+// addSession adds a session that the cluster may end long after its lease.
+func (t *fleetTally) addSession(isInDoubt func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	dials := time.Duration(t.report.Dials-t.reported) * reportPeriod / max(elapsed, reportPeriod)
-	t.report.MostDials, t.reported = max(t.report.MostDials, int(dials)), t.report.Dials
-	return t.report
+	t.doubts = append(t.doubts, isInDoubt)
+}
+
+// nextReport returns the present state.
+func (t *fleetTally) nextReport() fleetReport {
+	t.mu.Lock()
+	r, doubts := t.report, t.doubts
+	t.mu.Unlock()
+	for _, isInDoubt := range doubts {
+		if isInDoubt() {
+			r.InDoubt++
+		}
+	}
+	return r
 }
 
 // runFleet runs programs until one of them fails.
@@ -133,8 +150,13 @@ func runFleet(arg string) error {
 	debug.SetGCPercent(400)
 	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/fleetProcesses)) // idle threads would spin on the nodes' cores
 	run := runGoProgram
-	if part.OverHTTP {
+	switch part.Kind {
+	case fleetOverHTTP:
 		run = runHTTPProgram
+	case fleetAtEtcd:
+		run = runEtcdProgram
+	case fleetAtZooKeeper:
+		run = runZooKeeperProgram
 	}
 
 	tally, programs := newFleetTally(part.Count), newGroup(context.Background())
@@ -154,11 +176,10 @@ func runFleet(arg string) error {
 
 	out := json.NewEncoder(os.Stdout)
 	for printed := (fleetReport{Version: -1}); ; {
-		begun := time.Now()
 		if err := pauseFor(programs.ctx, reportPeriod); err != nil {
 			return err
 		}
-		if r := tally.nextReport(time.Since(begun)); r != printed {
+		if r := tally.nextReport(); r != printed {
 			if err := out.Encode(r); err != nil {
 				return err
 			}
@@ -171,28 +192,19 @@ func runFleet(arg string) error {
 // returns when its mirror fails.
 func runGoProgram(ctx context.Context, addrs []string, file string, tally *fleetTally) error {
 	c, err := client.Config{
-		Log: slog.New(rereadCounter{slog.DiscardHandler, tally}),
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			tally.noteDial()
-			return new(net.Dialer).DialContext(ctx, network, addr)
-		},
+		Log:         slog.New(rereadCounter{slog.DiscardHandler, tally}),
+		DialContext: tally.dial,
 	}.Dial(ctx, uriOf(addrs))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 
-	session, err := c.NewSession(ctx)
+	r, err := c.Register(ctx, path.Dir(file), path.Base(file), nil)
 	if err != nil {
 		return err
 	}
-	if _, err := session.Set(ctx, file, client.Missing, nil); err != nil {
-		return err
-	}
-	go func() {
-		<-session.Done()
-		tally.noteEnded()
-	}()
+	tally.addSession(func() bool { return r.State() == client.SessionInDoubt })
 
 	mirror, err := c.Mirror(ctx, configGlob)
 	if err != nil {

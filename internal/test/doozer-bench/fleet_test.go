@@ -21,7 +21,7 @@ func TestFleetIsUpToDateWithItsLastProgram(t *testing.T) {
 		want    int
 	}{{&a, "0", -1}, {&a, "0", -1}, {&a, "2", -1}, {&b, "1", 1}, {&b, "3", 2}} {
 		assert.Equal(t, nil, tally.noteConfig(step.program, configFiles, step.text))
-		assert.Equal(t, step.want, tally.nextReport(reportPeriod).Version)
+		assert.Equal(t, step.want, tally.nextReport().Version)
 	}
 
 	assert.T(t, errors.Is(tally.noteConfig(&a, configFiles, "1"), errWrong))
@@ -59,7 +59,7 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 				w.WriteHeader(http.StatusGone)
 				return
 			}
-			for tally.nextReport(reportPeriod).Ended == 0 && pauseFor(r.Context(), reportPeriod/10) == nil {
+			for tally.nextReport().Ended == 0 && pauseFor(r.Context(), reportPeriod/10) == nil {
 			}
 			w.WriteHeader(http.StatusForbidden)
 		}
@@ -68,6 +68,6 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 
 	err := runHTTPProgram(t.Context(), []string{node.Listener.Addr().String()}, "/programs/0", tally)
 	assert.Equal(t, http.StatusForbidden, statusOf(err), err)
-	r := tally.nextReport(reportPeriod)
+	r := tally.nextReport()
 	assert.Equal(t, [3]int{0, 1, 1}, [3]int{r.Version, r.Rereads, r.Ended})
 }

@@ -93,7 +93,7 @@ func main() {
 	flag.DurationVar(&b.round, "round", 0,
 		"how long to count answers at least, for each figure of a round (default 2s; with -against 400ms)")
 	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 1 to 3; with -against 5)")
-	flag.IntVar(&b.programs, "programs", 3000, "how many programs a fleet has")
+	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()
 	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || b.programs < 10 || b.watchers < 10 {

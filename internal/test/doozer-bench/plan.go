@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/dustin/go-humanize"
 )
 
 // measurement fills a table.
@@ -34,13 +32,12 @@ const (
 )
 
 // plan returns all sections. Nodes have journals and are in the durable mode, and etcd has its
-// defaults, except in "inmemory". Together, those before "regions" have to fit into 20 minutes on
-// two cores. So only those with short rounds or with the README's figures have three.
+// defaults, except in "inmemory". To save time, most tables with long rounds have only one.
 func (b *bench) plan() []section {
 	requests, all := []string{"set", "get"}, []string{"set", "get", "watch", "kill"}
 	doozer, etcd := b.settled(3), startEtcd(false)
 	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
-	return []section{
+	return slices.Concat([]section{
 		{headlineTable, all, true, 3, "three nodes, on disk",
 			b.compare(b.disk, b.only.selected(all...), doozer, etcd, startBareLoop), []goal{
 				{row: someWritesRow, to: 2, least: 5},
@@ -74,12 +71,11 @@ func (b *bench) plan() []section {
 			{row: "of 5 members", to: 2, least: 0.7},
 			{row: "of 7 members", to: 2, least: 0.5},
 		}},
-		{"fleet", []string{fleetOverTCP, fleetOverHTTP}, false, 1, humanize.Comma(int64(b.programs)) + " programs",
-			b.measureFleet, fleetGoals()},
+	}, b.fleetSections(), []section{
 		{"memory", nil, false, 1, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, 3, "operation", b.measureGrowth, nil},
 		{"regions", regionParts(), true, 1, "", b.measureRegions, nil},
-	}
+	})
 }
 
 // allParts returns all names that -only accepts.

@@ -83,9 +83,9 @@ func (t *table) String() string {
 	return text
 }
 
-// summarize returns the median, or the greatest value if the row has the longest pauses.
+// summarize returns the median, or the greatest value if the row has the worst case.
 func summarize(row string, values []float64) float64 {
-	if strings.HasPrefix(row, "longest") {
+	if strings.HasPrefix(row, "longest") || strings.HasPrefix(row, "most ") {
 		return slices.Max(values)
 	}
 	return median(values)
@@ -141,7 +141,7 @@ func (t *table) checkGoals() (text string) {
 	for _, g := range t.goals {
 		column := max(g.column, 1)
 		name, values := t.columns[column], slices.Clone(t.cells[cell{g.row, column}])
-		if len(values) == 0 {
+		if len(values) == 0 || g.to > 0 && len(t.cells[cell{g.row, g.to}]) != len(values) {
 			continue
 		}
 

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"context"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+
+	"github.com/ha/doozer/client"
+)
+
+// fleetCluster is the operator's client in a drill. It redials quickly, so that its own pauses do
+// not count for the cluster.
+type fleetCluster interface {
+	set(ctx context.Context, path string, value []byte) error
+	// countMissing returns how many of all programs have been missing at some time.
+	countMissing(ctx context.Context, programs int) (int, error)
+	// checkNode returns an error unless a node serves, or soon does.
+	checkNode(ctx context.Context, node int) error
+	io.Closer
+}
+
+const operatorBackoff = 200 * time.Millisecond
+
+// startFleetCluster starts three durable nodes for a kind of program.
+func (b *bench) startFleetCluster(ctx context.Context, kind string) (*system, fleetCluster, error) {
+	start, dial := withHTTP(b.journaled(true)), dialDoozerCluster
+	switch kind {
+	case fleetAtEtcd:
+		start, dial = startEtcd(false), dialEtcdCluster
+	case fleetAtZooKeeper:
+		start, dial = startZooKeeper, dialZooKeeperCluster
+	}
+	all, err := startSystems(ctx, b.disk, start)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := dial(ctx, all[0])
+	if err != nil {
+		all.kill()
+		return nil, nil, err
+	}
+	all[0].clients = append(all[0].clients, c)
+	return all[0], c, nil
+}
+
+// uriOf returns the URI of a cluster.
+func uriOf(addrs []string) string { return "doozer:?ca=" + strings.Join(addrs, "&ca=") }
+
+// doozerCluster is a fleetCluster. A registration replaces a lost session, so the number of files
+// would hide a loss. A watch sees each deletion.
+type doozerCluster struct {
+	doozerClient
+	nodes *system
+
+	mu      sync.Mutex
+	deleted map[string]bool
+	seen    int64 // the revision of the latest event
+	err     error // of the watch
+}
+
+// markFile is written to learn that the watch has caught up.
+const markFile = programsDir + "/mark"
+
+func dialDoozerCluster(ctx context.Context, s *system) (fleetCluster, error) {
+	c, err := client.Config{MaxBackoff: operatorBackoff}.Dial(ctx, uriOf(s.addrs))
+	if err != nil {
+		return nil, err
+	}
+	w, err := c.Watch(ctx, programsDir+"/*", 0)
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	d := &doozerCluster{doozerClient: doozerClient{c}, nodes: s, deleted: make(map[string]bool)}
+	go d.followDeletions(w)
+	return d, nil
+}
+
+// followDeletions returns when the client is closed, or the watch fails.
+func (c *doozerCluster) followDeletions(w *client.Watch) {
+	for {
+		e, err := w.Next()
+		c.mu.Lock()
+		c.seen, c.err = e.Rev, err
+		if e.Del {
+			c.deleted[e.Path] = true
+		}
+		c.mu.Unlock()
+		if err != nil {
+			return
+		}
+	}
+}
+
+func (c *doozerCluster) countMissing(ctx context.Context, programs int) (int, error) {
+	mark, err := c.Set(ctx, markFile, client.Clobber, nil)
+	if err != nil {
+		return 0, err
+	}
+	files, _, err := c.Stat(ctx, programsDir)
+	for ; err == nil; err = pauseFor(ctx, reportPeriod) {
+		c.mu.Lock()
+		seen, deleted, failed := c.seen, len(c.deleted), c.err
+		c.mu.Unlock()
+		if seen >= mark || failed != nil {
+			return max(deleted, programs-(files-1)), failed
+		}
+	}
+	return 0, err
+}
+
+func (c *doozerCluster) checkNode(ctx context.Context, node int) error {
+	return awaitRestarted(ctx, c.nodes.procs[node])
+}
+
+// etcdCluster is a fleetCluster.
+type etcdCluster struct {
+	etcdClient
+	nodes *system
+}
+
+func dialEtcdCluster(_ context.Context, s *system) (fleetCluster, error) {
+	redial := backoff.Config{BaseDelay: operatorBackoff, MaxDelay: operatorBackoff, Multiplier: 1}
+	c, err := clientv3.New(clientv3.Config{Endpoints: s.addrs, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: answerTime}),
+	}})
+	return etcdCluster{etcdClient{c}, s}, err
+}
+
+func (c etcdCluster) countMissing(ctx context.Context, programs int) (int, error) {
+	got, err := c.Get(ctx, programsDir+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	if err != nil {
+		return 0, err
+	}
+	return programs - int(got.Count), nil
+}
+
+func (c etcdCluster) checkNode(ctx context.Context, node int) error {
+	p := c.nodes.procs[node]
+	return p.Await(ctx, "it is ready", func() bool { return p.Stdout.String() != "" })
+}

@@ -19,7 +19,7 @@ import (
 
 // This file answers other nodes while this one has no tree.
 
-// MaxAsking limits the connections to a node that has no tree yet. It closes further ones.
+// MaxAsking limits the connections to a node that has no tree yet. See askers.
 const MaxAsking = 256
 
 // Limits on each of these connections.
@@ -33,7 +33,7 @@ const (
 func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 	var answering sync.WaitGroup
 	defer answering.Wait()
-	places := make(chan struct{}, MaxAsking)
+	var all askers
 	for {
 		nc, err := l.Next(ctx)
 		switch {
@@ -48,15 +48,18 @@ func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 			continue
 		}
 
-		select {
-		case places <- struct{}{}:
-			answering.Go(func() {
-				s.serveConn(ctx, nc)
-				<-places
-			})
-		default:
+		serving, end := context.WithCancel(ctx)
+		a := all.admit(end)
+		if a == nil {
+			end()
 			nc.Close()
+			continue
 		}
+		answering.Go(func() {
+			defer close(a.ended)
+			defer end()
+			s.serveConn(serving, nc, a)
+		})
 	}
 }
 
@@ -91,7 +94,7 @@ func (cfg *Config) refuseClientsOnWait(
 }
 
 // serveConn answers the hello of a node, and tells clients to use another node.
-func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
+func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 	ended := ctx
 	ctx, cancel := context.WithTimeout(ctx, askingTimeout)
 	defer cancel()
@@ -105,6 +108,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 		if handshake.ReadMessage(conn, &req) != nil {
 			return
 		}
+		a.noteRequest(&req)
 
 		answer := &proto.Response{ErrCode: proto.Response_READONLY.Enum(), ErrDetail: new(waitsForCluster)}
 		switch {

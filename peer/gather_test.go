@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
 
 // Renewals on schedule wait for each other if there are many sessions. No other write waits.
@@ -45,6 +46,11 @@ func TestRenewalsAreGathered(t *testing.T) {
 		first.Wait()
 		time.Sleep(31 * time.Second)
 		expect(a, "/ctl/sess/a", 0, "late")
+
+		begun := time.Now()
+		m, _ := store.EncodeTxn([]store.Step{{Kind: store.Set, Path: "/ctl/sess/a", Rev: store.Clobber}})
+		_, err := n.Local.CommitGathered(t.Context(), nil, m, 50*ms)
+		assert.Equal(t, []any{nil, 50 * ms}, []any{err, time.Since(begun).Round(10 * ms)})
 	})
 }
 

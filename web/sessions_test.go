@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
@@ -273,4 +276,30 @@ func TestBadLocks(t *testing.T) {
 	}
 	got := call(t, "GET", url+"/v1/locks/x?wait=soon", "")
 	assert.T(t, got.status == 400 && strings.Contains(got.body, "has to be a number"), got.status, got.body)
+}
+
+// gathering is a node that counts the writes which may wait.
+type gathering struct {
+	lone
+	count *atomic.Int32
+}
+
+func (n gathering) CommitGathered(ctx context.Context, _ *rights.Login, m []byte, _ time.Duration) (int64, error) {
+	n.count.Add(1)
+	return n.Commit(ctx, m)
+}
+
+func TestOnlyRenewalsOnScheduleWait(t *testing.T) {
+	w, count := newWriter(t, store.Config{}), new(atomic.Int32)
+	w.set(ctl.Lease, "1h")
+	for i := range 100 {
+		w.set(fmt.Sprint(ctl.Sessions, "/", i), "")
+	}
+	_, url := start(t, Config{Store: w.Store, Node: gathering{lone{w}, count}})
+	for since, want := range map[time.Duration]int32{0: 0, 20 * time.Minute: 1, 40 * time.Minute: 0} {
+		file := ctl.Session{Deadline: time.Now().Add(time.Hour - since)}
+		w.set(ctl.Sessions+"/0", string(file.Text()))
+		assert.Equal(t, 200, call(t, "PUT", url+"/v1/sessions/0", "").status)
+		assert.Equal(t, want, count.Swap(0), since)
+	}
 }

@@ -51,6 +51,7 @@ type connManager struct {
 	wake    chan struct{}           // cap 1: pendingMove was set
 
 	callWaits     chan struct{} // cap 1: a call waits for the successor of current; see awaitTurn
+	failedRounds  atomic.Int32  // of reconnect, since the latest connection
 	needsProgress atomic.Bool   // WatchPrevious was called, which promises regular events
 
 	mu          sync.Mutex
@@ -73,7 +74,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
 	cm.dialer = &dialer{
 		cfg: cfg, nodes: cm.nodes,
-		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, patience: cm.dialPatience,
+		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, patience: cm.dialPatience, pause: cm.pauseAfterFailure,
 	}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
@@ -322,6 +323,7 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 		sleep(cm.ctx, rand.N(firstJitter))
 	}
 
+	defer cm.failedRounds.Store(0)
 	for ; sleep(cm.ctx, backoff(round, cm.cfg.MaxBackoff)); round++ {
 		secret := *cm.dialer.secret.Load()
 		cn, err := cm.dialer.dialAny(cm.ctx, cm.nodes.dialOrder(nil), nil)
@@ -331,6 +333,7 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 		if _, ok := errors.AsType[deniedError](err); ok {
 			cm.failForSecret(old, secret, err)
 		}
+		cm.failedRounds.Add(1)
 		cm.noteFailure(err)
 		cm.findByNameInBackground()
 	}

@@ -15,7 +15,8 @@ const (
 	leaveSpread = 100 * time.Millisecond // the least spread when a node is about to stop
 	maxSpread   = 6 * time.Second        // whatever a node says
 
-	maxDialPatience = 1500 * time.Millisecond
+	maxDialPatience   = 1500 * time.Millisecond
+	maxOutagePatience = 4 * time.Second // below the default lease, for which nodes wait after an outage
 )
 
 // noteSpread notes the spread in a node's answer to PROGRESS.
@@ -29,11 +30,23 @@ func (c *conn) spreadTime() time.Duration { return time.Duration(c.spread.Load()
 // dialPatience returns how much longer than usual an attempt to connect may take before the client
 // tries the next address. While thousands of clients move, all nodes answer late, and a second
 // attempt of each client would double their load.
+//
+// After an outage the clients of all nodes connect together, and no lock is left to save by haste.
 func (cm *connManager) dialPatience() time.Duration {
-	if cn := cm.current.Load(); cn != nil {
-		return min(cn.spreadTime()/2, maxDialPatience)
+	cn := cm.current.Load()
+	switch {
+	case cn == nil:
+		return 0
+	case cm.failedRounds.Load() > 0:
+		return min(2*cn.spreadTime(), maxOutagePatience)
 	}
-	return 0
+	return min(cn.spreadTime()/2, maxDialPatience)
+}
+
+// pauseAfterFailure returns the pause between two attempts of a round. It grows during an outage, so
+// that many clients leave the nodes time to start, and return at a rate that these can serve.
+func (cm *connManager) pauseAfterFailure() time.Duration {
+	return backoff(int(cm.failedRounds.Load()), cm.dialPatience())
 }
 
 // pauseBeforeLeaving returns how long the client stays at a node that is about to stop. The node

@@ -5,6 +5,7 @@ import (
 	"math"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -219,4 +220,85 @@ func TestCrowdFinishesSlowMove(t *testing.T) {
 		assert.Equal(t, nil, err)
 		w.do("b:1", func(*fakeMember) { assert.Equal(t, 1, dials) })
 	})
+}
+
+// The clients of a large fleet dial rarely while all nodes are down, and return within a lease.
+func TestCrowdSlowsDownInOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "b:1")
+		clients := w.crowd(w.config(), 3000)
+		for _, addr := range []string{"a:1", "b:1"} {
+			w.do(addr, func(m *fakeMember) { m.refuse = true })
+			w.cut(addr)
+		}
+		time.Sleep(20 * time.Second)
+		w.do("a:1", func(*fakeMember) { w.dials = nil })
+		time.Sleep(time.Minute)
+		each := w.dialed() / crowdSize
+		assert.T(t, 15 <= each && each <= 30, "dials of a client in a minute:", each)
+
+		w.do("b:1", func(b *fakeMember) { b.refuse = false })
+		time.Sleep(proto.DefaultLease)
+		synctest.Wait()
+		for _, c := range clients {
+			assert.Equal(t, nil, c.conns.current.Load().endReason())
+		}
+	})
+}
+
+// In a large fleet, a session without locks tries another node after a sudden silence, but not
+// after slow answers.
+func TestCrowdHedgesOnlySuddenSilence(t *testing.T) {
+	for _, slow := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a:1", "b:1")
+			w.do("a:1", namesSpread(3000))
+			cfg := w.config()
+			cfg.Persistent = true
+			var delay atomic.Int64
+			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				nc, err := w.dial(ctx, network, addr)
+				return lateConn{nc, &delay}, err
+			}
+			c := w.client(cfg, "a:1")
+			defer c.Close()
+			time.Sleep(stableAfter)
+			c.conns.nodes.setAddr("b:1", "b:1")
+			w.do("a:1", func(a *fakeMember) {
+				spread := a.answer
+				a.answer = func(q *proto.Request) []*proto.Response {
+					if q.GetVerb() == proto.Request_REV && !q.GetLocal() { // the answers that follow would end the session
+						return []*proto.Response{}
+					}
+					return spread(q)
+				}
+			})
+			s, err := c.NewSession(t.Context())
+			assert.Equal(t, nil, err)
+
+			const lease = proto.DefaultLease
+			time.Sleep(renewAfter(lease) - time.Millisecond)
+			if slow {
+				delay.Store(int64(lease / 10))
+			}
+			time.Sleep(lease / 4)
+			delay.Store(0)
+			w.do("a:1", func(a *fakeMember) { a.mute = true })
+			time.Sleep(lostAfter(lease) - lease/4)
+			assert.Equal(t, !slow, w.got("b:1", proto.Request_TXN) > 0, "slow:", slow)
+			assert.Equal(t, nil, s.Err())
+		})
+	}
+}
+
+// lateConn delays what it reads.
+type lateConn struct {
+	net.Conn
+	delay *atomic.Int64
+}
+
+func (c lateConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	time.Sleep(time.Duration(c.delay.Load()))
+	return n, err
 }

@@ -135,6 +135,7 @@ type dialer struct {
 	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
 	isInUse    func(string) bool    // whether the client's connection leads to an address
 	patience   func() time.Duration // how much longer than usual a node may take for a handshake
+	pause      func() time.Duration // after a failed attempt
 	stragglers sync.WaitGroup       // attempts that are being closed
 	budget     dialBudget
 
@@ -151,7 +152,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 // dialOver is dialOne for a link that has begun.
 func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 	addr := l.addr
-	ctx, cancel := withAnswerTimeout(ctx, addr)
+	ctx, cancel := withAnswerTimeout(ctx, addr, answerTimeout+2*d.patience())
 	defer cancel()
 	nc, err := l.await(ctx)
 	if err != nil {
@@ -180,8 +181,8 @@ func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 }
 
 // withAnswerTimeout returns a context that ends when the node at addr has had its time to answer.
-func withAnswerTimeout(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, answerTimeout, fmt.Errorf("%s: no answer within %v", addr, answerTimeout))
+func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: no answer within %v", addr, limit))
 }
 
 // handshake asks for the node's id, presents the secret, calls Config.Admit, and asks about the

@@ -79,6 +79,9 @@ func (d *dialer) dialAmong(
 			if r.takeAttempt(ctx, a) {
 				return d.chooseAttempt(a), nil
 			}
+			if len(r.running) == 0 && len(r.addrs) > 0 && r.spare.conn == nil {
+				sleep(ctx, d.pause())
+			}
 		}
 		r.startNext(ctx)
 	}
@@ -112,11 +115,14 @@ func (r *race) startNext(ctx context.Context) {
 }
 
 // budgetPause returns how much longer the latest attempt runs before the next one: see dialBudget.
+// After an outage, a client of a large fleet has no budget.
 func (r *race) budgetPause() time.Duration {
-	if r.latest == nil || r.latest.asProbe().state != probeAnswered || !r.dialer.budget.isSpent(time.Now()) {
+	patience := r.dialer.patience()
+	isHurried := patience <= maxDialPatience && !r.dialer.budget.isSpent(time.Now())
+	if isHurried || r.latest == nil || r.latest.asProbe().state != probeAnswered {
 		return 0
 	}
-	return slowStagger - time.Since(r.latest.begun)
+	return max(slowStagger, 2*patience) - time.Since(r.latest.begun)
 }
 
 // takeAttempt handles the result of an attempt, and reports whether it wins.

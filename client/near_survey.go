@@ -30,7 +30,7 @@ type link struct {
 // beginLink begins to connect to addr. At the end it notifies ended, which may be nil.
 func (d *dialer) beginLink(ctx context.Context, addr string, ended chan<- struct{}) *link {
 	l := &link{addr: addr, begun: time.Now(), done: make(chan struct{})}
-	ctx, l.cancel = withAnswerTimeout(ctx, addr) // a net.Dialer divides it among the addresses of a name
+	ctx, l.cancel = withAnswerTimeout(ctx, addr, answerTimeout) // a net.Dialer divides it among the addresses of a name
 	go func() {
 		if l.nc, l.err = d.cfg.DialContext(ctx, "tcp", addr); l.err != nil {
 			l.err = orCause(ctx, l.err)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -61,6 +62,8 @@ type Session struct {
 	ctx     context.Context // ends with the session; its cause is the reason
 	stop    context.CancelCauseFunc
 	running sync.WaitGroup
+
+	wasSlow atomic.Bool // the latest renewal on the client's own connection was slow
 
 	persistent bool          // see Config.Persistent
 	shortened  chan struct{} // cap 1: the lease has become shorter

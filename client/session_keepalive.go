@@ -113,7 +113,9 @@ func (s *Session) keepRenewing() {
 			return
 		}
 		round++
+		begun := now()
 		err := s.renew(s.ctx, s.client.askRenewal)
+		s.wasSlow.Store(begun.age() > a.lease/12)
 		if s.State() == SessionInDoubt && s.isShutOut(err) {
 			s.stop(ErrSessionLost)
 		}
@@ -124,13 +126,15 @@ func (s *Session) keepRenewing() {
 }
 
 // hedgeRenewal renews the session on other connections until that has succeeded, or is too late.
-// At a node with many clients, a session that a doubt costs nothing makes one long attempt.
+// At a node with many clients, a session that a doubt costs nothing makes one long attempt, and
+// only if the silence is sudden. After a slow renewal the cause is load, which the handshakes of a
+// whole fleet would keep up without end.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
 	spread := l.current.Load().spreadTime()
 	patient := spread > 0 && s.survivesDoubt()
 	crowded := patient || spread >= time.Second
-	if crowded && !s.awaitTurnToHedge() {
+	if patient && s.wasSlow.Load() || crowded && !s.awaitTurnToHedge() {
 		return
 	}
 	for round := 0; !l.cfg.Pinned; round++ {

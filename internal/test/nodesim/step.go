@@ -247,7 +247,15 @@ func (w *world) do(s step) error {
 		w.ledger.waivers = append(w.ledger.waivers, waiver{s, w.now(), consistency.Never})
 	case endWaivers:
 		w.ledger.endWaivers(w.now())
+	default:
+		return w.doAsClient(s)
+	}
+	return nil
+}
 
+// doAsClient is do for the steps that use or check the cluster.
+func (w *world) doAsClient(s step) error {
+	switch s.action {
 	case expectWhole:
 		return w.expectWhole()
 	case expectNoAlarm:
@@ -325,7 +333,17 @@ func (w *world) doOn(h *host, s step) error {
 		w.moveHost(h)
 	case heal:
 		h.heal()
+	case removeSlotOf:
+		return w.removeSlotOf(h)
+	default:
+		return w.doOnDisk(h, s)
+	}
+	return nil
+}
 
+// doOnDisk is doOn for the steps that change a disk.
+func (w *world) doOnDisk(h *host, s step) error {
+	switch s.action {
 	case shareDisk:
 		h.disk.Fill(smallDisk)
 	case fillDisk:
@@ -357,10 +375,15 @@ func (w *world) doOn(h *host, s step) error {
 		return h.withJournal(forgeSnapshots)
 	case restoreJournal:
 		return h.withJournal(h.restoreFromJournal)
+	default:
+		return w.doAsClientOf(h, s)
+	}
+	return nil
+}
 
-	case removeSlotOf:
-		return w.removeSlotOf(h)
-
+// doAsClientOf is doOn for the steps that use or check a node.
+func (w *world) doAsClientOf(h *host, s step) error {
+	switch s.action {
 	case expectServing:
 		return w.expectServing(h)
 	case expectNoGap:

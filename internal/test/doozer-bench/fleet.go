@@ -26,6 +26,7 @@ const (
 const (
 	restRow    = "cores that the nodes use at rest"
 	rereadsRow = "most mirrors that read their files again"
+	startRow   = "longest time until all have started, s"
 	startStep  = "the start"
 )
 
@@ -69,6 +70,7 @@ func (p fleetPlan) goals() (goals []goal) {
 			continue
 		}
 		goals = append(goals, goal{row: missingRow(startStep), column: 1 + i}, goal{row: rereadsRow, column: 1 + i})
+		goals = append(goals, goal{row: startRow, column: 1 + i, most: 60})
 		for _, f := range p.faults {
 			goals = append(goals, goal{row: missingRow(string(f)), column: 1 + i},
 				goal{row: currentRow(string(f)), column: 1 + i, most: p.within})

@@ -66,10 +66,12 @@ func (b *bench) runDrill(ctx context.Context, p fleetPlan, kind string, column r
 		column(row, value)
 	}
 
+	begun := time.Now()
 	missing, err := d.runStep(ctx, d.startFleet)
 	if err != nil {
 		return fmt.Errorf("%s: %w", startStep, err)
 	}
+	add(startRow, d.returned.Sub(begun).Seconds())
 	add(missingRow(startStep), float64(missing))
 	if p.compares {
 		if err := d.measureRest(ctx, add); err != nil {

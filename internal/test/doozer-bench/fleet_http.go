@@ -19,7 +19,7 @@ import (
 // The times of the TypeScript client.
 const (
 	httpTimeout    = 10 * time.Second // for all attempts of a request
-	httpSilence    = 30 * time.Second // after which a watch counts as broken
+	httpSilence    = 15 * time.Second // after which a watch counts as broken
 	httpFirstPause = 20 * time.Millisecond
 	httpMaxPause   = time.Second // between two rounds through all nodes
 
@@ -32,14 +32,21 @@ const (
 	httpFirstSpread = time.Second
 	httpMaxSpread   = 4 * time.Second
 	httpCalm        = 10 * time.Second
+
+	// The pause before a registration watches its file again is between these.
+	httpMinOwnPause = 2 * time.Second
+	httpMaxOwnPause = 10 * time.Second
 )
 
-// httpProgram makes the requests of the TypeScript client for a mirror and a session, at the same
-// times and to the same nodes. Thousands of those clients need more cores than a small machine has.
+// httpProgram makes the requests of the TypeScript client for a mirror and a registration, at the
+// same times, but without its probes for a near node. Thousands of those clients need more cores
+// than a small machine has.
 type httpProgram struct {
 	addrs []string
 	first atomic.Int64 // the index of the node that a request asks first
 	tally *fleetTally
+
+	isFailing atomic.Bool // the latest renewal has failed
 }
 
 // runHTTPProgram runs a program until its mirror fails.
@@ -57,9 +64,11 @@ func runHTTPProgram(ctx context.Context, addrs []string, file string, tally *fle
 		return err
 	}
 	set := httpRequest{method: "PUT", target: "/v1/files" + file + "?session=" + session.Name}
-	if err := requests.ask(ctx, set, httpTimeout, nil); err != nil {
+	var written httpFile
+	if err := requests.ask(ctx, set, httpTimeout, &written); err != nil {
 		return err
 	}
+	go p.watchOwnFile(ctx, file, written.Rev)
 	go func() {
 		requests.keepSession(ctx, session.Name, time.Duration(session.LeaseMS)*time.Millisecond, begun)
 		tally.noteEnded()
@@ -71,6 +80,21 @@ func runHTTPProgram(ctx context.Context, addrs []string, file string, tally *fle
 			return err
 		}
 		tally.noteReread()
+	}
+}
+
+// watchOwnFile keeps a watch of the registered file open, for the load that this is. It repairs
+// nothing, so that the drill sees each loss.
+func (p *httpProgram) watchOwnFile(ctx context.Context, file string, rev int64) {
+	m := &httpMirror{httpChannel: httpChannel{httpProgram: p, inBackground: true}, seen: rev, position: fmt.Sprint(rev)}
+	for {
+		if !p.isFailing.Load() {
+			_ = m.watch(ctx, file) // it always ends with an error
+			m.close()
+		}
+		if pauseFor(ctx, httpMinOwnPause+rand.N(httpMaxOwnPause-httpMinOwnPause)) != nil {
+			return
+		}
 	}
 }
 
@@ -187,11 +211,14 @@ func (c *httpChannel) keepSession(ctx context.Context, name string, lease time.D
 	renewal := httpRequest{method: "PUT", target: "/v1/sessions/" + name}
 	for pause := lease/3 - time.Since(renewed); pauseFor(ctx, pause) == nil; {
 		begun, timeout := time.Now(), min(lease/6, lease*4/5-time.Since(renewed))
-		if timeout <= 0 {
+		c.inBackground = timeout <= 0
+		if c.inBackground {
 			inDoubt.Store(true)
 			timeout = lease
 		}
-		switch err := c.ask(ctx, renewal, timeout, nil); {
+		err := c.ask(ctx, renewal, timeout, nil)
+		c.isFailing.Store(err != nil)
+		switch {
 		case err == nil:
 			inDoubt.Store(false)
 			renewed, pause = begun, lease/3-time.Since(begun)
@@ -237,7 +264,7 @@ func (m *httpMirror) follow(ctx context.Context) error {
 
 	var spread time.Duration
 	for paused := (time.Time{}); ctx.Err() == nil; paused = time.Now() {
-		err := m.watch(ctx)
+		err := m.watch(ctx, configGlob)
 		m.close()
 		if errors.Is(err, errWrong) || !isOutage(err) {
 			return err
@@ -258,10 +285,10 @@ func (m *httpMirror) applyFile(f httpFile) error {
 }
 
 // watch applies the changes of one stream, until it ends.
-func (m *httpMirror) watch(ctx context.Context) error {
+func (m *httpMirror) watch(ctx context.Context, glob string) error {
 	var lines *bufio.Scanner
 	if err := m.send(ctx, httpRequest{
-		method: "GET", target: "/v1/watch?glob=" + configGlob,
+		method: "GET", target: "/v1/watch?glob=" + glob,
 		headers: fmt.Sprintf("Last-Event-ID: %s\r\nDoozer-Seen: %d\r\nDoozer-Until: rights-change\r\n",
 			m.position, m.seen),
 	}, 2*httpTimeout, func(body io.Reader) error {

@@ -31,7 +31,7 @@ type fleetPart struct {
 }
 
 // startingAtOnce limits the programs of a process that have not read the configuration yet.
-const startingAtOnce = 16
+const startingAtOnce = 64
 
 // fleetReport is the state of some programs.
 type fleetReport struct {

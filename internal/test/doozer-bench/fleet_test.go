@@ -54,7 +54,12 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 		case "/v1/walk":
 			others := strings.Repeat(`,{"path":"/config/other"}`, configFiles-1)
 			fmt.Fprintf(w, `{"rev":5,"files":[{"path":%q,"value":"0"}%s]}`, versionFile, others)
+		case "/v1/files/programs/0":
+			io.WriteString(w, `{"rev":4}`)
 		case "/v1/watch":
+			if r.FormValue("glob") != configGlob {
+				return
+			}
 			if watches.Add(1) == 1 {
 				w.WriteHeader(http.StatusGone)
 				return

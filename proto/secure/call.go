@@ -31,7 +31,7 @@ func (f Files) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, er
 
 // Call is like that of Files, for a node.
 func (k *Keys) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
-	return k.keys.Load().handshake(ctx, nc, addr)
+	return k.handshakeKeys().handshake(ctx, nc, addr)
 }
 
 func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {

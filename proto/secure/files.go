@@ -79,6 +79,9 @@ type keys struct {
 	authority *x509.CertPool
 	own       []tls.Certificate // at most one
 	expires   time.Time         // for nodes: when the first certificate of the chain expires
+
+	signer *signer   // nil unless own is self-issued
+	issued time.Time // when it was
 }
 
 // parseKeys parses the contents.
@@ -167,6 +170,9 @@ func (k *keys) proveNode(host string) (expires time.Time, err error) {
 	}
 
 	for _, way := range ways {
+		if k.signer != nil {
+			way = way[1:] // the node renews its own certificate
+		}
 		first := slices.MinFunc(way, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if first.NotAfter.After(expires) {
 			expires = first.NotAfter

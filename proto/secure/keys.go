@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -22,9 +23,13 @@ type Keys struct {
 	keys  atomic.Pointer[keys]
 	count atomic.Int64 // see Refused
 
+	issuer *Issuer // nil: the certificate is in a file; mu guards its Hosts
+
 	mu   sync.Mutex
 	host string   // used by others to connect; "" if unknown
 	seen contents // the result of the last check, valid or not
+
+	refused bool // seen is not in use
 }
 
 // Open reads a node's keys. It needs all three files.
@@ -43,18 +48,25 @@ func Open(files Files) (*Keys, error) {
 }
 
 // At sets the host that others use to connect to this node. It returns an error if the certificate
-// is not valid for that host. After that, certificates for other hosts are not loaded.
+// is not valid for that host. After that, certificates for other hosts are not loaded. A
+// self-issued certificate gets the host added.
 func (k *Keys) At(host string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.issuer != nil {
+		if err := k.addHost(host); err != nil {
+			return err
+		}
+	}
 	if _, err := k.keys.Load().proveNode(host); err != nil {
-		return fmt.Errorf("%s: %w", k.files.Cert, err)
+		return fmt.Errorf("%s: %w", k.source(), err)
 	}
 	k.host = host
 	return nil
 }
 
-// Expires returns when others stop accepting the node's certificate.
+// Expires returns when others stop accepting the node's certificate. For a self-issued one, that is
+// the end of the CA.
 func (k *Keys) Expires() time.Time { return k.keys.Load().expires }
 
 // Names reports whether the node's certificate is valid for a host.
@@ -63,33 +75,48 @@ func (k *Keys) Names(host string) bool { return k.keys.Load().own[0].Leaf.Verify
 // Refused returns how many connections failed because of a missing or wrong handshake.
 func (k *Keys) Refused() int64 { return k.count.Load() }
 
-// reload loads the files if they have changed and are valid. It returns the same error only once.
+// reload loads the files if they have changed and are valid. It tries refused files again, since a
+// certificate can become valid later, but returns an error only once for the same contents.
 func (k *Keys) reload() (changed bool, err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	now, err := k.files.readFiles()
+	now, err := k.files.readFiles() // without the lock, which a handshake may need while the disk hangs
 	if err != nil {
 		now = contents{failure: err.Error()}
 	}
-	if now == k.seen {
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	same := now == k.seen && k.keys.Load() != nil
+	if same && !k.refused {
 		return false, nil
 	}
-
-	k.seen = now
-	if err != nil {
-		return false, err
+	if err == nil {
+		err = k.useContents(now)
 	}
+	k.seen, k.refused = now, err != nil
+	if same && k.refused {
+		return false, nil
+	}
+	return err == nil, err
+}
 
+// useContents replaces the keys, if other nodes will accept the new ones. The caller holds mu.
+func (k *Keys) useContents(now contents) error {
 	fresh, err := k.files.parseKeys(now)
+	if err == nil && k.issuer != nil {
+		fresh, err = k.issuer.firstKeys(fresh, now)
+	}
 	if err != nil {
-		return false, err
+		return err
 	}
 	if fresh.expires, err = fresh.proveNode(k.host); err != nil {
-		return false, fmt.Errorf("%s: %w", k.files.Cert, err)
+		return fmt.Errorf("%s: %w", k.source(), err)
 	}
 	k.keys.Store(fresh)
-	return true, nil
+	return nil
 }
+
+// source returns the file of the node's certificate, or that of the CA for a self-issued one.
+func (k *Keys) source() string { return cmp.Or(k.files.Cert, k.files.CA) }
 
 // Watch reloads changed files, and warns before the certificate expires, until ctx ends.
 func (k *Keys) Watch(ctx context.Context, log *slog.Logger) {
@@ -102,7 +129,7 @@ func (k *Keys) Watch(ctx context.Context, log *slog.Logger) {
 			log.Warn("the certificate's files cannot be used, going on with what they had before", "err", err)
 		case changed:
 			r = reminder{}
-			log.Info("has a new certificate", "file", k.files.Cert, "expires", k.Expires())
+			log.Info("has a new certificate", "file", k.source(), "expires", k.Expires())
 		}
 		k.remindWith(&r, log)
 		select {
@@ -117,8 +144,13 @@ func (k *Keys) Watch(ctx context.Context, log *slog.Logger) {
 func (k *Keys) Remind(log *slog.Logger) { k.remindWith(new(reminder), log) }
 
 func (k *Keys) remindWith(r *reminder, log *slog.Logger) {
-	if now, end := time.Now(), k.Expires(); r.isDue(now, end, end.Sub(k.keys.Load().own[0].Leaf.NotBefore)) {
-		log.Warn("the certificate expires soon, or has: then nobody can connect", "file", k.files.Cert, "expires", end)
+	present := k.keys.Load()
+	begin, end := present.own[0].Leaf.NotBefore, present.expires
+	if present.signer != nil {
+		begin = present.signer.cert.NotBefore
+	}
+	if r.isDue(time.Now(), end, end.Sub(begin)) {
+		log.Warn("the certificate expires soon, or has: then nobody can connect", "file", k.source(), "expires", end)
 	}
 }
 
@@ -180,7 +212,7 @@ func (k *Keys) Page(clients bool) *tls.Config {
 		asks = tls.RequestClientCert
 	}
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return k.keys.Load().serverConfig(pages, asks), nil
+		return k.handshakeKeys().serverConfig(pages, asks), nil
 	}}
 }
 

@@ -148,7 +148,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 		return nil, turnAway(proto.NewWire(c.Conn, first...), ErrPlain)
 	}
 
-	k, wire := l.keys.keys.Load(), proto.NewWire(c, first...)
+	k, wire := l.keys.handshakeKeys(), proto.NewWire(c, first...)
 	conn := tls.Server(wire, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return k.serverConfig(protocol, tls.RequestClientCert), c.requestPermit()
 	}})

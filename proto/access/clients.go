@@ -11,6 +11,9 @@ import (
 // Identify returns who a client is that presents a secret: one of the cluster's, or the name of a
 // user, a colon, and its secret. The cluster's secrets come first, and the empty one stands for all
 // clients that present none. If the secret is wrong, ok is false.
+//
+// A line end after a secret does not count. Nodes drop it from their own, and programs such as
+// Prometheus present the same file or Secret of Kubernetes as it is.
 func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Login, ok bool) {
 	if level, ok := s.Grant(secret); ok {
 		return loginAt(level), true
@@ -19,6 +22,10 @@ func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Logi
 		if who, ok = users.Login(string(name), plain); ok {
 			return who, true
 		}
+	}
+	line := bytes.TrimRight(secret, "\r\n")
+	if len(line) > 0 && len(line) < len(secret) {
+		return s.Identify(users, line)
 	}
 	return rights.AsNobody(), false
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -134,14 +135,14 @@ func (s *Secrets) Grant(secret []byte) (level Level, ok bool) {
 	return Level(granted), found == 1
 }
 
-// IsOld reports whether a secret that Grant accepts is about to be removed.
+// IsOld reports whether a secret that Identify accepts is about to be removed.
 func (s *Secrets) IsOld(secret []byte) bool {
 	return slices.ContainsFunc(s.granted, func(g grant) bool {
 		if !g.old {
 			return false
 		}
-		sum := sha256.Sum256(secret)
-		return hmac.Equal(sum[:], g.sum[:])
+		sum, ofLine := sha256.Sum256(secret), sha256.Sum256(bytes.TrimRight(secret, "\r\n"))
+		return hmac.Equal(sum[:], g.sum[:]) || hmac.Equal(ofLine[:], g.sum[:])
 	})
 }
 

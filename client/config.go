@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -187,12 +187,53 @@ func (cfg Config) WithEnv(getenv func(key string) string) Config {
 	return cfg
 }
 
-// DialEnv connects to the cluster that the environment names, as the command-line tools do: the
-// address is DOOZER_URI, or 127.0.0.1:8046. [Config.WithEnv] lists the other variables.
+// DialEnv connects to the cluster that the environment names, as the command-line tools do: by the
+// client file in DOOZER_CLIENT_FILE, or the address in DOOZER_URI. If neither is set, it uses the
+// client file ~/.doozer-client, or /etc/doozer/client, or else the address 127.0.0.1:8046.
+// [Config.WithEnv] lists the other variables.
 func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx) }
 
 // DialEnv is like the function [DialEnv], with a configuration.
 func (cfg Config) DialEnv(ctx context.Context) (*Client, error) {
-	uri := cmp.Or(textfile.Value(os.Getenv("DOOZER_URI")), "127.0.0.1:"+proto.DefaultPort)
-	return cfg.WithEnv(os.Getenv).Dial(ctx, uri)
+	ownSecret := cfg.Secret != ""
+	cfg = cfg.WithEnv(os.Getenv)
+	uri, f, err := clientfile.Given{
+		HasSecret: cfg.Secret != "" || cfg.noSecret != nil, HasCA: cfg.TLS.CA != "", Getenv: os.Getenv,
+	}.Choose()
+	if err != nil {
+		return nil, err
+	}
+	if f != nil {
+		cfg = cfg.withClientFile(f, ownSecret)
+	}
+	return cfg.Dial(ctx, uri)
+}
+
+// DialFile connects with a client file, which has the addresses of a cluster, its CA and a secret.
+// "doozer user add -save" writes one.
+func DialFile(ctx context.Context, path string) (*Client, error) {
+	cfg, uri, err := Config{}.WithFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return cfg.Dial(ctx, uri)
+}
+
+// WithFile sets TLS.CA from a client file, and Secret if that is empty. It also returns the address
+// for [Config.Dial] or [Config.SavedMirror]. It refuses a file that all users of the machine can
+// read. The file has to stay, because each connection reads the CA from it.
+func (cfg Config) WithFile(path string) (_ Config, uri string, err error) {
+	f, err := clientfile.Read(path)
+	if err != nil {
+		return cfg, "", err
+	}
+	return cfg.withClientFile(f, cfg.Secret != ""), f.Addr(), nil
+}
+
+func (cfg Config) withClientFile(f *clientfile.File, keepSecret bool) Config {
+	cfg.TLS = f.TLS(cfg.TLS)
+	if f.Secret != "" && !keepSecret {
+		cfg.Secret, cfg.OldSecret, cfg.noSecret = f.Secret, f.OldSecret, nil
+	}
+	return cfg
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/proto"
 )
@@ -103,13 +104,9 @@ func withPort(addr string) (string, error) {
 		return "", errors.New("the address is empty")
 	case strings.ContainsAny(addr, " \t\r\n/?&@"):
 		return "", errors.New("an address is host:port")
-	case net.ParseIP(addr) != nil:
-		return net.JoinHostPort(addr, proto.DefaultPort), nil
-	case !strings.Contains(addr, ":"), strings.HasSuffix(addr, "]"):
-		addr += ":" + proto.DefaultPort
 	}
 
-	host, port, err := net.SplitHostPort(addr)
+	host, port, err := net.SplitHostPort(hostport.WithPort(addr, proto.DefaultPort))
 	if err != nil {
 		return "", errors.New("an address is host:port")
 	}

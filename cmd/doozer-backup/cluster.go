@@ -2,33 +2,61 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"os"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
 
 // target is the cluster that a verb connects to.
 type target struct {
-	addr string
-	tls  client.Files
+	addr  string
+	tls   client.Files
+	file  secrets.ClientFile
+	flags *flag.FlagSet
 }
 
 func (t *target) addFlags(fs *flag.FlagSet) {
 	fs.StringVar(&t.addr, "a", cli.ClusterAddr(),
-		"the `address` of a node (default: DOOZER_URI, or else 127.0.0.1:8046)")
+		"the `address` of a node (default: DOOZER_URI, the client file, or else 127.0.0.1:8046)")
 	fs.Lookup("a").DefValue = "" // it may have a secret in it
+	t.file.AddFlag(fs)
 	t.tls.Flags(fs)
+	t.flags = fs
+}
+
+// chooseCluster sets the address, and reads the client file if one applies.
+func (t *target) chooseCluster(e *env) (err error) {
+	if !settings.Given(t.flags)["a"] {
+		t.addr = ""
+	}
+	t.addr, err = t.file.Choose(t.addr, &t.tls)
+	e.clientFile = t.file
+	return err
+}
+
+// withCluster returns an action that first calls chooseCluster.
+func (t *target) withCluster(act action) action {
+	return func(ctx context.Context, e *env, args []string) error {
+		err := t.chooseCluster(e)
+		if err != nil {
+			return err
+		}
+		return act(ctx, e, args)
+	}
 }
 
 // clientConfig returns the settings of the client. Those in the address take precedence.
 func (t *target) clientConfig() client.Config {
-	return client.Config{
+	return t.file.Apply(client.Config{
 		TLS:       cmp.Or(t.tls, secure.FromEnv(os.Getenv)),
 		Secret:    access.Presented(os.Getenv),
 		OldSecret: access.PresentedBefore(os.Getenv),
-	}
+	})
 }

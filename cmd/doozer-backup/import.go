@@ -43,7 +43,7 @@ written.
 			fs.StringVar(&im.pattern, "glob", all, "write only files that match the glob `G`")
 			fs.StringVar(&im.to, "to", "/", "write them below the directory `path`")
 			fs.BoolVar(&im.force, "force", false, "overwrite existing files")
-			return im.run
+			return im.withCluster(im.run)
 		},
 	}
 }

@@ -28,6 +28,8 @@ type env struct {
 	bar  *progressBar  // the latest, or nil
 	addr string        // the node's address, of a verb that asks one
 
+	clientFile secrets.ClientFile // of such a verb
+
 	source
 	json   bool // -o json
 	values bool // -values
@@ -60,7 +62,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	if flushed := e.out.Flush(); err == nil {
 		err = flushed
 	}
-	return reportError(errs, secrets.Explain(err, e.addr))
+	return reportError(errs, e.clientFile.Explain(err, e.addr))
 }
 
 // runLine executes a command line: that of a person, or the question of a node about its journal.

@@ -23,11 +23,12 @@ type nodeSettings struct {
 func readNodeSettings(path string) (*nodeSettings, error) {
 	n := new(nodeSettings)
 	fs := flag.NewFlagSet("doozerd", flag.ContinueOnError)
-	fs.StringVar(&n.recover, "recover", "", "")
+	fs.StringVar(&n.recover, "data-dir", "", "")
 	fs.StringVar(&n.socket, "journal-socket", "", "")
-	fs.StringVar(&n.addr, "l", "127.0.0.1:"+proto.DefaultPort, "")
+	fs.StringVar(&n.addr, "listen", "127.0.0.1:"+proto.DefaultPort, "")
 	fs.BoolVar(&n.clientKeys, "tlsclients", false, "")
 	n.tls.Flags(fs)
+	settings.AddNodeAliases(fs)
 	found, err := settings.Places{Prefix: "DOOZERD_", Environ: os.Environ()}.ReadSome(fs, path)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
@@ -91,13 +92,15 @@ It runs until it is interrupted.
 					if recovers, err := cfg.followNodeOf(cfg.node, settings.Given(fs)); err != nil {
 						return err
 					} else if !recovers {
-						fmt.Fprintf(e.errs, "doozer-backup: %s does not set recover, so its node needs no journal\n",
+						fmt.Fprintf(e.errs, "doozer-backup: %s does not set data-dir, so its node needs no journal\n",
 							cfg.node)
 						return nil
 					}
 				}
 				if cfg.member {
 					cfg.setMemberDefaults(fs)
+				} else if err := cfg.chooseCluster(e); err != nil {
+					return err
 				}
 
 				if err := settings.CheckNewFolder(cfg.dir); err != nil {
@@ -185,6 +188,8 @@ func (cfg *runConfig) validate() error {
 		return usageError("run: -segment, -snapshot-age and -snapshot-size have to be above zero")
 	case cfg.childLog != "" && !cfg.member:
 		return usageError("run: -child goes together with -member")
+	case cfg.member && cfg.file != secrets.ClientFile{}:
+		return usageError("run: -member follows one node, so it does not go together with -client-file")
 	case cfg.keep.Age < 0 || cfg.keepRevs < 0:
 		return usageError("run: -keep-age and -keep-revs cannot be negative")
 	}

@@ -36,7 +36,7 @@ func snapshotVerb() verb {
 			from.addFlags(fs)
 			to.addFlags(fs)
 			local := fs.Bool("local", false, "save what one node has, without a majority")
-			return func(ctx context.Context, e *env, _ []string) error { return e.saveCluster(ctx, &from, &to, *local) }
+			return from.withCluster(func(ctx context.Context, e *env, _ []string) error { return e.saveCluster(ctx, &from, &to, *local) })
 		},
 	}
 }

@@ -49,7 +49,7 @@ asks whether to write it, and prints the revision of the result.
 			fs.StringVar(&u.from, "from", "", "bring back the files of the snapshot `SNAP`")
 			fs.BoolVar(&u.force, "f", false, "do not ask")
 			fs.BoolVar(&u.foreign, "foreign", false, "accept files that were saved from another cluster")
-			return u.run
+			return u.withCluster(u.run)
 		},
 	}
 }

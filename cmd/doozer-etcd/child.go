@@ -112,7 +112,12 @@ func childOptions(s etcdchild.Settings) (*options, error) {
 	opt.certsOnly = s.Logins && s.CertsLogIn && s.ClientCerts
 	opt.usersOnly = s.Logins && !opt.certsOnly
 	if s.TLS != (secure.Files{}) || s.ClientCerts {
-		if opt.parent.keys, err = secure.Open(s.TLS); err != nil {
+		if s.Issuer != nil {
+			opt.parent.keys, err = s.Issuer.Open()
+		} else {
+			opt.parent.keys, err = secure.Open(s.TLS)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
 		if host, _, _ := net.SplitHostPort(s.Node); !s.CheckOnly {

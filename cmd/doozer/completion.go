@@ -166,6 +166,9 @@ func treePath(c *completing, word string) (list []string) {
 func (c *completing) askCluster(ask func(context.Context, *client.Client)) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.inv.patience.completion)
 	defer cancel()
+	if c.inv.chooseCluster() != nil {
+		return
+	}
 	if cl, err := dialCluster(ctx, c.inv.clientConfig(false), c.inv.addr); err == nil {
 		defer cl.Close()
 		ask(ctx, cl)

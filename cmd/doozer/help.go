@@ -11,7 +11,8 @@ file.
 `
 
 const aboutFlags = `The address can have the secret, as in "doozer:?ca=10.0.0.1&sk=<secret>".
-Otherwise it is that of DOOZER_USER, DOOZER_RWSECRET or DOOZER_ROSECRET.
+Otherwise it is that of a named client file, of DOOZER_USER, DOOZER_RWSECRET or
+DOOZER_ROSECRET, or of a default client file.
 "doozer:?cn=<name>" is a cluster by its name. DOOZER_BOOT_URI has the address of
 another cluster then, which knows where this one is.
 
@@ -50,6 +51,7 @@ func helpTopics() []cli.Topic {
 			Text: "A command inherits the environment, with the secrets. These variables are added:\n",
 			Items: []cli.Item{
 				{Name: "DOOZER_URI", Text: "the address that doozer was given, with its secret"},
+				{Name: "DOOZER_CLIENT_FILE", Text: "the client file, if doozer has its secret from one"},
 				{Name: "DOOZER_LOCK_TOKEN", Text: "the fencing token (lock, elect)"},
 				{Name: "DOOZER_LOCK_FILE", Text: "the file that holds the lock (lock, elect)"},
 				{Name: "DOOZER_SESSION", Text: "the name of the session (session, lock, elect)"},
@@ -60,6 +62,7 @@ func helpTopics() []cli.Topic {
 			},
 		},
 		cli.Environment("",
+			cli.Item{Name: "DOOZER_CLIENT_FILE", Text: "as -client-file"},
 			cli.Item{
 				Name: "DOOZER_BOOT_URI",
 				Text: "the cluster that knows where the one in DOOZER_URI is, if that is a name",

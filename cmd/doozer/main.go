@@ -53,6 +53,8 @@ type invocation struct {
 	lease      time.Duration // of its session; 0: that of the cluster
 	persistent bool          // its session survives outages
 
+	file secrets.ClientFile // -client-file, or the default
+
 	plainDash bool // the command line ends with "-- -", where the dash is a value, and not standard input
 }
 
@@ -96,7 +98,7 @@ func (inv *invocation) run(args []string) (status int, by os.Signal) {
 		err = flushErr
 	}
 
-	status = reportError(inv.errs, secrets.Explain(err, inv.addr))
+	status = reportError(inv.errs, inv.file.Explain(err, inv.addr))
 	if by = inv.endedBy(err); by != nil {
 		status = proc.Status(by)
 	}
@@ -108,6 +110,11 @@ func (inv *invocation) runVerb(words []string) (err error) {
 	v := inv.verb
 	if inv.addrs > 1 {
 		return usageError("-a is there twice: <address>,<address> names several nodes")
+	}
+	if v.name != "completion" { // it needs no cluster, and shells run it at their start
+		if err := inv.chooseCluster(); err != nil {
+			return err
+		}
 	}
 	if inv.rev != nil && !inv.at.IsZero() {
 		return usageError("-r and -at do not go together")
@@ -166,7 +173,7 @@ func (inv *invocation) clientConfig(wait bool) client.Config {
 	if len(inv.command) > 0 {
 		cfg.SessionLabel = client.ProcessLabel(inv.command[0])
 	}
-	return cfg
+	return inv.file.Apply(cfg)
 }
 
 // noBoot is client.ErrNoBoot for the shell.

@@ -64,6 +64,7 @@ add, rule, list and remove take it in place of a user's name:
 - To change the place of a rule, add it again: as the last one, or at -at.
 - To change a secret without a gap: "user secret", give the new one to all
   programs, "user secret <name> remove".
+- With -save, a program needs only that one file, in DOOZER_CLIENT_FILE.
 - "doozer can" says which rule decides about a file.
 `,
 	setup: func(fs *flag.FlagSet) action {
@@ -72,6 +73,10 @@ add, rule, list and remove take it in place of a user's name:
 		fs.IntVar(&c.place, "at", 0, "with rule and join: the `place` of the rule or group, from 1 (default: the last)")
 		fs.StringVar(&c.secretFile, "secret", "",
 			"with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
+		fs.StringVar(&c.saveTo, "save", "",
+			"with add and secret: write a new client `file` with the addresses, the CA and the secret; -: print it")
+		fs.StringVar(&c.urls, "urls", "",
+			"with -save: the `URLs` of the nodes' web pages, for Python and TypeScript (default: those in doozer's own client file)")
 		return c.run
 	},
 	complete: completeUser,

@@ -25,6 +25,10 @@ type userChange struct {
 	admin      bool
 	place      int
 	secretFile string
+	saveTo     string
+	urls       string
+
+	mayBeSaved bool // the cluster has not refused the last write
 }
 
 const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<right> <glob>]... | rule <name> [<right> <glob> | remove <glob>] | " +
@@ -36,7 +40,7 @@ func (c *userChange) run(ctx context.Context, inv *invocation, args []string) er
 		args = []string{"list"}
 	}
 	what, args := args[0], args[1:]
-	if err := c.checkFlags(what); err != nil {
+	if err := c.checkFlags(what, args); err != nil {
 		return err
 	}
 
@@ -72,7 +76,7 @@ func (c *userChange) run(ctx context.Context, inv *invocation, args []string) er
 }
 
 // checkFlags refuses flags that the change would ignore.
-func (c *userChange) checkFlags(what string) error {
+func (c *userChange) checkFlags(what string, args []string) error {
 	switch {
 	case c.admin && what != "add":
 		return usageError("-admin is for user add")
@@ -80,6 +84,12 @@ func (c *userChange) checkFlags(what string) error {
 		return usageError("-at is for user rule and user join")
 	case c.secretFile != "" && what != "add" && what != "secret":
 		return usageError("-secret is for user add and user secret")
+	case c.saveTo != "" && what != "add" && (what != "secret" || len(args) > 1):
+		return usageError("-save is for a new secret: user add, or user secret <name>")
+	case c.saveTo == "-" && c.inv.format == inJSON:
+		return usageError("-save - prints a client file, which is not JSON")
+	case c.urls != "" && c.saveTo == "":
+		return usageError("-urls needs -save")
 	}
 	return nil
 }
@@ -111,7 +121,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		return usageError("an administrator may do everything, and has no rules")
 	}
 
-	if !rights.IsGroup(name) || c.secretFile != "" {
+	if !rights.IsGroup(name) || c.secretFile != "" || c.saveTo != "" {
 		if err := c.addSecret(ctx, u); err != nil {
 			return err
 		}
@@ -257,6 +267,13 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 		return validate.Error(err.Error())
 	}
 	u.Secrets = append(u.Secrets, entry)
+	if c.saveTo != "" {
+		err = c.saveWithClientFile(ctx, u.Name+":"+plain, func() error { return c.saveAndWarn(ctx, u) })
+		if err != nil || c.saveTo == "-" {
+			return err
+		}
+		return c.inv.printLine(newUserInfo(u), "wrote the client file of %s to %s", u.Name, c.saveTo)
+	}
 	if err := c.saveAndWarn(ctx, u); err != nil {
 		return err
 	}
@@ -312,6 +329,7 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	}
 
 	_, err := c.inv.writer().Set(ctx, path, u.Rev, text)
+	c.mayBeSaved = !errors.Is(err, client.ErrRevMismatch) && !errors.Is(err, client.ErrPermission)
 	if errors.Is(err, client.ErrOutcomeUnknown) { // otherwise a new secret might be lost
 		_, err = c.inv.writer().Settle(ctx, path, u.Rev, text)
 	}

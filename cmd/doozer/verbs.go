@@ -138,7 +138,8 @@ func (inv *invocation) globalFlags(fs *flag.FlagSet) {
 	inv.addr = cli.ClusterAddr()
 	fs.Var(wordFlag{set: inv.setAddr}, "a",
 		"the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
-			"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
+			"doozer takes one that answers (default: DOOZER_URI, the client file, or else "+cli.DefaultAddr+")")
+	inv.file.AddFlag(fs)
 	inv.tls.Flags(fs)
 	fs.Var(limitFlag(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
 	fs.Var(choiceFlag(&inv.color, "auto", "auto", "always", "never"), "color",

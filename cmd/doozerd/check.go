@@ -29,7 +29,8 @@ import (
 // checkStart returns an error if a node with these options could not start. If a doozerd already
 // listens at its address, addresses in use are no error: that node will be restarted.
 func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
-	if err := secrets.CheckUnitFile(secrets.UnitFile); errors.Is(err, fs.ErrPermission) {
+	err := secrets.CheckUnitFile(secrets.UnitFile, func(text string) { log.Warn(text) })
+	if errors.Is(err, fs.ErrPermission) {
 		log.Info("only root can check the secrets: sudo doozerd -check-secrets " + secrets.UnitFile)
 	} else if err != nil {
 		return err
@@ -60,7 +61,7 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
 	if running { // it has the port, so a forwarded one cannot be tried
 		if system.mayLackOwnSeed(&begun.cfg) {
-			log.Warn("no address of -a is of this machine: unless one is forwarded here, the node needs -advertise")
+			log.Warn("no address of -peers is of this machine: unless one is forwarded here, the node needs -advertise")
 		}
 		return nil
 	}
@@ -71,7 +72,7 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 }
 
 // doozerdListens reports whether a doozerd listens at an address. It looks for the node's health
-// socket first, because a connection fails if the certificate does not name the host of -l. That is
+// socket first, because a connection fails if the certificate does not name the host of -listen. That is
 // usual with ":8046".
 func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
 	if names, _ := listHealthSockets(); isTaken(addr) && len(healthSocketsOf(names, addr)) > 0 {
@@ -89,7 +90,7 @@ func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
 }
 
 // checkWriter returns an error if no program would write the journal in dir, the folder of
-// -recover. socket is the one of -journal-socket: with it the writer is a service of its own, which
+// -data-dir. socket is the one of -journal-socket: with it the writer is a service of its own, which
 // may run as another user.
 func checkWriter(dir, socket string) error {
 	if dir == "" || journal.IsReserved(dir) {
@@ -97,7 +98,7 @@ func checkWriter(dir, socket string) error {
 	}
 	if socket != "" {
 		if _, err := os.Stat(dir); err != nil {
-			return errors.New("-recover: there is no folder " + dir + ": doozer-backup run -member -d creates it")
+			return errors.New("-data-dir: there is no folder " + dir + ": doozer-backup run -member -d creates it")
 		}
 		return nil
 	}
@@ -106,7 +107,7 @@ func checkWriter(dir, socket string) error {
 		return err
 	}
 	if err := checkWritable(dir); err != nil {
-		return fmt.Errorf("-recover: the journal cannot be written: %w", err)
+		return fmt.Errorf("-data-dir: the journal cannot be written: %w", err)
 	}
 	return nil
 }
@@ -148,9 +149,9 @@ func checkWritable(dir string) error {
 // seedWait is how long -check waits for a connection from a seed to this node.
 const seedWait = 2 * time.Second
 
-// checkOwnSeed returns an error if a node that listens at all addresses, as with "-l :8046", could
+// checkOwnSeed returns an error if a node that listens at all addresses, as with "-listen :8046", could
 // not find out where other nodes dial it. Without -advertise, that is the seed which leads to the
-// node itself, and a spare has none. The address of -l must be free.
+// node itself, and a spare has none. The address of -listen must be free.
 func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error {
 	if !r.mayLackOwnSeed(cfg) {
 		return nil
@@ -160,7 +161,7 @@ func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error 
 	if reached, err := isReachedAt(ctx, cfg.Addr, cfg.Attach); err != nil || reached {
 		return err
 	}
-	return fmt.Errorf("no address of -a leads to this node, so %q is %w", cfg.Addr, peer.ErrNotDialable)
+	return fmt.Errorf("no address of -peers leads to this node, so %q is %w", cfg.Addr, peer.ErrNotDialable)
 }
 
 // mayLackOwnSeed reports whether a node needs a seed that leads to itself, and none is an address
@@ -185,7 +186,7 @@ func (r reachability) mayLackOwnSeed(cfg *peer.Config) bool {
 func isReachedAt(ctx context.Context, addr string, seeds []string) (bool, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return false, fmt.Errorf("-l: %w", err)
+		return false, fmt.Errorf("-listen: %w", err)
 	}
 	var dialing sync.WaitGroup
 	defer dialing.Wait()

@@ -90,15 +90,18 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 // node. typed has the flags of the command line, which the settings file does not replace.
 func commandFor(opt *options, typed map[string]bool) string {
 	words := []string{"doozerd"}
-	for _, name := range []string{"config", "recover", "tlscert", "tlskey", "tlsca", "l", "advertise", "a", "members", "c"} {
+	for _, name := range []string{
+		"config", "data-dir", "secrets", "tlscert", "tlskey", "tlsca", "tlscakey",
+		"listen", "advertise", "peers", "members", "cluster-name",
+	} {
 		value := opt.values[name]
 		if value == "" || !opt.given[name] || opt.file != "" && name != "config" && !typed[name] {
 			continue
 		}
 		switch name {
-		case "a":
+		case "peers":
 			value = strings.Join(opt.peer.Attach, ",")
-		case "config", "recover", "tlscert", "tlskey", "tlsca":
+		case "config", "data-dir", "tlscert", "tlskey", "tlsca", "tlscakey", "secrets":
 			if path, err := filepath.Abs(value); err == nil {
 				value = path
 			}

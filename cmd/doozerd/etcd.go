@@ -26,7 +26,7 @@ type etcdOptions struct {
 }
 
 // placeEtcd checks the settings of etcd's port. doozer-etcd checks those in -etcdflags. An address
-// without a host gets that of -l, so the port is open to no further networks.
+// without a host gets that of -listen, so the port is open to no further networks.
 func (opt *options) placeEtcd() error {
 	switch {
 	case opt.etcd == etcdOptions{}:
@@ -43,7 +43,7 @@ func (opt *options) placeEtcd() error {
 	}
 	if host == "" {
 		_, port, _ := net.SplitHostPort(opt.etcd.addr)
-		host, _, _ = net.SplitHostPort(opt.peer.Addr) // the node checks -l
+		host, _, _ = net.SplitHostPort(opt.peer.Addr) // the node checks -listen
 		opt.etcd.addr = net.JoinHostPort(host, port)
 	}
 	for _, own := range []string{opt.peer.Addr, opt.web, opt.dns.Addr} {
@@ -79,6 +79,7 @@ func (opt *options) etcdSettings(addr string) etcdchild.Settings {
 		Secret:      os.Getenv(access.RWVariable), // readSecrets has read the files
 		OldSecret:   os.Getenv(access.OldRWVariable),
 		TLS:         opt.tls,
+		Issuer:      opt.issuer(),
 		ClientCerts: opt.peer.ClientKeys,
 		Logins:      opt.peer.Secrets.Everybody() < access.Write,
 		CertsLogIn:  opt.etcd.certs,
@@ -119,7 +120,7 @@ func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger
 	return fmt.Errorf("-etcd: %w", err)
 }
 
-// warnOfOpenEtcd warns if only the address of -l protects the node, and -etcd has a wider one.
+// warnOfOpenEtcd warns if only the address of -listen protects the node, and -etcd has a wider one.
 func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
 	isLocal := func(addr string) bool {
 		at, err := net.ResolveTCPAddr("tcp", addr)
@@ -127,7 +128,7 @@ func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
 	}
 	open := opt.peer.Secrets.Everybody() == access.Write && !opt.peer.ClientKeys
 	if open && isLocal(opt.peer.Addr) && !isLocal(opt.etcd.addr) {
-		log.Warn("other machines can read and write all of etcd's keys, although -l is only for this machine: "+
+		log.Warn("other machines can read and write all of etcd's keys, although -listen is only for this machine: "+
 			"set "+access.RWVariable+", or leave out the host of -etcd", "etcd", opt.etcd.addr)
 	}
 }

@@ -11,9 +11,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/secrets"
@@ -21,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/quantity"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
@@ -32,7 +31,7 @@ type options struct {
 	peer       peer.Config
 	web        string          // the address of the page; "": none
 	hosts      hostList        // further names of the page
-	webGiven   bool            // -w was given: no other port will do
+	webGiven   bool            // -http was given: no other port will do
 	socket     string          // for a journal that is a service of its own; "": the daemon starts one
 	restore    string          // the snapshot to begin with; "": none
 	snapshot   *os.File        // that snapshot, if it is open already
@@ -54,11 +53,15 @@ type options struct {
 	values     map[string]string  // by the names of the flags
 	empty      []settings.Setting // lines of the settings file without a value, which do not count
 
+	caKey        string        // the node issues its own certificate with this key; "": it does not
+	certLifetime time.Duration // of such a certificate
+	secretsFile  string        // "": the secrets are only in the environment
+
 	restoreJournal string        // only write the journal of a new cluster, from this snapshot or backup
 	restoreAbove   int64         // a restored cluster begins above this revision
 	salvage        bool          // restore what is readable of a damaged source
 	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
-	restoreAlone   bool          // the restored journal does not wait for the nodes in -a
+	restoreAlone   bool          // the restored journal does not wait for the nodes in -peers
 
 	follow      string // only tell the running node to follow the cluster with this id
 	forceQuorum bool   // only tell it to continue without a majority
@@ -77,22 +80,23 @@ func (opt *options) flagSet() *flag.FlagSet {
 	opt.addAccessFlags(fs)
 	opt.addEtcdFlags(fs)
 	opt.addProcessFlags(fs)
+	settings.AddNodeAliases(fs)
 	return fs
 }
 
 // addClusterFlags adds the flags for a node's addresses, its cluster and its journal.
 func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	cfg := &opt.peer
-	fs.Var((*list)(&cfg.Attach), "a",
-		"the `address` of a node of the cluster to join. Several have commas between them, or a -a each (default: begin a new cluster)")
+	fs.Var((*list)(&cfg.Attach), "peers",
+		"the `addresses` of nodes of the cluster to join, with commas between them. The flag can be repeated (default: begin a new cluster)")
 	fs.Var((*quantity.Int)(&cfg.Members), "members",
-		"the `number` of members of the cluster. -a then names all nodes that can begin it, including this one: "+
-			"they find their cluster, or begin one as soon as all of them are there. Without -members, -a names a running cluster")
-	fs.StringVar(&cfg.Addr, "l", "127.0.0.1:"+proto.DefaultPort,
+		"the `number` of members of the cluster. -peers then names all nodes that can begin it, including this one: "+
+			"they find their cluster, or begin one as soon as all of them are there. Without -members, -peers names a running cluster")
+	fs.StringVar(&cfg.Addr, "listen", "127.0.0.1:"+proto.DefaultPort,
 		"the `address` to listen on, for clients and other nodes")
-	fs.StringVar(&cfg.Advertise, "advertise", "", "the `address` at which others reach this node, if not that of -l")
-	fs.StringVar(&opt.web, "w", "",
-		"the `address` of the web page, metrics and health checks; false: none (default: the host of -l, port "+
+	fs.StringVar(&cfg.Advertise, "advertise", "", "the `address` at which others reach this node, if not that of -listen")
+	fs.StringVar(&opt.web, "http", "",
+		"the `address` of the web page, metrics and health checks; false: none (default: the host of -listen, port "+
 			webPort+" or the next free one)")
 	fs.Var(&opt.hosts, "hosts",
 		"further `names` by which HTTP clients reach this node, such as that of a load balancer, with commas between them. "+
@@ -104,9 +108,9 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.dns.User, "dns-user", "", "show the services that this `user` may read (default: all)")
 	fs.BoolVar(&opt.dns.open, "dns-open", false,
 		"answer DNS queries although reads take a secret or a certificate: everyone who reaches -dns can see the services")
-	fs.StringVar(&cfg.Cluster, "c", peer.DefaultCluster, "the `name` of the cluster")
+	fs.StringVar(&cfg.Cluster, "cluster-name", peer.DefaultCluster, "the `name` of the cluster")
 	fs.StringVar(&opt.names, "b", "",
-		"the `URI` of a name service, a cluster that knows where others are. The node registers there. Without -a it joins the cluster of -c, "+
+		"the `URI` of a name service, a cluster that knows where others are. The node registers there. Without -peers it joins the cluster of -cluster-name, "+
 			"or begins it if there is none (default: DOOZER_BOOT_URI)")
 	fs.Int64Var(&opt.restoreAbove, "restore-above", 0,
 		"with -restore or -restore-journal: begin above this `revision`, if the old cluster was ahead of the clock")
@@ -114,13 +118,13 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		"begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
 		"write the tree of the backup or snapshot at this `path` to the node's empty journal, and exit. "+
-			"The next ordinary start begins a new cluster with it, together with a majority of the nodes in -a. "+
+			"The next ordinary start begins a new cluster with it, together with a majority of the nodes in -peers. "+
 			"Their journals have to be empty, or restored from the same files")
 	fs.BoolVar(&opt.salvage, "salvage", false,
 		"with -restore-journal: restore a damaged backup or snapshot as far as it is readable, and say what is missing")
 	fs.BoolVar(&opt.restoreAlone, "restore-alone", false,
-		"with -restore-journal: let the node begin the cluster alone, without waiting for the nodes in -a. Use it on one machine only")
-	fs.StringVar(&cfg.Recover, "recover", "",
+		"with -restore-journal: let the node begin the cluster alone, without waiting for the nodes in -peers. Use it on one machine only")
+	fs.StringVar(&cfg.Recover, "data-dir", "",
 		"keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
 			"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
 	fs.StringVar(&opt.socket, "journal-socket", "",
@@ -169,6 +173,12 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.tls.Key, "tlskey", "", "the `file` with the key of -tlscert")
 	fs.StringVar(&opt.tls.CA, "tlsca", "",
 		"the `file` with the certificate of the authority that signed those of all nodes")
+	fs.StringVar(&opt.caKey, "tlscakey", "",
+		"the `file` with the key of -tlsca. The node then issues and renews its own certificate, in place of -tlscert and -tlskey")
+	fs.Var(timeFlag{withDefault(&opt.certLifetime, 30*24*time.Hour), false}, "tlslifetime",
+		"with -tlscakey: the `time` for which a certificate is valid. The node renews it after half of that")
+	fs.StringVar(&opt.secretsFile, "secrets", "",
+		"read the secrets that the environment lacks from this `file`, with lines as in DOOZER_RWSECRET=<secret>")
 	fs.BoolVar(&cfg.ClientKeys, "tlsclients", false,
 		"require a certificate of this authority from clients and browsers, too")
 	fs.BoolVar(&cfg.OpenReads, "open-reads", false,
@@ -180,7 +190,7 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 // addEtcdFlags adds the flags for the port of etcd's clients.
 func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.etcd.addr, "etcd", "",
-		"serve etcd's clients at this `address`, as in :2379. Without a host, it has that of -l. "+
+		"serve etcd's clients at this `address`, as in :2379. Without a host, it has that of -listen. "+
 			"doozerd runs doozer-etcd for that, which has to be installed. "+
 			"The node's TLS and -tlsclients hold there, too, and with secrets programs have to log in (default: no such port)")
 	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
@@ -199,7 +209,7 @@ func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 		"only check that systemd would read each line of this `file` of secrets, and exit. The services do that before they start")
 	fs.BoolVar(&opt.pprof, "pprof", false, "serve profiles under /debug/pprof of the web page, to this machine alone")
 	fs.BoolVar(&opt.alive, "alive", false,
-		"ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -l")
+		"ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -listen")
 	fs.BoolVar(&opt.version, "v", false, "print the version and exit")
 	fs.BoolVar(&opt.version, "version", false, "the same as -v")
 }
@@ -226,7 +236,7 @@ func (opt *options) validate() error {
 	case opt.restoreAbove < 0 || opt.restoreAbove > store.MaxRev/2: // the cluster needs revisions of its own
 		return fmt.Errorf("-restore-above: %d is not within 0 and %d", opt.restoreAbove, int64(store.MaxRev/2))
 	case opt.restore != "" && len(cfg.Attach) > 0:
-		return errors.New("-restore begins a new cluster, and -a attaches to one that is there: give one of them")
+		return errors.New("-restore begins a new cluster, and -peers attaches to one that is there: give one of them")
 	case opt.restoreJournal != "" && (opt.restore != "" || opt.check):
 		return errors.New("-restore-journal does not go together with -restore or -check")
 	case opt.salvage && opt.restoreJournal == "":
@@ -237,12 +247,8 @@ func (opt *options) validate() error {
 		return errors.New("-members: at least 1")
 	case len(cfg.Attach) > 0 && cfg.Members == 0 &&
 		!slices.ContainsFunc(cfg.Attach, func(addr string) bool { return addr != cfg.Addr }):
-		return fmt.Errorf("-a: %.100s is the address of this very node (-l): name another one of the cluster, or leave it out to begin a new one",
+		return fmt.Errorf("-peers: %.100s is the address of this very node (-listen): name another one of the cluster, or leave it out to begin a new one",
 			cfg.Addr)
-	case opt.tls == secure.Files{} && cfg.ClientKeys:
-		return errors.New("-tlsclients: it takes -tlscert, -tlskey and -tlsca")
-	case opt.tls != secure.Files{} && (opt.tls.Cert == "" || opt.tls.Key == "" || opt.tls.CA == ""):
-		return errors.New("-tlscert, -tlskey and -tlsca go together: give all three")
 	}
 
 	if !opt.given["b"] {
@@ -255,22 +261,22 @@ func (opt *options) validate() error {
 	}
 
 	if err := settings.CheckNewFolder(cfg.Recover); err != nil {
-		return fmt.Errorf("-recover: %w", err)
+		return fmt.Errorf("-data-dir: %w", err)
 	}
 	switch {
 	case cfg.Recover == "":
 	case len(cfg.Attach) > 0 && cfg.Members == 0:
-		return errors.New("-recover: with -a it needs -members, too: without that the node can only join a cluster that lives")
+		return errors.New("-data-dir: with -peers it needs -members, too: without that the node can only join a cluster that lives")
 	case opt.names != "" && len(cfg.Attach) == 0:
-		return errors.New("-recover: give the addresses of all nodes with -a: the name service of -b may be lost at the same time")
+		return errors.New("-data-dir: give the addresses of all nodes with -peers: the name service of -b may be lost at the same time")
 	}
 
 	dns := opt.dns.Config
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
-	return cmp.Or(opt.validateDecision(), opt.placePage(), opt.placeEtcd(), dns.Check(), cfg.Check())
+	return cmp.Or(opt.validateTLS(), opt.validateDecision(), opt.placePage(), opt.placeEtcd(), dns.Check(), cfg.Check())
 }
 
-// placePage sets the page's address from -w, or else from the host of -l.
+// placePage sets the page's address from -http, or else from the host of -listen.
 func (opt *options) placePage() error {
 	opt.webGiven = opt.web != ""
 	switch opt.web {
@@ -285,7 +291,7 @@ func (opt *options) placePage() error {
 	}
 
 	if _, err := hostport.HostOf(opt.web); err != nil {
-		return fmt.Errorf("-w: %w; write false for no page", err)
+		return fmt.Errorf("-http: %w; write false for no page", err)
 	}
 	return nil
 }
@@ -350,7 +356,7 @@ func (l *list) String() string { return fmt.Sprint(*l) }
 
 // Set adds them.
 func (l *list) Set(text string) error {
-	values := splitList(text)
+	values := textfile.List(text)
 	if len(values) == 0 {
 		return errors.New("it names no node: write host:port, as in 10.0.0.1:8046")
 	}
@@ -367,7 +373,7 @@ func (l *hostList) String() string { return fmt.Sprint(*l) }
 
 // Set adds names.
 func (l *hostList) Set(text string) error {
-	names := splitList(text)
+	names := textfile.List(text)
 	if len(names) == 0 {
 		return errors.New("it has no name: write one as in doozer.example.com")
 	}
@@ -378,21 +384,4 @@ func (l *hostList) Set(text string) error {
 	}
 	*l = append(*l, names...)
 	return nil
-}
-
-// splitList returns the values between commas or blanks.
-func splitList(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-}
-
-// openKeys reads the files of the TLS flags. It returns nil if there are none.
-func (opt *options) openKeys() (*secure.Keys, error) {
-	if opt.tls == (secure.Files{}) {
-		return nil, nil
-	}
-	keys, err := secure.Open(opt.tls)
-	if err != nil {
-		return nil, fmt.Errorf("TLS: %w", err)
-	}
-	return keys, nil
 }

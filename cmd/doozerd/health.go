@@ -39,7 +39,7 @@ type statusAsker interface {
 }
 
 // healthSockets returns the prefix of the names of these sockets, which the nodes of a container
-// have in common. Behind it come the process id and the address of -l. Such a name is in no file
+// have in common. Behind it come the process id and the address of -listen. Such a name is in no file
 // system: the container's may be read-only.
 func healthSockets() (string, error) {
 	space, err := os.Readlink("/proc/self/ns/pid")
@@ -122,7 +122,7 @@ func (h *healthChecks) checkNode() string {
 }
 
 // askAlive asks the node that runs on this machine, or in this container. Of several it asks those
-// whose -l is addr, or all if there is none. It returns nil if there is a node, and all that it
+// whose -listen is addr, or all if there is none. It returns nil if there is a node, and all that it
 // asked are alive. within is the nodes' time limit for an answer.
 func askAlive(ctx context.Context, addr string, within time.Duration) error {
 	names, err := listHealthSockets()
@@ -172,7 +172,7 @@ func listHealthSockets() (names []string, err error) {
 	return slices.Compact(names), nil // a connection has its listener's name
 }
 
-// healthSocketsOf returns those of names that belong to nodes whose -l is addr.
+// healthSocketsOf returns those of names that belong to nodes whose -listen is addr.
 func healthSocketsOf(names []string, addr string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !strings.HasSuffix(name, healthSocket(0, addr)[1:])

@@ -20,8 +20,8 @@ func flagTopics() []topic {
 		{
 			"the cluster",
 			[]string{
-				"a", "members", "l", "advertise", "w", "hosts", "c", "b", "recover", "journal-socket", "fast-writes",
-				"prefer", "open-reads", "open-writes",
+				"peers", "members", "listen", "advertise", "http", "hosts", "cluster-name", "b", "data-dir",
+				"journal-socket", "fast-writes", "prefer", "secrets", "open-reads", "open-writes",
 			},
 		},
 		{"emergencies", []string{
@@ -31,7 +31,7 @@ func flagTopics() []topic {
 		{"etcd's clients", []string{"etcd", "etcdcerts", "etcdflags"}},
 		{"limits", []string{"max-bytes", "max-clients", "max-clients-host", "max-watches", "hist", "histbytes"}},
 		{"failures", []string{"timeout", "fill", "pulse", "drain"}},
-		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlsclients"}},
+		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlscakey", "tlslifetime", "tlsclients"}},
 		{
 			"settings, log and more",
 			[]string{"config", "check", "check-secrets", "loglevel", "logformat", "pprof", "alive", "v", "version"},
@@ -51,6 +51,7 @@ func program() *cli.Program {
 		})
 	}
 
+	p.Topics = append(p.Topics, setupTopics()...)
 	p.Topics = append(p.Topics,
 		cli.Topic{Name: "settings", Title: "Settings", Text: aboutSettings},
 		cli.Topic{
@@ -88,24 +89,17 @@ func program() *cli.Program {
 	return p
 }
 
-const about = `For a cluster of three that survives a power cut, start the same lines on each
-machine, at the same time:
+const about = `For a cluster of three with journals, TLS and secrets, describe it once, and join
+each machine. "doozerd init -h" and "doozerd join -h" say more:
 
-    set -a; . ./secrets
-    doozerd -recover /var/lib/doozer -l :8046 \
-        -a 10.0.0.1:8046,10.0.0.2:8046,10.0.0.3:8046 -members 3
+    doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3
+    ssh 10.0.0.1 sudo doozerd join - <prod.cluster
 
-Before that, create the file with the secrets, and copy it to all three:
-
-    umask 077
-    echo DOOZER_RWSECRET=$(openssl rand -hex 24) >secrets
-    echo DOOZER_ROSECRET=$(openssl rand -hex 24) >>secrets
-
-Nodes keep all data in memory. With -recover, doozerd starts doozer-backup, which
-has to be in the same folder or in PATH. That writes a journal of the data to the
-folder, and ends when everything is on disk. Without -recover the data is lost
-with the last node, and without secrets everyone who reaches a port can read and
-write everything.
+Nodes keep all data in memory. With -data-dir, doozerd starts doozer-backup,
+which has to be in the same folder or in PATH. That writes a journal of the data
+to the folder, and ends when everything is on disk. Without -data-dir the data
+is lost with the last node, and without secrets everyone who reaches a port can
+read and write everything.
 
 Without flags, a node is a cluster of its own, in memory alone.
 
@@ -117,13 +111,15 @@ ends it at once.
 const aboutSettings = `Each flag can also be set in the environment, or in the file of -config:
 
     # /etc/doozer/doozerd.conf
-    l = :8046
-    a = 10.0.0.1:8046, 10.0.0.2:8046, 10.0.0.3:8046
+    listen = :8046
+    peers = 10.0.0.1:8046, 10.0.0.2:8046, 10.0.0.3:8046
     members = 3
     loglevel = warn
 
 - The command line comes first, then the environment, then the file.
 - An unknown name is an error.
+- These earlier names work everywhere, too: recover for data-dir, l for listen,
+  w for http, a for peers, and c for cluster-name.
 - Times are in seconds, or have a unit, as in 1m30s or 70ms.
 - On SIGHUP a running node reads the file again. It applies what it can, and
   logs which settings need a restart. Without -config, SIGHUP ends the node.

@@ -19,7 +19,7 @@ import (
 	"github.com/ha/doozer/internal/sys/proc"
 )
 
-// The journal of -recover is written by doozer-backup. The daemon starts that as a child, and stops
+// The journal of -data-dir is written by doozer-backup. The daemon starts that as a child, and stops
 // it last. With -journal-socket it starts none: the journal is a service of its own, and connects
 // to that socket. The package comment of internal/journaling describes the whole path.
 
@@ -80,7 +80,7 @@ func (w journalWriter) stop() {
 }
 
 // findBackup returns the path of doozer-backup.
-func findBackup() (string, error) { return findProgram("-recover", child.ProgramName) }
+func findBackup() (string, error) { return findProgram("-data-dir", child.ProgramName) }
 
 // findProgram returns the path of a program that a flag needs: next to this program, or in PATH.
 func findProgram(flag, name string) (string, error) {

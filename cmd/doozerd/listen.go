@@ -75,17 +75,17 @@ func listenPage(opt *options) (net.Listener, error) {
 	}
 	if err != nil {
 		return nil, cmp.Or(cannotListen(opt.peer.Addr),
-			fmt.Errorf("the web page, at the host of -l (-w sets another address): %w", err))
+			fmt.Errorf("the web page, at the host of -listen (-http sets another address): %w", err))
 	}
 	return l, nil
 }
 
-// cannotListen returns the error of listening at the address of -l, or nil. This error also
+// cannotListen returns the error of listening at the address of -listen, or nil. This error also
 // explains why the page has no address.
 func cannotListen(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return fmt.Errorf("-l: %w", err)
+		return fmt.Errorf("-listen: %w", err)
 	}
 	l.Close()
 	return nil
@@ -98,8 +98,8 @@ type reachability struct {
 }
 
 // checkLoopback warns if a node listens only on loopback, though its settings are for a node that
-// others reach: -l has the name of the machine, which /etc/hosts often maps to a loopback address,
-// or -a names other machines. It returns an error if the node could never start, because it founds
+// others reach: -listen has the name of the machine, which /etc/hosts often maps to a loopback address,
+// or -peers names other machines. It returns an error if the node could never start, because it founds
 // a cluster with others that cannot reach it.
 func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 	at, err := r.resolve("tcp", cfg.Addr)
@@ -114,8 +114,8 @@ func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 		return nil
 	}
 
-	why := "-l " + cfg.Addr + " listens at " + at.IP.String() + " alone, where other machines cannot reach the node: " +
-		"give -l its IP address, or -l :" + port + " and -advertise"
+	why := "-listen " + cfg.Addr + " listens at " + at.IP.String() + " alone, where other machines cannot reach the node: " +
+		"give -listen its IP address, or -listen :" + port + " and -advertise"
 	if remote && cfg.Members > 0 && slices.Contains(cfg.Attach, cfg.Addr) {
 		return errors.New(why)
 	}
@@ -124,7 +124,7 @@ func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 }
 
 // checkCertificate returns an error if the certificate of a node that listens at all addresses of
-// the machine, as with "-l :8046", is for another machine. The addresses of -a that lead to this
+// the machine, as with "-listen :8046", is for another machine. The addresses of -peers that lead to this
 // node show where others dial it. Package peer checks all other nodes.
 func (r reachability) checkCertificate(cfg *peer.Config) error {
 	host, port, err := net.SplitHostPort(cfg.Addr)

@@ -1,4 +1,4 @@
-// Doozerd runs a node of a Doozer cluster. Without -a it begins a new cluster. With -a it attaches
+// Doozerd runs a node of a Doozer cluster. Without -peers it begins a new cluster. With -peers it attaches
 // to one, and becomes a member as soon as a file in /ctl/cal is empty. "doozerd -h" explains its
 // flags, the environment and its end.
 package main
@@ -36,6 +36,10 @@ func main() {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	if len(args) > 0 && (args[0] == "init" || args[0] == "join") {
+		return runSetup(ctx, args, stdout, stderr)
+	}
+
 	opt, err := parseSettings(args, stdout)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -53,7 +57,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case opt.alive:
 		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr, healthTimeout))
 	case opt.unitFile != "":
-		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile))
+		warn := func(text string) { fmt.Fprintln(stderr, "doozerd: warning:", text) }
+		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile, warn))
 	case opt.restoreJournal != "":
 		if err := restoreJournal(ctx, opt, stdout, stderr); err != nil {
 			return reportFailure(stderr, fmt.Errorf("-restore-journal: %w", opt.adviseSalvage(err)), 1)
@@ -94,8 +99,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 }
 
-// readSecrets reads the secrets of the cluster from the environment.
+// readSecrets reads the secrets of the cluster from the environment, and the file of -secrets.
 func (opt *options) readSecrets() (err error) {
+	if opt.secretsFile != "" {
+		// In the package only root can read the file, and systemd passes its variables on.
+		err := secrets.LoadFile(opt.secretsFile)
+		isForRoot := errors.Is(err, os.ErrPermission) && opt.secretsFile == secrets.UnitFile &&
+			(opt.check || secrets.IsSet(access.RWVariable))
+		if err != nil && !isForRoot {
+			return fmt.Errorf("-secrets: %w", err)
+		}
+	}
 	if err := secrets.ForNode(); err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/cmd/internal/settings"
 )
 
 // The manual page in the repository is that of these texts ("make man"), and is
@@ -33,7 +35,11 @@ func TestMarkdownPage(t *testing.T) {
 func TestEachFlagHasItsTopic(t *testing.T) {
 	var there, explained []string
 	fs := new(options).flagSet()
-	fs.VisitAll(func(f *flag.Flag) { there = append(there, f.Name) })
+	fs.VisitAll(func(f *flag.Flag) {
+		if settings.MainName(f) == f.Name {
+			there = append(there, f.Name)
+		}
+	})
 	for _, t := range flagTopics() {
 		explained = append(explained, t.flags...)
 	}

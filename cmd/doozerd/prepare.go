@@ -80,7 +80,7 @@ func (p *prepared) close() {
 	}
 }
 
-// openJournal returns an error if a node could never read the journal in the folder of -recover.
+// openJournal returns an error if a node could never read the journal in the folder of -data-dir.
 // doozer-backup may not have created that yet: a node waits for it.
 func openJournal(cfg *peer.Config) error {
 	if cfg.Recover == "" {
@@ -90,16 +90,16 @@ func openJournal(cfg *peer.Config) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("-recover: %w", err)
+		return fmt.Errorf("-data-dir: %w", err)
 	case !info.IsDir():
-		return fmt.Errorf("-recover: %s is no folder", cfg.Recover)
+		return fmt.Errorf("-data-dir: %s is no folder", cfg.Recover)
 	}
 
 	if _, err := os.ReadDir(cfg.Recover); err != nil {
-		return fmt.Errorf("-recover: %w (doozerd has to run as a user that can read what doozer-backup writes)", err)
+		return fmt.Errorf("-data-dir: %w (doozerd has to run as a user that can read what doozer-backup writes)", err)
 	}
 	if _, err := journal.ReadID(cfg.Recover); err != nil && !errors.Is(err, journal.ErrNoID) {
-		return fmt.Errorf("-recover: %w", err)
+		return fmt.Errorf("-data-dir: %w", err)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 		p.cfg.Restore.Files = opt.restored.count(s)
 		p.cfg.Restore.Unstarted = !opt.restoreAlone
 	}
-	if !opt.given["c"] {
+	if !opt.given["cluster-name"] {
 		p.cfg.Cluster = s.Head.Cluster
 	}
 	if err := p.cfg.Check(); err != nil {

@@ -26,7 +26,7 @@ import (
 )
 
 // -restore-journal begins a restored cluster that no client or node can reach, and ends it when its
-// journal has the tree. The next ordinary start recovers that cluster, with the nodes in -a as its
+// journal has the tree. The next ordinary start recovers that cluster, with the nodes in -peers as its
 // members. No setting changes, and a crash at any moment is one that recoveries already handle.
 
 // These errors end the node that restores a journal.
@@ -45,7 +45,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	dir := opt.peer.Recover
 	switch {
 	case dir == "":
-		return errors.New("the node has no journal: give its settings with -config, or its folder with -recover")
+		return errors.New("the node has no journal: give its settings with -config, or its folder with -data-dir")
 	case doozerdListens(ctx, opt.peer.Addr, opt.tls):
 		return fmt.Errorf("a node runs at %s: stop it first", opt.peer.Addr)
 	case journal.InUse(dir):
@@ -83,7 +83,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
 		"and the others with empty journals.\n", dir)
 	if len(opt.peer.Attach) > 0 && !opt.restoreAlone {
-		fmt.Fprintln(stderr, "The cluster begins when a majority of the nodes in -a runs. They may be restored from the same files, too.")
+		fmt.Fprintln(stderr, "The cluster begins when a majority of the nodes in -peers runs. They may be restored from the same files, too.")
 		fmt.Fprintln(stderr, "If the cluster still serves, keep the other journals: empty this folder again, and the node copies the tree.")
 	}
 	return err
@@ -109,7 +109,7 @@ func (h withoutUsersWarning) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	alone := &options{
 		peer: opt.peer, restore: opt.restoreJournal, snapshot: snapshot, restored: new(restoredTree),
-		given: map[string]bool{"c": true}, level: max(opt.level, slog.LevelWarn), logFormat: opt.logFormat,
+		given: map[string]bool{"cluster-name": true}, level: max(opt.level, slog.LevelWarn), logFormat: opt.logFormat,
 		restoreAbove: opt.restoreAbove,
 	}
 	alone.restoreAlone = opt.restoreAlone

@@ -46,8 +46,8 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q (doozerd -h lists all flags)", redact.Address(fs.Arg(0)))
 	}
 	if asked.version || asked.alive || strings.TrimSpace(asked.unitFile) != "" { // wrong settings do not matter
-		if !settings.Given(fs)["l"] {
-			asked.peer.Addr = cmp.Or(os.Getenv(variables+"L"), asked.peer.Addr)
+		if !settings.Given(fs)["listen"] {
+			asked.peer.Addr = cmp.Or(os.Getenv(variables+"LISTEN"), os.Getenv(variables+"L"), asked.peer.Addr)
 		}
 		return asked, nil
 	}
@@ -80,7 +80,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	for _, s := range all {
 		switch s.Flag {
-		case "c", "dns", "dns-dir", "dns-user", "dns-zone", "recover", "tlsca", "tlscert", "tlskey":
+		case "cluster-name", "dns", "dns-dir", "dns-user", "dns-zone", "data-dir", "tlsca", "tlscert", "tlskey":
 			if s.Value == "" {
 				empty = append(empty, s)
 				continue
@@ -98,7 +98,7 @@ func buildOptions(args []string) (*options, error) {
 	if err := fs.Parse(args); err != nil {
 		return nil, settings.ExplainFlag(err)
 	}
-	if err := settings.CheckValues(fs, "b", "w", "advertise"); err != nil {
+	if err := settings.CheckValues(fs, "b", "http", "advertise"); err != nil {
 		return nil, err
 	}
 	opt.given, opt.values = settings.Given(fs), make(map[string]string)

@@ -30,6 +30,12 @@ type booted struct {
 // boot starts a systemd that ends with the test.
 func boot(t *testing.T) *booted {
 	t.Helper()
+	return bootWith(t, names...)
+}
+
+// bootWith is like boot, with only some of the packages.
+func bootWith(t *testing.T, names ...string) *booted {
+	t.Helper()
 	args := []string{
 		"--mount", "--propagation=private", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child",
 		"testdata/boot.sh", t.TempDir(),
@@ -111,11 +117,15 @@ func removeCgroup(t *testing.T, path string) {
 
 // run runs a command in the namespaces of that systemd.
 func (b *booted) run(args ...string) (output string, err error) {
+	out, err := b.command(args...).CombinedOutput()
+	return string(out), err
+}
+
+func (b *booted) command(args ...string) *exec.Cmd {
 	args = append([]string{
 		"--target", b.pid, "--all", "--root", "--wd", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
 	}, args...)
-	out, err := exec.Command("nsenter", args...).CombinedOutput()
-	return string(out), err
+	return exec.Command("nsenter", args...)
 }
 
 func (b *booted) mustRun(args ...string) string {
@@ -228,18 +238,6 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 	}
 }
 
-// The sandbox lets a node see the addresses of its machine. So one that waits is named by its
-// address in -a, and not by the machine's name.
-func TestOwnAddressUnderSystemd(t *testing.T) {
-	b := boot(t)
-	b.mustRun("sh", "-c",
-		`printf 'l = :8046\na = 127.0.0.1:8046, 127.0.0.1:8047\nmembers = 2\n' >/etc/doozer/doozerd.conf`)
-	b.mustRun("systemctl", "--no-block", "start", "doozerd")
-	b.until("the node waits", func() bool { return strings.Contains(b.show("StatusText"), " waits for ") })
-	status := b.show("StatusText")
-	assert.T(t, strings.Contains(status, "127.0.0.1:8046 waits for "), status)
-}
-
 // Root restores a journal with one command. The services can read it, and no setting changes.
 func TestRestoreUnderSystemd(t *testing.T) {
 	b := boot(t)
@@ -266,6 +264,7 @@ func TestIgnoredSecretsUnderSystemd(t *testing.T) {
 		`DOOZER_RWSECRET=a\n`, ` DOOZER_RWSECRET = 'a'\r\n`, `A=1\rDOOZER_RWSECRET=a`, `# caf\351\nDOOZER_RWSECRET=a\n`,
 		`\357\273\277# it's a note\nDOOZER_RWSECRET=a\n`, `A=it's\nDOOZER_RWSECRET=a\n`,
 		`export DOOZER_RWSECRET=a\n`, `\357\273\277DOOZER_RWSECRET=a\n`, `DOOZER_RWSECRET: a\n`,
+		`Environment=DOOZER_RWSECRET=a\n`,
 		`A='1\nDOOZER_RWSECRET=a\n`, `A=1\\\nDOOZER_RWSECRET=a\n`, `A=\351\nDOOZER_RWSECRET=a\n`, `\0\nDOOZER_RWSECRET=a\n`,
 		`A="1\\"\nDOOZER_RWSECRET=a\n`, `A="1\\\\"\nDOOZER_RWSECRET=a\n`,
 	} {

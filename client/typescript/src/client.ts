@@ -1,10 +1,12 @@
 import { Backoff } from "./backoff.js";
+import { readClientFile } from "./client_file.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { readLeader, Registration, Session, type Leader, type SessionOptions } from "./session.js";
 import { sleep, within } from "./time.js";
+import { trusting } from "./transport.js";
 import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
@@ -58,6 +60,8 @@ export interface Step {
 export interface Options {
   /** A secret of the cluster, or of a user as in `deploy:secret`. The content of a secret file will do. */
   secret?: Value;
+  /** The only CAs to trust, as PEM. It needs Node.js and https. By default, those of the process count. */
+  ca?: string;
   /** How many milliseconds a request may take, with all its attempts. 10,000 by default. */
   timeout?: number;
 }
@@ -90,10 +94,19 @@ export class Client {
 
   constructor(urls: string | string[], options: Options = {}) {
     checkOptions(options, "secret");
-    const { secret, timeout = 10_000 } = options;
+    const { secret, ca, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
-    this.nodes = new Nodes(urls, secret);
+    this.nodes = new Nodes(urls, secret, ca ? trusting(ca) : undefined);
     this.timeout = timeout;
+  }
+
+  /**
+   * Returns a client with the addresses, the CA and the secret in a client file. The default is the file in DOOZER_CLIENT_FILE,
+   * or else ~/.doozer-client or /etc/doozer/client.
+   */
+  static async fromFile(path?: string, options: Pick<Options, "timeout"> = {}): Promise<Client> {
+    const { urls, secret, ca } = await readClientFile(path);
+    return new Client(urls, { ...options, secret, ca });
   }
 
   /** Sends a request. By default it can be repeated. The answer is complete, unless `more.stream` is set. */

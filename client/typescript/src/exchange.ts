@@ -1,5 +1,6 @@
 import { errorOf } from "./errors.js";
 import { after } from "./time.js";
+import type { Transport } from "./transport.js";
 
 /** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
 export class NoAnswer extends Error {}
@@ -20,9 +21,9 @@ export class Exchange {
   }
 
   /** Sends the request, and returns the answer when its headers are there. */
-  fetch(url: string, init: RequestInit): Promise<Response> {
+  fetch(url: string, init: RequestInit, transport: Transport = fetch): Promise<Response> {
     this.wait();
-    return fetch(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal });
+    return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal });
   }
 
   private wait(): void {

@@ -5,6 +5,7 @@ import { Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Pool, type Lane } from "./pool.js";
 import { isReady } from "./probe.js";
 import { sleep } from "./time.js";
+import type { Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
@@ -44,7 +45,7 @@ export class Nodes {
   private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
 
-  constructor(urls: string | string[], secret: Value | undefined) {
+  constructor(urls: string | string[], secret: Value | undefined, private readonly transport?: Transport) {
     const list = typeof urls === "string" ? urls.split(",") : (urls ?? []);
     if (list.some((url) => url.includes("@"))) {
       throw new TypeError("an address of a node has no user or secret in it: give the secret as the option secret");
@@ -57,7 +58,7 @@ export class Nodes {
       this.user = userIn(secretIn(secret));
     }
     this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // of a probe: TCP, TLS, and the request
-    this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), this.trips * near);
+    this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, transport), this.trips * near);
   }
 
   /** The addresses of the nodes, sorted. */
@@ -137,7 +138,7 @@ export class Nodes {
       try {
         const headers = { ...this.headers, ...r.headers };
         const sent = performance.now();
-        const answer = await exchange.fetch(url + target, { method: r.method ?? "GET", headers, body: (r.body ?? null) as BodyInit | null });
+        const answer = await exchange.fetch(url + target, { method: r.method ?? "GET", headers, body: (r.body ?? null) as BodyInit | null }, this.transport);
         pool.noteAttempt(true);
         if (answer.ok) {
           const result = await read(answer, exchange, index);

@@ -1,6 +1,7 @@
 // Asks a node whether it is ready, for a survey.
 import { importBuiltin } from "./disk.js";
 import { Exchange } from "./exchange.js";
+import type { Transport } from "./transport.js";
 
 /** What is used of the module node:net. */
 interface Net {
@@ -8,12 +9,12 @@ interface Net {
 }
 
 /** Returns whether reads and writes work at a node. The answer needs no other node, so its time shows the distance. */
-export async function isReady(url: string, signal: AbortSignal): Promise<boolean> {
+export async function isReady(url: string, signal: AbortSignal, transport?: Transport): Promise<boolean> {
   const exchange = new Exchange(signal, Infinity, Infinity);
   const headers = new Headers(); // Node.js loads the code of fetch for it, so that does not count as distance
   try {
     await awaitMachine(new URL(url), signal);
-    const answer = await exchange.fetch(`${url}/readyz`, { headers });
+    const answer = await exchange.fetch(`${url}/readyz`, { headers }, transport);
     await answer.arrayBuffer(); // so the first request can use the connection
     return answer.status === 200;
   } catch {

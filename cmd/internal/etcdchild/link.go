@@ -41,10 +41,11 @@ type Settings struct {
 	Secret      string // for writes
 	OldSecret   string // the one before it
 
-	TLS         secure.Files // those of the node
-	ClientCerts bool         // clients need a certificate
-	Logins      bool         // clients have to log in
-	CertsLogIn  bool         // with Logins and ClientCerts: the certificate is enough for all keys
+	TLS         secure.Files   // those of the node
+	Issuer      *secure.Issuer `json:",omitempty"` // nil unless the node issues its own certificate
+	ClientCerts bool           // clients need a certificate
+	Logins      bool           // clients have to log in
+	CertsLogIn  bool           // with Logins and ClientCerts: the certificate is enough for all keys
 
 	LogLevel  slog.Level
 	LogFormat string

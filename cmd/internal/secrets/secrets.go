@@ -42,6 +42,9 @@ func prepare(node bool) error {
 		if err != nil {
 			return err
 		}
+		if node && unexpanded.MatchString(s.Text) { // "docker run --env-file" expands nothing either
+			warn(name + isUnexpanded)
+		}
 		values[name] = cmp.Or(s.Text, values[name])
 		if isCluster := name == access.RWVariable || name == access.ROVariable; isCluster && s.Text != s.Literal {
 			values[name+"_OLD"] = cmp.Or(values[name+"_OLD"], s.Literal)

@@ -23,8 +23,9 @@ const firstSecretHint = `If the cluster has run without a secret so far, also ad
 
 // CheckUnitFile returns an error if systemd would ignore a line of an EnvironmentFile. systemd
 // starts a service in spite of such a line, and a node without its secrets is open to all. A
-// missing file is no error. The errors do not contain the text of the file.
-func CheckUnitFile(path string) error {
+// missing file is no error. It warns of lines that set another secret than they seem to. No
+// message contains the text of the file.
+func CheckUnitFile(path string, warn func(text string)) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -34,6 +35,9 @@ func CheckUnitFile(path string) error {
 	}
 	if line, fault := findIgnoredLine(string(text)); fault != "" {
 		return fmt.Errorf("%s:%d: %s. %s", path, line, fault, firstSecretHint)
+	}
+	for _, doubt := range findDoubts(string(text)) {
+		warn(path + ":" + doubt)
 	}
 	return nil
 }
@@ -53,6 +57,9 @@ var (
 
 	// laterVariable finds a variable that has become a part of another one's value.
 	laterVariable = regexp.MustCompile(`\s(DOOZER_[A-Z_]+)[ \t]*=`)
+
+	// innerSecret finds the assignment of a secret in a value, as in the Environment= of a unit.
+	innerSecret = regexp.MustCompile(`\b(DOOZER_(?:R[WO]SECRET|USER)[A-Z_]*)[ \t]*=`)
 )
 
 // findIgnoredLine returns the first line that systemd would not read as its author meant it, and
@@ -114,6 +121,7 @@ func faultOfEntry(entry string) string {
 
 	name, value, assigns := strings.Cut(entry, "=")
 	name = strings.Trim(name, " \t")
+	inner := innerSecret.FindStringSubmatch(value)
 	switch later := laterVariable.FindStringSubmatch(value); {
 	case !assigns:
 		return `systemd ignores a line without "=": ` + lineForm
@@ -130,6 +138,8 @@ func faultOfEntry(entry string) string {
 	case later != nil:
 		return "systemd takes " + later[1] + " for a part of the value of " + name +
 			": give each variable a line of its own, and close all quotes"
+	case inner != nil && inner[1] != name:
+		return "this line sets a variable called " + name + ", and not " + inner[1] + ": " + lineForm
 	}
 	return ""
 }

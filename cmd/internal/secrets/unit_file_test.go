@@ -35,6 +35,9 @@ func TestLinesThatSystemdIgnores(t *testing.T) {
 		{"\ufeffDOOZER_RWSECRET=hush\n", 1, "byte order mark"},
 		{"A=1\n\ufeffDOOZER_ROSECRET=hush\n", 2, "byte order mark"},
 		{"\xff\xfeD\x00O\x00", 1, "UTF-16"},
+		{"Environment=DOOZER_RWSECRET=hush\n", 1, "called Environment, and not DOOZER_RWSECRET"},
+		{"Environment=\"DOOZER_ROSECRET_FILE=/hush\"\n", 1, "not DOOZER_ROSECRET_FILE"},
+		{"DOOZER_RWSECRET=hush;DOOZER_ROSECRET=hush\n", 1, "not DOOZER_ROSECRET"},
 		{"hush\n", 1, `without "="`},
 		{"DOOZER_RWSECRET: hush\n", 1, `without "="`},
 		{"DOOZER_RWSECRET: hush==\n", 1, "not the name of a variable"},
@@ -56,7 +59,25 @@ func TestLinesThatSystemdIgnores(t *testing.T) {
 // systemd also starts a service whose file is a link to nothing.
 func TestUnitFileThatCannotBeRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secrets")
-	assert.Equal(t, nil, CheckUnitFile(path))
+	assert.Equal(t, nil, CheckUnitFile(path, nil))
 	assert.Equal(t, nil, os.Symlink("elsewhere", path))
-	assert.NotEqual(t, nil, CheckUnitFile(path))
+	assert.NotEqual(t, nil, CheckUnitFile(path, nil))
+}
+
+func TestLinesThatSetAnotherSecret(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "secrets")
+	for value, says := range map[string]string{
+		"hush+/==": "", "'hush $a #'": "", `"hush b"`: "",
+		"$(hush -hex 24)": "Nothing expands", `"${hush}"`: "Nothing expands", "`hush`": "Nothing expands",
+		"$hush": "Nothing expands", "<hush>": "Nothing expands", "{{ hush }}": "Nothing expands",
+		"hush # note": "single quotes", "hush;": "single quotes", `hush\a`: "single quotes",
+		"": "is empty", "hush\nDOOZER_RWSECRET=b": "secrets:2: DOOZER_RWSECRET is set twice",
+		"hush\nEnvironmentFile=/more": "only in a unit",
+	} {
+		assert.Equal(t, nil, os.WriteFile(path, []byte("DOOZER_RWSECRET="+value+"\n"), 0o600))
+		said := ""
+		assert.Equal(t, nil, CheckUnitFile(path, func(text string) { said += text }))
+		assert.Equal(t, says == "", said == "", value, said)
+		assert.T(t, strings.Contains(said, says) && !strings.Contains(said, "hush"), value, said)
+	}
 }

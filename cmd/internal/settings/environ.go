@@ -54,7 +54,7 @@ func CleanEnviron(node bool, warn func(text string)) error {
 // doozer sets for commands.
 func knownVariables() (read, set []string) {
 	return []string{"DOOZER_RWSECRET_OLD_FILE", "DOOZER_ROSECRET_OLD_FILE", "DOOZER_RWSECRET_FILE",
-			"DOOZER_ROSECRET_FILE",
+			"DOOZER_ROSECRET_FILE", "DOOZER_CLIENT_FILE",
 			"DOOZER_RWSECRET_OLD", "DOOZER_ROSECRET_OLD", "DOOZER_RWSECRET", "DOOZER_ROSECRET", "DOOZER_BOOT_URI",
 			"DOOZER_TLSCERT", "DOOZER_TLSKEY", "DOOZER_TLSCA", "DOOZER_USER_FILE", "DOOZER_USER", "DOOZER_URI"},
 		[]string{

@@ -1,6 +1,6 @@
 // Package settings reads a program's flags from its environment and from a file, in addition to the
 // command line. The command line takes precedence over the environment, and the environment over
-// the file. The package works with all flags of a flag.FlagSet, and knows none by name.
+// the file. The package works with all flags of a flag.FlagSet.
 package settings
 
 import (
@@ -21,7 +21,7 @@ import (
 
 // Setting is a value that was not given on the command line.
 type Setting struct {
-	Flag  string // its name
+	Flag  string // its main name
 	Value string
 	From  string // where it was given: "DOOZERD_FILL", "doozerd.conf:3"
 }
@@ -40,7 +40,8 @@ var ErrEmpty = errors.New("the value is empty: is a variable not set? Leave the 
 // are named: for these it has a meaning.
 func CheckValues(fs *flag.FlagSet, except ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
-		if err == nil && strings.TrimSpace(f.Value.String()) == "" && !slices.Contains(except, f.Name) {
+		isEmpty := f.Name == MainName(f) && strings.TrimSpace(f.Value.String()) == ""
+		if err == nil && isEmpty && !slices.Contains(except, f.Name) {
 			err = fmt.Errorf("-%s: %w", f.Name, ErrEmpty)
 		}
 	})
@@ -92,7 +93,7 @@ func dropGiven(given map[string]bool, settings []Setting) []Setting {
 // readEnviron returns the settings in the variables, in their order.
 func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 	flags := map[string]string{} // by the names of their variables, without the prefix
-	fs.VisitAll(func(f *flag.Flag) { flags[variableName(f.Name)] = f.Name })
+	fs.VisitAll(func(f *flag.Flag) { flags[variableName(f.Name)] = MainName(f) })
 	for _, pair := range p.Environ {
 		variable, text, _ := strings.Cut(pair, "=")
 		value := textfile.Value(text)
@@ -107,7 +108,7 @@ func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 			return nil, fmt.Errorf("%s: there is no such setting%s", variable, suggestName(p.Prefix, name, flags))
 		}
 	}
-	return found, nil
+	return p.dropShadowed(found), nil
 }
 
 // ReadSome returns the settings of another program that fs has, from its environment and the file
@@ -120,20 +121,21 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 
 	for i, line := range textfile.Lines(text) {
 		if name, value, ok := cutSetting(strings.TrimSpace(line)); ok && fs.Lookup(name) != nil {
-			found = append(found, Setting{name, value, fmt.Sprintf("%s:%d", path, i+1)})
+			found = append(found, Setting{MainName(fs.Lookup(name)), value, fmt.Sprintf("%s:%d", path, i+1)})
 		}
 	}
 
+	var inEnviron []Setting
 	fs.VisitAll(func(f *flag.Flag) {
 		variable := p.Prefix + variableName(f.Name)
 		for _, pair := range p.Environ {
 			text, ok := strings.CutPrefix(pair, variable+"=")
 			if value := textfile.Value(text); ok && value != "" {
-				found = append(found, Setting{f.Name, value, variable}) // the last one counts
+				inEnviron = append(inEnviron, Setting{MainName(f), value, variable})
 			}
 		}
 	})
-	return found, nil
+	return append(found, p.dropShadowed(inEnviron)...), nil // the last one counts
 }
 
 // variableName returns the end of the name of the variable for a flag.
@@ -151,7 +153,7 @@ func cutSetting(line string) (name, value string, ok bool) {
 // quotes.
 func (p Places) parseFile(fs *flag.FlagSet, path, text string) (found []Setting, err error) {
 	flags := map[string]string{}
-	fs.VisitAll(func(f *flag.Flag) { flags[f.Name] = f.Name })
+	fs.VisitAll(func(f *flag.Flag) { flags[f.Name] = MainName(f) })
 	delete(flags, p.FileFlag)
 	for i, line := range textfile.Lines(text) {
 		from := fmt.Sprintf("%s:%d", path, i+1)
@@ -165,7 +167,7 @@ func (p Places) parseFile(fs *flag.FlagSet, path, text string) (found []Setting,
 		case flags[name] == "":
 			return nil, fmt.Errorf("%s: there is no setting %.100q%s", from, name, suggestName("", name, flags))
 		}
-		found = append(found, Setting{name, value, from})
+		found = append(found, Setting{flags[name], value, from})
 	}
 	return found, nil
 }

@@ -151,7 +151,7 @@ func TestTLSByHand(t *testing.T) {
 	bin, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
-	for _, line := range slices.Concat(readPage(t, "production.md").commands(t, "TLS"),
+	for _, line := range slices.Concat(readPage(t, "by-hand.md").commands(t, "TLS"),
 		readPage(t, "security.md").commands(t, "TLS")) {
 		y.lines = append(y.lines, y.moved(line))
 		if strings.HasPrefix(line, "export DOOZER_TLSCA=") {

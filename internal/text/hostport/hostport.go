@@ -29,3 +29,14 @@ func IsWildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
+
+// WithPort adds a port to an address that has none. It does not check the address.
+func WithPort(addr, port string) string {
+	switch {
+	case net.ParseIP(addr) != nil:
+		return net.JoinHostPort(addr, port)
+	case !strings.Contains(addr, ":"), strings.HasSuffix(addr, "]"):
+		return addr + ":" + port
+	}
+	return addr
+}

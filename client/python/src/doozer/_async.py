@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import builtins
+import os
 import ssl
 import weakref
 from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
@@ -11,6 +12,7 @@ from typing import Any, TypeVar
 
 from ._choice import LOOK_JOB
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
+from ._client_file import read_client_file
 from ._errors import DoozerError
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View, _Loop
@@ -82,6 +84,14 @@ class AsyncClient(BaseClient, _Closing):
         super().__init__(urls, secret, tls, timeout, self._tasks)
         self.nodes = self._nodes
         self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
+
+    @classmethod
+    def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> AsyncClient:
+        """Return a client with the addresses, the CA and the secret in a client file.
+
+        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client.
+        """
+        return cls(*read_client_file(path), timeout=timeout)
 
     async def _begin_session(self) -> BaseSession:
         session = AsyncSession(self, persistent=True)  # not among the opened ones: its registration closes it

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from ._blocking_nodes import BlockingNodes
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
+from ._client_file import read_client_file
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View
 from ._registration import BaseRegistration, service_path
@@ -40,6 +41,14 @@ class Client(BaseClient):
     ) -> None:
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
+
+    @classmethod
+    def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
+        """Return a client with the addresses, the CA and the secret in a client file.
+
+        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client.
+        """
+        return cls(*read_client_file(path), timeout=timeout)
 
     async def _begin_session(self) -> BaseSession:
         return self.session(persistent=True)

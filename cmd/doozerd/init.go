@@ -1,0 +1,70 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/secrets"
+)
+
+// initVerb writes the file of a new cluster.
+type initVerb struct {
+	path     string
+	httpPort int
+}
+
+func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
+	fs.StringVar(&v.path, "o", "", "the `file` to write (default: <name>.cluster)")
+	fs.IntVar(&v.httpPort, "http-port", 8080,
+		"the `port` of the web pages. Further nodes on the same host take the next ones")
+	return cli.Topic{Title: "Describe a cluster", Items: cli.FlagItems(fs), Text: `    doozerd init [flags] <name> <address>...
+
+Writes a private cluster file with the settings, fresh secrets and a new CA. It
+never overwrites a file, and changes nothing else. Give the address of each
+member: host, or host:port.
+`}
+}
+
+func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Writer) error {
+	if len(args) < 2 {
+		return cli.UsageError("give a name and the addresses, as in: doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3")
+	}
+	text, err := setup.NewText(args[0], args[1:], v.httpPort)
+	if err != nil {
+		return cli.UsageError(err.Error())
+	}
+	path := cmp.Or(v.path, args[0]+".cluster")
+	c, err := setup.Parse(path, text, new(options).flagSet())
+	if err == nil {
+		_, err = buildOptions(c.Args())
+	}
+	if err != nil {
+		return cli.UsageError(err.Error())
+	}
+	if path == "-" {
+		return cli.UsageError("-o needs a file, since each machine has to get the same secrets")
+	}
+
+	err = secrets.CreateFile(path, text)
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("%s exists, and may have the only copy of a cluster's secrets: use it, or name another file with -o",
+			path)
+	} else if err != nil {
+		return err
+	}
+	if len(c.Peers)%2 == 0 {
+		fmt.Fprintf(stderr, "doozerd: warning: %d members survive no more failures than %d\n", len(c.Peers), len(c.Peers)-1)
+	}
+	_, err = fmt.Fprintf(stdout, "Wrote %s for the cluster %s at %s.\n"+
+		"Keep it private, and keep a copy. Now join each machine:\n\n"+
+		"    ssh <machine> sudo doozerd join - <%[1]s\n", quoteForShell(path), c.Name, strings.Join(c.Peers, ", "))
+	return err
+}

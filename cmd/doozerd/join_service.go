@@ -1,0 +1,152 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+const (
+	joinWait  = 2 * time.Minute        // for a service that needs no further machine
+	joinLook  = 200 * time.Millisecond // between two looks at it
+	joinProbe = 2 * time.Second        // for a connection or an answer
+)
+
+// systemctl runs that program, and returns its output.
+func systemctl(ctx context.Context, args ...string) (string, error) {
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := children.Start(cmd)
+	if err == nil {
+		err = children.Wait(cmd)
+	}
+	text := strings.TrimSpace(out.String())
+	if err != nil {
+		return text, fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, text)
+	}
+	return text, nil
+}
+
+// startService enables and starts a service, and reports whether it runs with the installed files.
+// It restarts none: the same command on all machines at once would stop the cluster.
+func (v *joinVerb) startService(ctx context.Context, unit string, changed []string) (bool, error) {
+	if v.noStart {
+		fmt.Fprintf(v.out, "Start it with: sudo systemctl enable --now --no-block %s\n", unit)
+		return false, nil
+	}
+	pid, err := systemctl(ctx, "show", "--value", "--property=MainPID", unit)
+	if err == nil {
+		_, err = systemctl(ctx, "enable", "--now", "--no-block", unit)
+	}
+	if err != nil {
+		return false, err
+	}
+
+	isReadOnce := func(name string) bool {
+		return name == setup.SettingsFile || name == setup.SecretsFile || name == setup.BackupFile
+	}
+	if pid != "0" && slices.ContainsFunc(changed, isReadOnce) {
+		fmt.Fprintf(v.out, "The changes count after a restart, one machine at a time: sudo systemctl restart %s\n", unit)
+		return false, nil
+	}
+	return true, nil
+}
+
+// awaitNode waits until the node serves, so that the next command can use the cluster. It does not
+// wait for other machines, because a script joins them one after the other.
+func (v *joinVerb) awaitNode(ctx context.Context, addr, listens string) error {
+	return v.awaitService(ctx, "doozerd", func(isActive bool) string {
+		if isActive && v.hasQuorum(ctx) {
+			return `The node serves. "sudo doozer status" shows the cluster.`
+		}
+		if len(unreachable(ctx, []string{listens})) > 0 {
+			return ""
+		}
+		others := slices.DeleteFunc(slices.Clone(v.cluster.Peers), func(peer string) bool { return peer == addr })
+		missing := unreachable(ctx, others)
+		if len(missing) == 0 || len(missing) < len(others) && v.hasQuorum(ctx) {
+			return ""
+		}
+		return "The node runs, and waits for " + strings.Join(missing, ", ") +
+			". Join those machines, or check the firewall."
+	})
+}
+
+// awaitBackup waits until the backup has the tree, unless the cluster does not serve.
+func (v *joinVerb) awaitBackup(ctx context.Context) error {
+	return v.awaitService(ctx, "doozer-backup", func(isActive bool) string {
+		switch {
+		case isActive:
+			return "The backup has the tree on disk, and follows the cluster."
+		case len(unreachable(ctx, v.cluster.Peers)) > len(v.cluster.Peers)/2:
+			return "The backup waits for its cluster. Join the nodes, or check the firewall."
+		}
+		return ""
+	})
+}
+
+// awaitService prints the first result that is not "". It returns an error if the service fails.
+func (v *joinVerb) awaitService(ctx context.Context, unit string, result func(isActive bool) string) error {
+	for end := time.Now().Add(joinWait); wait.Sleep(ctx, joinLook); {
+		state, err := systemctl(ctx, "show", "--property=SubState,Job", unit)
+		if err != nil {
+			return err
+		}
+		has := func(property string) bool { return slices.Contains(strings.Fields(state), property) }
+		if has("SubState=auto-restart") || has("SubState=failed") && has("Job=") {
+			return fmt.Errorf(`the service has failed: "journalctl -u %s" says why`, unit)
+		}
+
+		text := result(has("SubState=running"))
+		if text != "" && ctx.Err() == nil {
+			_, err = fmt.Fprintln(v.out, text)
+			return err
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf(`the service is not ready after %v, and keeps trying: "systemctl status %s" says why`,
+				joinWait, unit)
+		}
+	}
+	return fmt.Errorf("%w; the service keeps running", context.Cause(ctx))
+}
+
+// hasQuorum reports whether the cluster answers a read with the installed client file.
+func (v *joinVerb) hasQuorum(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, joinProbe)
+	defer cancel()
+	c, err := client.DialFile(ctx, v.machine.Path(setup.ClientFile))
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	_, err = c.Rev(ctx)
+	return err == nil
+}
+
+// unreachable returns the addresses that accept no connection.
+func unreachable(ctx context.Context, addrs []string) []string {
+	missing := slices.Clone(addrs)
+	var dialing sync.WaitGroup
+	for i, addr := range addrs {
+		dialing.Go(func() {
+			conn, err := (&net.Dialer{Timeout: joinProbe}).DialContext(ctx, "tcp", addr)
+			if err == nil {
+				conn.Close()
+				missing[i] = ""
+			}
+		})
+	}
+	dialing.Wait()
+	return slices.DeleteFunc(missing, func(addr string) bool { return addr == "" })
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestInit(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expect := func(status int, line, says string) {
+		t.Helper()
+		var out bytes.Buffer
+		assert.Equal(t, status, run(t.Context(), strings.Fields(line), &out, &out), line, &out)
+		assert.T(t, strings.Contains(out.String(), says), line, &out)
+	}
+	for line, says := range map[string]string{
+		"init prod": "give a name", "init 10.0.0.1 10.0.0.2": "no name", "init ../prod db1": "no name",
+		"init prod db1 DB1:8046": "twice", "init prod 10.0.0.256": "no address", "init prod :8046": "no address",
+		"init prod localhost db1": "loopback", "init prod db1:8080": "http-port", "init prod https://db1": "port",
+		"init prod db1 -o=": "empty", "join": "give the file", "join -backup -advertise db1 f": "not for -backup",
+	} {
+		expect(2, line, says)
+	}
+
+	expect(0, "init prod db1,10.0.0.2:9000 fd00::3", "db1:8046, 10.0.0.2:9000, [fd00::3]:8046")
+	first, err := os.ReadFile("prod.cluster")
+	assert.Equal(t, nil, err)
+	info, err := os.Stat("prod.cluster")
+	assert.T(t, err == nil && info.Mode() == 0o600, info)
+	expect(1, "init prod db1", "prod.cluster exists")
+	second, _ := os.ReadFile("prod.cluster")
+	assert.Equal(t, first, second)
+}
+
+// The place decides between an old and a new name. In the environment, the new name wins.
+func TestOldNamesOfSettings(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "conf")
+	text := "a = file:1\nrecover = /file\nw = file:2\ncluster-name = file\nmembers = 3\n"
+	assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600))
+	t.Setenv("DOOZERD_LISTEN", "new:1")
+	t.Setenv("DOOZERD_L", "old:1")
+	t.Setenv("DOOZERD_C", "env")
+	t.Setenv("DOOZERD_DATA_DIR", "/env")
+	t.Setenv("DOOZERD_PEERS", "env:1")
+	for _, name := range []string{"-a", "-peers"} {
+		opt, err := parseSettings([]string{"-config", path, name, "flag:1"}, io.Discard)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, []string{"flag:1", "new:1", "env", "/env", "file:2"},
+			append(opt.peer.Attach, opt.peer.Addr, opt.peer.Cluster, opt.peer.Recover, opt.web))
+	}
+}
+
+// A node never starts open because its file of secrets is missing or damaged.
+func TestUnusableSecretsFile(t *testing.T) {
+	t.Setenv("DOOZER_RWSECRET", "")
+	opt := &options{secretsFile: filepath.Join(t.TempDir(), "secrets")}
+	assert.NotEqual(t, nil, opt.readSecrets())
+	for _, text := range []string{"", "DOOZER_RWSECRET=\n", "Environment=DOOZER_RWSECRET=a\n"} {
+		assert.Equal(t, nil, os.WriteFile(opt.secretsFile, []byte(text), 0o600))
+		assert.NotEqual(t, nil, opt.readSecrets(), text)
+	}
+}

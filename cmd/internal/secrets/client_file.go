@@ -1,0 +1,77 @@
+package secrets
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/proto/secure"
+)
+
+// ClientFile is the client file of a tool. The zero value stands for none.
+type ClientFile struct {
+	File *clientfile.File // set by Choose; nil: none applies
+	path string           // of the flag
+}
+
+// AddFlag adds the flag that names the file.
+func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
+	fs.StringVar(&c.path, "client-file", "",
+		"the `file` with the cluster's addresses, its CA and a secret (default: "+clientfile.Variable+
+			"; without -a and DOOZER_URI also ~/.doozer-client, or else /etc/doozer/client)")
+}
+
+// Choose reads the file that applies, sets its CA in tls, and returns the address to dial. addr is
+// that of -a, or "".
+func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error) {
+	own := cmp.Or(*tls, secure.FromEnv(os.Getenv))
+	addr, c.File, err = clientfile.Given{
+		Addr: addr, Path: c.path, HasSecret: access.Presented(os.Getenv) != "", HasCA: own.CA != "", Getenv: os.Getenv,
+	}.Choose()
+	if c.File != nil {
+		*tls = c.File.TLS(own)
+	}
+	return addr, err
+}
+
+func (c *ClientFile) hasSecret() bool { return c.File != nil && c.File.Secret != "" }
+
+// Apply returns a configuration with the file's secret and CA.
+func (c *ClientFile) Apply(cfg client.Config) client.Config {
+	if c.File != nil {
+		cfg.TLS = c.File.TLS(cfg.TLS)
+	}
+	if c.hasSecret() {
+		cfg.Secret, cfg.OldSecret = c.File.Secret, c.File.OldSecret
+	}
+	return cfg
+}
+
+// Environ returns the variables with which a child process presents the same secret as this one.
+func (c *ClientFile) Environ() []string {
+	switch {
+	case c.hasSecret():
+		return []string{clientfile.Variable + "=" + c.File.Path}
+	case os.Getenv(clientfile.Variable) != "": // -a has named another cluster
+		return []string{clientfile.Variable + "="}
+	}
+	return nil
+}
+
+// Explain is like the function Explain, for a tool that may have its secret from the file.
+func (c *ClientFile) Explain(err error, addr string) error {
+	switch {
+	case !c.hasSecret() || !errors.Is(err, client.ErrPermission):
+		return Explain(err, addr)
+	case strings.Contains(err.Error(), "access: "):
+		return fmt.Errorf("%w (the cluster does not know the secret in %s)", err, c.File.Path)
+	}
+	return fmt.Errorf(`%w (the rules of the user in %s decide; "doozer user list" shows them to administrators)`,
+		err, c.File.Path)
+}

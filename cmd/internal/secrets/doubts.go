@@ -1,0 +1,63 @@
+package secrets
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto/access"
+)
+
+// A secret can differ from the one that its author meant. That is a warning and no error, because
+// a running cluster may use it.
+
+var (
+	// unitSetting matches the settings by which a unit gets secrets from elsewhere.
+	unitSetting = regexp.MustCompile(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
+
+	// unexpanded matches a secret that was meant to be replaced: a command, a variable, or a
+	// placeholder of the manual or a template.
+	unexpanded = regexp.MustCompile("\\$[({]|^\\$[A-Z_a-z]+$|`.*`|^<.*>$|\\{\\{.*\\}\\}")
+
+	// sameInShell matches the values that systemd and the shell read in the same way.
+	sameInShell = regexp.MustCompile("^('[^']*'|\"[^\"$`]*\"|[^\\s'\"$`;&|<>()\\\\]*)$")
+)
+
+const isUnexpanded = " looks like a command, a variable or a placeholder. Nothing expands it, so the secret is " +
+	"this very text, which others can guess. Replace it: doozer help doc/security.md#change-a-secret"
+
+// findDoubts returns a warning for each line of a unit's file that sets another secret than it
+// seems to. Each begins with the number of the line.
+func findDoubts(text string) (doubts []string) {
+	before := make(map[string]string)
+	for i, line := range textfile.Lines(text) {
+		name, value, _ := strings.Cut(line, "=")
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if unitSetting.MatchString(name) {
+			doubts = append(doubts, fmt.Sprintf("%d: %s works only in a unit, and sets no secret here", i+1, name))
+		}
+		if !slices.Contains(access.Variables(), name) {
+			continue
+		}
+
+		secret, doubt := textfile.Value(value), ""
+		switch {
+		case secret == "" && !strings.HasSuffix(name, "_OLD"):
+			doubt = " is empty, so it counts as not set"
+		case unexpanded.MatchString(secret):
+			doubt = isUnexpanded
+		case !sameInShell.MatchString(value):
+			doubt = " may not be the secret that it seems: systemd keeps comments, $ and ; as a part of it, and " +
+				"drops backslashes. Put the secret in single quotes, with nothing after them"
+		case before[name] != "" && before[name] != secret:
+			doubt = " is set twice, and only the last line counts"
+		}
+		if doubt != "" {
+			doubts = append(doubts, fmt.Sprintf("%d: %s%s", i+1, name, doubt))
+		}
+		before[name] = secret
+	}
+	return doubts
+}

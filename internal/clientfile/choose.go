@@ -1,0 +1,88 @@
+package clientfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto"
+)
+
+// Where a client looks for its file, in this order.
+const (
+	Variable    = "DOOZER_CLIENT_FILE"
+	homeFile    = ".doozer-client"
+	machineFile = "/etc/doozer/client" // "doozerd join" writes it, for root
+)
+
+// Given is what a program knows about its cluster before it looks for a file.
+type Given struct {
+	Addr, Path string // from flags, which come before variables
+	HasSecret  bool   // from anywhere
+	HasCA      bool   // from anywhere
+	Getenv     func(string) string
+}
+
+// Choose returns the address to dial, and the client file for it, or nil. A file never applies to
+// an address that it does not list. The secret of a default file is empty if the program has one.
+func (g Given) Choose() (addr string, f *File, err error) {
+	addr, path := g.Addr, g.Path
+	if path == "" {
+		addr, path = cmp.Or(addr, textfile.Value(g.Getenv("DOOZER_URI"))), textfile.Value(g.Getenv(Variable))
+	}
+	switch {
+	case path != "":
+		f, err = Read(path)
+	case addr == "":
+		f, err = g.readDefault()
+	}
+
+	switch {
+	case err != nil:
+		return "", nil, err
+	case f == nil:
+		return cmp.Or(addr, "127.0.0.1:"+proto.DefaultPort), nil, nil
+	case addr == "" || f.listsAll(addr):
+		return cmp.Or(addr, f.Addr()), f, nil
+	case g.Addr != "" && g.Path == "":
+		return addr, nil, nil
+	}
+	from := "DOOZER_URI"
+	if g.Addr != "" {
+		from = "-a"
+	}
+	return "", nil, fmt.Errorf("the client file %s is only for %s, and %s has another address: leave one of them out",
+		path, f.Addr(), from)
+}
+
+// readDefault returns the first default file that exists, or nil.
+func (g Given) readDefault() (*File, error) {
+	paths := []string{machineFile}
+	home := cmp.Or(g.Getenv("HOME"), g.Getenv("USERPROFILE"))
+	if home != "" {
+		paths = []string{filepath.Join(home, homeFile), machineFile}
+	}
+
+	for _, path := range paths {
+		_, err := os.Lstat(path)
+		if err != nil {
+			continue
+		}
+		f, err := Read(path)
+		switch forRoot := path == machineFile && errors.Is(err, fs.ErrPermission); {
+		case forRoot && g.HasCA: // the program has its own way to the node on this machine
+			return nil, nil
+		case forRoot:
+			return nil, fmt.Errorf("only root can read %s: use sudo, or a client file of your own "+
+				"(doozer help doc/security.md#client-files)", path)
+		case err == nil && g.HasSecret:
+			f.Secret, f.OldSecret = "", ""
+		}
+		return f, err
+	}
+	return nil, nil
+}

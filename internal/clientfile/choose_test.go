@@ -1,0 +1,46 @@
+package clientfile
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestSecretGoesOnlyToItsCluster(t *testing.T) {
+	home := t.TempDir()
+	named := filepath.Join(home, "named")
+	for path, f := range map[string]File{
+		filepath.Join(home, homeFile): {Nodes: []string{"home"}, Secret: "ann:1"},
+		named:                         {Nodes: []string{"a", "b"}, Secret: "web:2 "},
+	} {
+		assert.Equal(t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
+	}
+
+	for _, c := range []struct {
+		given        Given
+		uri, file    string // the variables
+		addr, secret string // no address: an error
+	}{
+		{addr: "home:8046", secret: "ann:1"},
+		{given: Given{HasSecret: true}, addr: "home:8046"},
+		{given: Given{Addr: "home"}, addr: "home"},
+		{uri: "other", addr: "other"},
+		{given: Given{HasSecret: true}, file: named, addr: "a:8046,b:8046", secret: "web:2 "},
+		{given: Given{Path: named}, uri: "other", addr: "a:8046,b:8046", secret: "web:2 "},
+		{given: Given{Addr: "b"}, file: named, addr: "b", secret: "web:2 "},
+		{given: Given{Addr: "b,other"}, file: named, addr: "b,other"},
+		{given: Given{Addr: "b:1", Path: named}},
+		{uri: "doozer:?ca=a&tlsca=", file: named},
+		{file: named + ".missing"},
+	} {
+		env := map[string]string{"HOME": home, "DOOZER_URI": c.uri, Variable: c.file}
+		c.given.Getenv = func(name string) string { return env[name] }
+		addr, f, err := c.given.Choose()
+		if f == nil {
+			f = new(File)
+		}
+		assert.Equal(t, []any{c.addr, c.secret, c.addr == ""}, []any{addr, f.Secret, err != nil}, c, err)
+	}
+}

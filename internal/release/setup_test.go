@@ -1,0 +1,128 @@
+//go:build linux
+
+package release
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// hosts are machines with the package, by their addresses. Their network leads nowhere else.
+type hosts map[string]*booted
+
+const (
+	firstHost = "10.0.0.1"
+
+	// The operator's account, on the first host.
+	operator = "4711"
+	home     = "/home/ann"
+)
+
+// bootHosts boots 10.0.0.1 and the following hosts. The first one has the bridge.
+func bootHosts(t *testing.T, n int) hosts {
+	t.Helper()
+	first := bootWith(t, "doozer")
+	testenv.NeedsTool(t, "ip", "setpriv", "curl")
+	first.mustRun("sh", "-ec", "ip link add lan type bridge; ip addr add 10.0.0.1/24 dev lan; ip link set lan up")
+	first.mustRun("install", "-d", "-o", operator, "-g", operator, home)
+	all := hosts{firstHost: first}
+	for i := 2; i <= n; i++ {
+		b, addr, link := bootWith(t, "doozer"), fmt.Sprint("10.0.0.", i), fmt.Sprint("to", i)
+		says(t, "nsenter", "--target", first.pid, "--net",
+			"ip", "link", "add", link, "type", "veth", "peer", "name", "lan", "netns", b.pid)
+		first.mustRun("ip", "link", "set", link, "master", "lan", "up")
+		b.mustRun("sh", "-ec", "ip addr add "+addr+"/24 dev lan; ip link set lan up")
+		all[addr] = b
+	}
+	return all
+}
+
+// try runs a line as the operator types it. The test does the work of ssh and sudo.
+func (h hosts) try(line string) (string, error) {
+	line = strings.ReplaceAll(line, "~", home)
+	remote := regexp.MustCompile(`^ssh (\S+) sudo (.*) <(\S+)$`).FindStringSubmatch(line)
+	if remote != nil {
+		cmd := h[remote[1]].command("sh", "-c", "umask 077; "+remote[2])
+		cmd.Stdin = strings.NewReader(h[firstHost].mustRun("cat", home+"/"+remote[3]))
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	line, asRoot := strings.CutPrefix(line, "sudo ")
+	if asRoot {
+		return h[firstHost].run("env", "-C", home, "HOME=/root", "SUDO_UID="+operator, "sh", "-c", line)
+	}
+	return h[firstHost].run("setpriv", "--reuid", operator, "--regid", operator, "--clear-groups",
+		"env", "-C", home, "HOME="+home, "sh", "-c", line)
+}
+
+// expect runs a line, which has to succeed or fail, and to print a text.
+func (h hosts) expect(succeeds bool, line, text string) {
+	t := h[firstHost].t
+	t.Helper()
+	out, err := h.try(line)
+	t.Logf("$ %s\n%s", line, out)
+	assert.T(t, (err == nil) == succeeds && strings.Contains(out, text), line, err, out)
+}
+
+// guideCommands returns the commands between two headings of the guide.
+func guideCommands(t *testing.T, from, to string) (lines []string) {
+	t.Helper()
+	page, err := os.ReadFile("../../doc/production.md")
+	assert.Equal(t, nil, err)
+	_, text, _ := strings.Cut(string(page), "\n## "+from+"\n")
+	text, _, _ = strings.Cut(text, "\n## "+to+"\n")
+	for _, found := range regexp.MustCompile(`(?m)^    (?:\$ )?((?:doozerd?|sudo|ssh) .*)$`).FindAllStringSubmatch(text, -1) {
+		lines = append(lines, found[1])
+	}
+	return lines
+}
+
+// The guide leads from the installed package to a user's first write in at most 8 commands, which
+// need no pause between them.
+func TestSetupUnderSystemd(t *testing.T) {
+	h := bootHosts(t, 4)
+	h["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
+	lines := guideCommands(t, "Start", "Backup and alerts")
+	assert.T(t, len(lines) <= 8, lines)
+	for _, line := range lines {
+		h.expect(true, line, "")
+	}
+	h.expect(true, "doozer get /web/greeting", "hello")
+	h.expect(false, "doozer -client-file web.client put /other 1", "permission denied")
+	h.expect(false, "sudo doozer -a 10.0.0.2 -tlsca /etc/doozer/ca.pem get /web/greeting", "permission denied")
+	h.expect(false, "HOME=/ doozer status", "use sudo")
+	h.expect(true, "stat -c '%a %G' /etc/doozer/ca.key /etc/doozer/secrets /etc/doozer/client",
+		"640 doozer\n600 root\n600 root\n")
+	h.expect(true, "sudo setpriv --reuid doozer --regid doozer --clear-groups doozerd -check -config /etc/doozer/doozerd.conf", "ok")
+
+	// The sandbox lets a node see all addresses of its machine.
+	h.expect(true, "curl -sS -w '%{http_code}' --cacert web.client https://10.0.0.22:8080/v1/files/web/greeting", "401")
+
+	node := h[firstHost].show("MainPID")
+	h.expect(false, "doozerd join prod.cluster", "use sudo")
+	h.expect(true, "sudo doozerd join prod.cluster", "nothing has changed")
+	h.expect(true, "sudo echo loglevel = warn >>prod.cluster; doozerd join prod.cluster", "after a restart")
+	assert.Equal(t, node+" UnitFileState=enabled", h[firstHost].show("MainPID,UnitFileState"))
+
+	h.expect(false, "ssh 10.0.0.4 sudo doozerd join - <prod.cluster", "none of the addresses")
+	h.expect(true, guideCommands(t, "Backup and alerts", "A later machine")[0], "has the tree on disk")
+	assert.T(t, !strings.Contains(h["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
+	assert.T(t, strings.Contains(h["10.0.0.4"].mustRun("doozer", "get", "/web/greeting"), "hello"))
+
+	for _, signal := range []string{"STOP", "KILL"} { // all nodes lose their memory together
+		for _, addr := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+			h[addr].mustRun("systemctl", "kill", "--kill-who=main", "--signal="+signal, "doozerd")
+		}
+	}
+	h[firstHost].until("the data is back", func() bool {
+		out, _ := h.try("doozer get /web/greeting")
+		return strings.Contains(out, "hello")
+	})
+}

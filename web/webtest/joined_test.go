@@ -1,0 +1,224 @@
+package webtest
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/proto/secure"
+)
+
+// joinedCluster is a cluster that init and join have set up in a folder.
+type joinedCluster struct {
+	t       *testing.T
+	dir     string
+	addrs   []string // the first one is a later machine
+	nodes   []*testcluster.Process
+	writers map[string]func(path string) string // by language: each returns "ok", or its error
+}
+
+// Clients in all languages need only their file. They work while the nodes renew short-lived
+// certificates, and while the CA is replaced by the commands of the manual.
+func TestJoinedCluster(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	usePython(t)
+	script := bundleTypeScript(t, "tests/client_file.mjs") + "/client_file.mjs"
+	j := startJoined(t)
+	j.shell(`doozer -client-file n1/client lock /first true
+		doozer -client-file n1/client user add web write '/web/**' -save .doozer-client
+		doozer lock /web/nested doozer put /web/shell 1
+		doozer -client-file n1/client user add web -save second && exit 1
+		doozer -client-file n1/client user add other -save .doozer-client && exit 1
+		doozer -client-file n1/client user list other && exit 1
+		test ! -e second
+		doozerd join -backup -dir backup - <prod.cluster
+		doozer-backup snapshot -client-file backup/client -o saved`)
+	j.writers = map[string]func(string) string{
+		"Go":         j.writeInGo,
+		"Python":     j.startWriter("python3", absolute(t, clients+"/python/tests/client_file.py")),
+		"TypeScript": j.startWriter("node", script),
+	}
+
+	for range 2 { // after the end of a certificate, only a renewed one works
+		var end time.Time
+		for i := range j.nodes {
+			cert := j.awaitCertificate(i, ".doozer-client")
+			if cert.NotAfter.After(end) {
+				end = cert.NotAfter
+			}
+		}
+		for time.Now().Before(end) {
+			time.Sleep(2 * time.Second)
+			j.expectWrites("", "ok")
+		}
+	}
+	j.tryEditedFiles()
+	j.replaceCA()
+}
+
+func startJoined(t *testing.T) *joinedCluster {
+	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"}
+	addrs, err := testcluster.FreeAddrs(hosts...)
+	assert.Equal(t, nil, err)
+	pages, err := testcluster.FreeAddrs(hosts...)
+	assert.Equal(t, nil, err)
+	_, port, _ := net.SplitHostPort(pages[0])
+
+	j := &joinedCluster{t: t, dir: t.TempDir(), addrs: addrs}
+	j.shell("doozerd init prod -http-port " + port + " " + strings.Join(addrs[1:], " ") +
+		"; echo tlslifetime = 8 >>prod.cluster")
+	j.joinAll()
+	for i := range addrs {
+		p, err := testcluster.Start(addrs[i], j.command("doozerd", "-config", fmt.Sprintf("n%d/doozerd.conf", i)))
+		assert.Equal(t, nil, err)
+		t.Cleanup(p.Kill)
+		j.nodes = append(j.nodes, p)
+	}
+	t.Cleanup(func() { // gracefully, so that no journal writes while its folder is removed
+		for _, p := range j.nodes {
+			_ = p.Cmd.Process.Signal(os.Interrupt)
+		}
+		for _, p := range j.nodes {
+			<-p.Ended()
+		}
+	})
+	for _, p := range j.nodes {
+		_, err = p.AwaitNode(t.Context())
+		assert.Equal(t, nil, err)
+	}
+	members := j.shell("doozer -client-file n0/client members")
+	assert.T(t, !strings.Contains(members, addrs[0]) && strings.Contains(members, addrs[3]), members)
+	return j
+}
+
+func (j *joinedCluster) joinAll() {
+	for i, addr := range j.addrs {
+		j.shell(fmt.Sprintf("doozerd join prod.cluster -dir n%d -advertise %s", i, addr))
+	}
+}
+
+func (j *joinedCluster) command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Env = j.dir, append(os.Environ(), "HOME="+j.dir, "DOOZER_URI=", "DOOZER_CLIENT_FILE=")
+	return cmd
+}
+
+func (j *joinedCluster) shell(script string) string {
+	j.t.Helper()
+	out, err := j.command("sh", "-ec", script).CombinedOutput()
+	assert.Equal(j.t, nil, err, script, string(out))
+	return string(out)
+}
+
+// startWriter starts a program that answers each path of a client file with a line.
+func (j *joinedCluster) startWriter(language, script string) func(path string) string {
+	cmd := j.command(language, script)
+	in, err := cmd.StdinPipe()
+	assert.Equal(j.t, nil, err)
+	out, err := cmd.StdoutPipe()
+	assert.Equal(j.t, nil, err)
+	cmd.Stderr = j.t.Output()
+	assert.Equal(j.t, nil, cmd.Start())
+	j.t.Cleanup(func() {
+		in.Close()
+		assert.Equal(j.t, nil, cmd.Wait(), language)
+	})
+	lines := bufio.NewScanner(out)
+	return func(path string) string {
+		fmt.Fprintln(in, path)
+		lines.Scan()
+		return lines.Text()
+	}
+}
+
+func (j *joinedCluster) writeInGo(path string) string {
+	if path == "" {
+		path = ".doozer-client"
+	}
+	c, err := client.DialFile(j.t.Context(), filepath.Join(j.dir, path))
+	if err == nil {
+		defer c.Close()
+		_, err = c.Set(j.t.Context(), "/web/go", -1, nil)
+	}
+	if err != nil {
+		return err.Error()
+	}
+	return "ok"
+}
+
+func (j *joinedCluster) expectWrites(path, pattern string) {
+	j.t.Helper()
+	for language, write := range j.writers {
+		said := write(path)
+		assert.T(j.t, regexp.MustCompile("^"+pattern+"$").MatchString(said), language, pattern, said)
+	}
+}
+
+// awaitCertificate returns the certificate of a node, as soon as a CA in a file has signed it.
+func (j *joinedCluster) awaitCertificate(node int, ca string) *x509.Certificate {
+	pool, err := secure.ReadAuthorities(filepath.Join(j.dir, ca))
+	assert.Equal(j.t, nil, err)
+	ctx, cancel := context.WithTimeout(j.t.Context(), time.Minute)
+	defer cancel()
+	for ; ; time.Sleep(250 * time.Millisecond) {
+		conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: pool}}).DialContext(ctx, "tcp", j.addrs[node])
+		if err == nil {
+			conn.Close()
+			return conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
+		}
+		assert.Equal(j.t, nil, ctx.Err(), err)
+	}
+}
+
+// tryEditedFiles checks that all languages agree about files as people save and damage them.
+func (j *joinedCluster) tryEditedFiles() {
+	text := readFile(j.t, j.dir+"/.doozer-client")
+	windows := strings.ReplaceAll(text, "\n", "\r\n")
+	for edited, says := range map[string]string{
+		"\ufeff" + windows: "ok", "\xff\xfe" + strings.Join(strings.Split(windows, ""), "\x00") + "\x00": "ok",
+		strings.ReplaceAll(text, "\n", " \n  ") + "later = 1": "ok",
+
+		text[:strings.Index(text, "-----")]:          ".*is it complete.*",
+		text[:len(text)-100]:                         ".*(damaged|complete).*",
+		strings.Replace(text, "https:", "http:", 1):  ".*begin with https.*",
+		strings.Replace(text, "secret", "secert", 1): `.*no line "secret".*`,
+		text + text: ".*same name",
+	} {
+		assert.Equal(j.t, nil, os.WriteFile(j.dir+"/edited", []byte(edited), 0o600))
+		j.expectWrites("edited", says)
+	}
+	j.shell("cp .doozer-client edited; chmod 644 edited")
+	j.expectWrites("edited", ".*open to all users.*")
+}
+
+func (j *joinedCluster) replaceCA() {
+	_, section, _ := strings.Cut(readFile(j.t, repository+"/doc/security.md"), "\n### Replace the CA\n")
+	steps := regexp.MustCompile(`(?m)(^       \S.*\n)+`).FindAllString(section, 3)
+	j.shell("cp prod.cluster old.cluster\n" + steps[0] + "cat new-ca.pem >>.doozer-client")
+	for _, step := range steps[1:] {
+		j.joinAll()
+		j.shell(step)
+	}
+	j.joinAll()
+	for i := range j.nodes {
+		j.awaitCertificate(i, "new-ca.pem")
+	}
+	j.expectWrites("", "ok")
+	j.shell("cmp new-ca.pem n1/ca.pem; ! doozerd join old.cluster -dir n1")
+}

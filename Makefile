@@ -87,7 +87,7 @@ product:
 # One node, which keeps its data in the folder DATA. http://localhost:8080 shows its tree.
 run: product
 	@echo 'The data is kept in $(abspath $(DATA)). Delete that folder to start again with an empty tree.'
-	./bin/doozerd -recover '$(DATA)'
+	./bin/doozerd -data-dir '$(DATA)'
 
 # The tests that find most errors.
 test: export SHORT = -short

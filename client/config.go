@@ -89,7 +89,7 @@ type Config struct {
 	OneCluster bool
 
 	// Journal is the id of the journal that the program writes. The client then uses only the node
-	// that recovers the tree from this journal (doozerd -recover), and presents itself to it as the
+	// that recovers the tree from this journal (doozerd -data-dir), and presents itself to it as the
 	// tool that writes it. Such a node also serves the tool while it refuses all other clients,
 	// because its cluster recovers. If a node has another journal, or none, the errors of Dial and
 	// of calls match [ErrOtherJournal] and ErrUnreachable. Default: none.

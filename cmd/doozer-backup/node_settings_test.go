@@ -21,7 +21,7 @@ func TestNodeSettings(t *testing.T) {
 	}{
 		{
 			"the usual ones",
-			"recover = /j\nl = :8050\nmembers = 3\na = b:1, c:1",
+			"data-dir = /j\nlisten = :8050\nmembers = 3\na = b:1, c:1",
 			"",
 			nil,
 			runConfig{dir: "/j", target: target{addr: "127.0.0.1:8050"}},
@@ -69,7 +69,7 @@ func TestNodeSettings(t *testing.T) {
 func TestNodeWithoutRecovery(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "doozerd.conf")
 	for text, want := range map[string]string{
-		"# recover = /j\nl = :8046":          "does not set recover, so its node needs no journal\n",
+		"# recover = /j\nl = :8046":          "does not set data-dir, so its node needs no journal\n",
 		"recover = /j\nl = 8046":             "the address of the node: address 8046: missing port in address\n",
 		"recover = /j\nl = :1\ntlsclients=x": `doozerd.conf: -tlsclients: "x" is neither true nor false` + "\n",
 	} {

@@ -59,7 +59,7 @@ It runs until it is interrupted.
 - If its node is lost, it continues at another one. It writes a new snapshot
   when no node has the next changes.
 - Two can follow one cluster, each with a folder of its own.
-- "doozerd -recover DIR" runs this with -member, to recover its tree from DIR.
+- "doozerd -data-dir DIR" runs this with -member, to recover its tree from DIR.
   Run your own for other flags: it takes over. Such a journal has snapshots more
   often (-snapshot-size 16MB). It keeps a day (-keep-age), at most 2 GB and a
   quarter of its disk (-keep-size), and less if the disk is nearly full.
@@ -203,7 +203,7 @@ func (cfg *runConfig) validate() error {
 	case err != nil:
 		return usageError("run: -a: " + err.Error())
 	case cfg.member && len(uri.Addrs) != 1:
-		return cli.Usagef("run: -member follows one node, which has this folder as -recover: -a has %d addresses",
+		return cli.Usagef("run: -member follows one node, which has this folder as -data-dir: -a has %d addresses",
 			len(uri.Addrs))
 	case cfg.member && cfg.report != "":
 		return usageError("run: -member reports by itself, so it does not go together with -report")

@@ -133,8 +133,8 @@ Bring a running cluster back to an earlier time:
 After all nodes have died, begin a new cluster with the saved data:
 
     doozer-backup restore -d /var/lib/doozer-backup -o saved.snapshot
-    doozerd -recover data -restore-journal saved.snapshot
-    doozerd -recover data
+    doozerd -data-dir data -restore-journal saved.snapshot
+    doozerd -data-dir data
 `
 
 const aboutDisk = `To show a revision, a journal needs an older snapshot and all changes since.

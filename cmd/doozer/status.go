@@ -21,7 +21,7 @@ var statusVerb = verb{
 	help: `Asks all nodes at once, for 2 s at most, and prints a line for each. The next
 lines say how much is stored, and how much can be: in all (doozerd -max-bytes),
 and below each directory that has a quota in /ctl/quota. The last ones say
-whether the cluster recovers by itself (doozerd -recover), what is on disk, and
+whether the cluster recovers by itself (doozerd -data-dir), what is on disk, and
 which journals are late.
 
     $ doozer status

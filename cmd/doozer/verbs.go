@@ -162,7 +162,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	}
 	if v.durable {
 		fs.BoolVar(&inv.durable, "durable", false,
-			"end when the write is on disk at a majority of the members. They need journals (doozerd -recover)")
+			"end when the write is on disk at a majority of the members. They need journals (doozerd -data-dir)")
 	}
 
 	if v.formats != "" {

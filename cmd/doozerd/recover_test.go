@@ -15,12 +15,12 @@ import (
 
 func TestRecoverFlag(t *testing.T) {
 	for args, want := range map[string]string{
-		"-recover /j": "",
-		"-recover /j -a 127.0.0.1:1,127.0.0.1:2 -members 2":                                "",
-		"-recover /j -a 127.0.0.1:1":                                                       "-recover: with -a it needs -members",
-		"-recover /j -restore x":                                                           "",
-		"-recover /j -b doozer:?cn=x&ca=127.0.0.1:1":                                       "-recover: give the addresses of all nodes with -a",
-		"-recover /j -a 127.0.0.1:1,127.0.0.1:2 -members 2 -b doozer:?cn=x&ca=127.0.0.1:1": "",
+		"-data-dir /j": "",
+		"-data-dir /j -peers 127.0.0.1:1,127.0.0.1:2 -members 2":                                "",
+		"-data-dir /j -peers 127.0.0.1:1":                                                       "-data-dir: with -peers it needs -members",
+		"-data-dir /j -restore x":                                                               "",
+		"-data-dir /j -b doozer:?cn=x&ca=127.0.0.1:1":                                           "-data-dir: give the addresses of all nodes with -peers",
+		"-data-dir /j -peers 127.0.0.1:1,127.0.0.1:2 -members 2 -b doozer:?cn=x&ca=127.0.0.1:1": "",
 	} {
 		opt, err := parseSettings(strings.Fields(args), io.Discard)
 		if want == "" {
@@ -56,12 +56,12 @@ func TestCheckJournal(t *testing.T) {
 	assert.Equal(t, "", check(dir, true))
 
 	none := filepath.Join(dir, "none")
-	assert.Equal(t, "-recover: there is no folder DIR/none: doozer-backup run -member -d creates it", check(none, true))
+	assert.Equal(t, "-data-dir: there is no folder DIR/none: doozer-backup run -member -d creates it", check(none, true))
 	assert.Equal(t, "", check(none, false)) // a node waits for it
 	file := filepath.Join(dir, "id")
-	assert.Equal(t, "-recover: DIR/id is no folder", check(file, false))
+	assert.Equal(t, "-data-dir: DIR/id is no folder", check(file, false))
 	assert.Equal(t, nil, os.WriteFile(file, []byte("x"), 0o600))
-	assert.Equal(t, `-recover: DIR/id: "x" is no id`, check(dir, false))
+	assert.Equal(t, `-data-dir: DIR/id: "x" is no id`, check(dir, false))
 	if os.Getuid() != 0 {
 		assert.Equal(t, nil, os.Chmod(dir, 0o300))
 		assert.T(t, strings.Contains(check(dir, false), "permission denied"))

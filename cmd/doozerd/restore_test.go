@@ -78,7 +78,7 @@ func TestRestoreBad(t *testing.T) {
 		"-restore restore_test.go":             "not a file of a journal",
 		"-a 127.0.0.1:1 -restore " + path:      "give one of them",
 		"-c a/b -restore " + path:              "the cluster's name",
-		"-l 127.0.0.1:0 -w x -restore " + path: "-w",
+		"-l 127.0.0.1:0 -w x -restore " + path: "-http",
 	} {
 		status, out := exit(t, strings.Fields(args)...)
 		assert.T(t, status == 1 || status == 2, args, out)

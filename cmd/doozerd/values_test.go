@@ -46,14 +46,14 @@ func TestEmptyValues(t *testing.T) {
 	new(options).flagSet().VisitAll(func(f *flag.Flag) {
 		for _, value := range []string{"", " "} {
 			_, err := parseSettings([]string{"-" + f.Name + "=" + value}, io.Discard)
-			if allowed := slices.Contains([]string{"b", "w", "advertise"}, f.Name) &&
+			if allowed := slices.Contains([]string{"b", "w", "http", "advertise"}, f.Name) &&
 				value == ""; allowed != (err == nil) {
 				t.Errorf("-%s=%q: %v", f.Name, value, err)
 			}
 		}
 	})
 
-	for _, flag := range []string{"-tlsca=", "-recover=", "-config=", "-dns-user=", "-restore="} {
+	for _, flag := range []string{"-tlsca=", "-data-dir=", "-config=", "-dns-user=", "-restore="} {
 		if _, err := parseSettings([]string{flag}, io.Discard); err == nil ||
 			!strings.Contains(err.Error(), "is a variable not set?") {
 			t.Errorf("%s %v", flag, err)

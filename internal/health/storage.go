@@ -69,7 +69,7 @@ func (f Facts) missingJournals() Finding {
 	}
 	return Finding{AtRisk, "no-journal",
 		subject(without, "has", "have") + " no journal, so all data is in memory alone",
-		"Start every node with -recover"}
+		"Start every node with -data-dir"}
 }
 
 func (f Facts) lateBackups() Finding {

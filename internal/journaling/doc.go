@@ -17,7 +17,7 @@
 //
 // # One durable write
 //
-// Before the first write, doozerd -recover has started the writer (child/supervisor.go: Start). The
+// Before the first write, doozerd -data-dir has started the writer (child/supervisor.go: Start). The
 // writer has connected through a private socket (child/link.go: Dial), and watches all files after
 // the last revision of its journal (writer/follower.go: followStretch). A writer can also run as a
 // service of its own. The path of a write is the same then.

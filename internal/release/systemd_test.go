@@ -162,7 +162,7 @@ func (b *booted) until(what string, cond func() bool) {
 func TestUnderSystemd(t *testing.T) {
 	testenv.NeedsTool(t, "dig")
 	b := boot(t)
-	b.mustRun("sed", "-i", "/^recover/d", "/etc/doozer/doozerd.conf")
+	b.mustRun("sed", "-i", "/^data-dir/d", "/etc/doozer/doozerd.conf")
 	b.mustRun("sh", "-c", "echo dns = 127.0.0.1:53 >>/etc/doozer/doozerd.conf")
 	b.mustRun("mkdir", "/etc/systemd/system/doozerd.service.d")
 	b.mustRun("sh", "-c",

@@ -31,9 +31,6 @@ func (i Issuer) Open() (*Keys, error) {
 	return k, nil
 }
 
-// SelfIssued reports whether the node issues and renews its certificate. Then only the CA expires.
-func (k *Keys) SelfIssued() bool { return k.issuer != nil }
-
 // firstKeys completes the authorities that were read from the files with a certificate.
 func (i *Issuer) firstKeys(read *keys, c contents) (*keys, error) {
 	certs, _, err := SplitPEM(i.CA, c.ca)

@@ -39,7 +39,7 @@ func TestSelfIssuedCertificateIsRenewed(t *testing.T) {
 				_, err = k.handshakeKeys().proveNode(host)
 				assert.Equal(t, nil, err)
 			}
-			assert.T(t, k.SelfIssued() && k.Expires().Equal(end), k.Expires())
+			assert.T(t, k.Expires().Equal(end), k.Expires())
 		}
 	})
 }

@@ -7,7 +7,7 @@ const options = { timeout: 60_000 };
 const first = await Client.fromFile(undefined, options);
 const mirror = await first.mirror("/web/**");
 await assert.rejects(first.set("/other", "x"), Denied);
-const session = await first.session({ lease: 600_000 });
+const session = await first.session({ lease: 600 });
 await (await session.lock("/web/lock")).release();
 await session.close();
 

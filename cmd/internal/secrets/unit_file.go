@@ -59,7 +59,7 @@ var (
 	laterVariable = regexp.MustCompile(`\s(DOOZER_[A-Z_]+)[ \t]*=`)
 
 	// innerSecret finds the assignment of a secret in a value, as in the Environment= of a unit.
-	innerSecret = regexp.MustCompile(`\b(DOOZER_(?:R[WO]SECRET|USER)[A-Z_]*)[ \t]*=`)
+	innerSecret = regexp.MustCompile(`\b(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)[ \t]*=`)
 )
 
 // findIgnoredLine returns the first line that systemd would not read as its author meant it, and

@@ -52,7 +52,7 @@ func Lines(s *proto.RecoveryStatus, name Naming) (lines []string) {
 		lines = append(lines, "clients are refused: "+s.Closed)
 	case len(s.Without) > 0:
 		lines = append(lines, "recovery is off, and all data is in memory alone, because "+
-			strings.Join(s.Without, ", ")+" has no journal: start doozerd with -recover")
+			strings.Join(s.Without, ", ")+" has no journal: start doozerd with -data-dir")
 	case !s.On:
 		lines = append(lines, "recovery is off")
 	case s.Durable == 0:

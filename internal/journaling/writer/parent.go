@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// doozerd -recover starts this tool as a child, which writes the journal for as long as the node
+// doozerd -data-dir starts this tool as a child, which writes the journal for as long as the node
 // lives. Then it writes what has arrived, and ends. A tool that runs by itself goes before the
 // child: see journal.Turn.
 

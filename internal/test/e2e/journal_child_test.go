@@ -229,7 +229,7 @@ func journalWithoutProgram(t *testing.T, cure func(bin, dir, addr string)) {
 	cmd := exec.Command(filepath.Join(bin, "doozerd"), "-l", addr, "-w", "false", "-recover", dir)
 	cmd.Env = []string{"PATH=/nowhere"}
 	p := startCommand(t, "A", cmd)
-	p.logged(t, "-recover needs the program doozer-backup, which is neither in "+bin+" nor in PATH")
+	p.logged(t, "-data-dir needs the program doozer-backup, which is neither in "+bin+" nor in PATH")
 	p.logged(t, "go -C cmd/doozer-backup install .")
 	cure(bin, dir, addr)
 	_, err = p.AwaitNode(timed(t))

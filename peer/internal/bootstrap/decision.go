@@ -131,8 +131,8 @@ func describeRivals(own recovery.State, rivals []recovery.Reply, command string)
 	case !other.Quorum && (!other.HasTree || own.IsUnbound()):
 		return why + "; stop the nodes whose data is not to count, until the others serve"
 	case command == "":
-		return why + " until most nodes in -a serve one cluster of the same origin; a restart discards it"
+		return why + " until most nodes in -peers serve one cluster of the same origin; a restart discards it"
 	}
-	return why + "; if -a is right and their data is to count, save this node's as a snapshot and join them with: " +
+	return why + "; if -peers is right and their data is to count, save this node's as a snapshot and join them with: " +
 		command + " -follow " + other.State.Cluster
 }

@@ -248,7 +248,7 @@ func TestRecoverWithoutJournal(t *testing.T) {
 	writeJournals(all, all.lastTree(2), 2)
 	none := func(cfg *Config) { cfg.Recover = "" }
 	b, plain := all.list[1].start(), all.list[2].start(none)
-	until(t, "it waits", func() bool { return plain.waited("missing: "+all.list[0].journal, "without -recover") })
+	until(t, "it waits", func() bool { return plain.waited("missing: "+all.list[0].journal, "without -data-dir") })
 	a := all.list[0].start()
 	v := untilTogether(t, a, b, plain)
 	assert.Equal(t, 2, membersIn(v, a, b, plain))

@@ -191,7 +191,7 @@ func (s *seeker) explainRecovery(next nextAction, round []seedReply) string {
 		why += "; do not stop this node: the newest changes are in its memory, and not in its journal"
 	}
 	if s.cfg.Recover == "" {
-		why += "; this node is started without -recover: its own journal, if it has one, does not count"
+		why += "; this node is started without -data-dir: its own journal, if it has one, does not count"
 	}
 	return why
 }

@@ -39,7 +39,7 @@ var errNoQuorum = errors.New("no majority of the members answers")
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
-		k.Log.Warn("this was the only node, and its data was in memory alone: it is lost. A node with -recover keeps it on disk")
+		k.Log.Warn("this was the only node, and its data was in memory alone: it is lost. A node with -data-dir keeps it on disk")
 	}
 	if k.Drain == 0 || whole || !recovery.IsServing(k.Store.View()) {
 		return // a recovered cluster that does not serve yet keeps its members, and the data is where it was before

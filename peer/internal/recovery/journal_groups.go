@@ -202,7 +202,7 @@ func (s *Status) settleGroups() Step {
 func (s *Status) join(c *Candidate) Step {
 	if c.Journal == "" {
 		return Step{
-			Why: "it has no journal, and recovery is on: run doozer-backup run -member on its host, and doozerd with -recover",
+			Why: "it has no journal, and recovery is on: run doozer-backup run -member on its host, and doozerd with -data-dir",
 		}
 	}
 	if s.Free == 0 && !c.Replaces {
@@ -240,7 +240,7 @@ func (s *Status) Change(members []string) Step {
 	case slices.Contains(members, ""):
 		return Step{
 			Do:  Refuse,
-			Why: "a member would have no journal: run doozer-backup run -member on its host, and doozerd with -recover",
+			Why: "a member would have no journal: run doozer-backup run -member on its host, and doozerd with -data-dir",
 		}
 	case hasTwins(members):
 		return Step{Do: Refuse, Why: "two members would have the same journal"}

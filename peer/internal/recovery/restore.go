@@ -73,7 +73,7 @@ func startRestored(own Reply, before, now []Reply) Action {
 
 	if len(next.Members) <= len(next.Absent) {
 		return Action{CanForce: true, WaitFor: fmt.Sprintf(
-			"a majority of the nodes in -a, to begin the restored cluster: start %s with -recover, and a journal that is empty or restored from the same files",
+			"a majority of the nodes in -peers, to begin the restored cluster: start %s with -data-dir, and a journal that is empty or restored from the same files",
 			strings.Join(next.Absent, ", "))}
 	}
 	return foundWithAll(own, founder, before, next)

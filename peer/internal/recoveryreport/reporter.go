@@ -104,7 +104,7 @@ func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 	if without := strings.Join(s.Without, ","); without != t.without {
 		t.without = without
 		if without != "" {
-			log.Warn("recovery is off until every node has a journal (doozerd -recover): all data is in memory alone",
+			log.Warn("recovery is off until every node has a journal (doozerd -data-dir): all data is in memory alone",
 				"without_journal", without)
 		}
 	}

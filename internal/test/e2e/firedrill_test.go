@@ -95,9 +95,9 @@ func (y *typist) moved(line string) string {
 		return line
 	}
 
-	hasPage := strings.Contains(flags, " -w ")
+	hasPage := strings.Contains(flags, " -http ")
 	switch {
-	case !strings.Contains(" "+flags, " -l "): // the default addresses
+	case !strings.Contains(" "+flags, " -listen "): // the default addresses
 		flags = "-l " + y.moved("127.0.0.1:8046") + " " + flags
 		if !hasPage {
 			flags = "-w " + y.moved("127.0.0.1:8080") + " " + flags
@@ -201,7 +201,7 @@ func typeDrill(t *testing.T, y *typist) {
 	for _, node := range []string{"1", "2", "3"} {
 		note([]string{fmt.Sprintf("kill $N%s && wait $N%s", node, node)})
 		note(start[slices.IndexFunc(start, func(line string) bool {
-			return strings.Contains(line, "-recover disk"+node)
+			return strings.Contains(line, "-data-dir disk"+node)
 		}):][:1])
 		note([]string{"./bin/doozer members"})
 	}

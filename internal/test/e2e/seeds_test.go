@@ -50,10 +50,11 @@ func (m *machines) on(i int, args ...string) {
 	m.t.Helper()
 	text, err := os.ReadFile("../../../doc/by-hand.md")
 	assert.Equal(m.t, nil, err)
-	line := regexp.MustCompile(`\n    doozerd -recover \S+ (-l \S+ -a) \S+ (-members) 3\n`).FindStringSubmatch(
+	line := regexp.MustCompile(`\n    doozerd -data-dir \S+ -listen (\S+) -peers \S+ (-members) 3\n`).FindStringSubmatch(
 		string(text))
 	assert.Equal(m.t, 3, len(line))
-	flags := []string{line[1], strings.Join(m.addrs, ","), line[2], strconv.Itoa(len(m.addrs)), "-w false"}
+	// Nodes of earlier releases know only the short names.
+	flags := []string{"-l", line[1], "-a", strings.Join(m.addrs, ","), line[2], strconv.Itoa(len(m.addrs)), "-w false"}
 	flags = strings.Fields(strings.Replace(strings.Join(flags, " "), ":8046", m.addrs[i], 1))
 	program := "doozerd"
 	if m.programs != nil {

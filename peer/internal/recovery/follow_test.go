@@ -172,7 +172,7 @@ func TestClaims(t *testing.T) {
 	assert.Equal(t, "waits", outcome(freeAt("X", lone.State)))
 }
 
-// Promise: Journals that are restored from the same files, with the same `-a`, begin one cluster.
+// Promise: Journals that are restored from the same files, with the same `-peers`, begin one cluster.
 func TestRestoreBeginsOneCluster(t *testing.T) {
 	a, b := freeAt("A", restoredTo("A", "x")), freeAt("B", restoredTo("B", "x"))
 	empty := freeAt("C", State{})

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	joinWait  = 2 * time.Minute        // for a service that needs no further machine
-	joinLook  = 200 * time.Millisecond // between two looks at it
-	joinProbe = 2 * time.Second        // for a connection or an answer
+	joinWait     = 2 * time.Minute        // for a service that needs no further machine
+	joinLook     = 200 * time.Millisecond // between two looks at it
+	joinProbe    = 2 * time.Second        // for a connection or an answer
+	joinJournals = 10 * time.Second       // for the first reports of the journals
 )
 
 // systemctl runs that program, and returns its output.
@@ -68,6 +69,7 @@ func (v *joinVerb) startService(ctx context.Context, unit string, changed []stri
 func (v *joinVerb) awaitNode(ctx context.Context, addr, listens string) error {
 	return v.awaitService(ctx, "doozerd", func(isActive bool) string {
 		if isActive && v.hasQuorum(ctx) {
+			v.awaitJournals(ctx)
 			return `The node serves. "sudo doozer status" shows the cluster.`
 		}
 		if len(unreachable(ctx, []string{listens})) > 0 {
@@ -81,6 +83,32 @@ func (v *joinVerb) awaitNode(ctx context.Context, addr, listens string) error {
 		return "The node runs, and waits for " + strings.Join(missing, ", ") +
 			". Join those machines, or check the firewall."
 	})
+}
+
+// awaitJournals waits a moment until no node reports a problem with its journal. A journal starts
+// before its node, so its first report says that it cannot connect.
+func (v *joinVerb) awaitJournals(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, joinJournals)
+	defer cancel()
+	cfg, addrs, err := client.Config{Pinned: true}.WithFile(v.machine.Path(setup.ClientFile))
+	if err != nil {
+		return
+	}
+	for addr := range strings.SplitSeq(addrs, ",") {
+		for hasJournalProblem(ctx, cfg, addr) && wait.Sleep(ctx, joinLook) {
+		}
+	}
+}
+
+// hasJournalProblem reports whether a node answers, and says that its journal is not written.
+func hasJournalProblem(ctx context.Context, cfg client.Config, addr string) bool {
+	c, err := cfg.Dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	s, err := c.Status(ctx)
+	return err == nil && s.Recovery != nil && s.Recovery.Own != nil && s.Recovery.Own.Problem != ""
 }
 
 // awaitBackup waits until the backup has the tree, unless the cluster does not serve.

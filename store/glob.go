@@ -53,7 +53,10 @@ func (g Glob) Below(dir string) (some, all bool) { return g.pattern.Below(dirPre
 
 // In is Below for the files of a range.
 func (g Glob) In(r Range) (some, all bool) {
-	return g.pattern.Below(dirPrefix(r.Dir) + r.commonStart())
+	start := r.commonStart()
+	some, all = g.pattern.Below(dirPrefix(r.Dir) + start)
+	isFirst := start != "" && r.hasName(start) && g.String() == dirPrefix(r.Dir)+start // Below wants longer paths
+	return some || isFirst, all
 }
 
 // matchesAllIn reports whether the glob matches all files in a directory.

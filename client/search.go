@@ -23,6 +23,11 @@ type Search struct {
 	Count    bool // count all files that Glob, From and To select
 	NoValues bool // return no values
 	NoFiles  bool // return no files
+
+	// A search leaves out the files that the user may not read. With these it fails with
+	// [ErrPermission] instead, unless the rules allow some, or all, paths between From and To, or
+	// the path of a glob without wildcards. Nodes of releases up to 1.1.0 ignore both.
+	SomeReadable, AllReadable bool
 }
 
 // State says which state a read has found. To read more of the same state, pass Rev to [At].
@@ -107,6 +112,12 @@ func (c *searchCursor) fillRequest(q *request) {
 	}
 	if !c.search.NoValues {
 		parts |= proto.Page_VALUES
+	}
+	if c.search.SomeReadable {
+		parts |= proto.Page_SOME_READABLE
+	}
+	if c.search.AllReadable {
+		parts |= proto.Page_ALL_READABLE
 	}
 	s := c.search // a copy, because noteReply changes the search
 	q.msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: new(int32(parts))}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
@@ -21,6 +22,7 @@ type applier struct {
 	durable *durable.Tracker
 	users   *rights.Users
 	log     *slog.Logger
+	audit   *audit.Log // may be nil
 	members []consensus.ID
 	entries []store.Entry
 	errs    []error
@@ -76,6 +78,14 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 		}
 
 		ctlPart := e.Value[at:]
+		// Each write of a user checks the file of that user.
+		changesUsers := mentions(ctlPart, ctl.Users) && store.MayChange(e.Value, ctl.Users)
+		isAudited := a.audit != nil && (changesUsers || mentions(ctlPart, ctl.Slots))
+		var before store.View
+		if isAudited {
+			before = a.st.View()
+		}
+
 		if concernsMembers(ctlPart) {
 			a.applyBatch(e.Seqn)
 			a.updateMembers(e.Seqn)
@@ -89,9 +99,11 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 			a.applyBatch(e.Seqn)
 			a.readRecovery()
 		}
-		if mentions(ctlPart, ctl.Users) && store.MayChange(e.Value, ctl.Users) {
-			// each write of a user checks such a file
+		if changesUsers {
 			a.changeUsers(rights.ChangedBy(e.Value), func() { a.applyBatch(e.Seqn) })
+		}
+		if isAudited {
+			a.audit.Changes(before, a.st.View(), e.Value)
 		}
 	}
 

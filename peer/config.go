@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/bootstrap"
@@ -76,6 +77,9 @@ type Config struct {
 
 	// Etcd, if not nil, returns the state of the node's doozer-etcd, for the node's status.
 	Etcd func() *proto.EtcdStatus
+
+	// EtcdLoad, if not nil, returns the load of its clients.
+	EtcdLoad func() load.Report
 
 	// OldFiles, if not nil, reads this journal for reads of states that the history of the node no
 	// longer has.

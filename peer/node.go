@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/lineage"
@@ -57,6 +58,7 @@ type node struct {
 	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
 	lost         ctl.LostRevs
 	users        rights.Users
+	audit        audit.Log
 
 	parkedForLocks  parkedWrites // until the cluster grants locks: see awaitGrants
 	parkedForFormat parkedWrites // until the tree has a higher format: see awaitFormat
@@ -98,6 +100,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		lost:        lineage.LostIn(st.View()), // it changes only between two clusters
 	}
 	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
+	n.audit.Warn, n.audit.Info = cfg.Log.Warn, cfg.Log.Info
 	n.recovery = &recoveryreport.Reporter{
 		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now,
 	}
@@ -130,7 +133,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		node:    n,
 		machine: machine,
 		ticks:   time.NewTimer(0), // the first tick
-		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log},
+		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit},
 		clients: clients{
 			queue:   fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)},
 			quotas:  quotaGuard{st: st},
@@ -241,6 +244,8 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	conn.SetMaxFrame(proto.MaxFrame) // until now it had the limit for unknown connections
 	conn.SetTraffic(&n.counts.Nodes)
 	switch {
+	case hello.Clients:
+		n.sendLoad(conn, req)
 	case hello.Want != "" && hello.Want != n.me.ID:
 		// It wants the node that was here before. The answer shows that this is another one.
 	case hello.Snapshot:

@@ -161,6 +161,8 @@ func openInstance(
 		Store:   n.st,
 		Log:     cfg.Log,
 		Warn:    n.remoteErrors.Warn,
+		Audit:   &n.audit,
+		Clients: n.clusterLoad,
 		Peer:    n.acceptPeer,
 		Pollers: n.pollers,
 		Status:  n.Status,
@@ -220,7 +222,8 @@ func (in *instance) serve(ctx context.Context) error {
 	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers,
 		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
-		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters} {
+		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
+		n.counts.TCP.Run, n.counts.HTTP.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 

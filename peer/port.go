@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/bootstrap"
@@ -95,7 +96,8 @@ func listenTLS(l net.Listener, cfg *Config, started *atomic.Pointer[server.Serve
 			cfg.Log.Debug("a client left during the TLS handshake", "from", from, "err", reason)
 			return
 		}
-		log.Warn("refused a connection", "from", from, "err", reason)
+		log.Warn("refused a connection", "from", from, "err", reason,
+			"client", from, "audit", "tls-failed", "port", load.TCP)
 	})
 }
 

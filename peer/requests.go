@@ -6,6 +6,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
@@ -202,6 +203,17 @@ func (l *Local) Limits() *api.Limits {
 
 // Warn logs an event that other programs can cause. It leaves out lines beyond a limit.
 func (l *Local) Warn(msg string, args ...any) { l.node.remoteErrors.Warn(msg, args...) }
+
+// Audit returns the node's audit log. A nil Local has none.
+func (l *Local) Audit() *audit.Log {
+	if l == nil {
+		return nil
+	}
+	return &l.node.audit
+}
+
+// Clients returns the node's answer to CLIENTS, which is only for administrators.
+func (l *Local) Clients(ctx context.Context) *proto.Load { return l.node.clusterLoad(ctx) }
 
 // Status returns the node's answer to STATUS.
 func (l *Local) Status(ctx context.Context) (*proto.Status, error) { return l.server.Status(ctx) }

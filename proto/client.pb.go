@@ -50,6 +50,7 @@ const (
 	Request_STATUS   Request_Verb = 34 // -> value: the state of the node and the members, as JSON: see status.go. Errors: READONLY while the node stops
 	Request_PROGRESS Request_Verb = 35 // -> rev: up to which all watches of the connection are complete, except for those with the tags in value, as varints
 	Request_SAVED    Request_Verb = 36 // from the journal next to the node, rev: up to which it is on disk, value: the id of the cluster. There is no response
+	Request_CLIENTS  Request_Verb = 37 // -> value: the busiest clients of all nodes, as JSON: see load.go. Only for administrators
 	Request_ACCESS   Request_Verb = 99 // value: a secret. It holds for all later requests of the connection
 )
 
@@ -75,6 +76,7 @@ var (
 		34: "STATUS",
 		35: "PROGRESS",
 		36: "SAVED",
+		37: "CLIENTS",
 		99: "ACCESS",
 	}
 	Request_Verb_value = map[string]int32{
@@ -97,6 +99,7 @@ var (
 		"STATUS":   34,
 		"PROGRESS": 35,
 		"SAVED":    36,
+		"CLIENTS":  37,
 		"ACCESS":   99,
 	}
 )
@@ -142,22 +145,28 @@ func (Request_Verb) EnumDescriptor() ([]byte, []int) {
 type Page_Part int32
 
 const (
-	Page_COUNT  Page_Part = 1 // how many files there are, without regard to after and the limit
-	Page_FILES  Page_Part = 2
-	Page_VALUES Page_Part = 4 // of the files
+	Page_COUNT         Page_Part = 1 // how many files there are, without regard to after and the limit
+	Page_FILES         Page_Part = 2
+	Page_VALUES        Page_Part = 4  // of the files
+	Page_SOME_READABLE Page_Part = 8  // deny the request if the rules of the user allow no path from Page.from to Page.to
+	Page_ALL_READABLE  Page_Part = 16 // deny it unless they allow all these paths
 )
 
 // Enum value maps for Page_Part.
 var (
 	Page_Part_name = map[int32]string{
-		1: "COUNT",
-		2: "FILES",
-		4: "VALUES",
+		1:  "COUNT",
+		2:  "FILES",
+		4:  "VALUES",
+		8:  "SOME_READABLE",
+		16: "ALL_READABLE",
 	}
 	Page_Part_value = map[string]int32{
-		"COUNT":  1,
-		"FILES":  2,
-		"VALUES": 4,
+		"COUNT":         1,
+		"FILES":         2,
+		"VALUES":        4,
+		"SOME_READABLE": 8,
+		"ALL_READABLE":  16,
 	}
 )
 
@@ -1107,7 +1116,7 @@ var File_client_proto protoreflect.FileDescriptor
 
 const file_client_proto_rawDesc = "" +
 	"\n" +
-	"\fclient.proto\x12\x06doozer\"\xf7\x05\n" +
+	"\fclient.proto\x12\x06doozer\"\x84\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1130,7 +1139,7 @@ const file_client_proto_rawDesc = "" +
 	"\x04past\x18\x1c \x01(\bR\x04past\x12\x12\n" +
 	"\x04time\x18\x1d \x01(\x03R\x04time\x12\x1f\n" +
 	"\vsame_rights\x18\x1e \x01(\bR\n" +
-	"sameRights\"\xd9\x01\n" +
+	"sameRights\"\xe6\x01\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1154,19 +1163,22 @@ const file_client_proto_rawDesc = "" +
 	"\n" +
 	"\x06STATUS\x10\"\x12\f\n" +
 	"\bPROGRESS\x10#\x12\t\n" +
-	"\x05SAVED\x10$\x12\n" +
+	"\x05SAVED\x10$\x12\v\n" +
+	"\aCLIENTS\x10%\x12\n" +
 	"\n" +
-	"\x06ACCESS\x10c\"\x80\x01\n" +
+	"\x06ACCESS\x10c\"\xa5\x01\n" +
 	"\x04Page\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x14\n" +
-	"\x05parts\x18\x04 \x01(\x05R\x05parts\"(\n" +
+	"\x05parts\x18\x04 \x01(\x05R\x05parts\"M\n" +
 	"\x04Part\x12\t\n" +
 	"\x05COUNT\x10\x01\x12\t\n" +
 	"\x05FILES\x10\x02\x12\n" +
 	"\n" +
-	"\x06VALUES\x10\x04\"\xb8\x03\n" +
+	"\x06VALUES\x10\x04\x12\x11\n" +
+	"\rSOME_READABLE\x10\b\x12\x10\n" +
+	"\fALL_READABLE\x10\x10\"\xb8\x03\n" +
 	"\x04Step\x12%\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x11.doozer.Step.KindR\x04kind\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +

@@ -35,6 +35,7 @@ type ConnConfig struct {
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
 	Traffic *Traffic          // counts the connection's bytes; may be nil
+	Own     *Traffic          // counts them too, and is not shared or replaced; may be nil
 }
 
 // Conn is a connection that carries frames. InputReady, OutputReady, Next and SetMaxFrame are for

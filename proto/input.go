@@ -141,6 +141,9 @@ func (c *Conn) countInput(n int) {
 	c.input.w += n
 	c.progress.Add(uint64(n))
 	c.cfg.Traffic.Received.Add(int64(n))
+	if c.cfg.Own != nil {
+		c.cfg.Own.Received.Add(int64(n))
+	}
 }
 
 // makeRoom moves the remaining input to the front, and doubles a full buffer. It replaces a large

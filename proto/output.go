@@ -225,6 +225,9 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 	n, err := write(piece)
 	c.mu.Lock()
 	c.cfg.Traffic.Sent.Add(int64(n))
+	if c.cfg.Own != nil {
+		c.cfg.Own.Sent.Add(int64(n))
+	}
 	if o.short {
 		c.progress.Add(uint64(n))
 	}

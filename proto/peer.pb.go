@@ -111,6 +111,7 @@ type Hello struct {
 	Clock         int64     `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"`      // that of its machine
 	Time          int64     `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`        // the time of its cluster; 0 if it knows none yet
 	Decision      *Decision `protobuf:"bytes,42,opt,name=decision,proto3" json:"decision,omitempty"` // of an operator, for the receiver; older releases ignore it
+	Clients       bool      `protobuf:"varint,50,opt,name=clients,proto3" json:"clients,omitempty"`  // this connection requests the load of the receiver's clients: see peer/load.go. Older releases close it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,6 +340,13 @@ func (x *Hello) GetDecision() *Decision {
 		return x.Decision
 	}
 	return nil
+}
+
+func (x *Hello) GetClients() bool {
+	if x != nil {
+		return x.Clients
+	}
+	return false
 }
 
 // Decision is an operator's command to one node. The command repeats it until it has taken effect.
@@ -1510,7 +1518,7 @@ var File_peer_proto protoreflect.FileDescriptor
 const file_peer_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"peer.proto\x12\x06doozer\"\x97\x06\n" +
+	"peer.proto\x12\x06doozer\"\xb1\x06\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1540,7 +1548,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x04base\x18\x1b \x01(\v2\f.doozer.BaseR\x04base\x12\x14\n" +
 	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04time\x18) \x01(\x03R\x04time\x12,\n" +
-	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\"y\n" +
+	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\x12\x18\n" +
+	"\aclients\x182 \x01(\bR\aclients\"y\n" +
 	"\bDecision\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x12\n" +
 	"\x04tree\x18\x02 \x01(\tR\x04tree\x12\x16\n" +

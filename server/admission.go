@@ -85,6 +85,9 @@ func (c *conn) identify(frame []byte) error {
 		}
 		return errPeer
 	}
+	if first {
+		c.cfg.Counts.TCP.Add(&c.meter, c.pc.RemoteAddr().String())
+	}
 
 	level := c.level
 	if c.call.Verb == proto.Request_ACCESS {

@@ -247,7 +247,7 @@ func TestStrangersFramesAreSmall(t *testing.T) {
 	c.send(a(present).value("wrong"))
 	c.expect(denied)
 	c.expectTooBig(maxPendingFrame + 1)
-	until(t, "a log line for each, and for the wrong secret", func() bool { return len(h.log.all()) == 3 })
+	until(t, "a log line for each, the refusal and the wrong secret", func() bool { return len(h.log.all()) == 4 })
 }
 
 // A client with access may send large frames, even directly after the secret.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -72,23 +73,26 @@ type conn struct {
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 
 	running sync.WaitGroup // workers and streams; none is added once closed
+
+	meter load.Meter // in Counts.TCP from the first request on, except for nodes and the node's own tools
 }
 
 func newConn(srv *Server, nc net.Conn) *conn {
 	cfg := &srv.cfg
 	c := &conn{
-		srv: srv,
-		cfg: cfg,
-		pc: proto.NewConn(nc, proto.ConnConfig{
-			MaxOutput: cfg.MaxOutput,
-			Bulk:      &srv.bulk,
-			Traffic:   &cfg.Counts.Clients,
-		}),
+		srv:     srv,
+		cfg:     cfg,
 		scratch: scratch{store: cfg.Store},
 		first:   true, pending: true, open: cfg.Closed == nil, live: &srv.live,
 		debug: cfg.Log.Enabled(context.Background(), slog.LevelDebug),
 	}
 
+	c.pc = proto.NewConn(nc, proto.ConnConfig{
+		MaxOutput: cfg.MaxOutput,
+		Bulk:      &srv.bulk,
+		Traffic:   &cfg.Counts.Clients,
+		Own:       &c.meter.Traffic,
+	})
 	c.ctx, c.end = context.WithCancel(context.Background())
 	c.room.L = &c.mu
 	c.setClient(cfg.Secrets.Anybody())
@@ -99,6 +103,7 @@ func newConn(srv *Server, nc net.Conn) *conn {
 // large requests.
 func (c *conn) setClient(who *rights.Login) {
 	c.who, c.level, c.author = who, access.LevelOf(who.User()), who.Author(hostAddr(c.pc.RemoteAddr()))
+	c.cfg.Counts.TCP.SetUser(&c.meter, who.Name())
 	limit := c.cfg.MaxFrame
 	if c.level < access.Read {
 		limit = min(limit, maxPendingFrame)
@@ -196,7 +201,7 @@ var (
 
 // takeRequests serves the requests in the input buffer, as far as there is room for them.
 func (c *conn) takeRequests() error {
-	defer c.counted.flush(c.cfg.Counts)
+	defer c.flushCounts()
 	defer c.call.Forget()
 	for range min(maxBatch, c.freeRequests()) {
 		frame, ok := c.pc.Next()
@@ -214,7 +219,7 @@ func (c *conn) takeRequests() error {
 				return err
 			}
 		}
-		c.counted.add(c.call.Verb, c.cfg.Counts)
+		c.countRequest()
 		c.serveRequest()
 	}
 	return nil
@@ -243,6 +248,9 @@ func (c *conn) logRequest(frame []byte) {
 	}
 	size := len(m.Value)
 	m.Value = nil
+	if m.GetPath() == rights.FilePath("*") {
+		m.Page = nil // doozer-etcd looks up the name of a failed login, which may be a secret
+	}
 	for _, st := range m.Steps {
 		size += len(st.Value)
 		st.Value = nil

@@ -15,19 +15,26 @@ type verbRun struct {
 	n    int64
 }
 
-func (r *verbRun) add(verb proto.Request_Verb, to *tally.Counters) {
-	if verb != r.verb {
-		r.flush(to)
+// countRequest adds the current request to the run.
+func (c *conn) countRequest() {
+	if c.call.Verb != c.counted.verb {
+		c.flushCounts()
 	}
-	r.verb = verb
-	r.n++
+	c.counted.verb = c.call.Verb
+	c.counted.n++
 }
 
-// flush adds the run to the counters. Numbers that are too high for a verb are not counted.
-func (r *verbRun) flush(to *tally.Counters) {
-	if r.n > 0 && uint32(r.verb) < tally.Verbs {
-		to.Requests[r.verb].Add(r.n)
+// flushCounts adds the run to the counters. A number that is too high for a verb counts only for
+// its client.
+func (c *conn) flushCounts() {
+	r := &c.counted
+	if r.n == 0 {
+		return
 	}
+	if uint32(r.verb) < tally.Verbs {
+		c.cfg.Counts.Requests[r.verb].Add(r.n)
+	}
+	c.meter.Requests.Add(r.n)
 	r.n = 0
 }
 

@@ -52,6 +52,8 @@
 // answer. The node checks writes: see Proposal.Guarded. Writes that another node forwards are not
 // checked again: that node has proved its identity, and has checked its client.
 //
+// Refusals go to the audit log (refusals.go).
+//
 // # Sessions
 //
 // Sessions are files, and the server turns CHECKIN and ESET into transactions (session.go). So

@@ -199,12 +199,14 @@ func (rd *read) revOf(v sight.View) int64 { return cmp.Or(rd.rev, v.Rev()) }
 // checkRights returns an error if the client may read nothing that the request can find.
 func (rd *read) checkRights(v sight.View) error {
 	switch {
+	case rd.page != nil:
+		return withPath(v.CheckSearch(&rd.page.search, rd.page.readable), rd.path)
 	case rd.glob != nil:
-		return v.CheckGlob(*rd.glob)
+		return withPath(v.CheckGlob(*rd.glob), rd.path)
 	case rd.verb == proto.Request_REV:
 		return nil
 	}
-	return v.CheckPath(rd.path)
+	return withPath(v.CheckPath(rd.path), rd.path)
 }
 
 // fileValue returns a file's value in the form for responses. An empty file has an empty value

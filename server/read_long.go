@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -137,6 +138,7 @@ func (c *conn) walkSender(rd *read, flags int32) func(*store.File) bool {
 type page struct {
 	search               store.Search
 	count, files, values bool
+	readable             rights.Extent // how much of the range the client must be allowed to read
 }
 
 // newPage returns the page of a request for the files that match g.
@@ -149,7 +151,14 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 	if strings.Contains(s.From+s.To, "/") {
 		return nil, fmt.Errorf("%w: a range from %.80q to %.80q", store.ErrBadPath, s.From, s.To)
 	}
-	return &page{s, p.Has(proto.Page_COUNT), p.Has(proto.Page_FILES), p.Has(proto.Page_VALUES)}, nil
+	readable := rights.Nowhere
+	switch {
+	case p.Has(proto.Page_ALL_READABLE):
+		readable = rights.Everywhere
+	case p.Has(proto.Page_SOME_READABLE):
+		readable = rights.Somewhere
+	}
+	return &page{s, p.Has(proto.Page_COUNT), p.Has(proto.Page_FILES), p.Has(proto.Page_VALUES), readable}, nil
 }
 
 // streamPage answers a WALK with a page: a first response about all files, one for each file of the

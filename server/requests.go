@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 )
@@ -65,6 +66,7 @@ func (c *conn) begin() (i int32, ok bool) {
 	}
 	i = c.requests.acquire(call.Tag, hasTag, call.Verb)
 	c.requests.all[i].hasRev = c.srv.verbs.find(call.Verb).Revision
+	c.requests.all[i].who = c.who
 	return i, true
 }
 
@@ -81,6 +83,9 @@ func (c *conn) finishLocked(i int32, r *reply) {
 		c.scratch.msg.Value = nil
 		c.countLocked(r)
 	}
+	if r.err != nil {
+		c.noteRefusal(&c.requests.all[i], r.err)
+	}
 	c.releaseLocked(i)
 }
 
@@ -91,6 +96,9 @@ func (c *conn) tryFinish(i int32, r *reply) bool {
 	defer c.mu.Unlock()
 	if !c.tryQueueLocked(i, r) {
 		return false
+	}
+	if r.err != nil {
+		c.noteRefusal(&c.requests.all[i], r.err)
 	}
 	c.releaseLocked(i)
 	return true
@@ -179,6 +187,10 @@ type request struct {
 	next    int32              // in its tag's chain, or in the free list
 	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
 	watch   *sight.Changes     // what its stream follows; nil: nothing
+
+	// For the audit log.
+	who      *rights.Login // its sender
+	mutation []byte        // that it proposed
 }
 
 // requestTable has the outstanding requests of a connection: an array, and a hash table from tags

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
@@ -41,6 +42,12 @@ type Config struct {
 	// Warn logs why the server ended a connection. Clients cause these messages, so Warn should
 	// drop some of them when there are many. nil: Log.Warn.
 	Warn func(msg string, args ...any)
+
+	// Audit logs failed logins and refused requests. nil: they go to Warn.
+	Audit *audit.Log
+
+	// Clients returns the busiest clients of all nodes. nil: CLIENTS is an unknown verb.
+	Clients func(ctx context.Context) *proto.Load
 
 	// Peer takes over a connection whose first request is PEER, together with its buffered input.
 	// If reads need a secret, the connection accepts frames of up to 64 KiB until Peer sets another
@@ -179,6 +186,7 @@ func (cfg *Config) setDefaults() error {
 	if cfg.Warn == nil {
 		cfg.Warn = cfg.Log.Warn
 	}
+	cfg.Audit = cmp.Or(cfg.Audit, &audit.Log{Warn: cfg.Warn})
 	return nil
 }
 
@@ -319,6 +327,7 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 
 // removeConn removes a connection that has ended, or that Config.Peer takes over.
 func (s *Server) removeConn(c *conn) {
+	s.cfg.Counts.TCP.Remove(&c.meter)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)

@@ -64,3 +64,18 @@ func (c *conn) serveStatus(i int32) error {
 	})
 	return nil
 }
+
+func (c *conn) serveClients(i int32) error {
+	switch {
+	case !c.who.User().IsAdmin():
+		return errNoAccess
+	case c.cfg.Clients == nil:
+		return errUnknownVerb
+	}
+	c.startJob(func() {
+		r := reply{flags: valid | done}
+		r.value, r.err = json.Marshal(c.cfg.Clients(c.ctx))
+		c.awaitFinish(i, &r)
+	})
+	return nil
+}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"github.com/ha/doozer/internal/api"
@@ -24,6 +23,7 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 
 	ctx, stop := context.WithCancel(c.ctx)
 	c.requests.all[i].stop = stop
+	path := c.callPath()
 	c.running.Go(func() {
 		switch err := serve(ctx); {
 		case err == nil:
@@ -32,7 +32,7 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 		case err == io.EOF:
 			c.awaitFinish(i, &reply{flags: done})
 		default:
-			c.awaitFinish(i, failed(err))
+			c.awaitFinish(i, failed(withPath(err, path)))
 		}
 		stop()
 	})
@@ -45,13 +45,11 @@ func (c *conn) addStreamLocked(i int32) error {
 	isTool := c.live == &c.srv.private || c.savesTree.Load() && c.who.User().IsAdmin()
 	client := api.Watcher{OfConn: c.streams, IsVital: isTool || c.call.Verb == proto.Request_CHECKIN}
 	if err := c.srv.limits.AdmitWatch(client); err != nil {
-		if errors.Is(err, api.ErrFull) {
-			c.cfg.Warn("refused a request", "client", c.pc.RemoteAddr(), "err", err)
-		}
 		return err
 	}
 	c.requests.all[i].stream = true
 	c.streams++
+	c.meter.Watches.Add(1)
 	return nil
 }
 
@@ -59,6 +57,7 @@ func (c *conn) removeStreamLocked(i int32) {
 	if s := &c.requests.all[i]; s.stream {
 		s.stream = false
 		c.streams--
+		c.meter.Watches.Add(-1)
 		c.srv.limits.ReleaseWatch()
 	}
 }

@@ -30,6 +30,7 @@ func handlers() map[proto.Request_Verb]handler {
 		proto.Request_NOP:      (*conn).serveNop,
 		proto.Request_SELF:     (*conn).serveSelf,
 		proto.Request_STATUS:   (*conn).serveStatus,
+		proto.Request_CLIENTS:  (*conn).serveClients,
 		proto.Request_GETDIR:   (*conn).serveGetDir,
 		proto.Request_WALK:     (*conn).serveWalk,
 		proto.Request_WAIT:     (*conn).serveWait,
@@ -69,7 +70,7 @@ func (c *conn) serveRequest() {
 		return
 	}
 	if err := c.serveVerb(i); err != nil {
-		c.finish(i, failed(err))
+		c.finish(i, failed(withPath(err, c.callPath())))
 	}
 }
 
@@ -116,8 +117,7 @@ func (c *conn) serveSelf(i int32) error {
 func (c *conn) serveAccess(i int32) error {
 	who, ok := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
 	if !ok {
-		c.cfg.Counts.WrongSecrets.Add(1)
-		c.cfg.Warn("a client presented a wrong secret", "client", c.pc.RemoteAddr())
+		c.noteWrongSecret()
 		return errNoAccess
 	}
 	if c.cfg.Secrets.IsOld(c.call.Value) {

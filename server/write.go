@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
@@ -166,7 +167,7 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 
 	c.mu.Lock()
 	c.requests.setBytes(i, len(mutation))
-	c.requests.all[i].need = need
+	c.requests.all[i].need, c.requests.all[i].mutation = need, mutation
 	c.mu.Unlock()
 	c.proposals = append(c.proposals, Proposal{
 		Mutation: mutation,
@@ -182,7 +183,10 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := int32(tag)
-	if err != nil {
+	if err != nil && isRefusal(err) {
+		s := &c.requests.all[i]
+		err = &refusal{writeError(s.verb, err), audit.RefusedPath(s.mutation, err)}
+	} else if err != nil {
 		err = writeError(c.requests.all[i].verb, err)
 	} else if c.requests.all[i].delayed {
 		c.delayCheckinLocked(i)

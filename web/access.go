@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
-	"sync/atomic"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -36,12 +35,15 @@ func (rq *request) route() error {
 
 	switch path := rq.r.URL.Path; {
 	case !rq.isForOwnHost():
+		rq.countRequest()
 		return errHost
 	case path == "/livez":
 		rq.limits.BeginLook(rq.place)
+		rq.countRequest()
 		return rq.serveLive()
 	case path == "/readyz" && !rq.isVerbose():
 		rq.limits.BeginLook(rq.place)
+		rq.countRequest()
 		return rq.serveReady()
 	}
 
@@ -67,25 +69,23 @@ func (rq *request) isForOwnHost() bool {
 // where one is required, and may read some files. That holds for the whole page, including the
 // empty frame, so that a browser asks for the secret once, and sends it with every later request.
 func (rq *request) admit() error {
-	note := func(count *atomic.Int64, event string, args ...any) {
-		count.Add(1)
-		rq.cfg.Warn(event, append([]any{"client", rq.r.RemoteAddr, "by", "HTTP"}, args...)...)
-	}
+	defer rq.countRequest()
 	if rq.cfg.Keys != nil && rq.cfg.ClientKeys {
 		if err := rq.cfg.Keys.Client(rq.r.TLS); err != nil {
-			note(&rq.cfg.Counts.WrongSecrets, "a client has no valid certificate", "err", err)
+			rq.noteFailedLogin(err)
 			return forbidden(err.Error())
 		}
 	}
 
 	if rq.who = rq.identify(); access.LevelOf(rq.who.User()) < access.Read {
 		if rq.r.Header.Get("Authorization") != "" {
-			note(&rq.cfg.Counts.WrongSecrets, "a client presented a wrong secret")
+			rq.noteFailedLogin(nil)
 		}
 		return rq.denyAccess()
 	}
 	if _, password, _ := rq.r.BasicAuth(); rq.cfg.Secrets.IsOld([]byte(password)) {
-		note(&rq.cfg.Counts.OldSecrets, "a client presented a secret that is being replaced")
+		rq.cfg.Counts.OldSecrets.Add(1)
+		rq.cfg.Warn("a client presented a secret that is being replaced", "client", rq.r.RemoteAddr, "by", "HTTP")
 	}
 	return nil
 }

@@ -244,6 +244,7 @@ var asked = []struct {
 	{"GET /v1/changes", "GET", "changes", "", access.Read},
 	{"GET /v1/last-change", "GET", "last-change?path=/", "", access.Read},
 	{"GET /v1/cluster", "GET", "cluster", "", access.Read},
+	{"GET /v1/clients", "GET", "clients", "", access.Write},
 	{"GET /v1/stats", "GET", "stats", "", access.Read},
 	{"GET /v1/health", "GET", "health", "", access.Read},
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},

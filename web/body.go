@@ -65,6 +65,7 @@ func (rq *request) readBody(most int64) ([]byte, error) {
 	}
 
 	body, err := io.ReadAll(http.MaxBytesReader(rq.w, rq.r.Body, most))
+	connOf(rq.r).meter().Received.Add(int64(len(body)))
 	if errors.As(err, new(*http.MaxBytesError)) {
 		return nil, store.ErrValueTooLarge
 	}

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
 )
 
 // Other programs implement Node, so that interface cannot get more methods. This file decides what
@@ -70,4 +72,18 @@ func limitsOf(node Node, maxStreams int) *api.Limits {
 		return node.Limits()
 	}
 	return ownLimits(cmp.Or(maxStreams, DefaultMaxStreams))
+}
+
+// loadNode is a Node that can list the clients of its cluster.
+type loadNode interface {
+	Clients(ctx context.Context) *proto.Load
+}
+
+// auditOf returns the audit log of a node, which may be nil. If it has none, the lines go to warn.
+func auditOf(node Node, warn func(string, ...any)) *audit.Log {
+	audited, ok := node.(interface{ Audit() *audit.Log })
+	if ok && audited.Audit() != nil {
+		return audited.Audit()
+	}
+	return &audit.Log{Warn: warn}
 }

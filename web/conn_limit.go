@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/load"
 )
 
 // ownUnread limits the bytes of unread answers for a server with limits of its own.
@@ -34,6 +35,7 @@ func ownLimits(streams int) *api.Limits {
 // one. So a client that only connects cannot lock out others.
 type connSet struct {
 	limits  *api.Limits
+	load    *load.Table // has their meters; nil for a node that waits
 	began   time.Time
 	changed chan struct{} // cap 1: a connection has ended
 	evicted atomic.Int64  // how many were closed to make room
@@ -48,8 +50,9 @@ func newConnSet(limits *api.Limits) *connSet {
 
 // conn is a connection of a client.
 type conn struct {
-	set *connSet
-	nc  net.Conn
+	set     *connSet
+	nc      net.Conn
+	counted load.Meter // see meter
 
 	// Only for the answer in progress: see slow_readers.go.
 	unread    atomic.Int64         // bytes
@@ -104,6 +107,9 @@ func (s *connSet) newServer(h http.Handler, log *slog.Logger) *http.Server {
 
 func (s *connSet) add(nc net.Conn) *conn {
 	c := &conn{set: s, nc: nc}
+	if s.load != nil {
+		s.load.Add(&c.counted, nc.RemoteAddr().String())
+	}
 	s.mu.Lock()
 	s.all[nc] = c
 	s.mu.Unlock()
@@ -116,6 +122,9 @@ func (s *connSet) remove(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limits.RemovePending(api.HTTP, s.all[nc])
+	if s.load != nil {
+		s.load.Remove(s.all[nc].meter())
+	}
 	delete(s.all, nc)
 	select {
 	case s.changed <- struct{}{}:

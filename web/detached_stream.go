@@ -56,6 +56,7 @@ func (rq *request) serveDetached(serve func(context.Context, frames) error, rele
 		st.raw.Init(sc)
 	}
 	*rq.place = api.Request{} // the stream frees the place
+	rq.waits = false          // and counts as a watch until its connection ends
 	go st.run(serve, release)
 	return nil
 }
@@ -110,6 +111,7 @@ func (st *detachedStream) write(p []byte) (err error) {
 		return err
 	}
 	defer func() { st.broken = err != nil }()
+	st.conn.counted.Sent.Add(int64(len(p)))
 	if !st.chunked {
 		return st.send(p)
 	}

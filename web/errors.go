@@ -144,6 +144,7 @@ func (a *answer) Write(p []byte) (int, error) {
 	if a.replaced {
 		return len(p), nil
 	}
+	a.conn.meter().Sent.Add(int64(len(p)))
 	return a.conn.writeCounted(p, a.ResponseWriter.Write)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
 )
@@ -202,9 +203,18 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 	}
 
 	for with, traffic := range map[string]*proto.Traffic{"clients": &c.Clients, "nodes": &c.Nodes} {
-		counter(to, "received_bytes_total", "Bytes received from clients and from other nodes.",
+		counter(to, "received_bytes_total", "Bytes received from clients and from other nodes; without HTTP.",
 			traffic.Received.Load(), "from", with)
-		counter(to, "sent_bytes_total", "Bytes sent to clients and to other nodes.", traffic.Sent.Load(), "to", with)
+		counter(to, "sent_bytes_total", "Bytes sent to clients and to other nodes; without HTTP.",
+			traffic.Sent.Load(), "to", with)
+	}
+
+	http := c.HTTP.Totals()
+	counter(to, "http_requests_total", "Requests over HTTP, including health checks and scrapes.", http.Requests)
+	counter(to, "http_received_bytes_total", "Bytes in the bodies of HTTP requests.", http.Received)
+	counter(to, "http_sent_bytes_total", "Bytes in the bodies of HTTP responses, including watches.", http.Sent)
+	for port, n := range map[string]int64{load.TCP: c.TCP.Totals().Refusals, load.HTTP: http.Refusals} {
+		counter(to, "refusals_total", "Failed logins, and requests beyond rights, quotas or limits.", n, "port", port)
 	}
 }
 

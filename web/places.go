@@ -21,7 +21,7 @@ func (rq *request) newPlace() *api.Request {
 // isLook reports whether a request looks at the node: a health check, the metrics, or the page.
 func isLook(r *http.Request) bool {
 	switch r.URL.Path {
-	case "/v1/health", "/v1/cluster", "/v1/stats":
+	case "/v1/health", "/v1/cluster", "/v1/stats", "/v1/clients":
 		return true
 	case "/v1/watch": // the page steps through the history with it, and marks it
 		return (&query{values: r.URL.Query()}).flag("page")
@@ -40,13 +40,27 @@ func (rq *request) takePlace() error {
 
 // reserveWait counts a request among the clients and watches, until it is answered. Call it only
 // when the request has to wait, so that a full node answers all others.
-func (rq *request) reserveWait() error { return rq.noteRefusal(rq.limits.BeginWait(rq.place)) }
+func (rq *request) reserveWait() error {
+	err := rq.limits.BeginWait(rq.place)
+	if err == nil && !rq.waits {
+		rq.waits = true
+		connOf(rq.r).meter().Watches.Add(1)
+	}
+	return rq.noteRefusal(err)
+}
 
-// noteRefusal logs an error of the limits, and returns it. err may be nil.
+// uncountWatch ends the count of the request among the watches of its client.
+func (rq *request) uncountWatch() {
+	if rq.waits {
+		connOf(rq.r).meter().Watches.Add(-1)
+	}
+}
+
+// noteRefusal asks the client to try again after an error of the limits, and returns err, which
+// may be nil.
 func (rq *request) noteRefusal(err error) error {
 	if err != nil {
 		rq.w.Header().Set("Retry-After", "5")
-		rq.cfg.Warn("refused a request", "client", rq.r.RemoteAddr, "by", "HTTP", "err", err)
 	}
 	return err
 }

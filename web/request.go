@@ -23,6 +23,11 @@ type request struct {
 	place *api.Request // what it holds of the limits: see route
 
 	mayWait time.Duration // how long its write may wait for others: see api.RenewalWait
+	waits   bool          // it counts as a watch of its client
+
+	// For the audit log.
+	loginFailed bool   // it has a line already
+	refusedPath string // of a write
 }
 
 // endpoint serves one kind of request. If it returns an error, it has sent no answer, and the
@@ -39,7 +44,9 @@ func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 		if admitted, ok := rq.ctx.Value(admittedKey{}).(*request); ok {
 			rq.who, rq.place = admitted.who, admitted.place
 		}
+		defer rq.uncountWatch()
 		if err := serve(rq); err != nil {
+			rq.auditError(err)
 			refuseRequest(w, r, err)
 		}
 	}

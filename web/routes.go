@@ -38,6 +38,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/health", proto.Request_STATUS, withoutQuery((*request).serveHealth)},
 		{"GET /v1/stats", proto.Request_STATUS, withoutQuery((*request).serveStats)},
 		{"GET /v1/openapi.json", proto.Request_GET, withoutQuery(assetEndpoint("openapi.json"))},
+		{"GET /v1/clients", proto.Request_CLIENTS, (*request).serveClients},
 		{"GET /v1/access", proto.Request_GET, (*request).serveAccess},
 
 		{"GET /v1/files/{path...}", proto.Request_GET, (*request).getFile},

@@ -37,7 +37,9 @@ func (rq *request) assess(st *proto.Status, err error) health.Verdict {
 		return health.Assess(health.Facts{Stuck: err})
 	}
 	sight.HideStatus(st, rq.who.User())
-	return health.Assess(health.ReadFacts(st, rq.cfg.Store.View()))
+	facts := health.ReadFacts(st, rq.cfg.Store.View())
+	facts.Busiest = rq.busiestClient
+	return health.Assess(facts)
 }
 
 // verdictText returns a verdict with a line for each finding.

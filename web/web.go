@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
@@ -95,6 +96,7 @@ type Server struct {
 	epoch    string // distinguishes the event ids of this server from those of others
 	limits   *api.Limits
 	conns    *connSet
+	audit    *audit.Log
 	durable  *durable.Tracker // nil: writes cannot be durable
 	mux      http.ServeMux
 	patterns []string // of mux, so that a test can compare them with the documentation
@@ -134,8 +136,10 @@ func New(cfg Config) (*Server, error) {
 		began:   time.Now(),
 		limits:  limitsOf(cfg.Node, cfg.MaxStreams),
 		durable: trackerOf(cfg.Node),
+		audit:   auditOf(cfg.Node, cfg.Warn),
 	}
 	s.conns = newConnSet(s.limits)
+	s.conns.load = &cfg.Counts.HTTP
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
 	s.addRoutes()

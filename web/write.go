@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
@@ -183,6 +184,9 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	}
 
 	rev, err = commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
+	if err != nil && api.IsRefusal(err) {
+		rq.refusedPath = audit.RefusedPath(mutation, err)
+	}
 	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err); waits {
 		err = rq.awaitDurable(&wait)
 	}

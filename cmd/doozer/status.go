@@ -72,7 +72,7 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 	}
 
 	if inv.showsVerdict() {
-		inv.printVerdict(health.Assess(cl.facts(inv.connectedStatus(ctx, cl))))
+		inv.printVerdict(health.Assess(inv.withBusiest(ctx, cl.facts(inv.connectedStatus(ctx, cl)))))
 		inv.printf("\n")
 	}
 	inv.printStatus(cl)

@@ -122,6 +122,13 @@ func problemOf(err error) Problem {
 	return Problem{proto.Response_OTHER, err.Error(), http.StatusBadRequest}
 }
 
+// IsRefusal reports whether a request has failed because of its client's rights, a quota, or a
+// limit on clients or watches.
+func IsRefusal(err error) bool {
+	return errors.Is(err, rights.ErrDenied) || errors.Is(err, store.ErrQuota) || errors.Is(err, ErrFull) ||
+		errors.Is(err, errConnWatches) || errors.Is(err, errHTTPWatches)
+}
+
 // TryAgain returns the problem for a state that ends by itself. Its code makes clients try again.
 func TryAgain(why string) *Problem {
 	return &Problem{proto.Response_READONLY, why, http.StatusServiceUnavailable}

@@ -77,6 +77,7 @@ type LimitsConfig struct {
 //     "make manifests".
 //
 // doozer-etcd serves all its watches from one watch of the cluster, so they are not counted here.
+// It has a Limits of its own.
 //
 // The methods may be called from any goroutine.
 type Limits struct {

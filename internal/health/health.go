@@ -66,6 +66,9 @@ type Facts struct {
 	Addrs map[string]string
 	// Slots are the files of /ctl/cal.
 	Slots []Slot
+	// Busiest returns the client that causes most of the load, or "". It asks all nodes, so it is
+	// called only if a member is slow. It may be nil, and names clients only to administrators.
+	Busiest func() string
 
 	// Waiting are nodes that serve no clients yet. They count only if Status is nil.
 	Waiting []Wait

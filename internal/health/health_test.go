@@ -60,6 +60,8 @@ var situations = []struct {
 	{3, func(f *Facts) { f.Status.Members[1].Slow = true },
 		"at risk slow: b:1 (B) is slow, and the loss of a quick member slows down all writes"},
 	{5, func(f *Facts) { f.Status.Members[1].Slow = true }, "at risk slow: b:1 (B) is slow"},
+	{5, func(f *Facts) { f.Status.Members[1].Slow, f.Busiest = true, func() string { return "cron@10.0.0.7" } },
+		"at risk slow: b:1 (B) is slow; the client cron@10.0.0.7 causes most of the load"},
 	{2, func(f *Facts) { f.Status.Members[1].Applied = MaxLag + 1 }, "at risk lag: a:1 (A) is far behind the others"},
 	{3, func(f *Facts) { f.Slots = append(f.Slots, Slot{"3", ""}, Slot{"4", "TYPO"}) },
 		"at risk slot: slots 3, 4 have no node, and the cluster survives the loss of 1 member"},

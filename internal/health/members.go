@@ -111,7 +111,16 @@ func (f Facts) slowMembers() Finding {
 	if margin(f.Status) <= len(slow) {
 		why += ", and the loss of a quick member slows down all writes"
 	}
-	return Finding{AtRisk, "slow", why, "Look for other work, swapping and lost packets on the machine, or replace it"}
+	busiest := ""
+	if f.Busiest != nil {
+		busiest = f.Busiest()
+	}
+	if busiest != "" {
+		return Finding{AtRisk, "slow", why + "; the client " + busiest + " causes most of the load",
+			"Run doozer clients, and slow down or stop that client. If the member stays slow, check its machine"}
+	}
+	return Finding{AtRisk, "slow", why,
+		"Look for a busy client with doozer clients, then for other work, swapping and lost packets on the machine"}
 }
 
 func (f Facts) laggingNodes() Finding {

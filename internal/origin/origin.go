@@ -117,6 +117,16 @@ func (c Clock) Add(v store.View, author string, steps []store.Step) {
 // AddTime is Add for changes that a node itself is about to write.
 func (c Clock) AddTime(v store.View, steps []store.Step) { c.Add(v, "", steps) }
 
+// Client returns the two parts of the author. Either may be empty.
+func (o Origin) Client() (user, host string) {
+	at := strings.LastIndexByte(o.Author, '@')
+	_, err := netip.ParseAddr(o.Author[at+1:])
+	if err != nil {
+		return o.Author, ""
+	}
+	return o.Author[:max(at, 0)], o.Author[at+1:]
+}
+
 // cutAddr splits an author into the name of the user and the address. If the part after the name is
 // no plain IP address, all of it is the name.
 func cutAddr(author string) (name string, addr netip.Addr) {

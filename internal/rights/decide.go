@@ -50,6 +50,9 @@ const (
 // Somewhere.
 func (u *User) Below(dir string) Extent { return u.extentBelow(Read, dir) }
 
+// In is Below for the files of a range.
+func (u *User) In(r store.Range) Extent { return u.extentIn(Read, r) }
+
 func (u *User) extentBelow(need Right, dir string) Extent {
 	return u.extentIn(need, store.Range{Dir: dir})
 }

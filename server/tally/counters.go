@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/proto"
 )
 
@@ -41,6 +42,8 @@ type Counters struct {
 	OldSecrets   atomic.Int64 // presented by clients, also over HTTP, while a secret is replaced
 
 	Ended Ended
+
+	TCP, HTTP load.Table // the load at each port, by client
 
 	Clients, Nodes proto.Traffic // bytes of the connections with clients, and with other nodes
 	Snapshots      atomic.Int64  // sent to nodes that attached

@@ -1,6 +1,7 @@
 // The page: it receives a stream of changes, and passes them to the views in sight.
 
 import { followHealth } from "./banner.js";
+import { ClientsView } from "./clients.js";
 import { ClusterView } from "./cluster.js";
 import { Changes } from "./changes.js";
 import { FilePanel } from "./file.js";
@@ -26,6 +27,7 @@ views.add(byId("tree"), tree, ({ view }) => view === "tree");
 views.add(byId("file"), file, ({ view, path }) => view === "tree" && path !== "/" && (tree.isFile(path) || wide.matches));
 views.add(byId("time"), new TimeBar(byId("time"), route), ({ view }) => view === "tree");
 byId("time").append(newFileButton((path) => file.make(path)));
+views.add(byId("clients"), new ClientsView(byId("clients")), ({ view }) => view === "clients");
 views.add(byId("members"), new ClusterView(byId("members")), ({ view }) => view === "cluster");
 views.add(byId("services"), new ServicesView(byId("services"), route, () => tree.live), ({ view }) => view === "services");
 views.add(byId("changes"), new Changes(byId("changes"), route), ({ view }) => view === "changes");

@@ -4,6 +4,7 @@
 //   #/config/db?rev=41&filter=/config/**   the tree, with a file selected, as of a revision, filtered
 //   #changes?filter=/config/**             the log of changes
 //   #services?filter=web                   services, locks and sessions
+//   #clients                               the busiest clients
 //   #cluster                               the members
 
 // Reads an address: { view, path, rev, filter }. Missing or invalid parts get their defaults: the tree, "/", 0 for
@@ -13,7 +14,7 @@ export function parse(hash) {
   const wants = new URLSearchParams(query);
   const rev = Number(wants.get("rev"));
   return {
-    view: ["changes", "services", "cluster"].includes(place) ? place : "tree",
+    view: ["changes", "services", "clients", "cluster"].includes(place) ? place : "tree",
     path: place.startsWith("/") ? decode(place) : "/",
     rev: Number.isSafeInteger(rev) && rev > 0 ? rev : 0,
     filter: wants.get("filter") ?? "",

@@ -29,10 +29,11 @@ func TestVerbWithoutARow(t *testing.T) {
 }
 
 // Writes need the right to write, and only one without an effect may be sent twice. So does the
-// report of a journal, which makes writes durable.
+// report of a journal, which makes writes durable, and the list of clients.
 func TestWritesAreGuarded(t *testing.T) {
 	for verb, info := range Protocol().All() {
-		assert.Equal(t, info.Does == Writes || verb == proto.Request_SAVED, info.Access == WriteAccess, verb)
+		isGuarded := info.Does == Writes || verb == proto.Request_SAVED || verb == proto.Request_CLIENTS
+		assert.Equal(t, isGuarded, info.Access == WriteAccess, verb)
 		if info.Does == Writes {
 			assert.Equal(t, verb == proto.Request_NOP, info.Repeatable, verb)
 		}

@@ -45,6 +45,20 @@ func (v View) CheckPath(path string) error {
 	return rights.ErrDenied
 }
 
+// CheckSearch is CheckGlob, and also returns rights.ErrDenied if the user may read less of the
+// search's range than least. A glob without wildcards is a range of one file.
+func (v View) CheckSearch(s *store.Search, least rights.Extent) error {
+	if v.who == nil || least == rights.Nowhere {
+		return v.CheckGlob(s.Glob)
+	}
+	path, isFile := s.Glob.Path()
+	files := store.Range{Dir: s.Glob.Dir(), From: s.From, To: s.To}
+	if isFile && !v.mayRead(path) || !isFile && v.who.In(files) < least {
+		return rights.ErrDenied
+	}
+	return nil
+}
+
 // CheckGlob returns rights.ErrDenied if the rules allow the user to read no path that a glob
 // matches.
 func (v View) CheckGlob(g store.Glob) error {

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/load"
+)
+
+var clientsVerb = verb{
+	name: "clients", formats: "json",
+	brief: "list the busiest clients of the cluster",
+	help: `Prints a line for each user at each address, the busiest first. It covers all
+nodes, and TCP, HTTP and etcd's port. Only administrators may ask.
+
+    $ doozer clients
+    USER  ADDRESS         REQ/S  IN/S   OUT/S  WATCHES  SESSIONS  REFUSED/S  ...
+    cron  10.0.0.7:51234  2140   64kB   31MB   0        0         0
+    web   10.0.0.5        12     410B   2.1kB  40       8         0.2
+
+- Rates are averages of the last 5 to 10 seconds. IN is what the nodes receive.
+- The load of a client is its requests, plus one for each 1,000 bytes.
+- USER is "-" for clients with a secret of the cluster, or with none.
+- ADDRESS has a port if one connection causes most of the line's load. On that
+  machine, "ss -tnp sport = :51234" names the process.
+- REFUSED: failed logins, and requests beyond rights, quotas or limits.
+- CONNS, PORTS and NODES follow: the connections, and where they arrive.
+- "(others)" sums up the less busy clients if there are more than 250.
+- A node that does not answer within 2 s is named on standard error. The list
+  lacks its clients, and the exit status is still 0.
+`,
+	setup: func(flags *flag.FlagSet) action {
+		var l clientList
+		flags.Var(choiceFlag(&l.by, load.ByClient, load.Groupings()...), "by",
+			"print a line for each `group`: client, user or address")
+		flags.Var(choiceFlag(&l.order, "load", load.Orders()...), "sort",
+			"sort by this `figure`: "+strings.Join(load.Orders(), ", "))
+		flags.UintVar(&l.top, "top", 20, "print this `number` of lines at most; 0: all")
+		return l.print
+	},
+}
+
+// clientList has the flags of "doozer clients".
+type clientList struct {
+	by, order string
+	top       uint
+}
+
+func (l *clientList) print(ctx context.Context, inv *invocation, _ []string) error {
+	list, err := inv.client.Clients(ctx)
+	switch {
+	case errors.Is(err, client.ErrPermission):
+		return fmt.Errorf("only administrators see the clients: %w", err)
+	case errors.Is(err, client.ErrUnknownVerb):
+		return fmt.Errorf("the release of %s does not count clients; upgrade it, or ask another node: %w",
+			inv.client.Addr(), err)
+	case err != nil:
+		return err
+	}
+
+	rows := load.Group(list.Clients, l.by)
+	load.Sort(rows, l.order)
+	shown := rows
+	if l.top > 0 {
+		shown = rows[:min(l.top, uint(len(rows)))]
+	}
+	t := inv.newTable("USER", "ADDRESS", "REQ/S", "IN/S", "OUT/S", "WATCHES", "SESSIONS", "REFUSED/S",
+		"CONNS", "PORTS", "NODES")
+	for _, r := range shown {
+		user, addr := r.User, cmp.Or(r.Conn, r.Addr)
+		switch l.by {
+		case load.ByUser:
+			addr = "*"
+		case load.ByAddress:
+			user = "*"
+		}
+		t.addRow(r, user, addr, rateText(r.Requests), byteRateText(r.Received), byteRateText(r.Sent),
+			r.Watches, r.Sessions, rateText(r.Refusals), r.Conns, strings.Join(r.Ports, ","),
+			cli.PrintableText(strings.Join(r.Nodes, ",")))
+	}
+	t.print()
+
+	if len(shown) < len(rows) && inv.format != inJSON {
+		inv.printf("and %d more; -top 0 prints all\n", len(rows)-len(shown))
+	}
+	for _, n := range list.Missing {
+		inv.report("the clients of %s are missing: %s", quotedWord(n.Addr), cli.PrintableText(n.Error))
+	}
+	return nil
+}
+
+// rateText returns a rate, with a decimal place if it is small.
+func rateText(rate float64) string {
+	if rate > 0 && rate < 10 {
+		return strconv.FormatFloat(rate, 'f', 1, 64)
+	}
+	return strconv.FormatFloat(rate, 'f', 0, 64)
+}
+
+// byteRateText returns a number of bytes as one word.
+func byteRateText(rate float64) string {
+	return strings.ReplaceAll(humanize.Bytes(uint64(rate)), " ", "")
+}
+
+// withBusiest lets a verdict name the client that dominates the load, if the cluster tells it.
+func (inv *invocation) withBusiest(ctx context.Context, f health.Facts) health.Facts {
+	f.Busiest = func() string {
+		ctx, cancel := context.WithTimeout(ctx, 2*inv.patience.node)
+		defer cancel()
+		list, err := inv.client.Clients(ctx)
+		if err != nil {
+			return "" // the verdict then advises to run doozer clients, which explains the error
+		}
+		return load.Dominant(list)
+	}
+	return f
+}

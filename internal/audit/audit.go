@@ -1,0 +1,126 @@
+// Package audit writes the log lines about failed logins, refused requests, and changes of users
+// and members. All ports use it, so the lines have the same fields. doc/security.md lists them.
+//
+// No function here takes a secret or a value. Each kind of line has a rate limit of its own, and so
+// has each client: a flood from one client hides neither other clients nor a change.
+package audit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// The limits on the lines of one kind. The next line has the number of those that were left out.
+const (
+	window      = 10 * time.Second
+	maxLines    = 100  // in a window
+	clientLines = 10   // of these, for one user at one address
+	changeLines = 1000 // in a window, for changes. Only administrators and nodes cause them
+	maxText     = 256  // characters of a field that a client has chosen
+)
+
+// Log writes audit lines. Any goroutine may use it.
+type Log struct {
+	// Warn and Info write a line, as the methods of a slog.Logger do. Only changes need Info.
+	Warn, Info func(msg string, args ...any)
+
+	logins, refusals, changes limiter
+}
+
+// Client is the sender of a request.
+type Client struct {
+	Addr string // host:port
+	Port string // at which it has arrived: load.TCP, load.HTTP or load.Etcd
+
+	// User must be the name of an existing user, or "". Any other name in a failed login may be a
+	// secret in the wrong field.
+	User string
+}
+
+// withoutConn returns the same value for all connections of a client.
+func (c Client) withoutConn() Client {
+	c.Addr, _, _ = net.SplitHostPort(c.Addr)
+	return c
+}
+
+func (c Client) fields(event string, more ...any) []any {
+	return append([]any{"client", c.Addr, "audit", event, "user", c.User, "port", c.Port}, more...)
+}
+
+// FailedLogin logs that a client has presented a wrong secret.
+func (l *Log) FailedLogin(c Client) {
+	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
+	if ok {
+		l.Warn("a client presented a wrong secret", c.fields("login-failed", leftOut...)...)
+	}
+}
+
+// BadCertificate logs that a client lacks the certificate that it needs.
+func (l *Log) BadCertificate(c Client, why error) {
+	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
+	if ok {
+		l.Warn("a client has no valid certificate",
+			append(c.fields("tls-failed", "err", shorten(why.Error())), leftOut...)...)
+	}
+}
+
+// FailedHandshake logs why a TLS handshake has failed, unless the connection has only ended, as
+// those of health checks do.
+func (l *Log) FailedHandshake(c Client, why error) {
+	for _, end := range []error{io.EOF, syscall.ECONNRESET, syscall.EPIPE, net.ErrClosed, context.Canceled} {
+		if errors.Is(why, end) {
+			return
+		}
+	}
+	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
+	if ok {
+		l.Warn("refused a connection", append(c.fields("tls-failed", "err", shorten(why.Error())), leftOut...)...)
+	}
+}
+
+// Refused logs a request that has failed because of its client's rights, a quota or a limit.
+func (l *Log) Refused(c Client, verb, path string, why error) {
+	leftOut, ok := l.refusals.allow(c.withoutConn(), clientLines, maxLines)
+	if ok {
+		fields := c.fields("refused", "verb", shorten(verb), "path", shorten(path), "err", shorten(why.Error()))
+		l.Warn("refused a request", append(fields, leftOut...)...)
+	}
+}
+
+func shorten(text string) string { return fmt.Sprintf("%.*s", maxText, text) }
+
+// limiter limits the rate of one kind of line.
+type limiter struct {
+	mu       sync.Mutex
+	since    time.Time      // the beginning of the window
+	lines    int            // written in it
+	byClient map[Client]int // len(byClient) <= lines
+	dropped  int
+}
+
+// allow reports whether a line may be written. If so, it returns the field with the number of
+// lines that were left out before it, if any.
+func (l *limiter) allow(c Client, ofClient, ofAll int) (leftOut []any, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.since) >= window {
+		l.since, l.lines, l.byClient = time.Now(), 0, make(map[Client]int)
+	}
+	if l.lines >= ofAll || l.byClient[c] >= ofClient {
+		l.dropped++
+		return nil, false
+	}
+
+	l.lines++
+	l.byClient[c]++
+	if l.dropped > 0 {
+		leftOut, l.dropped = []any{"and_lines_left_out", l.dropped}, 0
+	}
+	return leftOut, true
+}

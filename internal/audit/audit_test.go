@@ -1,0 +1,36 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestFloodIsLimitedAndHidesNoOtherClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lines []string
+		log := Log{Warn: func(msg string, args ...any) { lines = append(lines, fmt.Sprint(msg, args)) }}
+		refuse := func(addr, path string) { log.Refused(Client{Addr: addr}, "GET", path, errors.New("no")) }
+		for i := range 1000 {
+			refuse(fmt.Sprint("10.0.0.1:", i), strings.Repeat("/a", 2000))
+		}
+		assert.Equal(t, clientLines, len(lines))
+		assert.T(t, len(lines[0]) < 2*maxText, lines[0])
+		refuse("10.0.0.2:1", "/b")
+		assert.T(t, strings.HasSuffix(lines[clientLines], "path /b err no and_lines_left_out 990]"), lines)
+
+		for i := range 250 {
+			refuse(fmt.Sprintf("10.0.1.%d:1", i), "/c")
+		}
+		assert.Equal(t, maxLines, len(lines))
+		log.FailedLogin(Client{Addr: "10.0.0.1:1"})
+		time.Sleep(window)
+		refuse("10.0.0.1:1", "/a")
+		assert.Equal(t, maxLines+2, len(lines))
+	})
+}

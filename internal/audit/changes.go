@@ -1,0 +1,81 @@
+package audit
+
+import (
+	"bytes"
+	"errors"
+	"path"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// Changes logs how a mutation has changed users, groups and members. The views are the trees before
+// and after it, so a write that has failed leaves no line.
+func (l *Log) Changes(before, after store.View, mutation []byte) {
+	steps, _ := store.DecodeSteps(mutation) // an invalid mutation changes nothing
+	for _, s := range steps {
+		old, oldRev := before.Get(s.Path)
+		now, nowRev := after.Get(s.Path)
+		if s.Kind.IsCheck() || bytes.Equal(old, now) && (oldRev > 0) == (nowRev > 0) {
+			continue
+		}
+
+		action := "change"
+		if oldRev <= 0 {
+			action = "add"
+		} else if nowRev <= 0 {
+			action = "delete"
+		}
+		switch path.Dir(s.Path) {
+		case ctl.Users:
+			l.change("a user or group has changed", "user-changed", &s, "action", action, "rev", after.Applied())
+		case ctl.Slots:
+			l.change("a member has changed", "member-changed", &s, "action", action, "rev", after.Applied(),
+				"old", nodeAddr(before, old), "new", nodeAddr(after, now))
+		}
+	}
+}
+
+func (l *Log) change(msg, event string, s *store.Step, more ...any) {
+	leftOut, ok := l.changes.allow(Client{}, changeLines, changeLines)
+	if !ok {
+		return
+	}
+	user, host := origin.Of(s.Fields).Client()
+	fields := []any{"client", host, "audit", event, "user", user, "path", shorten(s.Path)}
+	l.Info(msg, append(append(fields, more...), leftOut...)...)
+}
+
+// nodeAddr returns the address of the node in a slot, or "".
+func nodeAddr(v store.View, slot []byte) string {
+	id := string(bytes.TrimSpace(slot))
+	addr, _ := v.Get(ctl.NodeFile(id, ctl.Addr))
+	full, _ := v.Get(ctl.NodeFile(id, ctl.FullAddr))
+	return shorten(ctl.WholeAddr(string(addr), string(full)))
+}
+
+// KnownUser returns name if the tree has such a user, or else "": see Client.User.
+func KnownUser(v store.View, name string) string {
+	_, rev := v.Get(ctl.Users + "/" + name)
+	if rev <= 0 {
+		return ""
+	}
+	return name
+}
+
+// RefusedPath returns the path to log for a write that has failed with err: that of the failed
+// step, or else of the first change.
+func RefusedPath(mutation []byte, err error) string {
+	steps, _ := store.DecodeSteps(mutation) // then there is no path
+	at, ok := errors.AsType[*store.StepError](err)
+	if ok && at.Step >= 0 && at.Step < len(steps) {
+		return steps[at.Step].Path
+	}
+	for _, s := range steps {
+		if !s.Kind.IsCheck() {
+			return s.Path
+		}
+	}
+	return ""
+}

@@ -1,0 +1,66 @@
+package load
+
+import (
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// Report is the load at one node. Nodes and doozer-etcd exchange it as JSON, also across releases.
+type Report struct {
+	Rows []Row `json:"rows"`
+
+	// Relays are the connections from the node's doozer-etcd to any node. They are no clients,
+	// because Rows has the clients for which they work.
+	Relays []netip.AddrPort `json:"relays,omitempty"`
+
+	// LeasePrefix begins the names of the sessions that are etcd leases. Their author is
+	// doozer-etcd, so Rows counts them, too. "": the node has no port for etcd's clients.
+	LeasePrefix string `json:"lease_prefix,omitempty"`
+}
+
+// Merge returns the busiest clients of a cluster, from its tree and from the reports by the
+// addresses of their nodes.
+func Merge(v store.View, reports map[string]Report) []Row {
+	var rows []Row
+	var leasePrefix string
+	relays := make(map[string]bool)
+	for node, report := range reports {
+		leasePrefix = max(leasePrefix, report.LeasePrefix)
+		for _, addr := range report.Relays {
+			relays[addr.String()] = true
+		}
+		for _, r := range report.Rows {
+			r.Nodes = []string{node}
+			rows = append(rows, r)
+		}
+	}
+
+	rows = slices.DeleteFunc(rows, func(r Row) bool { return relays[r.Conn] && slices.Contains(r.Ports, TCP) })
+	rows = Group(append(rows, sessionRows(v, leasePrefix)...), ByClient)
+	rows = Group(Trim(rows), ByClient)
+	Sort(rows, "load")
+	return rows
+}
+
+// sessionRows counts the sessions by the author of their last renewal.
+func sessionRows(v store.View, leasePrefix string) (rows []Row) {
+	byAuthor := make(map[string]int64)
+	v.Sessions(func(f *store.File) bool {
+		if leasePrefix == "" || !strings.HasPrefix(path.Base(f.Path), leasePrefix) {
+			byAuthor[origin.Of(f.Fields).Author]++
+		}
+		return true
+	})
+	delete(byAuthor, "")
+
+	for author, n := range byAuthor {
+		user, host := origin.Origin{Author: author}.Client()
+		rows = append(rows, Row{User: user, Addr: host, Sessions: n})
+	}
+	return rows
+}

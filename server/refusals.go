@@ -1,0 +1,66 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/proto"
+)
+
+// This file counts and logs failed logins and refused requests.
+
+// refusal is an error with the path for the audit log. The client sees only the error.
+type refusal struct {
+	error
+	path string
+}
+
+func (r *refusal) Unwrap() error { return r.error }
+
+func isRefusal(err error) bool { return errors.Is(err, errNoAccess) || api.IsRefusal(err) }
+
+// withPath adds a path to an error if that is a refusal. err may be nil.
+func withPath(err error, path string) error {
+	if err == nil || !isRefusal(err) {
+		return err
+	}
+	return &refusal{err, path}
+}
+
+// callPath returns the path of the current request, or of its first step.
+func (c *conn) callPath() string {
+	if len(c.call.Steps) > 0 {
+		return string(c.call.Steps[0].Path)
+	}
+	return string(c.call.Path)
+}
+
+// noteRefusal counts and logs a request that ends with a refusal. A cancelled one counts, too.
+func (c *conn) noteRefusal(s *request, err error) {
+	if !isRefusal(err) {
+		return
+	}
+	c.meter.Refusals.Add(1)
+	r, ok := errors.AsType[*refusal](err)
+	if ok && s.verb != proto.Request_ACCESS { // noteEnd and noteWrongSecret log the others
+		why := r.error
+		if why == errNoAccess {
+			why = errors.New(proto.DetailDenied) // without its code
+		}
+		c.cfg.Audit.Refused(c.auditClient(s.who.Name()), s.verb.String(), r.path, why)
+	}
+}
+
+// noteWrongSecret counts and logs the current request, an ACCESS that has failed.
+func (c *conn) noteWrongSecret() {
+	c.cfg.Counts.WrongSecrets.Add(1)
+	name, _, _ := bytes.Cut(c.call.Value, []byte(":"))
+	c.cfg.Audit.FailedLogin(c.auditClient(audit.KnownUser(c.cfg.Store.View(), string(name))))
+}
+
+func (c *conn) auditClient(user string) audit.Client {
+	return audit.Client{Addr: c.pc.RemoteAddr().String(), Port: load.TCP, User: user}
+}

@@ -1,0 +1,130 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/load"
+)
+
+// This file says who does what: it counts requests for their clients, logs refusals, and serves the
+// list of the busiest clients.
+
+// maxClientRows limits the answer of /v1/clients.
+const maxClientRows = 1000
+
+var errOnlyAdmins = forbidden("permission denied; only administrators see the clients")
+
+// serveClients answers with the busiest clients of all nodes.
+func (rq *request) serveClients() error {
+	node, ok := rq.cfg.Node.(loadNode)
+	switch {
+	case !rq.who.User().IsAdmin():
+		return errOnlyAdmins
+	case !ok:
+		return otherError(http.StatusServiceUnavailable, errNoNode.Error())
+	}
+	q := rq.parseQuery("by", "sort", "limit")
+	by, order, limit := q.choice("by", load.Groupings()), q.choice("sort", load.Orders()), q.limit(maxClientRows)
+	if q.err != nil {
+		return q.err
+	}
+
+	list := node.Clients(rq.ctx)
+	rows := load.Group(list.Clients, by)
+	load.Sort(rows, order)
+	list.Clients = rows[:min(limit, len(rows))]
+	return rq.send(list)
+}
+
+// busiestWithin is how long a verdict waits for the reports of other nodes.
+const busiestWithin = 500 * time.Millisecond
+
+// busiestClient is health.Facts.Busiest for the sender.
+func (rq *request) busiestClient() string {
+	node, ok := rq.cfg.Node.(loadNode)
+	if !ok || !rq.who.User().IsAdmin() {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(rq.ctx, busiestWithin)
+	defer cancel()
+	return load.Dominant(node.Clients(ctx))
+}
+
+// choice returns a parameter that is one of some words. The first one is the default.
+func (q *query) choice(name string, words []string) string {
+	word := cmp.Or(q.values.Get(name), words[0])
+	if !slices.Contains(words, word) {
+		q.fail("%s is one of %s", name, strings.Join(words, ", "))
+	}
+	return word
+}
+
+// meter returns the meter of a connection. For nil, a connection of another server, it returns one
+// that no table has.
+func (c *conn) meter() *load.Meter {
+	if c == nil {
+		return new(load.Meter)
+	}
+	return &c.counted
+}
+
+// countRequest counts the request for its sender, as far as that is known.
+func (rq *request) countRequest() {
+	m := connOf(rq.r).meter()
+	rq.cfg.Counts.HTTP.SetUser(m, rq.who.Name())
+	m.Requests.Add(1)
+}
+
+func (rq *request) auditClient(user string) audit.Client {
+	return audit.Client{Addr: rq.r.RemoteAddr, Port: load.HTTP, User: user}
+}
+
+// noteFailedLogin counts and logs a wrong secret, or the error of a certificate if there is one.
+func (rq *request) noteFailedLogin(certificate error) {
+	rq.cfg.Counts.WrongSecrets.Add(1)
+	rq.loginFailed = true
+	name, password, _ := rq.r.BasicAuth()
+	inPassword, _, _ := strings.Cut(password, ":")
+	v := rq.cfg.Store.View()
+	client := rq.auditClient(cmp.Or(audit.KnownUser(v, name), audit.KnownUser(v, inPassword)))
+	if certificate != nil {
+		rq.audit.BadCertificate(client, certificate)
+	} else {
+		rq.audit.FailedLogin(client)
+	}
+}
+
+// auditError counts and logs the error of a request if it is a refusal.
+func (rq *request) auditError(err error) {
+	if !api.IsRefusal(err) {
+		p := problemOf(err)
+		if p.status != http.StatusUnauthorized && p.status != http.StatusForbidden {
+			return
+		}
+		err = errors.New(p.Detail)
+	}
+	connOf(rq.r).meter().Refusals.Add(1)
+	if !rq.loginFailed {
+		route, path := splitRoute(rq.r)
+		rq.audit.Refused(rq.auditClient(rq.who.Name()), rq.r.Method+" "+route, cmp.Or(rq.refusedPath, path), err)
+	}
+}
+
+// splitRoute returns the route of a request, and the path or glob that its URL names, if any.
+func splitRoute(r *http.Request) (route, path string) {
+	for _, route := range []string{"/v1/files", "/v1/locks", "/v1/elections"} {
+		if strings.HasPrefix(r.URL.Path, route+"/") {
+			return route, r.URL.Path[len(route):]
+		}
+	}
+	values := r.URL.Query()
+	return r.URL.Path, cmp.Or(values.Get("glob"), values.Get("path"))
+}

@@ -1,0 +1,35 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+func (lone) Clients(context.Context) *proto.Load {
+	return &proto.Load{Clients: []proto.ClientLoad{{User: "cron", Addr: "10.0.0.7", Requests: 9000}}}
+}
+
+func TestVerdictNamesClientsOnlyToAdministrators(t *testing.T) {
+	rq := &request{Server: &Server{cfg: Config{Node: lone{}}}, ctx: t.Context()}
+	assert.Equal(t, "cron@10.0.0.7", rq.busiestClient())
+	rq.who = rights.AsReader()
+	assert.Equal(t, "", rq.busiestClient())
+}
+
+func TestHTTPLoadIsCounted(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/x", "12345")
+	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	for range 3 {
+		assert.Equal(t, http.StatusOK, call(t, "GET", url+"/v1/files/x", "").status)
+	}
+	totals := s.cfg.Counts.HTTP.Totals()
+	assert.Equal(t, []int64{3, 15}, []int64{totals.Requests, totals.Sent})
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -43,7 +44,8 @@ var childFlags = []string{"advertise", "durable", "max-txn-ops", "watch-progress
 // parent is the node that has started this program.
 type parent struct {
 	etcdchild.Settings
-	keys *secure.Keys // nil: no TLS
+	keys   *secure.Keys // nil: no TLS
+	relays relays
 }
 
 // runChild runs the whole program as a child, and returns its exit status. The node logs a failure.
@@ -103,7 +105,7 @@ func childOptions(s etcdchild.Settings) (*options, error) {
 	}
 	opt.listen, opt.cluster, opt.tls = s.Listen, s.Node, s.TLS
 	if err == nil {
-		err = opt.checkServer()
+		err = cmp.Or(parseOnlyFlags(fs, strings.Fields(os.Getenv(etcdchild.LimitsVariable))), opt.checkServer())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("-etcdflags: %w", err)
@@ -146,7 +148,12 @@ func (p *parent) clientConfig(log *slog.Logger) client.Config {
 		if addr == p.Node { // it may be forwarded only for other machines, or not be in DNS yet
 			addr = p.NodeListens
 		}
-		return new(net.Dialer).DialContext(ctx, network, addr)
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		tcp, ok := conn.(*net.TCPConn)
+		if ok {
+			p.relays.add(tcp)
+		}
+		return conn, err
 	}
 	return client.Config{
 		Secret: p.Secret, OldSecret: p.OldSecret, TLS: p.TLS, DialContext: dial, Patient: true, Log: log,
@@ -203,7 +210,7 @@ func (r *reporter) run(ctx context.Context, stdout io.Writer) {
 		report := etcdchild.Report{Version: version.Short()}
 		if s := r.server.Load(); s != nil {
 			report.URL, report.CutOff = s.opt.ownURL(s.conns.Addr().String()), s.majority.current().Err() != nil
-			report.Metrics = s.metrics.encodeOwn()
+			report.Metrics, report.Load = s.metrics.encodeOwn(), s.loadReport()
 		}
 		_ = report.Send(stdout) // if the node is gone, stdin ends, too
 	}

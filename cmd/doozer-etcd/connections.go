@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/socket"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
@@ -83,6 +85,7 @@ const (
 type protocolListener struct {
 	net.Listener
 	tls       func() *tls.Config // nil: no TLS
+	audit     *audit.Log
 	starting  chan struct{}
 	web, grpc connQueue
 	usesGRPC  atomic.Bool     // otherwise connections by gRPC are refused
@@ -97,8 +100,8 @@ type connQueue struct {
 }
 
 // splitProtocols begins to accept connections from l, and owns l.
-func splitProtocols(l net.Listener, cfg func() *tls.Config) *protocolListener {
-	p := &protocolListener{Listener: l, tls: cfg, starting: make(chan struct{}, maxStarting)}
+func splitProtocols(l net.Listener, cfg func() *tls.Config, log *audit.Log) *protocolListener {
+	p := &protocolListener{Listener: l, tls: cfg, audit: log, starting: make(chan struct{}, maxStarting)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.web, p.grpc = connQueue{p, make(chan net.Conn)}, connQueue{p, make(chan net.Conn)}
 	go p.acceptLoop()
@@ -155,6 +158,7 @@ func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Con
 		}}
 		secured := tls.Server(conn, cfg)
 		if err := secured.HandshakeContext(ctx); err != nil {
+			p.audit.FailedHandshake(audit.Client{Addr: conn.RemoteAddr().String(), Port: load.Etcd}, err)
 			awaitEnd(conn)
 			return nil, nil, err
 		}

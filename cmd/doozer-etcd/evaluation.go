@@ -39,6 +39,9 @@ func (e *evaluation) compare(q *pb.TxnRequest) error {
 	for i, c := range q.Compare {
 		r := rangeOf(c.Key, c.RangeEnd)
 		kvs, _, err := e.before.read(r, part{noValues: c.Target != pb.Compare_VALUE})
+		if err == nil {
+			err = e.before.checkComparison(e.before.ctx, r, len(kvs))
+		}
 		if err != nil {
 			return err
 		}

@@ -16,6 +16,8 @@ import (
 	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
 	rpc "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -31,7 +33,7 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 	}
 
 	mux := http.NewServeMux()
-	mux.Handle("/v3/", webSocketCalls(calls))
+	mux.Handle("/v3/", webSocketCalls(s.limitBodies(calls)))
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the name of /v3/ in etcd 3.3
 		r.URL.Path = "/v3/" + strings.TrimPrefix(r.URL.Path, "/v3beta/")
 		mux.ServeHTTP(w, r)
@@ -50,9 +52,16 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 	mux := runtime.NewServeMux(
 		runtime.WithForwardResponseRewriter(addError),
-		runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.JSONPb{
+		runtime.WithMarshalerOption(runtime.MIMEWildcard, limitedJSON{&runtime.JSONPb{
 			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
+		}}),
+		runtime.WithErrorHandler(explainBodyError),
+		runtime.WithStreamErrorHandler(func(ctx context.Context, err error) *status.Status {
+			return status.Convert(bodyError(ctx, err))
+		}),
+		runtime.WithMetadata(func(_ context.Context, r *http.Request) metadata.MD {
+			return metadata.Pairs(senderField, r.RemoteAddr)
 		}),
 	)
 
@@ -108,7 +117,7 @@ func writeJSON(w http.ResponseWriter, code int, answer any) {
 	_ = json.NewEncoder(w).Encode(answer) // the client is gone
 }
 
-// maxMessage limits the messages of a WebSocket, in bytes. JSON has values in base64.
+// maxMessage limits a request of the JSON API, in bytes. JSON has values in base64.
 const maxMessage = 2 * maxRequest
 
 // webSocketCalls lets clients send a call of the JSON API by a WebSocket, as etcd does. Each

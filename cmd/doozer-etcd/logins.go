@@ -71,6 +71,7 @@ func (s *server) connectUser(ctx context.Context, credential string) (*userConn,
 		name = ""
 	}
 	of := s.newServices(c, name)
+	of.user = s.knownUser(ctx, name) // a secret of the cluster can have a colon, too
 	of.watches.logIn = verify
 	return &userConn{of, verify, func() { of.close(); c.Close() }}, nil
 }

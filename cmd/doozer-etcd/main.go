@@ -106,6 +106,7 @@ type options struct {
 	usersOnly, version         bool
 	progressEvery              time.Duration
 	maxOps                     int
+	limits                     portLimits
 	healthWithin               time.Duration // 0: the default. Only tests set it
 
 	// Those of a server that a node has started.
@@ -165,6 +166,12 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs.IntVar(&opt.maxOps, "max-txn-ops", maxOps, fmt.Sprintf(
 		"the highest `number` of operations in a transaction. One that writes can have %d steps in the cluster at most",
 		client.MostSteps))
+	fs.IntVar(&opt.limits.clients, "max-clients", defaultMaxClients,
+		"the highest `number` of clients' connections, and at most three quarters of ulimit -n")
+	fs.IntVar(&opt.limits.hostClients, "max-clients-host", 0,
+		"the highest `number` of these from one address (default: no limit)")
+	fs.Lookup("max-clients-host").DefValue = ""
+	fs.IntVar(&opt.limits.watches, "max-watches", defaultMaxWatches, "the highest `number` of watches")
 	fs.StringVar(&opt.unitFile, "check-secrets", "",
 		"only check that systemd would read each line of this `file` of secrets. The service does that before it starts")
 	fs.BoolVar(&opt.version, "v", false, "print the version")
@@ -218,6 +225,9 @@ func (opt *options) checkServer() error {
 	}
 	if opt.maxOps <= 0 {
 		return cli.UsageError("-max-txn-ops must be above 0")
+	}
+	if min(opt.limits.clients, opt.limits.hostClients, opt.limits.watches) < 0 {
+		return cli.UsageError("-max-clients, -max-clients-host and -max-watches must not be negative")
 	}
 	if opt.progressEvery <= 0 {
 		return cli.UsageError("-watch-progress-notify-interval must be above 0")
@@ -288,7 +298,8 @@ func program() *cli.Program {
 		Topics: []cli.Topic{
 			flags("the cluster", "a", "tlsca", "tlscert", "tlskey", "dir", "durable"),
 			flags("etcd's clients", "l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file",
-				"metrics", "watch-progress-notify-interval", "max-txn-ops"),
+				"metrics", "watch-progress-notify-interval", "max-txn-ops",
+				"max-clients", "max-clients-host", "max-watches"),
 			flags("more", "check-secrets", "v", "version"),
 			importTopic(),
 			{Name: pathVerb, Title: "Files of keys", Text: aboutPath, Items: pathFlags("prefix")},

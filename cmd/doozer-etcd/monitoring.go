@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
@@ -45,6 +46,17 @@ func (s *server) newMetrics() *metrics {
 	gauge("users", "Users with a connection to the cluster.", s.logins.count)
 	gauge("watches", "Watches of clients.", s.memory.watches)
 	gauge("watch_cache_bytes", "Memory for the latest changes, which are kept for watches.", s.memory.used)
+
+	counter := func(name, help string, value func(load.Counts) int64) {
+		add.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help},
+			func() float64 { return float64(value(s.port.load.Totals())) })
+	}
+	counter("requests_total", "Calls of clients, and the messages in their streams.",
+		func(c load.Counts) int64 { return c.Requests })
+	counter("received_bytes_total", "Bytes received from clients.", func(c load.Counts) int64 { return c.Received })
+	counter("sent_bytes_total", "Bytes sent to clients.", func(c load.Counts) int64 { return c.Sent })
+	counter("refusals_total", "Failed logins, and requests beyond rights, quotas or limits.",
+		func(c load.Counts) int64 { return c.Refusals })
 
 	ofCluster := func(name, help string, ask func(context.Context) (int64, error)) {
 		opts := prometheus.GaugeOpts{Name: "doozer_etcd_" + name, Help: help + "; -1 if the cluster does not answer."}

@@ -25,8 +25,10 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
+	"github.com/ha/doozer/proto"
 )
 
 const (
@@ -84,6 +86,10 @@ func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready fun
 type server struct {
 	opt     *options
 	log     *slog.Logger
+	port    *port
+	audit   *audit.Log
+	holders *leaseHolders // nil unless a node has started this program
+	bodies  proto.ReadBufferBudget
 	conns   *protocolListener
 	http    *http.Server
 	calls   *bufconn.Listener // for the calls that come by HTTP
@@ -117,16 +123,24 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 		cfg = opt.parent.serverTLS()
 	}
 
+	port, trail := newPort(l, opt.limits), &audit.Log{Warn: log.Warn}
 	s := &server{
+		port:   port,
+		audit:  trail,
+		bodies: proto.ReadBufferBudget{Most: 2 * fitMemory(bodyMemory)}, // it reserves half
 		opt:    opt,
 		log:    log,
-		conns:  splitProtocols(l, cfg),
+		conns:  splitProtocols(port, cfg, trail),
 		calls:  bufconn.Listen(callBuffer),
 		memory: newFeedMemory(fitMemory(maxFeedBytes)),
 	}
 
 	s.reason.Store(&errStarting)
 	ctx, s.end = context.WithCancel(ctx)
+	if opt.parent != nil { // only a node lists clients
+		s.holders = &leaseHolders{byID: make(map[int64]heldLease)}
+		go port.load.Run(ctx)
+	}
 	if err = s.prepare(ctx); err == nil {
 		err = s.open(ctx)
 	}

@@ -26,6 +26,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -35,6 +36,7 @@ type services struct {
 	descriptions []*grpc.ServiceDesc
 	byName       map[string]any // the implementation of each service
 
+	user    string // for the load and the audit log; "": none
 	watches *watchServer
 	etcd    *clientv3.Client // for locks and elections
 }
@@ -47,6 +49,7 @@ func (s *server) newServices(c *client.Client, user string) *services {
 	}
 
 	keys := &keyStore{client: c, dir: s.keys.dir, cluster: s.keys.cluster, imports: s.keys.imports}
+	keys.hasRules = user != "" || strings.Contains(s.opt.secret(), ":")
 	kv := &kvServer{keyStore: keys, maxOps: cmp.Or(s.opt.maxOps, maxOps)}
 	leases := &leaseServer{keyStore: keys, index: &s.index, times: &s.times}
 	if user != "" {
@@ -96,8 +99,14 @@ func (s *server) register(d *grpc.ServiceDesc) {
 			_ any, ctx context.Context, decode func(any) error, wrap grpc.UnaryServerInterceptor,
 		) (answer any, err error) {
 			begun := time.Now()
-			err = s.call(ctx, name, func(of *services) (err error) {
-				answer, err = m.Handler(of.byName[d.ServiceName], ctx, decode, wrap)
+			err = s.call(ctx, name, func(of *services, from *sender) (err error) {
+				answer, err = m.Handler(of.byName[d.ServiceName], ctx, func(request any) error {
+					from.request = request
+					return decode(request)
+				}, wrap)
+				if err == nil {
+					from.noteAnswer(answer)
+				}
 				return err
 			})
 			s.metrics.durations.WithLabelValues(name).Observe(time.Since(begun).Seconds())
@@ -108,8 +117,12 @@ func (s *server) register(d *grpc.ServiceDesc) {
 	for i, m := range d.Streams {
 		name := "/" + d.ServiceName + "/" + m.StreamName
 		routed.Streams[i].Handler = func(_ any, stream grpc.ServerStream) error {
-			return s.call(stream.Context(), name, func(of *services) error {
-				return s.majority.answer(of.byName[d.ServiceName], stream, m.Handler)
+			return s.call(stream.Context(), name, func(of *services, from *sender) error {
+				service := of.byName[d.ServiceName]
+				if service == of.watches {
+					service = clientWatches{of.watches, from}
+				}
+				return s.majority.answer(service, countedStream{stream, from}, m.Handler)
 			})
 		}
 	}
@@ -119,15 +132,29 @@ func (s *server) register(d *grpc.ServiceDesc) {
 
 // call lets the services for a client answer a call, and counts it. It returns the error that
 // etcd's clients expect.
-func (s *server) call(ctx context.Context, name string, answer func(*services) error) error {
+func (s *server) call(ctx context.Context, name string, answer func(*services, *sender) error) error {
+	from := &sender{server: s, conn: s.port.connOf(ctx), method: name}
+	if from.conn == nil {
+		return rpctypes.ErrGRPCCanceled
+	}
 	of, done, err := s.servicesFor(ctx, name)
+	var full error
+	if err == nil {
+		full = from.admit(of)
+		defer from.conn.endCall()
+	}
+	from.conn.meter.Requests.Add(1)
+
 	switch {
 	case err != nil:
+	case full != nil:
+		err = done(errPortFull)
 	case isRequired(ctx) && s.majority.current().Err() != nil:
 		err = done(errNoLeader)
 	default:
-		err = done(grpcError(answer(of)))
+		err = done(grpcError(answer(of, from)))
 	}
+	from.noteError(ctx, from.request, cmp.Or(full, err)) // full names the limit
 	if status.Code(err) == codes.Unimplemented && !strings.Contains(err.Error(), useDoozerUser) {
 		err = unimplemented(name)
 	}
@@ -219,6 +246,7 @@ var answers = []struct{ cause, answer error }{
 	{context.Canceled, rpctypes.ErrGRPCCanceled},
 	{context.DeadlineExceeded, rpctypes.ErrGRPCDeadlineExceeded},
 	{client.ErrPermission, rpctypes.ErrGRPCPermissionDenied},
+	{api.ErrFull, errPortFull},
 	{client.ErrQuota, rpctypes.ErrGRPCNoSpace},
 	{client.ErrValueTooLarge, rpctypes.ErrGRPCRequestTooLarge},
 	{client.ErrOutcomeUnknown, rpctypes.ErrGRPCTimeoutDueToConnectionLost},

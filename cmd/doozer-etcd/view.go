@@ -24,6 +24,8 @@ type keyStore struct {
 	dir     keyDir
 	cluster uint64         // its ID for etcd's clients
 	imports *client.Mirror // of the file that exists while an import is in progress; nil for the import itself
+
+	hasRules bool // client is that of a user, so some keys may be hidden
 }
 
 // open prepares the cluster for keys, and reads what the store needs to know.

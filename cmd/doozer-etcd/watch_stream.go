@@ -33,6 +33,7 @@ type watchServer struct {
 // watchStream is a client's connection with any number of watches.
 type watchStream struct {
 	*watchServer
+	sender  *sender
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stream  pb.Watch_WatchServer
@@ -48,8 +49,19 @@ type watchStream struct {
 	asked   int64    // the revision for which the client waits to hear that all watches have reached it, or 0
 }
 
-func (s *watchServer) Watch(stream pb.Watch_WatchServer) error {
+// clientWatches is the service Watch for one call of a client.
+type clientWatches struct {
+	*watchServer
+	from *sender
+}
+
+func (s clientWatches) Watch(stream pb.Watch_WatchServer) error { return s.serveStream(stream, s.from) }
+
+func (s *watchServer) Watch(stream pb.Watch_WatchServer) error { return s.serveStream(stream, nil) }
+
+func (s *watchServer) serveStream(stream pb.Watch_WatchServer, from *sender) error {
 	ws := &watchStream{watchServer: s, stream: stream, wake: make(chan struct{}, 1), watches: make(map[int64]*watch)}
+	ws.sender = from
 	ws.ctx, ws.cancel = context.WithCancel(stream.Context())
 	defer func() {
 		ws.cancel()
@@ -85,6 +97,7 @@ func (f *feed) drop(ws *watchStream) {
 	delete(f.asking, ws)
 	for _, w := range ws.watches {
 		f.index.remove(w)
+		ws.sender.endWatch()
 	}
 }
 
@@ -115,14 +128,17 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	if errors.Is(err, client.ErrPermission) && ws.logIn != nil && ws.logIn(ws.ctx) == nil {
 		is, compacted, err = ws.begin(q.StartRevision)
 	}
+	if len(q.Key) == 0 {
+		q.Key = []byte{0}
+	}
+	if err == nil {
+		err = ws.checkWatch(ws.ctx, rangeOf(q.Key, q.RangeEnd))
+	}
 	if errors.Is(err, client.ErrPermission) {
-		return ws.refuse(grpcError(err).Error(), 0)
+		return ws.deny(q, err, is.Changed)
 	}
 	if err != nil {
 		return err
-	}
-	if len(q.Key) == 0 {
-		q.Key = []byte{0}
 	}
 
 	w := &watch{watchStream: ws, q: q, keys: rangeOf(q.Key, q.RangeEnd), from: is.Changed + 1, compacted: compacted}
@@ -136,7 +152,13 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 		return ws.refuse(rpctypes.ErrCompacted.Error(), is.Changed)
 	case w.keys.isEmpty():
 		return ws.refuse("mvcc: watcher range is empty", is.Changed)
-	case !ws.add(w):
+	}
+	err = ws.sender.beginWatch()
+	if err != nil {
+		return ws.deny(q, err, is.Changed)
+	}
+	if !ws.add(w) {
+		ws.sender.endWatch()
 		return ws.refuse("mvcc: duplicate watch ID provided on the WatchStream", is.Changed)
 	}
 	if err := ws.send(&pb.WatchResponse{WatchId: w.id, Created: true}, is.Changed); err != nil {
@@ -173,6 +195,12 @@ func (ws *watchStream) begin(start int64) (is client.State, compacted int64, err
 		compacted, err = v.compactedRev()
 	}
 	return is, compacted, err
+}
+
+// deny is refuse for a watch beyond the client's rights or a limit.
+func (ws *watchStream) deny(q *pb.WatchCreateRequest, why error, rev int64) error {
+	ws.sender.noteError(ws.ctx, q, why)
+	return ws.refuse(grpcError(why).Error(), rev)
 }
 
 // refuse answers that there is no new watch.
@@ -223,6 +251,7 @@ func (w *watch) endWith(last *pb.WatchResponse) error {
 	w.feed.index.remove(w)
 	if w.watches[w.id] == w { // otherwise the watch has ended already, and another one may have its id
 		delete(w.watches, w.id)
+		w.sender.endWatch()
 	}
 	last.Header, last.WatchId, last.Canceled = w.header(w.feed.rev), w.id, true
 	w.feed.mu.Unlock()

@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -28,6 +29,10 @@ const ProgramName = "doozer-etcd"
 
 // Arg is the child's only argument.
 const Arg = "-child"
+
+// LimitsVariable is the variable in the child's environment with the node's limits on clients, as
+// flags. They are not among the Settings, so that a child of release 1.1.0 still starts.
+const LimitsVariable = "DOOZER_ETCD_LIMITS"
 
 // Settings are everything that the child needs to know.
 type Settings struct {
@@ -73,6 +78,8 @@ type Report struct {
 	CutOff  bool     // it gets no answers from a majority
 	Metrics [][]byte // each is a MetricFamily of Prometheus, in the format of Protocol Buffers
 	Failure string   // in the last report: why it ends
+
+	Load load.Report `json:",omitzero"` // of its clients
 }
 
 // Send writes the report to the child's standard output.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )
@@ -135,4 +136,14 @@ func (s *Supervisor) Status() *proto.EtcdStatus {
 		st.Serves = true
 	}
 	return st
+}
+
+// Load returns the load of the child's clients. It is empty if the child is silent.
+func (s *Supervisor) Load() load.Report {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.silence > patientTicks {
+		return load.Report{}
+	}
+	return s.report.Load
 }

@@ -1,0 +1,199 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/load"
+)
+
+// This file limits connections and calls by the rules of a node's own port: see api.Limits. A
+// connection is pending until a call has passed the login, so strangers cannot keep clients out.
+
+const (
+	defaultMaxClients = 50_000
+	defaultMaxWatches = 200_000
+
+	maxStrangers = 1024 // pending connections, in addition to the free places. The oldest one makes room
+	openCalls    = 100  // calls in progress that each connection may always have
+)
+
+// portLimits are the flags -max-clients, -max-clients-host and -max-watches. 0 is the default.
+type portLimits struct{ clients, hostClients, watches int }
+
+// port accepts the connections of etcd's clients, and counts their load.
+type port struct {
+	net.Listener
+	limits *api.Limits
+	load   load.Table
+	byAddr sync.Map // each open *portConn, by its remote address as a string
+
+	// Calls in progress beyond openCalls, of all connections. Streams and waits for locks can last
+	// as long as watches, so the limit is the same.
+	extraCalls    atomic.Int64
+	maxExtraCalls int64
+}
+
+// newPort returns a port that owns l.
+func newPort(l net.Listener, most portLimits) *port {
+	files, watches := api.OpenFiles(), cmp.Or(most.watches, defaultMaxWatches)
+	return &port{Listener: l, maxExtraCalls: int64(watches), limits: api.NewLimits(api.LimitsConfig{
+		Clients:     min(cmp.Or(most.clients, defaultMaxClients), files/4*3),
+		HostClients: cmp.Or(most.hostClients, math.MaxInt),
+		Watches:     watches,
+		ConnWatches: math.MaxInt,
+		Strangers:   min(maxStrangers, max(1, files/16)),
+	})}
+}
+
+// Accept implements net.Listener.
+func (p *port) Accept() (net.Conn, error) {
+	nc, err := p.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	c := &portConn{Conn: nc, port: p, from: nc.RemoteAddr().String()}
+	from, _ := netip.ParseAddrPort(c.from) // it is that of TCP
+	c.host = from.Addr().Unmap()
+	p.byAddr.Store(c.from, c)
+	p.load.Add(&c.meter, c.from)
+	p.limits.AddPending(api.TCP, c)
+	return c, nil
+}
+
+// senderField is the metadata in which the JSON API passes on the address of its client.
+const senderField = "doozer-sender"
+
+// connOf returns the connection by which a call has arrived, or nil if that has ended.
+func (p *port) connOf(ctx context.Context) *portConn {
+	sender, ok := peer.FromContext(ctx)
+	if !ok {
+		return nil
+	}
+	addr, ok := sender.Addr.(connAddr)
+	if ok {
+		return addr.conn
+	}
+
+	from := sender.Addr.String()
+	passed := metadata.ValueFromIncomingContext(ctx, senderField)
+	if sender.Addr.Network() == "bufconn" && len(passed) > 0 {
+		from = passed[len(passed)-1] // the client's own headers come first
+	}
+	return p.connFrom(from)
+}
+
+// connFrom returns the open connection from an address, or nil.
+func (p *port) connFrom(addr string) *portConn {
+	found, _ := p.byAddr.Load(addr)
+	c, _ := found.(*portConn)
+	return c
+}
+
+// portConn is the connection of a client.
+type portConn struct {
+	net.Conn
+	port  *port
+	from  string // host:port
+	host  netip.Addr
+	meter load.Meter
+	calls atomic.Int64 // in progress
+
+	mu       sync.Mutex // orders admit and Close
+	admitted atomic.Bool
+	closed   bool
+}
+
+// connAddr is a remote address that leads to its connection. So a call by gRPC needs no lookup.
+type connAddr struct {
+	net.Addr
+	conn *portConn
+}
+
+// RemoteAddr implements net.Conn.
+func (c *portConn) RemoteAddr() net.Addr { return connAddr{c.Conn.RemoteAddr(), c} }
+
+// Read implements net.Conn.
+func (c *portConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.meter.Received.Add(int64(n))
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *portConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.meter.Sent.Add(int64(n))
+	return n, err
+}
+
+// CloseWrite closes the sending half, for awaitEnd.
+func (c *portConn) CloseWrite() error {
+	half, ok := c.Conn.(interface{ CloseWrite() error })
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return half.CloseWrite()
+}
+
+// Evict implements api.Pending.
+func (c *portConn) Evict() { c.Close() }
+
+// Close implements net.Conn.
+func (c *portConn) Close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed && c.admitted.Load() {
+		c.port.limits.ReleaseClient(c.host)
+	}
+	c.closed = true
+	c.port.limits.RemovePending(api.TCP, c)
+	c.port.byAddr.CompareAndDelete(c.from, c)
+	c.port.load.Remove(&c.meter)
+	return c.Conn.Close()
+}
+
+// admit makes the connection a client, unless it is one. The error matches api.ErrFull.
+func (c *portConn) admit() error {
+	if c.admitted.Load() {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || c.admitted.Load() {
+		return nil
+	}
+	err := c.port.limits.AdmitClient(c, c.host, false)
+	c.admitted.Store(err == nil)
+	return err
+}
+
+var errManyCalls = fmt.Errorf("too many calls are in progress (-max-watches): %w", api.ErrFull)
+
+// beginCall counts a call in progress. endCall has to follow, also after an error.
+func (c *portConn) beginCall() error {
+	if c.calls.Add(1) <= openCalls {
+		return nil
+	}
+	if c.port.extraCalls.Add(1) > c.port.maxExtraCalls || !c.admitted.Load() {
+		return errManyCalls
+	}
+	return nil
+}
+
+func (c *portConn) endCall() {
+	if c.calls.Add(-1) >= openCalls {
+		c.port.extraCalls.Add(-1)
+	}
+}

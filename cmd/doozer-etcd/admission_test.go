@@ -1,0 +1,174 @@
+package main
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights"
+)
+
+// createWatch asks for a watch, and returns the reason if it is refused.
+func createWatch(t *testing.T, stream pb.Watch_WatchClient, key, end string) string {
+	t.Helper()
+	q := &pb.WatchCreateRequest{Key: []byte(key), RangeEnd: []byte(end)}
+	assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: q}}))
+	for {
+		a, err := stream.Recv()
+		assert.Equal(t, nil, err)
+		if a.Created {
+			return a.CancelReason
+		}
+	}
+}
+
+// The limits of a node hold at its port for etcd, and places become free again.
+func TestLimitsOfNodeHold(t *testing.T) {
+	t.Parallel()
+	ctx, n := patientContext(t), startParent(t, client.Config{}, "-max-clients", "2", "-max-watches", "5")
+	addr := n.etcdAddr()
+	for range 5 { // strangers take no place
+		conn, err := net.Dial("tcp", addr)
+		assert.Equal(t, nil, err)
+		t.Cleanup(func() { conn.Close() })
+	}
+	first, second, third := dialClient(t, addr), dialClient(t, addr), dialClient(t, addr)
+	stream, err := pb.NewWatchClient(first.ActiveConnection()).Watch(ctx)
+	assert.Equal(t, nil, err)
+	for range 5 {
+		assert.Equal(t, "", createWatch(t, stream, "a", ""))
+	}
+	assert.Equal(t, errPortFull.Error(), createWatch(t, stream, "a", ""))
+	cancel := &pb.WatchRequest_CancelRequest{CancelRequest: new(pb.WatchCancelRequest)}
+	assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: cancel}))
+	assert.Equal(t, "", createWatch(t, stream, "a", ""))
+
+	stream, err = pb.NewWatchClient(second.ActiveConnection()).Watch(ctx)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, errPortFull.Error(), createWatch(t, stream, "a", ""))
+	_, err = third.Put(ctx, "b", "1")
+	assert.T(t, err != nil && err.Error() == errPortFull.Error(), err)
+	n.awaitLog(`port=etcd .*2 clients \(-max-clients`)
+
+	first.Close()
+	n.await("a place for a watch", func() bool { return createWatch(t, stream, "a", "") == "" })
+	n.await("a place for a client", func() bool {
+		_, err := third.Put(ctx, "b", "1")
+		return err == nil
+	})
+}
+
+// endlessText counts the bytes that were read from it.
+type endlessText struct{ read int }
+
+func (r *endlessText) Read(p []byte) (int, error) {
+	n := copy(p, strings.Repeat("A", len(p)))
+	r.read += n
+	return n, nil
+}
+
+func TestBodiesAreLimited(t *testing.T) {
+	t.Parallel()
+	ctx, node := patientContext(t), startNode(t)
+	addr, open := startServerWith(t, node, &options{dir: "/etcd"})
+	_, guarded := startServerWith(t, node, &options{dir: "/etcd", usersOnly: true})
+	for _, c := range []struct {
+		at          *server
+		token, want string
+		most        int
+	}{
+		{open, "", "larger than max", maxMessage + smallRequest},
+		{guarded, "", "user name is empty", 2 * smallRequest},
+		{guarded, "expired", "invalid auth token", 2 * smallRequest},
+	} {
+		text, answer := new(endlessText), httptest.NewRecorder()
+		q := httptest.NewRequest(http.MethodPost, "/v3/kv/put", io.MultiReader(strings.NewReader(`{"value":"`), text))
+		q.Header.Set("Authorization", c.token)
+		c.at.http.Handler.ServeHTTP(answer, q)
+		assert.T(t, strings.Contains(answer.Body.String(), c.want) && text.read <= c.most, answer.Body, text.read)
+	}
+
+	send := func(path, body string) string {
+		q, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+path, strings.NewReader(body))
+		assert.Equal(t, nil, err)
+		q.ContentLength = -1 // so each request takes the largest share of the memory
+		answer, err := http.DefaultClient.Do(q)
+		assert.Equal(t, nil, err)
+		defer answer.Body.Close()
+		text, _ := io.ReadAll(answer.Body)
+		return string(text)
+	}
+	for i := range 2 * bodyMemory / (requestCopies * maxMessage) {
+		value := strings.Repeat("AAAA", max(smallRequest, (maxRequest-1000)/3>>i))
+		answer := send("/v3/kv/put", `{"key":"YQ==","value":"`+value+`"}`)
+		assert.T(t, strings.Contains(answer, "revision"), answer)
+	}
+}
+
+// The limit is for each request of a stream, and not for all together.
+func TestStreamsCanBeLong(t *testing.T) {
+	t.Parallel()
+	s := &server{opt: &options{usersOnly: true}, port: new(port)}
+	request := `{"ID":1}` + strings.Repeat(" ", 1000)
+	body := strings.Repeat(request, 300) + `{"ID":` + strings.Repeat(" ", 3*smallRequest)
+	decoded := 0
+	s.limitBodies(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		for d := (limitedJSON{new(runtime.JSONPb)}).NewDecoder(r.Body); d.Decode(new(pb.LeaseKeepAliveRequest)) == nil; {
+			decoded++
+		}
+		assert.Equal(t, rpctypes.ErrGRPCUserEmpty, bodyError(r.Context(), nil))
+	})).ServeHTTP(nil, httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body)))
+	assert.Equal(t, 300, decoded)
+}
+
+func TestForbiddenWatchesAndComparisons(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	uri, admin := startGuarded(t)
+	text, rev, err := admin.Get(ctx, rights.FilePath("app"))
+	assert.Equal(t, nil, err)
+	_, err = admin.Set(ctx, rights.FilePath("app"), rev, append(text, "read /etcd/one\nnone /etcd/.app.pin\n"...))
+	assert.Equal(t, nil, err)
+	app, err := logIn(t, "app", appSecret, startServer(t, uri))
+	assert.Equal(t, nil, err)
+	stream, err := pb.NewWatchClient(app.ActiveConnection()).Watch(ctx)
+	assert.Equal(t, nil, err)
+
+	for _, c := range []struct {
+		key, end string
+		readable rights.Extent
+	}{
+		{"/flags/stop", "", rights.Nowhere},
+		{"/flags/", "/flags0", rights.Nowhere},
+		{"/app/keys/", "/app/keys0", rights.Nowhere},
+		{"/app/pin", "", rights.Nowhere},
+		{"/app/", "/app0", rights.Somewhere},
+		{"\x00", "\x00", rights.Somewhere},
+		{"one", "onf", rights.Somewhere},
+		{"/app/pin", "/app/pio", rights.Somewhere},
+		{"one", "", rights.Everywhere},
+		{"/app/web/", "/app/web0", rights.Everywhere},
+	} {
+		reason := createWatch(t, stream, c.key, c.end)
+		assert.Equal(t, c.readable == rights.Nowhere, reason == rpctypes.ErrGRPCPermissionDenied.Error(), c, reason)
+		_, err = app.Txn(ctx).If(clientv3.Compare(clientv3.Version(c.key), "=", 0).WithRange(c.end)).Commit()
+		if c.readable == rights.Everywhere {
+			assert.Equal(t, nil, err, c)
+		} else {
+			assert.Equal(t, rpctypes.ErrPermissionDenied, err, c)
+		}
+	}
+
+	_, err = app.Delete(ctx, "/app/pin", clientv3.WithPrefix(), clientv3.WithPrevKV())
+	assert.Equal(t, rpctypes.ErrPermissionDenied, err)
+}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/rights"
+)
+
+// errPortFull is the answer for api.ErrFull. Clients repeat such calls at their other endpoints.
+var errPortFull = status.Error(codes.Unavailable,
+	"node full: this port has too many clients or watches; see doozer help doc/etcd-api.md#limits")
+
+// sender is the client of one call. It counts what the client does, and logs its refusals. A nil
+// sender is this program itself, which watches keys for locks and elections.
+type sender struct {
+	server  *server
+	conn    *portConn
+	method  string
+	user    string
+	request any // of a call that is no stream, once it is decoded
+}
+
+// admit counts a call that has passed the login for its user, and applies the limits.
+// portConn.endCall has to follow, also after an error.
+func (c *sender) admit(of *services) (err error) {
+	if !slices.Contains(withoutUser, c.method) {
+		c.user = of.user
+		c.server.port.load.SetUser(&c.conn.meter, c.user)
+		err = c.conn.admit()
+	}
+	return errors.Join(err, c.conn.beginCall())
+}
+
+// beginWatch counts a watch. The error matches api.ErrFull. Otherwise endWatch has to follow.
+func (c *sender) beginWatch() error {
+	if c == nil {
+		return nil
+	}
+	err := c.server.port.limits.AdmitWatch(api.Watcher{})
+	if err == nil {
+		c.conn.meter.Watches.Add(1)
+	}
+	return err
+}
+
+func (c *sender) endWatch() {
+	if c != nil {
+		c.server.port.limits.ReleaseWatch()
+		c.conn.meter.Watches.Add(-1)
+	}
+}
+
+// noteError counts and logs the error of a request if it is a refusal or a failed login.
+func (c *sender) noteError(ctx context.Context, request any, err error) {
+	if c == nil || err == nil {
+		return
+	}
+	who := audit.Client{Addr: c.conn.from, Port: load.Etcd, User: c.user}
+	login, isLogin := request.(*pb.AuthenticateRequest)
+	switch answer := grpcError(err); {
+	case isLogin && errors.Is(answer, rpctypes.ErrGRPCAuthFailed):
+		who.User = c.server.knownUser(ctx, login.Name)
+		c.server.audit.FailedLogin(who)
+	case isRefusal(answer):
+		why := errors.New(status.Convert(err).Message())
+		c.server.audit.Refused(who, c.method, c.server.keys.dir.pathIn(request), why)
+	default:
+		return
+	}
+	c.conn.meter.Refusals.Add(1)
+}
+
+// isRefusal is api.IsRefusal for an error of gRPC.
+func isRefusal(err error) bool {
+	switch status.Code(err) {
+	case codes.PermissionDenied, codes.Unauthenticated, codes.ResourceExhausted:
+		return true
+	}
+	return errors.Is(err, errPortFull) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
+}
+
+// knownUser returns name if the cluster has such a user, or else "": see audit.Client. The name is
+// not a part of the glob, since the node logs that if it refuses the search.
+func (s *server) knownUser(ctx context.Context, name string) string {
+	if name == "" || name == rootUser {
+		return name
+	}
+	search := client.Search{Glob: rights.FilePath("*"), From: name, Limit: 1, NoValues: true}
+	page, err := s.keys.client.Search(ctx, search, client.Local())
+	if err != nil || len(page.Files) == 0 || page.Files[0].Path != rights.FilePath(name) {
+		return ""
+	}
+	return name
+}
+
+// pathIn returns the file or the glob for the keys of a request, or "". For a transaction, these
+// are the first ones.
+func (d keyDir) pathIn(request any) string {
+	switch q := request.(type) {
+	case interface {
+		GetKey() []byte
+		GetRangeEnd() []byte
+	}:
+		return d.shortGlob(rangeOf(q.GetKey(), q.GetRangeEnd()))
+	case interface{ GetKey() []byte }:
+		return d.shortGlob(rangeOf(q.GetKey(), nil))
+	case interface{ GetName() []byte }: // of a lock or an election
+		return d.shortGlob(rangeOf(q.GetName(), nil))
+	case *pb.RequestOp_RequestRange:
+		return d.pathIn(q.RequestRange)
+	case *pb.RequestOp_RequestPut:
+		return d.pathIn(q.RequestPut)
+	case *pb.RequestOp_RequestDeleteRange:
+		return d.pathIn(q.RequestDeleteRange)
+	case *pb.RequestOp_RequestTxn:
+		return d.pathIn(q.RequestTxn)
+	case *pb.TxnRequest:
+		if len(q.GetCompare()) > 0 {
+			return d.pathIn(q.Compare[0])
+		}
+		ops := slices.Concat(q.GetSuccess(), q.GetFailure())
+		if len(ops) > 0 {
+			return d.pathIn(ops[0].GetRequest())
+		}
+	}
+	return ""
+}
+
+// shortGlob is glob for a log line. The time of glob grows with the square of a key's length.
+func (d keyDir) shortGlob(r keyRange) string {
+	const longest = 256
+	return d.glob(keyRange{r.from[:min(len(r.from), longest)], r.to[:min(len(r.to), longest+1)]})
+}
+
+// noteAnswer notes which leases the client has after an answer.
+func (c *sender) noteAnswer(answer any) {
+	holder := leaseHolder{c.user, c.conn.host}
+	switch a := answer.(type) {
+	case *pb.LeaseGrantResponse:
+		c.server.holders.note(a.ID, holder, a.TTL)
+	case *pb.LeaseKeepAliveResponse:
+		c.server.holders.note(a.ID, holder, a.TTL)
+	case *pb.LeaseRevokeResponse:
+		q, _ := c.request.(*pb.LeaseRevokeRequest)
+		c.server.holders.note(q.GetID(), holder, 0)
+	}
+}
+
+// countedStream counts each message of a client as a request.
+type countedStream struct {
+	grpc.ServerStream
+	sender *sender
+}
+
+// RecvMsg implements grpc.ServerStream.
+func (s countedStream) RecvMsg(m any) error {
+	err := s.ServerStream.RecvMsg(m)
+	if err == nil {
+		s.sender.conn.meter.Requests.Add(1)
+	}
+	return err
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s countedStream) SendMsg(m any) error {
+	s.sender.noteAnswer(m)
+	return s.ServerStream.SendMsg(m)
+}

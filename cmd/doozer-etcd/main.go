@@ -60,7 +60,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
 		} else if err == nil && opt.unitFile != "" {
-			err = secrets.CheckUnitFile(opt.unitFile)
+			warn := func(text string) { fmt.Fprintln(stderr, "doozer-etcd: warning:", text) }
+			err = secrets.CheckUnitFile(opt.unitFile, warn)
 		} else if err == nil {
 			err = serve(ctx, opt, log)
 		}

@@ -120,11 +120,13 @@ func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 }
 
 // releaseAfterDoubt deletes the file of a lock that a doubt has ended, which would block the queue.
-// The program first gets the rest of the lease to stop its work, as if the session had expired.
+// The program first gets the rest of the lease and the lock-delay to stop its work, as if the
+// session had expired.
 func (l *Lock) releaseAfterDoubt() {
 	s := l.entry.session
 	lease := s.age().lease
-	if errors.Is(endReason(l.ctx), ErrSessionLost) && sleep(s.ctx, lease-lostAfter(lease)) {
+	if errors.Is(endReason(l.ctx), ErrSessionLost) && sleep(s.ctx, lease-lostAfter(lease)) &&
+		sleep(s.ctx, s.currentDelay().Duration) {
 		l.entry.deleteInBackground()
 	}
 }
@@ -170,7 +172,8 @@ func (l *Lock) Check(t *Txn) *Txn { return t.Check(l.Path(), l.Token()) }
 
 // Done returns a channel that is closed when the lock is no longer held: Unlock was called, the
 // session has ended or is in doubt, or another client deleted or wrote the lock's file. Except in
-// the last case, it is closed before another session gets the lock.
+// the last case, it is closed before another session gets the lock. For work that takes long to
+// stop, see [Session.DelayExpiry].
 func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
 
 // Context returns a context that ends when the lock is no longer held. Use it for the work that the

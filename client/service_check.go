@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"time"
 	"unicode"
@@ -49,10 +50,22 @@ func (c *Client) RegisterChecked(
 	if check.Run == nil {
 		return nil, errors.New("register: the health check has no function")
 	}
+	return c.register(ctx, service, id, value, check)
+}
+
+func (check HealthCheck) withDefaults() *HealthCheck {
 	check.Interval = cmp.Or(max(check.Interval, 0), DefaultCheckInterval)
 	check.Timeout = cmp.Or(max(check.Timeout, 0), DefaultCheckTimeout)
 	check.Failures = cmp.Or(max(check.Failures, 0), DefaultCheckFailures)
-	return c.register(ctx, service, id, value, &check)
+	return &check
+}
+
+// Changes runs the check without a registration, for example to resign when a leader is unhealthy.
+// The iterator returns what Changed would receive, and ends with ctx. Run must be set.
+func (check HealthCheck) Changes(ctx context.Context) iter.Seq[error] {
+	return func(yield func(error) bool) {
+		check.withDefaults().repeat(ctx, func(err error, _ string, changed bool) bool { return !changed || yield(err) })
+	}
 }
 
 const (
@@ -65,19 +78,27 @@ const (
 
 // runChecks checks the service until the registration ends.
 func (r *Registration) runChecks() {
-	h := serviceHealth{check: r.check}
-	runner := checkRunner{check: r.check}
-	for {
-		err := runner.run(r.life)
-		if r.life.Err() != nil {
-			return
-		}
-		reason, changed := h.note(err, time.Now())
+	r.check.repeat(r.life, func(err error, reason string, changed bool) bool {
 		r.setUnhealthy(reason)
 		if changed && r.check.Changed != nil {
 			r.check.Changed(err)
 		}
-		if !sleep(r.life, h.pause()) {
+		return true
+	})
+}
+
+// repeat runs the check until ctx ends, or use returns false. use receives the result of each
+// check, and those of serviceHealth.note.
+func (check HealthCheck) repeat(ctx context.Context, use func(err error, reason string, changed bool) bool) {
+	h := serviceHealth{check: &check}
+	runner := checkRunner{check: &check}
+	for {
+		err := runner.run(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		reason, changed := h.note(err, time.Now())
+		if !use(err, reason, changed) || !sleep(ctx, h.pause()) {
 			return
 		}
 	}

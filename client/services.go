@@ -27,7 +27,9 @@ type Registration struct {
 	done   chan struct{} // closed when err is final
 	wished chan struct{} // cap 1: value or unhealthy has changed
 
-	session    *Session // the latest; only run replaces it, under mu
+	ownsClient bool // see RegisterInBackground; client and session are nil at first
+
+	session    *Session // the latest; only replaceSession replaces it, under mu
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
 	sentNote   []byte   // the wanted note at the latest write
 
@@ -35,6 +37,8 @@ type Registration struct {
 	value     []byte // the value that the file should have
 	unhealthy string // why the service is unhealthy; "" if it is healthy
 	err       error
+	written   bool          // the first registration has succeeded
+	changed   chan struct{} // closed and replaced when session or written changes
 }
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until
@@ -47,40 +51,66 @@ type Registration struct {
 //
 // ctx limits only the first registration. After an error the file remains for at most one lease.
 func (c *Client) Register(ctx context.Context, service, id string, value []byte) (*Registration, error) {
-	return c.register(ctx, service, id, value, nil)
+	return c.register(ctx, service, id, value, HealthCheck{})
 }
 
 func (c *Client) register(
 	ctx context.Context,
 	service, id string,
 	value []byte,
-	check *HealthCheck,
+	check HealthCheck,
 ) (*Registration, error) {
-	path := strings.TrimSuffix(service, "/") + "/" + id
-	r := &Registration{
-		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, check: check,
-		wished: make(chan struct{}, 1), done: make(chan struct{}),
-	}
-	if check != nil {
-		r.unhealthy = notChecked
-	}
-
-	r.life, r.stop = context.WithCancel(c.conns.ctx)
+	r := newRegistration(c.conns.ctx, service, id, value, check)
+	r.client = c
 	if err := r.registerFirst(ctx); err != nil {
 		r.stop()
-		return nil, fmt.Errorf("register %s: %w", path, err)
+		return nil, fmt.Errorf("register %s: %w", r.paths[listed], err)
 	}
 	return r, nil
 }
 
+// newRegistration returns a registration without a client, which lives at most as long as ctx.
+func newRegistration(ctx context.Context, service, id string, value []byte, check HealthCheck) *Registration {
+	path := strings.TrimSuffix(service, "/") + "/" + id
+	r := &Registration{
+		paths: [places]string{path, ctl.Unhealthy + path}, value: value,
+		wished: make(chan struct{}, 1), done: make(chan struct{}), changed: make(chan struct{}),
+	}
+	if check.Run != nil {
+		r.check, r.unhealthy = check.withDefaults(), notChecked
+	}
+	r.life, r.stop = context.WithCancel(ctx)
+	return r
+}
+
+// replaceSession gives the registration a new session.
+func (r *Registration) replaceSession(ctx context.Context) error {
+	s, err := r.client.newSession(ctx, true)
+	if err == nil {
+		r.changeState(func() { r.session = s })
+	}
+	return err
+}
+
+// changeState calls change under mu, and wakes AwaitChange.
+func (r *Registration) changeState(change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change()
+	close(r.changed)
+	r.changed = make(chan struct{})
+}
+
 // registerFirst registers for the first time, and replaces any other program.
-func (r *Registration) registerFirst(ctx context.Context) (err error) {
-	if r.session, err = r.client.newSession(ctx, true); err != nil {
+func (r *Registration) registerFirst(ctx context.Context) error {
+	err := r.replaceSession(ctx)
+	if err != nil {
 		return err
 	}
 	err = retry(ctx, isUnknown, func() error {
 		return r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
 	})
+	r.changeState(func() { r.written = err == nil })
 
 	if err == nil && !r.client.conns.startBackground(r.run) {
 		err = ErrClosed
@@ -107,10 +137,37 @@ func (r *Registration) State() SessionState {
 	switch {
 	case r.err != nil:
 		return SessionEnded
-	case r.session.State() == SessionAlive:
+	case r.written && r.session.State() == SessionAlive:
 		return SessionAlive
 	}
 	return SessionInDoubt
+}
+
+// AwaitChange is [Session.AwaitChange] for the state of the registration.
+func (r *Registration) AwaitChange(ctx context.Context, from SessionState) (SessionState, error) {
+	for {
+		r.mu.Lock()
+		s, changed := r.session, r.changed
+		r.mu.Unlock()
+		var doubtChanged, ended <-chan struct{}
+		if s != nil && s.Err() == nil {
+			_, doubtChanged = s.latestState()
+			ended = s.Done()
+		}
+
+		state := r.State() // after the channels, so that no change is missed
+		if state != from || state == SessionEnded {
+			return state, nil
+		}
+		select {
+		case <-changed:
+		case <-doubtChanged:
+		case <-ended:
+		case <-r.done:
+		case <-ctx.Done():
+			return state, ctx.Err()
+		}
+	}
 }
 
 // Done returns a channel that is closed when the registration has ended. The file is then gone, or
@@ -130,7 +187,23 @@ func (r *Registration) Err() error {
 func (r *Registration) Close(ctx context.Context) error {
 	r.stop()
 	<-r.done
+	if r.ownsClient && r.client != nil {
+		defer r.client.Close()
+	}
+	if r.session == nil || r.ownsClient && r.client.conns.ctx.Err() != nil {
+		return nil
+	}
 	return r.session.Close(ctx)
+}
+
+// Drain is Close, and then waits for a time in which callers notice that the server is unlisted.
+// Stop the server after that. Drain also waits if Close fails. ctx limits both steps.
+func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
+	err := r.Close(ctx)
+	if !sleep(ctx, wait) && err == nil {
+		return ctx.Err()
+	}
+	return err
 }
 
 // run keeps the file, with a new session whenever one is lost.
@@ -152,14 +225,18 @@ func (r *Registration) run() {
 		}
 		if errors.Is(err, ErrPermission) && !refused { // the rules of the user can allow it again
 			refused = true
-			r.client.conns.cfg.Log.Warn("a service cannot be registered", "path", r.paths[listed], "err", err)
+			r.logRefusal(err)
 		}
 		if isFinal(err) || !sleep(r.life, backoff(round, time.Second)) {
+			r.setError(err) // first, so that the closed session does not show as a doubt
 			r.session.closeAndLog(r.life)
-			r.setError(err)
 			return
 		}
 	}
+}
+
+func (r *Registration) logRefusal(err error) {
+	r.client.conns.cfg.Log.Warn("a service cannot be registered", "path", r.paths[listed], "err", err)
 }
 
 // isFinal reports whether a new attempt would not help.
@@ -179,13 +256,10 @@ func (r *Registration) setError(err error) {
 // keepFile keeps the file as it should be until that fails.
 func (r *Registration) keepFile() error {
 	if r.session.Err() != nil {
-		s, err := r.client.newSession(r.life, true)
+		err := r.replaceSession(r.life)
 		if err != nil {
 			return err
 		}
-		r.mu.Lock()
-		r.session = s
-		r.mu.Unlock()
 	}
 
 	ctx, cancel := r.session.joinContext(r.life)

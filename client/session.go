@@ -74,6 +74,7 @@ type Session struct {
 	leaseRev  int64         // the revision of its file
 	attempted time.Duration // the lease of the latest renewal that was sent
 	loweredAt moment        // the begin of the latest renewal that lowered attempted
+	delay     lockDelay
 
 	inDoubt      bool
 	doubtChanged chan struct{}      // closed and replaced when inDoubt changes

@@ -213,7 +213,10 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 		cl := newCall(proto.Request_TXN)
 		cl.msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
 		cl.idempotent = true
-		r := ask(ctx, cl)
+		r := reply{err: s.storeDelay(ctx, lease, leaseRev)}
+		if r.err == nil {
+			r = ask(ctx, cl)
+		}
 		step, _ := FailedStep(r.err)
 		switch {
 		case r.err == nil:

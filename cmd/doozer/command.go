@@ -3,12 +3,19 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
@@ -46,6 +53,22 @@ func (inv *invocation) runGiven(ctx context.Context, env []string) error {
 	return inv.runner.RunGiven(ctx, cmd)
 }
 
+// signalFlag returns the flag for the signal that stops a command: INT, SIGINT, int or 2.
+func signalFlag(chosen *syscall.Signal) wordFlag {
+	signals := child.StopSignals()
+	names := slices.Sorted(maps.Keys(signals))
+	set := func(text string) error {
+		for name, sig := range signals {
+			if strings.TrimPrefix(strings.ToUpper(text), "SIG") == name || text == strconv.Itoa(int(sig)) {
+				*chosen = sig
+				return nil
+			}
+		}
+		return fmt.Errorf("%.40q is not one of %s", text, strings.Join(names, ", "))
+	}
+	return wordFlag{set, names, "TERM"}
+}
+
 // heldCommand is a command that runs only while something is held in the cluster, such as a session
 // or a lock.
 type heldCommand struct {
@@ -64,13 +87,9 @@ func (inv *invocation) newHeld() *heldCommand {
 }
 
 // withSession creates a session, calls use with it, and ends it. ctx limits the time until the
-// command runs. Without wait it waits neither for a node nor for a quorum. With wait it tries again
+// command runs. Without wait it does not wait for a quorum. With wait it tries again
 // with a new session if the first one is lost before the command runs.
 func (inv *invocation) withSession(ctx context.Context, wait bool, use func(h *heldCommand) error) error {
-	if err := inv.connect(ctx, wait); err != nil {
-		return err
-	}
-
 	for {
 		h := inv.newHeld()
 		err := inv.startWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
@@ -79,7 +98,10 @@ func (inv *invocation) withSession(ctx context.Context, wait bool, use func(h *h
 		})
 		if err == nil {
 			h.env = []string{"DOOZER_SESSION=" + h.session.Name()}
-			err = h.release(h.whileHeld(h.session, func() error { return use(h) }), h.session.Close)
+			stop := inv.reportDoubts(h.session)
+			err = h.whileHeld(h.session, func() error { return use(h) })
+			stop()
+			err = h.release(err, h.session.Close)
 		}
 		h.end(nil)
 
@@ -90,7 +112,36 @@ func (inv *invocation) withSession(ctx context.Context, wait bool, use func(h *h
 	}
 }
 
-// hold is a session, a lock or a registration.
+// stateful is a session or a registration.
+type stateful interface {
+	AwaitChange(ctx context.Context, from client.SessionState) (client.SessionState, error)
+}
+
+// reportDoubts prints when a session goes into doubt and comes back, until stop is called.
+func (inv *invocation) reportDoubts(s stateful) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var reporting sync.WaitGroup
+	reporting.Go(func() { inv.printDoubts(ctx, s) })
+	return func() { cancel(); reporting.Wait() }
+}
+
+// printDoubts prints the changes of a session that was alive, until it or ctx ends.
+func (inv *invocation) printDoubts(ctx context.Context, s stateful) {
+	for state := client.SessionAlive; ; {
+		var err error
+		state, err = s.AwaitChange(ctx, state)
+		switch {
+		case err != nil, state == client.SessionEnded:
+			return
+		case state == client.SessionInDoubt:
+			inv.report("the session is in doubt: the cluster has not renewed it")
+		default:
+			inv.report("the session is alive again")
+		}
+	}
+}
+
+// hold is a session or a lock.
 type hold interface {
 	Done() <-chan struct{} // closed when it is lost
 	Err() error

@@ -85,8 +85,8 @@ const aboutCommands = `This holds for the commands of lock, elect, session, regi
 - -t limits the time until the command runs, but not the command.
 - The exit status is that of the command, and doozer prints no message of its
   own.
-- To end the command, doozer sends SIGTERM to it and to all processes that it
-  has started, and kills them after -grace. Processes that are left when the
+- To end the command, doozer sends SIGTERM, or -stop-signal, to its process
+  group, and kills the group after -grace. Processes that are left when the
   command ends by itself continue, without the lock.
 - Signals that doozer receives go to the command, as with sudo: it can reload
   after SIGHUP, or finish its work after SIGQUIT. SIGINT and SIGTERM also end

@@ -35,8 +35,10 @@ revision, so a write can depend on it:
   there, and the oldest file holds the lock. "doozer walk '<path>/*'" shows them
   with the names of their sessions.
 - Exit status 75: the lock was lost, with its session or because its file was
-  deleted. The command is asked to end before another process can have the lock,
-  unless the file was deleted.
+  deleted. The command is asked to end then, and killed after -grace.
+- If the holder dies or is cut off, the next process gets the lock after the
+  holder's lease plus its -grace, so the commands do not overlap. A released
+  lock is passed on at once. See "doozer help doc/sessions.md#lock-delay".
 - A process that waits keeps its place during an outage of the cluster.
 - With -n, exit status 76: another process has the lock. 127: there has been no
   quorum for some seconds.
@@ -81,25 +83,34 @@ func (inv *invocation) findOtherFile(ctx context.Context, dir string) string {
 	return ""
 }
 
-// setupLocking is the setup of lock and elect. An election is a lock with a value, which is the
-// second argument.
 func setupLocking(fs *flag.FlagSet) action {
 	try := fs.Bool("n", false, "do not wait")
 	return func(ctx context.Context, inv *invocation, args []string) error {
 		if err := validate.Path(args[0], false); err != nil {
 			return err
 		}
-		if len(args) > 1 {
-			inv.warnOfNoValue(args[1])
+		err := inv.connectForLock(ctx, !*try)
+		if err != nil {
+			return err
 		}
-		inv.persistent = !*try
-		return inv.withSession(ctx, !*try, func(h *heldCommand) error { return h.runLocked(ctx, args, !*try) })
+		return inv.withLock(ctx, args, !*try, (*heldCommand).runCommand)
 	}
 }
 
-// runLocked takes a lock or wins an election, runs the command while it holds that, and releases
-// it.
-func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool) (err error) {
+// connectForLock dials the cluster. A process that waits keeps its session during an outage.
+func (inv *invocation) connectForLock(ctx context.Context, wait bool) error {
+	inv.persistent = wait
+	return inv.connect(ctx, wait)
+}
+
+// withLock is runLocked in a new session.
+func (inv *invocation) withLock(ctx context.Context, args []string, wait bool, run func(*heldCommand) error) error {
+	return inv.withSession(ctx, wait, func(h *heldCommand) error { return h.runLocked(ctx, args, wait, run) })
+}
+
+// runLocked takes a lock, calls run while it holds that, and releases it. An election is a lock
+// with a value, which is the second argument.
+func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool, run func(*heldCommand) error) (err error) {
 	var l *client.Lock
 	dir, elects := args[0], len(args) > 1
 	stop := h.inv.explainWait(ctx, dir)
@@ -125,8 +136,13 @@ func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool) (
 		return err
 	}
 
+	err = h.delayExpiry(ctx, l)
+	if err != nil {
+		return err
+	}
+
 	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
-	err = h.whileHeld(l, h.runCommand)
+	err = h.whileHeld(l, func() error { return run(h) })
 	if l.Err() == nil { // otherwise it is lost
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.patience.closing)
 		defer cancel()
@@ -135,17 +151,18 @@ func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool) (
 	return err
 }
 
-var electVerb = verb{
-	name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, hasSession: true,
-	brief: "run a command while being the leader",
-	help: `Joins an election, and runs the command while this process is the leader. Others
-can read the value, usually an address, with "doozer leader".
-
-    $ doozer elect /db/leader 10.0.0.1:5432 sh -c './lead $DOOZER_LOCK_TOKEN'
-
-- The election needs a directory of its own. Everything else is as with lock.
-`,
-	setup: setupLocking,
+// delayExpiry makes the next holder wait until the command is killed, if this one is cut off. It
+// returns an error unless the lock is still held.
+func (h *heldCommand) delayExpiry(ctx context.Context, l *client.Lock) error {
+	err := h.session.DelayExpiry(ctx, h.inv.runner.Grace)
+	switch {
+	case l.Err() != nil:
+		return exitError{exitLost, l.Err()}
+	case errors.Is(err, client.ErrNoLockDelay):
+		h.inv.report("warning: %s: doozer help doc/sessions.md#lock-delay", client.ErrNoLockDelay)
+		return nil
+	}
+	return err
 }
 
 // campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os/exec"
+	"log/slog"
 	"path"
 	"strings"
 	"sync"
@@ -14,6 +14,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/quantity"
 )
 
 var registerVerb = verb{
@@ -40,7 +42,12 @@ and appears again after the next success. Meanwhile the file
 - -check-http: the service answers with a status 2xx. Redirects are failures.
 - -check: a command that ends with status 0, for example 'pg_isready -q'. The
   shell runs it. All processes that it leaves behind are killed.
-- The file stays during an outage of the cluster.
+- After SIGTERM, SIGINT or -stop-signal, doozer deletes the file, waits for
+  -drain, and only then signals the command. So no caller meets a closed port:
+  see "doozer help doc/guide-deployment.md".
+- The file stays during an outage of the cluster. A new command waits for the
+  cluster, unless -start-anyway is given. If the cluster then refuses the
+  registration, the command is asked to end.
 - If the session is lost, the command continues. The file is written again as
   soon as a node can be reached.
 - Exit status 75: another process has registered the same path. The command is
@@ -49,25 +56,27 @@ and appears again after the next success. Meanwhile the file
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var s service
-		s.check.Interval, s.check.Timeout = client.DefaultCheckInterval, client.DefaultCheckTimeout
-		fs.StringVar(&s.http, "check-http", "", "list the service only while it answers a GET request for this `URL`")
-		fs.StringVar(&s.tcp, "check-tcp", "",
-			"list the service only while this `address`, host:port, accepts connections")
-		fs.StringVar(&s.command, "check", "", "list the service only while this `command` succeeds")
-		fs.Var(limitFlag(&s.check.Interval), "check-interval", "the `time` between two checks")
-		fs.Var(limitFlag(&s.check.Timeout), "check-timeout", "the `time` after which a check has failed")
-		fs.IntVar(&s.check.Failures, "check-failures", client.DefaultCheckFailures,
-			"remove the service from the list after this `number` of failed checks in a row")
+		s.health.addFlags(fs, "list the service", "remove the service from the list")
+		fs.Func("drain", "wait this `time` between unlisting the service and stopping the command", s.setDrain)
+		fs.BoolVar(&s.startAnyway, "start-anyway", false,
+			"start the command at once, and register it as soon as the cluster serves")
 		return s.runRegistered
 	},
 }
 
-// service is a service to register, with the flags for its health check.
+// service is one run of register.
 type service struct {
-	inv                *invocation
-	http, tcp, command string
-	check              client.HealthCheck // without one, its function is nil
-	checking           sync.WaitGroup     // runs of the command
+	health      healthFlags
+	drain       time.Duration
+	startAnyway bool
+}
+
+func (s *service) setDrain(text string) (err error) {
+	s.drain, err = quantity.ParseSeconds(text)
+	if err == nil && s.drain < 0 {
+		err = fmt.Errorf("%.40q is below zero", text)
+	}
+	return err
 }
 
 // runRegistered runs the command while the service is registered.
@@ -76,32 +85,98 @@ func (s *service) runRegistered(ctx context.Context, inv *invocation, args []str
 		return err
 	}
 	inv.warnOfNoValue(args[1])
-	s.inv, s.check.Changed = inv, inv.reportHealth
-	defer s.checking.Wait()
-	if err := s.chooseCheck(); err != nil {
-		return usageError(err.Error())
+	s.health.check.Changed = inv.reportHealth
+	defer s.health.awaitCommand()
+	if err := s.health.chooseCheck(inv); err != nil {
+		return err
+	}
+
+	r, err := s.register(ctx, inv, args[0], []byte(args[1]))
+	if err != nil {
+		return err
+	}
+	return s.runListed(inv, r)
+}
+
+// register creates the registration.
+func (s *service) register(ctx context.Context, inv *invocation, file string, value []byte) (*client.Registration, error) {
+	dir, id := path.Split(file)
+	if s.startAnyway {
+		cfg := inv.clientConfig(true)
+		cfg.Log = slog.New(&reachLog{inv: inv})
+		err := checkAddress(cfg, inv.addr)
+		if err != nil {
+			return nil, err
+		}
+		return cfg.RegisterInBackground(inv.addr, dir, id, value, s.health.check)
 	}
 
 	if err := inv.connect(ctx, true); err != nil {
-		return err
+		return nil, err
 	}
-	dir, id := path.Split(args[0])
 	var r *client.Registration
 	err := inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
-		if s.check.Run == nil {
-			r, err = inv.client.Register(ctx, dir, id, []byte(args[1]))
+		if s.health.check.Run == nil {
+			r, err = inv.client.Register(ctx, dir, id, value)
 		} else {
-			r, err = inv.client.RegisterChecked(ctx, dir, id, []byte(args[1]), s.check)
+			r, err = inv.client.RegisterChecked(ctx, dir, id, value, s.health.check)
 		}
 		return err
 	})
-	if err != nil {
-		return nameRequest("register "+args[0], err)
-	}
+	return r, nameRequest("register "+file, err)
+}
 
+// runListed runs the command. Whatever asks it to stop, the order is: unlist, drain, signal.
+func (s *service) runListed(inv *invocation, r *client.Registration) error {
 	h := inv.newHeld()
 	defer h.end(nil)
-	return h.release(h.whileHeld(r, h.runCommand), r.Close)
+	running, ended := context.WithCancel(context.Background())
+	unlist := sync.OnceValue(func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), inv.patience.closing+s.drain)
+		defer cancel()
+		return r.Close(ctx)
+	})
+	drain := sync.OnceFunc(func() {
+		_ = unlist() // release reports the error
+		wait.Sleep(running, s.drain)
+	})
+	inv.runner.BeforeStop(drain)
+
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if inv.awaitRegistered(running, r) {
+			inv.printDoubts(running, r)
+		}
+		if running.Err() != nil {
+			return
+		}
+		drain()
+		if !errors.Is(r.Err(), client.ErrClosed) {
+			h.end(exitError{exitLost, r.Err()})
+		} else if wait.Sleep(running, inv.runner.Grace) && h.life.Err() == nil {
+			inv.report("the command still runs after the signal, and the service stays unlisted")
+		}
+	})
+	err := h.runCommand()
+	ended()
+	watching.Wait()
+	return h.release(err, func(context.Context) error { return unlist() })
+}
+
+// awaitRegistered waits for the first registration, and prints a note if that takes long.
+func (inv *invocation) awaitRegistered(ctx context.Context, r *client.Registration) (ok bool) {
+	soon, cancel := context.WithTimeout(ctx, inv.patience.away)
+	defer cancel()
+	state, err := r.AwaitChange(soon, client.SessionInDoubt)
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return state == client.SessionAlive
+	}
+	inv.report("the service is not registered yet; waiting for the cluster")
+	state, _ = r.AwaitChange(ctx, client.SessionInDoubt)
+	if state == client.SessionAlive {
+		inv.report("the service is registered")
+	}
+	return state == client.SessionAlive
 }
 
 // warnOfNoValue prints a warning if the value that others are to find is empty.
@@ -111,71 +186,10 @@ func (inv *invocation) warnOfNoValue(value string) {
 	}
 }
 
-// chooseCheck sets the function of the check that the flags describe, if there is one.
-func (s *service) chooseCheck() (err error) {
-	switch {
-	case s.http != "" && s.tcp != "", s.command != "" && (s.http != "" || s.tcp != ""):
-		err = errors.New("-check, -check-http and -check-tcp exclude each other")
-	case s.http != "":
-		s.check.Run, err = client.CheckHTTP(s.http)
-	case s.tcp != "":
-		s.check.Run, err = client.CheckTCP(s.tcp)
-	case s.command != "":
-		s.check.Run = s.runCheck
-	}
-
-	if err == nil && s.check.Failures < 1 { // the flags with times refuse 0 themselves
-		err = errors.New("-check-interval, -check-timeout and -check-failures must be above 0")
-	}
-	return err
-}
-
 func (inv *invocation) reportHealth(reason error) {
 	if reason == nil {
 		inv.report("the service is healthy, and listed")
 		return
 	}
 	inv.report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
-}
-
-const (
-	checkOutput  = 300                    // bytes at the end of a command's output that can appear in the reason
-	pipePatience = 100 * time.Millisecond // for the output, after the command has ended
-)
-
-// runCheck runs the command of -check once. It kills all processes in the command's group when ctx
-// ends, and those that the command has left behind.
-func (s *service) runCheck(ctx context.Context) error {
-	s.checking.Add(1)
-	defer s.checking.Done()
-	cmd := s.inv.newCommand(ctx, []string{"sh", "-c", s.command}, nil)
-	output := &lastBytes{limit: checkOutput}
-	cmd.Stdout, cmd.Stderr = output, output
-	cmd.WaitDelay = pipePatience // a process that was left behind can keep the output open
-
-	err := s.inv.runner.RunCheck(cmd)
-	var ended *exec.ExitError
-	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay) && cmd.ProcessState.Success():
-		return nil
-	case !errors.As(err, &ended):
-		return fmt.Errorf("check command: %w", err)
-	}
-	reason := fmt.Sprint("check command: ", ended) // the command itself can have secrets
-	if text := strings.TrimSpace(string(output.bytes)); text != "" {
-		reason += ": " + text
-	}
-	return errors.New(reason)
-}
-
-// lastBytes is an io.Writer that keeps only the last bytes of its input, at most limit.
-type lastBytes struct {
-	limit int
-	bytes []byte
-}
-
-func (l *lastBytes) Write(p []byte) (int, error) {
-	l.bytes = append(l.bytes, p[max(0, len(p)-l.limit):]...)
-	l.bytes = l.bytes[max(0, len(l.bytes)-l.limit):]
-	return len(p), nil
 }

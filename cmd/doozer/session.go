@@ -66,6 +66,10 @@ func (inv *invocation) runInSession(ctx context.Context, files []string) error {
 	if inv.force {
 		rev = client.Clobber
 	}
+	err := inv.connect(ctx, true)
+	if err != nil {
+		return err
+	}
 	return inv.withSession(ctx, true, func(h *heldCommand) error {
 		for _, file := range files {
 			path, value, _ := strings.Cut(file, "=")

@@ -18,6 +18,7 @@ import (
 	"os/exec"
 	"runtime"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozer/internal/sys/proc"
@@ -29,8 +30,9 @@ const defaultGrace = 10 * time.Second
 // Runner runs commands. HandleSignals must be called before Run or RunGiven, of which one call runs
 // at a time.
 type Runner struct {
-	Grace   time.Duration // for a command to end, once it was asked to
-	Starter Starter
+	Grace      time.Duration  // for a command to end, once it was asked to
+	StopSignal syscall.Signal // asks the given command to end
+	Starter    Starter
 
 	// Held, if not nil, returns an error if something that the command needs was lost, such as a
 	// lock. A stopped command is not continued then. Held must not block.
@@ -49,7 +51,7 @@ type Starter interface {
 // NewRunner returns a Runner that reaps no processes besides its commands.
 func NewRunner() *Runner {
 	var withoutReaper *proc.Children
-	return &Runner{Grace: defaultGrace, Starter: withoutReaper}
+	return &Runner{Grace: defaultGrace, StopSignal: syscall.SIGTERM, Starter: withoutReaper}
 }
 
 // Run runs a command until it ends. cmd is from exec.CommandContext with ctx. When ctx ends, Run
@@ -65,11 +67,15 @@ func (r *Runner) RunGiven(ctx context.Context, cmd *exec.Cmd) error { return r.r
 func (r *Runner) run(ctx context.Context, cmd *exec.Cmd, given bool) error {
 	cmd.WaitDelay = r.Grace
 	useOwnGroup(cmd)
+	stopSignal := syscall.SIGTERM
+	if given {
+		stopSignal = r.StopSignal
+	}
 	var deadline time.Time
 	cmd.Cancel = sync.OnceValue(func() error {
 		deadline = time.Now().Add(r.Grace)
 		r.signals.askedToEnd()
-		return askToEnd(cmd.Process)
+		return askToEnd(cmd.Process, stopSignal)
 	})
 
 	err := r.runAttended(cmd, given)

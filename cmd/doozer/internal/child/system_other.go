@@ -5,6 +5,7 @@ package child
 import (
 	"os"
 	"os/exec"
+	"syscall"
 	"time"
 )
 
@@ -12,7 +13,7 @@ import (
 func useOwnGroup(*exec.Cmd) {}
 
 // askToEnd kills: a command cannot be asked here.
-func askToEnd(leader *os.Process) error { return leader.Kill() }
+func askToEnd(leader *os.Process, _ syscall.Signal) error { return leader.Kill() }
 
 // killGroup kills a command alone.
 func killGroup(leader *os.Process) error { return leader.Kill() }
@@ -32,3 +33,8 @@ func endRest(int, time.Time) {}
 
 // endSignal is nil: a signal ends no process here.
 func endSignal(*os.ProcessState) os.Signal { return nil }
+
+// StopSignals returns the choices for Runner.StopSignal, by name. Each one kills here.
+func StopSignals() map[string]syscall.Signal {
+	return map[string]syscall.Signal{"TERM": syscall.SIGTERM, "KILL": syscall.SIGKILL}
+}

@@ -15,11 +15,20 @@ func useOwnGroup(cmd *exec.Cmd) {
 	dieWithParent(cmd.SysProcAttr)
 }
 
-// askToEnd sends SIGTERM to a command and all processes that it has started. It also continues
+// StopSignals returns the choices for Runner.StopSignal, by name.
+func StopSignals() map[string]syscall.Signal {
+	return map[string]syscall.Signal{
+		"TERM": syscall.SIGTERM, "INT": syscall.SIGINT, "QUIT": syscall.SIGQUIT, "HUP": syscall.SIGHUP,
+		"USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2, "WINCH": syscall.SIGWINCH, "KILL": syscall.SIGKILL,
+		"ABRT": syscall.SIGABRT,
+	}
+}
+
+// askToEnd sends a signal to a command and all processes that it has started. It also continues
 // stopped ones, so that they receive it.
-func askToEnd(leader *os.Process) error {
+func askToEnd(leader *os.Process, sig syscall.Signal) error {
 	adoptOrphans(true)
-	if err := syscall.Kill(-leader.Pid, syscall.SIGTERM); err != nil {
+	if err := syscall.Kill(-leader.Pid, sig); err != nil {
 		return err
 	}
 	return syscall.Kill(-leader.Pid, syscall.SIGCONT)

@@ -1,0 +1,97 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// ErrNoLockDelay is returned by a cluster that is still compatible with the first release, which
+// has no leases for single sessions.
+var ErrNoLockDelay = errors.New("a lock-delay needs /ctl/format 1 or higher")
+
+// lockDelay is the time by which the members' lease of a session exceeds the client's. The holder
+// stays first in its queues for that time, so successors need not know about delays.
+type lockDelay struct {
+	time.Duration
+	stored   bool  // the members have the sum of the delay and a lease
+	leaseRev int64 // the revision of /ctl/lease for that sum
+}
+
+// DelayExpiry sets a lock-delay: if the renewals stop, the cluster keeps the session, its locks and
+// its other files for that time beyond the lease. [Lock.Done] is closed as early as before. So a
+// holder that is cut off has that time to stop its work before another session gets the lock.
+// Unlock and Close still release a lock at once.
+//
+// Call it once, after the session has got its lock and before the work begins. Then a session that
+// dies while it waits delays no other one. After an error, the delay may apply or not.
+func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
+	ctx, cancel := s.joinContext(ctx)
+	defer cancel()
+	again := func(err error) bool { return isUnknown(err) || isTransient(err) }
+	err := retry(ctx, again, func() error { return s.setDelay(ctx, delay) })
+	if err == nil {
+		err = retry(ctx, again, func() error { return s.renew(ctx, s.client.askRenewal) })
+	}
+	if err != nil {
+		return fmt.Errorf("lock-delay: %w", s.endReasonOr(ctx, err))
+	}
+	return nil
+}
+
+// setDelay notes the delay, which the next renewal stores.
+func (s *Session) setDelay(ctx context.Context, delay time.Duration) error {
+	if delay <= 0 {
+		return fmt.Errorf("%v is not above zero", delay)
+	}
+	text, _, err := s.client.Get(ctx, ctl.Format)
+	if err != nil {
+		return err
+	}
+	format, _ := ctl.FormatNumbers(string(text))
+	if format == 0 { // the write would be ignored, or would prevent a downgrade
+		return ErrNoLockDelay
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.delay.Duration != 0 && s.delay.Duration != delay { // a late write could restore the first one
+		return fmt.Errorf("the session already has one of %v", s.delay.Duration)
+	}
+	s.delay.Duration = delay
+	return nil
+}
+
+func (s *Session) currentDelay() lockDelay {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.delay
+}
+
+// storeDelay makes lease + delay the session's own lease in the cluster, unless it is already. The
+// write is durable, because the holder relies on it during an outage. It fails as a renewal does.
+func (s *Session) storeDelay(ctx context.Context, lease time.Duration, leaseRev int64) error {
+	d := s.currentDelay()
+	if d.Duration == 0 || d.stored && d.leaseRev == leaseRev {
+		return nil
+	}
+
+	sum := max(lease+min(d.Duration, ctl.MaxLifetime-lease), ctl.MinLifetime)
+	txn := &Txn{s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)}
+	txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(sum))
+	_, err := s.client.Durable().Commit(ctx, txn)
+	if errors.Is(err, ErrNoJournals) {
+		_, err = s.client.Commit(ctx, txn)
+	}
+	if err != nil {
+		return err
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.delay.stored, s.delay.leaseRev = true, leaseRev
+	return nil
+}

@@ -1,0 +1,58 @@
+package client
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+// Three registrations begin during an outage. One is listed afterwards, and drains. One is closed
+// before, and one is refused.
+func TestRegisterInBackground(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		node, n := startNode(t, steadyConfig()), newNetwork(t)
+		addr, c := node.Started.Addr, node.pinnedClient(t)
+		setFile(t, c, "/file", "x")
+		begin := func(service, id string) *Registration {
+			r, err := Config{DialContext: n.dial}.RegisterInBackground(addr, service, id, []byte("1"), HealthCheck{})
+			assert.Equal(t, nil, err)
+			return r
+		}
+		n.stall(addr)
+		r, closed, refused := begin("/web", "a"), begin("/web", "b"), begin("/file", "a")
+		expectChange := func(from, to SessionState) {
+			t.Helper()
+			got, err := r.AwaitChange(t.Context(), from)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, to, got)
+		}
+		time.Sleep(time.Minute)
+		assert.Equal(t, SessionInDoubt, r.State())
+		assert.Equal(t, nil, closed.Close(t.Context()))
+		assert.Equal(t, ErrClosed, closed.Err())
+		r.Update([]byte("2"))
+
+		n.resume(addr)
+		expectChange(SessionInDoubt, SessionAlive)
+		expectServices(t, c, "/web", "a 2")
+		<-refused.Done()
+		assert.T(t, errors.Is(refused.Err(), ErrNotDir), refused.Err())
+		assert.Equal(t, nil, refused.Close(t.Context()))
+
+		n.stall(addr)
+		expectChange(SessionAlive, SessionInDoubt)
+		time.Sleep(time.Minute) // the session expires
+		n.resume(addr)
+		expectChange(SessionInDoubt, SessionAlive)
+		expectServices(t, c, "/web", "a 2")
+
+		drained := make(chan error, 1)
+		go func() { drained <- r.Drain(t.Context(), 10*time.Second) }()
+		time.Sleep(9 * time.Second)
+		assert.T(t, !node.hasFile("/web/a") && len(drained) == 0)
+		assert.Equal(t, nil, <-drained)
+		assert.Equal(t, nil, r.Close(t.Context()))
+	})
+}

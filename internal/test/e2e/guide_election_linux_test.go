@@ -1,0 +1,185 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+const electionGuide = "guide-election.md"
+
+// TestElectionGuide runs two machines with the guide's commands. The primary is stopped, the next
+// one hangs, and the third is cut off. A client on each machine tries to write all the time.
+func TestElectionGuide(t *testing.T) {
+	testenv.SkipIfShort(t)
+	bins, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
+	if len(bins) == 0 {
+		testenv.SkipWithout(t, "postgresql")
+	}
+	t.Parallel()
+	addr := freeAddr(t)
+	startServing(t, "doozerd", nil, "A", "-l", addr, "-advertise", freeAddr(t)) // no way around the cables
+	c := dial(t, addr)
+	set(t, c, "/ctl/lease", client.Missing, "15s") // a machine may stand still for seconds
+	a, b := newDatabaseHost(t, "a", filepath.Dir(bins[0]), addr), newDatabaseHost(t, "b", filepath.Dir(bins[0]), addr)
+
+	a.run(guideBlock(t, electionGuide, "initdb"))
+	a.run(`printf '%s\n' "unix_socket_directories = ''" fsync=off log_min_messages=log >>"$PGDATA/postgresql.conf"`)
+	a.start()
+	a.awaitOutput(guideBlock(t, electionGuide, "psql"), " f\n")
+	a.run(`psql -c 'create table rows (at numeric default extract(epoch from clock_timestamp()))'`)
+	a.keepWriting()
+	b.keepWriting()
+	failOver := func(from, to *databaseHost, fault func()) {
+		to.start()
+		to.awaitOutput(`psql -c 'select status from pg_stat_wal_receiver'`, "streaming")
+		to.awaitOutput(`doozer getdir /db/primary | wc -l`, "2")
+		from.awaitWrite()
+		fault()
+		to.awaitWrite()
+		from.candidate.status(t, patience)
+	}
+
+	failOver(a, b, func() { a.candidate.Signal(syscall.SIGTERM) })
+	kept := b.run(`psql -c 'select * from rows'`)
+	for _, at := range a.writes() {
+		assert.T(t, strings.Contains(kept, at), "a stop has lost the row", at)
+	}
+
+	failOver(b, a, func() { assert.Equal(t, nil, signalByPidFile(b.dir+"/data/postmaster.pid", syscall.SIGSTOP)) })
+	b.candidate.logged(t, "the service is unhealthy")
+
+	failOver(a, b, func() { a.cut.Store(true) })
+	a.candidate.logged(t, "session lost")
+
+	// The deposed primary does not start, even if the election is vacant.
+	b.candidate.StopWithin(patience)
+	a.cut.Store(false)
+	a.start()
+	a.candidate.logged(t, "has no leader")
+	a.run(`! pg_ctl status`)
+
+	var rows, terms []string
+	for _, h := range []*databaseHost{a, b} {
+		for _, at := range h.writes() {
+			rows = append(rows, at+h.name)
+		}
+	}
+	slices.Sort(rows)
+	for _, row := range rows {
+		terms = append(terms, row[len(row)-1:])
+	}
+	assert.Equal(t, []string{"a", "b", "a", "b"}, slices.Compact(terms))
+	t.Logf("%d rows were acknowledged", len(rows))
+}
+
+// databaseHost is a machine of the guide. Its cable carries the election and the replication.
+type databaseHost struct {
+	cable
+	t                 *testing.T
+	name, dir         string
+	env               []string
+	candidate, writer *process
+}
+
+func newDatabaseHost(t *testing.T, name, bin, node string) *databaseHost {
+	dir, err := os.MkdirTemp("", "postgres") // another user cannot enter t.TempDir
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	assert.Equal(t, nil, os.Chmod(dir, 0o777))
+	assert.Equal(t, nil, exec.Command("sh", "-c", `install "$(command -v doozer)" "$0"`, dir).Run())
+
+	addr := freeAddr(t)
+	host, port, err := net.SplitHostPort(addr)
+	assert.Equal(t, nil, err)
+	h := &databaseHost{t: t, name: name, dir: dir}
+	h.env = []string{
+		"PATH=" + dir + ":" + bin + ":/usr/bin:/bin", "HOME=" + dir, "PGDATA=" + dir + "/data", "PGDATABASE=postgres",
+		"PGHOST=" + host, "PGPORT=" + port, "ADDRESS=" + h.to(t, addr), "DOOZER_URI=" + h.to(t, node),
+	}
+	// That fails if no server is left.
+	t.Cleanup(func() { _ = h.shell(context.Background(), "pg_ctl stop -m immediate").Run() })
+	return h
+}
+
+// shell returns the command for a script. PostgreSQL refuses to run as root.
+func (h *databaseHost) shell(ctx context.Context, script string) *exec.Cmd {
+	args := []string{"sh", "-c", script}
+	if os.Getuid() == 0 {
+		args = append(strings.Fields("setpriv --reuid postgres --regid postgres --clear-groups --pdeathsig keep"), args...)
+	}
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir, cmd.Env = h.dir, h.env
+	return cmd
+}
+
+func (h *databaseHost) run(script string) string {
+	h.t.Helper()
+	out, err := h.shell(h.t.Context(), script).CombinedOutput()
+	assert.Equal(h.t, nil, err, script, string(out))
+	return string(out)
+}
+
+func (h *databaseHost) awaitOutput(script, want string) {
+	h.t.Helper()
+	eventually(h.t, script, func() error {
+		out, err := h.shell(timed(h.t), script).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), want) {
+			return fmt.Errorf("%v: %s", err, out)
+		}
+		return nil
+	})
+}
+
+func (h *databaseHost) start() {
+	h.candidate = startCommand(h.t, h.name, h.shell(h.t.Context(), guideBlock(h.t, electionGuide, "doozer elect")))
+}
+
+// keepWriting starts a client that keeps its connection for as long as the server allows.
+func (h *databaseHost) keepWriting() {
+	cmd := h.shell(h.t.Context(), `while sleep 1; do
+		while echo 'insert into rows default values returning at;'; do sleep 0.2; done | psql -qAt
+	done 2>/dev/null`)
+	h.writer = startCommand(h.t, "writer "+h.name, cmd)
+}
+
+// writes returns the times of the acknowledged rows.
+func (h *databaseHost) writes() []string {
+	return regexp.MustCompile(`\d+\.\d{6}`).FindAllString(h.writer.Stdout.String(), -1)
+}
+
+func (h *databaseHost) awaitWrite() {
+	h.t.Helper()
+	before := len(h.writes())
+	ctx, cancel := context.WithTimeout(h.t.Context(), 2*patience)
+	defer cancel()
+	assert.Equal(h.t, nil, h.candidate.Await(ctx, "it accepts writes", func() bool { return len(h.writes()) > before+2 }))
+}
+
+// signalByPidFile sends a signal to the process in the first line of a file.
+func signalByPidFile(file string, sig syscall.Signal) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	line, _, _ := strings.Cut(string(text), "\n")
+	pid, err := strconv.Atoi(line)
+	if err != nil {
+		return err
+	}
+	return syscall.Kill(pid, sig)
+}

@@ -1,0 +1,91 @@
+package e2e
+
+import (
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// cable is the network link of a machine. While it is cut, connections that use it go silent.
+type cable struct{ cut atomic.Bool }
+
+// to returns an address that leads to addr through the cable.
+func (c *cable) to(t *testing.T, addr string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			in, err := l.Accept()
+			if err != nil {
+				return
+			}
+			out, err := net.Dial("tcp", addr)
+			if err != nil {
+				in.Close()
+				continue
+			}
+			go c.forward(in, out)
+			go c.forward(out, in)
+		}
+	}()
+	return l.Addr().String()
+}
+
+func (c *cable) forward(from, to net.Conn) {
+	defer to.Close()
+	for buf := make([]byte, 64<<10); ; {
+		n, err := from.Read(buf)
+		if err != nil || c.cut.Load() {
+			_, _ = io.Copy(io.Discard, from)
+			return
+		}
+		_, _ = to.Write(buf[:n]) // after an error, the other direction closes from
+	}
+}
+
+// A leader that ignores SIGTERM is cut off. Its command is dead before the next one begins, also
+// with the oldest nodes that can delay a lock.
+func TestLockDelay(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	var link cable
+	addr := freeAddr(t)
+	far := link.to(t, addr)
+	startServing(t, released(t, secondRelease), nil, "A", "-l", addr, "-advertise", far)
+	writes := filepath.Join(t.TempDir(), "writes")
+	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "10", "-grace", "4", "/e", "a",
+		"sh", "-c", `trap "" TERM; while echo old >>"$0"; do echo wrote >&2; sleep 0.1; done`, writes)
+	old.logged(t, "wrote")
+	link.cut.Store(true)
+	next := startProgram(t, "doozer", nil, "new", "-a", addr, "elect", "-lease", "1m", "/e", "b",
+		"sh", "-c", `echo new >>"$0"`, writes)
+
+	assert.Equal(t, 75, old.status(t, patience))
+	assert.Equal(t, 0, next.status(t, patience))
+	old.logged(t, "the session is in doubt")
+	text, err := os.ReadFile(writes)
+	assert.Equal(t, nil, err)
+	assert.T(t, strings.HasSuffix(string(text), "old\nnew\n"), string(text))
+}
+
+// Nodes of the first release cannot delay a lock. It works as before, with a warning.
+func TestLockWithoutDelay(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	n := startNodeOf(t, released(t, firstRelease), nil, "A")
+	extendLeases(t, n.c)
+	out, err := exec.CommandContext(timed(t), "doozer", "-a", n.addr, "lock", "/l", "true").CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	assert.T(t, strings.Contains(string(out), client.ErrNoLockDelay.Error()), string(out))
+}

@@ -17,7 +17,9 @@ import (
 // successor waits for the delay, and not much longer.
 func TestLockDelay(t *testing.T) {
 	const delay = 30 * time.Second
-	for _, name := range []string{"waiter", "late successor", "waiter dies", "holder returns", "longer lease", "release"} {
+	for _, name := range []string{
+		"waiter", "late successor", "waiter dies", "holder returns", "longer lease", "release",
+	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				secrets, err := access.New("the secret of the cluster", "")

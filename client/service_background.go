@@ -14,7 +14,9 @@ import (
 // The registration dials uri itself, and its Close or Drain closes that connection. Pinned and
 // GiveUp have no effect. If the cluster refuses the secret, the path or the value, the registration
 // ends with that error.
-func (cfg Config) RegisterInBackground(uri, service, id string, value []byte, check HealthCheck) (*Registration, error) {
+func (cfg Config) RegisterInBackground(
+	uri, service, id string, value []byte, check HealthCheck,
+) (*Registration, error) {
 	_, err := cfg.ParseURI(uri)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,11 @@
 package client
 
 import (
+	"bytes"
+	"context"
 	"errors"
+	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,5 +58,38 @@ func TestRegisterInBackground(t *testing.T) {
 		assert.T(t, !node.hasFile("/web/a") && len(drained) == 0)
 		assert.Equal(t, nil, <-drained)
 		assert.Equal(t, nil, r.Close(t.Context()))
+	})
+}
+
+// triggerConn calls trigger before it writes a text.
+type triggerConn struct {
+	net.Conn
+	text    string
+	trigger func()
+}
+
+func (c triggerConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(c.text)) {
+		c.trigger()
+	}
+	return c.Conn.Write(p)
+}
+
+// The first write of a registration arrives after its session has expired.
+func TestRegisterAfterEarlyExpiry(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		node, n := startNode(t, steadyConfig()), newNetwork(t)
+		delay := sync.OnceFunc(func() {
+			n.stall(node.Started.Addr)
+			time.AfterFunc(time.Minute, func() { n.resume(node.Started.Addr) })
+		})
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := n.dial(ctx, network, addr)
+			return triggerConn{conn, "/web/a", delay}, err
+		}
+		c, began := dialClient(t, Config{DialContext: dial, Pinned: true}, node.Started.Addr), time.Now()
+		_, err := c.Register(t.Context(), "/web", "a", []byte("1"))
+		assert.Equal(t, nil, err)
+		assert.T(t, time.Since(began) >= time.Minute && node.hasFile("/web/a"))
 	})
 }

@@ -38,7 +38,7 @@ type Registration struct {
 	unhealthy string // why the service is unhealthy; "" if it is healthy
 	err       error
 	written   bool          // the first registration has succeeded
-	changed   chan struct{} // closed and replaced when session or written changes
+	changed   chan struct{} // closed when session or written changes; nil until AwaitChange needs it
 }
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until
@@ -74,7 +74,7 @@ func newRegistration(ctx context.Context, service, id string, value []byte, chec
 	path := strings.TrimSuffix(service, "/") + "/" + id
 	r := &Registration{
 		paths: [places]string{path, ctl.Unhealthy + path}, value: value,
-		wished: make(chan struct{}, 1), done: make(chan struct{}), changed: make(chan struct{}),
+		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check.Run != nil {
 		r.check, r.unhealthy = check.withDefaults(), notChecked
@@ -97,12 +97,21 @@ func (r *Registration) changeState(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change()
-	close(r.changed)
-	r.changed = make(chan struct{})
+	if r.changed != nil {
+		close(r.changed)
+		r.changed = nil
+	}
 }
 
-// registerFirst registers for the first time, and replaces any other program.
+// registerFirst registers for the first time, and replaces any other program. Under overload, a
+// session can expire before its first write. Then it tries another one.
 func (r *Registration) registerFirst(ctx context.Context) error {
+	isLost := func(err error) bool { return errors.Is(err, ErrSessionLost) }
+	return retry(ctx, isLost, func() error { return r.tryFirst(ctx) })
+}
+
+// tryFirst writes the file with a new session, and starts run.
+func (r *Registration) tryFirst(ctx context.Context) error {
 	err := r.replaceSession(ctx)
 	if err != nil {
 		return err
@@ -147,6 +156,9 @@ func (r *Registration) State() SessionState {
 func (r *Registration) AwaitChange(ctx context.Context, from SessionState) (SessionState, error) {
 	for {
 		r.mu.Lock()
+		if r.changed == nil {
+			r.changed = make(chan struct{})
+		}
 		s, changed := r.session, r.changed
 		r.mu.Unlock()
 		var doubtChanged, ended <-chan struct{}

@@ -83,7 +83,9 @@ func (c *candidate) run(ctx context.Context, inv *invocation, args []string) err
 
 // campaignWhileHealthy waits for a successful check, and takes part in the election until the
 // service is unhealthy. withdrawn reports whether that happened before the candidate won.
-func (c *candidate) campaignWhileHealthy(ctx context.Context, inv *invocation, args []string) (withdrawn bool, _ error) {
+func (c *candidate) campaignWhileHealthy(
+	ctx context.Context, inv *invocation, args []string,
+) (withdrawn bool, _ error) {
 	healthy, complained := make(chan struct{}), false
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

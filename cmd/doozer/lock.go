@@ -110,7 +110,9 @@ func (inv *invocation) withLock(ctx context.Context, args []string, wait bool, r
 
 // runLocked takes a lock, calls run while it holds that, and releases it. An election is a lock
 // with a value, which is the second argument.
-func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool, run func(*heldCommand) error) (err error) {
+func (h *heldCommand) runLocked(
+	ctx context.Context, args []string, wait bool, run func(*heldCommand) error,
+) (err error) {
 	var l *client.Lock
 	dir, elects := args[0], len(args) > 1
 	stop := h.inv.explainWait(ctx, dir)

@@ -162,5 +162,9 @@ func serveSessions(t *testing.T) (addr string) {
 	if status := run([]string{"-a", addr, "put", ctl.Lease, "1m"}, nil, io.Discard, t.Output()); status != 0 {
 		t.Fatal("the lease was not set: exit status", status)
 	}
+	status := run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, t.Output()) // for lock-delays
+	if status != 0 {
+		t.Fatal("the format was not set: exit status", status)
+	}
 	return addr
 }

@@ -99,7 +99,9 @@ func (s *service) runRegistered(ctx context.Context, inv *invocation, args []str
 }
 
 // register creates the registration.
-func (s *service) register(ctx context.Context, inv *invocation, file string, value []byte) (*client.Registration, error) {
+func (s *service) register(
+	ctx context.Context, inv *invocation, file string, value []byte,
+) (*client.Registration, error) {
 	dir, id := path.Split(file)
 	if s.startAnyway {
 		cfg := inv.clientConfig(true)

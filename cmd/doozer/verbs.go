@@ -180,7 +180,8 @@ func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 
 	if v.runs {
 		fs.Var(limitFlag(&inv.runner.Grace), "grace", "kill the command this `time` after it was asked to end")
-		fs.Var(signalFlag(&inv.runner.StopSignal), "stop-signal", "the `signal` that asks the command to end, as in INT")
+		fs.Var(signalFlag(&inv.runner.StopSignal), "stop-signal",
+			"the `signal` that asks the command to end, as in INT")
 	}
 	if v.hasSession {
 		fs.Func("lease",

@@ -47,7 +47,7 @@ func TestElectionGuide(t *testing.T) {
 	failOver := func(from, to *databaseHost, fault func()) {
 		to.start()
 		to.awaitOutput(`psql -c 'select status from pg_stat_wal_receiver'`, "streaming")
-		to.awaitOutput(`doozer getdir /db/primary | wc -l`, "2")
+		to.awaitOutput(`echo $(doozer getdir /db/primary | wc -l) candidates`, "2 candidates")
 		from.awaitWrite()
 		fault()
 		to.awaitWrite()
@@ -120,7 +120,8 @@ func newDatabaseHost(t *testing.T, name, bin, node string) *databaseHost {
 func (h *databaseHost) shell(ctx context.Context, script string) *exec.Cmd {
 	args := []string{"sh", "-c", script}
 	if os.Getuid() == 0 {
-		args = append(strings.Fields("setpriv --reuid postgres --regid postgres --clear-groups --pdeathsig keep"), args...)
+		const asPostgres = "setpriv --reuid postgres --regid postgres --clear-groups --pdeathsig keep"
+		args = append(strings.Fields(asPostgres), args...)
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir, cmd.Env = h.dir, h.env
@@ -167,7 +168,8 @@ func (h *databaseHost) awaitWrite() {
 	before := len(h.writes())
 	ctx, cancel := context.WithTimeout(h.t.Context(), 2*patience)
 	defer cancel()
-	assert.Equal(h.t, nil, h.candidate.Await(ctx, "it accepts writes", func() bool { return len(h.writes()) > before+2 }))
+	wrote := func() bool { return len(h.writes()) > before+2 }
+	assert.Equal(h.t, nil, h.candidate.Await(ctx, "it accepts writes", wrote))
 }
 
 // signalByPidFile sends a signal to the process in the first line of a file.

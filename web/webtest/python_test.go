@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -121,6 +122,9 @@ func TestAsyncioLeader(t *testing.T) {
 	second := stand("second")
 	assert.Equal(t, nil, first.Cmd.Process.Signal(os.Interrupt))
 	awaitLead(second)
+	third := stand("third")
+	assert.Equal(t, nil, second.Cmd.Process.Signal(syscall.SIGTERM))
+	awaitLead(third)
 }
 
 func TestPythonInFleet(t *testing.T) {

@@ -218,6 +218,19 @@ async def check_cancelled_reads(db: doozer.AsyncClient) -> None:
         assert all(isinstance(end, StopAsyncIteration) for end in await asyncio.gather(*readers, return_exceptions=True))
 
 
+async def check_close_while_opening(db: doozer.AsyncClient) -> None:
+    """close also ends what is being opened, at whichever step that is."""
+    for begin in (db.session, lambda: db.mirror("/o/*"), lambda: db.register("/o", "a", "x")):
+        for turns in range(0, 60, 6):
+            tasks, opening = asyncio.all_tasks(), asyncio.create_task(begin())
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            await db.close()
+            await asyncio.wait([opening])
+            assert opening.exception() is None or "was closed" in str(opening.exception())
+            assert asyncio.all_tasks() <= tasks and not await paths(db, "/ctl/sess/*"), turns
+
+
 async def check_no_threads() -> None:
     """Neither requests nor watches nor ready-made checks need a thread. Only the first lookup of a name does."""
     started, start = [], threading.Thread.start
@@ -284,6 +297,7 @@ async def check_all() -> None:
     await db.set("/ctl/lease", f"{LEASE}s")
     _session.GRACE = 60
     await check_no_threads()
+    await check_close_while_opening(db)
     with tempfile.TemporaryDirectory() as folder:
         await check_cancellation(db, folder)
     for is_lost in (False, True):

@@ -32,7 +32,7 @@ class Node(http.server.BaseHTTPRequestHandler):
         self.requests.append((self.requestline.split()[1], self.headers["Authorization"]))
         self.rfile.read(int(self.headers["Content-Length"] or 0))
         Node.seen = self.headers["Doozer-Seen"]
-        told = self.answers.pop(0)
+        told = self.answers[0] if "repeats" in self.answers[0] else self.answers.pop(0)
         time.sleep(told.get("delay", 0))
         body = told.get("body", "").encode()
         self.send_response(told["status"])
@@ -63,7 +63,7 @@ class Queue(http.server.BaseHTTPRequestHandler):
         told = {"status": 200, "session": "s", "lease_ms": 60000, "rev": 9}
         if self.path.startswith("/v1/locks/"):
             told = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
-        elif self.path == "/v1/txn":
+        elif self.path == "/v1/txn?durable=1":
             self.deleted.append(json.loads(body)["steps"])
         text = json.dumps(told).encode()
         self.send_response(told["status"])
@@ -97,6 +97,8 @@ def serve(handler: type) -> str:
 def check_call(case: dict, url: str, closed: str) -> None:
     """Check a call at the node with that URL. closed is one that refuses connections."""
     Node.answers[:] = case["answers"]
+    if Node.answers and "repeats" in Node.answers[0]:  # a late request must not reach the next case
+        url = serve(type("Proxy", (Node,), {"answers": [Node.answers.pop()], "requests": []}))
     urls = [url] * case.get("nodes", 1)
     if "before" in case:
         urls.insert(0, closed if case["before"] == "CLOSED" else case["before"])

@@ -28,6 +28,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.asked: list[socket.socket] = []
         self.goes_on = threading.Event()
+        self.turns = threading.Semaphore(0)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -42,6 +43,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
         self.server.asked.append(self.connection)
         if "slow" in self.path:
             self.server.goes_on.wait()
+        if "paced" in self.path:
+            self.server.turns.acquire()
         if "lost" in self.path:
             self.close_connection = True
             return
@@ -78,6 +81,20 @@ def check_limit(node: Node, db: doozer.Client) -> None:
         count = len(node.asked)
         node.goes_on.set()
     assert count == _pool.LANE_WIDTH + 2 and all(read.result().rev == 1 for read in reads), count
+
+
+def check_burst(node: Node, db: doozer.Client) -> None:
+    """Requests do not time out in a queue that moves, although all together take longer than the timeout."""
+    lane = db._nodes._pools[0].requests = _pool.Lane(1)
+    with ThreadPoolExecutor(8) as threads:
+        reads = [threads.submit(db.get, "/paced") for _ in range(8)]
+        for served in range(len(reads)):
+            while (len(node.asked), len(lane._waiting)) != (served + 1, len(reads) - served - 1):
+                assert not any(read.done() and read.exception() for read in reads)
+                time.sleep(0.005)
+            skip(db.timeout / 5)
+            node.turns.release()
+    assert all(read.result().rev == 1 for read in reads)
 
 
 def ask(db: doozer.Client, *args: Any) -> None:
@@ -124,7 +141,7 @@ def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _pool.MAX_IDLE_FOR_WRITE = 20
-    for check in (check_reuse, check_limit, check_redials, check_loops if "ON_LOOP" in globals() else check_fork):
+    for check in (check_reuse, check_limit, check_burst, check_redials, check_loops if "ON_LOOP" in globals() else check_fork):
         node = Node()
         check(node, doozer.Client(node.url, timeout=600))
     print("all is well")

@@ -37,12 +37,36 @@ def hold_renewals(db: doozer.Client) -> threading.Event:
     return outage
 
 
+def check_lost_deletion(db: doozer.Client) -> None:
+    """If the answer to the deletion of a place is lost, a durable one follows, although the file is gone."""
+    ask, durable = db._nodes.ask, []
+
+    async def lose_answer(method: str, path: str, *args: Any, **named: Any) -> Any:
+        if path == "/v1/txn" and args[0] == {"durable": 1}:
+            durable.append(await ask(method, path, None, *args[1:]))  # this node has no journal
+            if len(durable) == 1:
+                raise doozer.OutcomeUnknown("a test")
+            return durable[-1]
+        return await ask(method, path, *args, **named)
+
+    with db.session() as holder, db.session(persistent=True) as waiter:
+        holder.lock("/lost")
+        db._nodes.ask = lose_answer
+        waiting = ThreadPoolExecutor().submit(waiter.lock, "/lost", 100)
+        until(lambda: len(db.list("/lost")) == 2)
+        skip(100)
+        assert isinstance(waiting.exception(), doozer.DoozerError)
+        until(lambda: len(durable) == 2)
+        db._nodes.ask = ask
+
+
 def main() -> None:
     """Take sessions through an outage."""
     ignore_stalls()
     logging.getLogger("doozer").setLevel(logging.ERROR)
     db = doozer.Client(sys.argv[1], timeout=60)
     db.set("/ctl/lease", f"{LEASE}s")
+    check_lost_deletion(db)
     outage = hold_renewals(db)
     plain, rival = db.session(), db.session(100 * LEASE)
     session, closed, deleted = (db.session(persistent=True) for _ in range(3))

@@ -4,7 +4,8 @@ import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
-import { readLeader, Registration, Session, type Leader, type SessionOptions } from "./session.js";
+import { Registration, type RegisterOptions } from "./registration.js";
+import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
 import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
@@ -275,17 +276,24 @@ export class Client {
    * Keeps the file `<service>/<name>` with a value, such as an address, until the registration is closed. With a health check, the
    * file exists only while the service is healthy.
    */
-  async register(service: string, name: string, value: Value, check?: HealthCheck): Promise<Registration> {
+  async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration> {
+    checkOptions(options, "background: true");
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
     checkPath(service);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
-    return Registration.begin(this, service.replace(/\/$/, "") + "/" + name, encode(value), check);
+    return Registration.begin(this, service.replace(/\/$/, "") + "/" + name, encode(value), check, options.background);
   }
 
   /** Returns the leader of an election, or undefined. */
   leader(path: string): Promise<Leader | undefined> {
     return readLeader(this, path);
+  }
+
+  /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */
+  leaders(path: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void, undefined> {
+    checkOptions(options, "signal");
+    return followLeaders(this, path, options.signal);
   }
 }
 

@@ -20,6 +20,11 @@ export class Exchange {
     if (signal?.aborted) this.pass();
   }
 
+  /** Whether it has ended because nothing came in time. */
+  get isLate(): boolean {
+    return this.stop.signal.reason instanceof NoAnswer;
+  }
+
   /** Sends the request, and returns the answer when its headers are there. */
   fetch(url: string, init: RequestInit, transport: Transport = fetch): Promise<Response> {
     this.wait();
@@ -75,7 +80,7 @@ export class Stream {
   private constructor(
     private first: Event | undefined,
     private readonly events: AsyncGenerator<Event, void, undefined>,
-    private readonly exchange: Exchange,
+    readonly exchange: Exchange,
     readonly node: number, // its index
   ) {}
 

@@ -2,7 +2,7 @@ import { sleep } from "./time.js";
 
 /** Finds out whether a registered service works. */
 export interface HealthCheck {
-  /** Checks the service once, and throws if it does not work. The message becomes the reason. `signal` ends the check after `timeout`. */
+  /** Checks the service once. If it does not work, this returns false, or throws an error that becomes the reason. `signal` ends the check after `timeout`. */
   run: (signal: AbortSignal) => Promise<unknown>;
   /** Milliseconds from the end of a check to the next one. 5,000 by default. */
   interval?: number;
@@ -132,7 +132,7 @@ export class Monitor {
     try {
       if (this.late && (await Promise.race([this.late, timeUp])) === late) return late;
       const over = new AbortController();
-      const result = (async () => this.check.run(over.signal))().then(() => undefined, describe);
+      const result = (async () => this.check.run(over.signal))().then((works) => (works === false ? "the check returned false" : undefined), describe);
       this.late = result.then(() => (this.late = undefined));
       const reason = await Promise.race([result, timeUp]);
       if (reason === late) over.abort(new Error(late));

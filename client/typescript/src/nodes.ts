@@ -23,6 +23,7 @@ export interface Request {
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
   inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
   signal?: AbortSignal | undefined;
+  onUnknown?: () => void; // called for each attempt whose outcome is unknown: a node may still carry it out
 }
 
 const lateTime = 1000; // milliseconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
@@ -30,7 +31,18 @@ const unanimous = ["RECOVERED", "RIGHTS_CHANGED"]; // the reasons of a "too late
 const reachTime = 5000; // milliseconds that a node waits for a revision which it has not reached
 const shortest = 100; // milliseconds for another attempt. One that is cut off while it connects looks as if it was sent
 const near = 6; // milliseconds by which a round trip may be longer, for a node that counts as equally near
+const maxOvertime = 3000; // milliseconds that a node may be silent after the end of a long poll
+const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
+const tooLarge = [413, 414, 431]; // these statuses are about the request, so another attempt would not help
 const maxPatience = 300_000; // milliseconds that any node may be silent, even if the caller has no limit
+
+/** The key that a node's JSON has for these requests. */
+const keys = Object.entries({
+  rev: /^[A-Z]+ \/v1\/(files|txn|walk)/,
+  lease_ms: /^(POST|PUT) \/v1\/sessions/,
+  held: /^POST \/v1\/(locks|elections)\//,
+  leader: /^GET \/v1\/elections\//,
+});
 
 /** The nodes of a cluster, and which of them gets the next request. */
 export class Nodes {
@@ -81,9 +93,9 @@ export class Nodes {
       const body = await bodyOf(answer, exchange);
       const type = typeOf(answer);
       if (type === "application/json") {
-        const told = JSON.parse(decode(body)) as { rev?: number } | null;
-        const needsRev = /^\/v1\/(files|txn|walk)/.test(r.path);
-        if (needsRev && told?.rev === undefined) throw new NoAnswer("JSON without a revision, which no node sends");
+        const told = JSON.parse(decode(body)) as Record<string, unknown> | null;
+        const [key] = keys.find(([, requests]) => requests.test(`${r.method ?? "GET"} ${r.path}`)) ?? [];
+        if (key && told?.[key] === undefined) throw new NoAnswer(`JSON without "${key}", which no node sends`);
       } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
         throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
       }
@@ -103,12 +115,13 @@ export class Nodes {
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
   private async send<T>(r: Request, read: (answer: Response, exchange: Exchange, node: number) => Promise<T>): Promise<T> {
-    const end = performance.now() + r.timeout;
+    let end = performance.now() + r.timeout;
     const target = targetOf(r.path, r.query ?? {});
     const [count, order] = [this.urls.length, this.choice.order()];
     const tooLate = new Map<number, DoozerError>(); // from the nodes whose history does not reach back far enough
     let mayBeDone = false; // a node may have done a write, and its answer was lost
     let last: DoozerError = new Unavailable("no time to ask a node");
+    let refusal: DoozerError | undefined; // the latest answer that says why there is an outage
     let lateEnd = end; // until when other nodes are asked after the first of these
     let attempt = 0;
     for (; performance.now() < end - (attempt && shortest); attempt++) {
@@ -129,7 +142,10 @@ export class Nodes {
       if (tooLate.has(index) || (attempt >= count && !pool.allowRetry())) continue;
       const lane = laneFor(r, pool);
       const share = r.timeout / Math.min(3, count); // so other nodes have time left
-      if (!(await lane.enter(Math.min(share, end - shortest - performance.now()), r.signal))) {
+      const begun = performance.now();
+      const isAdmitted = await lane.enter(Math.min(share, end - shortest - begun), r.signal);
+      end += Math.max(0, lane.servedAt - begun); // the time in a queue that moves does not count
+      if (!isAdmitted) {
         r.signal?.throwIfAborted();
         last = new Unavailable(`${url}: earlier requests of this client have taken all the time`);
         continue;
@@ -143,20 +159,26 @@ export class Nodes {
         if (answer.ok) {
           const result = await read(answer, exchange, index);
           this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
+          lane.servedAt = performance.now();
           if (attempt) this.choice.beginWith(index);
           return result;
         }
-        last = await errorIn(answer, exchange, url);
+        last = await errorIn(answer, exchange, url, r.path);
         exchange.close();
-        if (last.status === 503 || last.status === 504) this.choice.noteFailure(index);
+        if (last instanceof Unavailable) refusal = last;
+        if (last instanceof OutcomeUnknown) r.onUnknown?.();
+        if (isOutage(last)) this.choice.noteFailure(index);
+        else lane.servedAt = performance.now();
       } catch (why) {
         exchange.close();
+        if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
         r.signal?.throwIfAborted();
         this.choice.noteFailure(index);
         pool.noteAttempt(false);
         const isCutOff = r.repeatable && performance.now() >= end - shortest; // then an earlier answer says more
-        if (!isCutOff || last.status !== 503) last = new Unavailable(`${url}: ${describe(why)}`);
+        if (!isCutOff || last !== refusal) last = new Unavailable(`${url}: ${describe(why)}`);
         if (!neverSent(why)) {
+          r.onUnknown?.();
           if (!r.repeatable) throw new OutcomeUnknown(last.detail);
           mayBeDone ||= r.method === "PUT" || r.method === "DELETE";
         }
@@ -173,6 +195,9 @@ export class Nodes {
     throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
   }
 }
+
+/** Reports whether a request that has failed so can succeed later. */
+export const isOutage = (why: unknown): boolean => why instanceof Unavailable || why instanceof OutcomeUnknown;
 
 /** Returns the lane in which a request takes its turn. */
 function laneFor(r: Request, pool: Pool): Lane {
@@ -231,7 +256,7 @@ function patienceFor(r: Request): number {
   if (!r.repeatable) return Math.min(r.timeout, maxPatience);
   const hasPosition = r.query?.["rev"] || r.headers?.["Last-Event-ID"];
   const wait = hasPosition ? reachTime : Number(r.query?.["wait"] ?? 0) * 1000;
-  return wait + Math.max(1000, Math.min((r.timeout - wait) / 3, maxPatience));
+  return wait + Math.max(1000, Math.min((r.timeout - wait) / 3, r.query?.["wait"] ? maxOvertime : maxPatience));
 }
 
 const typeOf = (answer: Response): string => (answer.headers.get("Content-Type") ?? "no type").replace(/;.*/s, "").trim().toLowerCase();
@@ -248,17 +273,16 @@ async function bodyOf(answer: Response, exchange: Exchange): Promise<Uint8Array>
   return body;
 }
 
-/** Returns the error that a node has sent, or throws `NoAnswer` if a proxy has lost the node. */
-async function errorIn(answer: Response, exchange: Exchange, url: string): Promise<DoozerError> {
+/** Returns the error that a node has sent. Any other answer is an outage, and throws `NoAnswer` if a node may have got the request. */
+async function errorIn(answer: Response, exchange: Exchange, url: string, path: string): Promise<DoozerError> {
   if (answer.type === "opaqueredirect" || (answer.status >= 300 && answer.status < 400)) {
     const place = answer.headers.get("Location")?.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//") ?? "another address";
-    return new DoozerError(`${url} redirects to ${place}: give the client the address of the nodes there`, "OTHER", answer.status || 302);
+    return new Unavailable(`${url} redirects to ${place}: give the client the address of the nodes there`);
   }
   const text = decode(await bodyOf(answer, exchange));
   try {
     const told = JSON.parse(text) as { error: unknown; detail?: string; reason?: string };
-    // Proxies that send JSON have texts such as "Bad Gateway", or statuses that no node sends.
-    if (typeof told.error === "string" && /^[A-Z_]+$/.test(told.error) && ![408, 429, 502].includes(answer.status)) {
+    if (typeof told.error === "string" && errorName.test(told.error)) {
       return errorOf(answer.status, told.error, told.detail ?? "", told.reason);
     }
   } catch {
@@ -267,10 +291,7 @@ async function errorIn(answer: Response, exchange: Exchange, url: string): Promi
   const shown = text.slice(0, 200).replace(/\s+/g, " ").trim();
   const detail = `${url} is not a node, or a proxy has lost it: ${answer.status} ${answer.statusText}: ${shown}`;
   if (answer.status >= 500) throw new NoAnswer(detail);
-  if (answer.status === 408 || answer.status === 429) {
-    const said = `${answer.status} ${answer.statusText}: ${shown}`;
-    return new Unavailable(`a proxy at ${url} has not passed the request on: ${said}`);
-  }
+  if (path.startsWith("/v1/") && !tooLarge.includes(answer.status)) return new Unavailable(detail); // elsewhere, nodes send errors as text
   return new (answer.status === 401 || answer.status === 403 ? Denied : DoozerError)(detail, "OTHER", answer.status);
 }
 

@@ -2,16 +2,20 @@
 import { within } from "./time.js";
 
 const laneWidth = 32; // requests of one kind that are under way at a node
+const maxSilence = 900; // milliseconds of aborted requests without any answer, after which the client leaves a node
 const freeRedials = 5; // failed attempts in a row before redialPause applies
 const redialPause = 250; // milliseconds between two redials of all requests together
 
 /** Admits some requests at a time, in the order of their arrival. */
 export class Lane {
+  /** When the node last served a request of this lane. */
+  servedAt = -Infinity;
+
   private readonly waiting = new Set<() => void>();
 
   constructor(private room: number) {}
 
-  /** Returns whether the request is admitted within so many milliseconds. Then it has to call `leave`. */
+  /** Returns whether the request is admitted before the lane stands still for so many milliseconds. Then it has to call `leave`. */
   async enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
     if (this.room > 0) {
       this.room--;
@@ -20,7 +24,8 @@ export class Lane {
     let admit = (): void => undefined;
     const admitted = new Promise<void>((resolve) => (admit = resolve));
     this.waiting.add(admit);
-    await within(admitted, timeout, signal);
+    let left = timeout;
+    while (left > 0 && !signal?.aborted && !(await within(admitted, left, signal))) left = this.servedAt + timeout - performance.now();
     return !this.waiting.delete(admit);
   }
 
@@ -46,10 +51,19 @@ export class Pool {
 
   private failures = 0; // in a row
   private redialAt = -Infinity;
+  private answeredAt = -Infinity;
+  private awaitedSince = -Infinity; // the start of the first aborted request that got no answer
 
   /** Notes whether the node has answered an attempt. */
   noteAttempt(isAnswered: boolean): void {
     this.failures = isAnswered ? 0 : this.failures + 1;
+    if (isAnswered) this.answeredAt = performance.now();
+  }
+
+  /** Notes that a caller has given up a request, and returns whether the node is silent. Short waits add up. */
+  noteAborted(begun: number): boolean {
+    if (this.awaitedSince <= this.answeredAt) this.awaitedSince = Math.max(begun, this.answeredAt);
+    return performance.now() - this.awaitedSince >= maxSilence;
   }
 
   /** Returns whether a request that has failed at this node may try it again now, and counts that. */

@@ -1,11 +1,12 @@
-import { check, del, put, type Client, type File, type Step } from "./client.js";
-import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
-import { Monitor, type HealthCheck } from "./health.js";
-import { fileURL } from "./nodes.js";
+import { check, del, type Client, type Step } from "./client.js";
+import { DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
+import { fileURL, isOutage } from "./nodes.js";
 import { sleep, Stopwatch, within } from "./time.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 
-const longestWait = 30; // seconds that one request waits for a lock
+const longestWait = 5; // seconds of a long poll for a lock or a leader; only its end shows that a node is silent
+const maxLooks = 20; // reads a second with which a session checks its locks, if it holds several
+const longestDelay = 64_000; // milliseconds in which a node may still carry out a request whose answer was lost
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
 const longestRenewal = 30_000; // milliseconds that a session in doubt waits for one renewal, if its lease is longer
 const states = ["alive", "in doubt", "ended"] as const;
@@ -37,6 +38,8 @@ export class Session {
   private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
+  private readonly held = new Set<Lock>();
+  private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
 
   private constructor(
     readonly client: Client,
@@ -47,19 +50,20 @@ export class Session {
   ) {
     void this.keep();
     void this.watchClock();
+    void this.watchLocks();
   }
 
   /**
    * Creates a session. A lost answer does no harm: that session ends with its lease. If nodes that hang have used up half of the
    * lease, it creates another session. That request begins with the node that answered.
    */
-  static async begin(client: Client, options: SessionOptions, again = true): Promise<Session> {
+  static async begin(client: Client, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session> {
     const begun = new Stopwatch();
-    const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label })).json()) as {
+    const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as {
       session: string;
       lease_ms: number;
     };
-    if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false);
+    if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
     return new Session(client, told.session, told.lease_ms, begun, options.persistent ?? false);
   }
 
@@ -101,12 +105,32 @@ export class Session {
     if (this.known === state || this.known === "ended") return;
     this.known = state;
     if (state === "ended") this.end.abort(new SessionLost("the session has ended"));
+    for (const lock of [...this.held]) void lock.release();
     for (const listener of [...this.listeners]) listener();
   }
 
   /** Changes the state in time, whatever the renewals wait for. */
   private async watchClock(): Promise<void> {
     while (this.state !== "ended") await this.waitChange(this.known, this.known === "alive" ? Math.min(this.left, 1000) : Infinity);
+  }
+
+  /**
+   * Ends each lock whose file another program deletes or writes. Several locks share one connection, and are read in turn. The pause
+   * comes first, so that a short lock costs no request.
+   */
+  private async watchLocks(): Promise<void> {
+    while (this.state !== "ended") {
+      if (this.held.size === 0) await sleep(1000, this.ended);
+      for (const lock of [...this.held]) {
+        try {
+          const holder = await readLeader(this.client, lock.path, this.held.size === 1 ? lock.token : undefined, lock.lost);
+          if (holder?.token !== lock.token) void lock.release(); // a file that was overwritten must not block the queue
+        } catch {
+          // in an outage, the lease ends the lock
+        }
+        await sleep(1000 / Math.min(this.held.size || 1, maxLooks), this.ended);
+      }
+    }
   }
 
   /** A step that lets a transaction succeed only while the session lives. */
@@ -128,7 +152,7 @@ export class Session {
   }
 
   /** Renews the session. If the cluster has ended it, it ends for this program, too. */
-  private async renew(): Promise<void> {
+  async renew(): Promise<void> {
     const begun = new Stopwatch();
     // In doubt no lock is left to save, and haste would only add to the cluster's load.
     const timeout = this.state === "in doubt" ? Math.min(this.lease, longestRenewal) : Math.min(this.lease / 6, this.left);
@@ -183,18 +207,16 @@ export class Session {
     if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError("timeout is a number of milliseconds");
     const end = performance.now() + timeout;
     const before = this.turns.get(path);
-    let free = () => {};
-    const turn = Promise.all([before, new Promise<void>((resolve) => (free = resolve))]);
-    this.turns.set(path, turn);
-    void turn.then(() => this.turns.get(path) === turn && this.turns.delete(path));
+    const free = this.takeTurn(path);
     if (before && !(await within(before, timeout, this.end.signal))) {
       free();
       this.checkOpen();
       throw new Locked("this session has the lock already", "OTHER", 423); // the cluster knows only the session
     }
+    let isUnknown = false;
     try {
       for (;;) {
-        const token = await this.awaitLock(url, body, end);
+        const token = await this.awaitLock(url, body, end, () => (isUnknown = true));
         if (this.alive) return this.hold(path, token, free);
         const state = await this.waitChange("in doubt", end - performance.now());
         if (state === "in doubt") throw new Unavailable("the session is in doubt, so it takes no lock");
@@ -202,20 +224,40 @@ export class Session {
     } catch (why) {
       await this.leave(path, 0, free); // else the session would get the lock later
       throw why;
+    } finally {
+      if (isUnknown) void this.leaveLatePlaces(path);
+    }
+  }
+
+  /** Joins the calls of this session that want a lock, and returns the function that makes way for the next one. */
+  private takeTurn(path: string): () => void {
+    let free = () => {};
+    const turn = Promise.all([this.turns.get(path), new Promise<void>((resolve) => (free = resolve))]);
+    this.turns.set(path, turn);
+    void turn.then(() => this.turns.get(path) === turn && this.turns.delete(path));
+    return free;
+  }
+
+  /** Deletes the places that a lost request creates later. The time between two looks doubles. */
+  private async leaveLatePlaces(path: string): Promise<void> {
+    for (let delay = 1000; delay <= longestDelay; delay *= 2) {
+      await sleep(delay, this.ended);
+      if (this.state === "ended") return;
+      const mayExist = await this.findPlace(path).catch(() => true);
+      if (mayExist && !this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
     }
   }
 
   /** Returns a lock that is released as soon as the session is not alive: others may have it soon, so it is lost for good. */
   private hold(path: string, token: number, free: () => void): Lock {
     const lock = new Lock(this, path, token, free);
-    const giveUp = () => void lock.release();
-    this.listeners.add(giveUp);
-    lock.lost.addEventListener("abort", () => this.listeners.delete(giveUp));
+    this.held.add(lock);
+    lock.lost.addEventListener("abort", () => this.held.delete(lock));
     return lock;
   }
 
   /** Waits for a lock in the cluster's queue, and returns the token. */
-  private async awaitLock(url: string, body: Uint8Array, end: number): Promise<number> {
+  private async awaitLock(url: string, body: Uint8Array, end: number, onUnknown: () => void): Promise<number> {
     // The cluster counts whole seconds, so a request for the rest has to end early.
     let wait = Math.floor(Math.max(0, Math.min(longestWait, (end - performance.now()) / 1000)));
     for (let cut = Infinity; ;) {
@@ -223,7 +265,7 @@ export class Session {
       const begun = performance.now();
       let problem: DoozerError = new Locked("another session has the lock", "OTHER", 423);
       try {
-        const more = { body, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal };
+        const more = { body, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
         const answer = await this.client.ask("POST", url, { session: this.name, wait: wait || undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
@@ -263,18 +305,43 @@ export class Session {
       if (this.known === "alive") await this.deletePlace(path, token);
       free();
     } catch {
-      void sleep(this.lease / 3, this.end.signal).then(() => this.leave(path, token, free));
+      void sleep(Math.min(this.lease / 3, 2000), this.end.signal).then(() => this.leave(path, token, free));
     }
   }
 
   /** Deletes a place in a queue, but not a later one, which a request that was delayed on its way could meet. */
   private async deletePlace(path: string, token: number): Promise<void> {
-    const place = `${path}/${this.name}-http`;
+    const rev = token || (await this.findPlace(path));
+    if (rev === 0 && !this.unsaved.has(path)) return;
+    this.unsaved.add(path);
     try {
-      await this.client.send([del(place, token || (await this.client.get(place)).rev)], true);
+      await this.commitDurably(del(`${path}/${this.name}-http`, rev));
     } catch (why) {
-      const isGone = why instanceof DoozerError && why.status >= 400 && why.status < 500 && ![408, 429].includes(why.status); // or this session may not have one
-      if (!isGone) throw why;
+      if (why instanceof Mismatch) return this.deletePlace(path, 0); // another program has written the file
+      if (!isRefusal(why)) throw why;
+    }
+    this.unsaved.delete(path);
+  }
+
+  /** Returns the token of this session's place in a queue, or 0 if it has none, or may not have one. */
+  private async findPlace(path: string): Promise<number> {
+    try {
+      return (await this.client.get(`${path}/${this.name}-http`)).rev;
+    } catch (why) {
+      if (isRefusal(why)) return 0;
+      throw why;
+    }
+  }
+
+  /** Repeats a step until it is on disk. In the fast mode, a repeated deletion finds no file, and would not wait by itself. */
+  private async commitDurably(step: Step): Promise<void> {
+    const more = { body: JSON.stringify({ steps: [step] }), headers: { "Content-Type": "application/json" } };
+    try {
+      await this.client.ask("POST", "/v1/txn", { durable: 1 }, more);
+    } catch (why) {
+      const lacksJournals = why instanceof DoozerError && [400, 501].includes(why.status); // 400: its release does not know them
+      if (!lacksJournals) throw why;
+      await this.client.send([step], true);
     }
   }
 
@@ -287,6 +354,8 @@ export class Session {
     }
   }
 }
+
+const isRefusal = (why: unknown): boolean => why instanceof DoozerError && why.status >= 400 && why.status < 500;
 
 function ignoreFailure(why: unknown): void {
   if (!(why instanceof DoozerError)) throw why;
@@ -314,7 +383,7 @@ export class Lock {
     return check(`${this.path}/${this.session.name}-http`, this.token);
   }
 
-  /** Whether the program may use the lock: it is not released, and its session has been alive all the time. */
+  /** Whether the program may use the lock: it is neither released nor deleted, and its session has been alive all the time. */
   get held(): boolean {
     return this.session.alive && !this.lost.aborted;
   }
@@ -322,6 +391,14 @@ export class Lock {
   /** Is aborted when the lock is lost or released. */
   get lost(): AbortSignal {
     return this.loss.signal;
+  }
+
+  /** Waits until the lock is lost or released, or for `timeout` milliseconds, and returns whether it is. */
+  async waitLost(timeout = Infinity): Promise<boolean> {
+    const end = performance.now() + timeout;
+    do await sleep(end - performance.now(), this.lost);
+    while (this.held && performance.now() < end);
+    return !this.held;
   }
 
   /** Gives the lock to the next one. */
@@ -332,175 +409,6 @@ export class Lock {
   }
 }
 
-const links = "/ctl/link"; // below it are the sessions that files belong to
-const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
-const checkMark = "health-check:"; // begins the note of the files of a registration with a health check
-const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
-
-/**
- * Keeps a file as long as this program runs. If the cluster ends its session, a new one writes the file again, unless another program has
- * registered under the same name. With a health check, the file exists only while the service is healthy. At other times
- * /ctl/unhealthy/<path> says why it is not.
- */
-export class Registration {
-  /** Another program has registered under this name, which ends this registration. */
-  replaced = false;
-  /** Why the latest attempt to write or keep the file has failed. Undefined if it has succeeded. */
-  problem: Error | undefined;
-
-  private readonly closed = new AbortController();
-  private changed = new AbortController(); // aborted when another file may be wanted
-  private readonly monitor: Monitor | undefined;
-  private session!: Session;
-  private readonly names: string[] = []; // the latest sessions, which may own the file
-  private written = { path: "", content: "", rev: 0 };
-  private kept = Promise.resolve();
-
-  private constructor(
-    readonly client: Client,
-    readonly path: string,
-    readonly value: Uint8Array,
-    check: HealthCheck | undefined,
-  ) {
-    this.monitor = check && new Monitor(check, () => this.changed.abort(), this.closed.signal);
-  }
-
-  static async begin(client: Client, path: string, value: Uint8Array, check?: HealthCheck): Promise<Registration> {
-    const registration = new Registration(client, path, value, check);
-    try {
-      registration.session = await registration.write();
-    } catch (why) {
-      registration.closed.abort();
-      throw why;
-    }
-    registration.kept = registration.keep();
-    return registration;
-  }
-
-  /** The state of the present session. The file stays while that is "in doubt". */
-  get state(): SessionState {
-    return this.session.state;
-  }
-
-  /** Writes the file with a new session, and returns that session. */
-  private async write(...checks: Step[]): Promise<Session> {
-    const session = await this.client.session({ persistent: true });
-    this.names.push(session.name);
-    this.names.splice(0, this.names.length - 16);
-    try {
-      if (this.monitor || checks.length > 0) await this.place(session, ...checks);
-      else await session.set(this.path, this.value);
-    } catch (why) {
-      await session.close();
-      throw why;
-    }
-    return session;
-  }
-
-  /** Writes the file that there should be, and deletes the one in the other place. */
-  private async place(session: Session, ...checks: Step[]): Promise<void> {
-    const reason = this.monitor?.reason;
-    const [path, other] = reason === undefined ? [this.path, unhealthy + this.path] : [unhealthy + this.path, this.path];
-    const steps = [...checks, session.check, put(path, reason ?? this.value), put(links + path, session.name), del(other)];
-    const noted = reason !== undefined && this.value.length <= maxNotedValue ? this.value : [];
-    const note = this.monitor && Uint8Array.of(...encode(checkMark), ...noted);
-    const rev = await this.client.send(steps, checks.length === 0, undefined, note);
-    this.written = { path, content: reason ?? "", rev };
-  }
-
-  /** Writes the wanted file in place of the present one, if that still belongs to this registration. */
-  private async followHealth(): Promise<void> {
-    const checks = [check(links + this.written.path, this.written.rev)];
-    if (this.written.path !== this.path) checks.push(check(this.path, 0)); // else a program has registered later
-    try {
-      await this.place(this.session, ...checks);
-    } catch (why) {
-      if (!(why instanceof Mismatch || why instanceof OutcomeUnknown)) throw why;
-      await this.findFile();
-    }
-  }
-
-  /** Writes the file with a new session, if no other program has registered. */
-  private async restore(): Promise<void> {
-    const unchanged: Step[] = [];
-    for (const path of [this.path, unhealthy + this.path]) {
-      let owner: File | undefined;
-      let file: File | undefined;
-      try {
-        [owner, file] = [await this.read(links + path), await this.read(path)];
-      } catch (why) {
-        if (!(why instanceof Denied) || path === this.path || this.monitor) throw why;
-        continue; // nodes of older releases show the second one only to administrators
-      }
-      if (owner) this.replaced ||= !this.names.includes(owner.text);
-      else if (file && path === this.path) this.replaced ||= !isCopy(file.value, this.value);
-      unchanged.push(check(links + path, owner?.rev ?? 0), check(path, file?.rev ?? 0));
-    }
-    if (this.replaced) this.closed.abort();
-    else this.session = await this.write(...unchanged);
-  }
-
-  /** Finds out which file this registration has after a write that has failed, or whose outcome is unknown. */
-  private async findFile(): Promise<void> {
-    let found = false;
-    for (const path of [this.path, unhealthy + this.path]) {
-      const owner = await this.read(links + path);
-      if (!(await this.read(path))) continue;
-      if (owner?.text === this.session.name) {
-        found = true;
-        this.written = { path, content: "unknown", rev: owner.rev };
-      } else if (owner || path === this.path) {
-        this.replaced = true;
-      }
-    }
-    if (this.replaced) {
-      this.closed.abort();
-      await this.session.close();
-    } else if (!found) {
-      this.session.lose(); // the cluster has deleted its files
-    }
-  }
-
-  private read(path: string): Promise<File | undefined> {
-    return this.client.get(path).catch((why) => {
-      if (why instanceof NotFound) return undefined;
-      throw why;
-    });
-  }
-
-  private async keep(): Promise<void> {
-    while (!this.closed.signal.aborted) {
-      this.changed = new AbortController(); // before the look at the reason, so that no change is missed
-      try {
-        if (this.state === "ended") {
-          await this.restore();
-        } else if (this.monitor && this.written.content !== (this.monitor.reason ?? "")) {
-          await this.followHealth();
-        } else {
-          await sleep(1000, this.session.ended, this.closed.signal, this.changed.signal);
-        }
-        this.problem = this.state === "in doubt" ? this.session.problem : undefined;
-      } catch (why) {
-        ignoreFailure(why);
-        this.problem = why as DoozerError;
-        await sleep(500, this.closed.signal);
-      }
-    }
-  }
-
-  /** Ends the registration, and deletes the file. */
-  async close(): Promise<void> {
-    this.closed.abort();
-    await this.kept;
-    await this.session.close();
-  }
-}
-
-/** Whether a file without a session has the value of the registration, as after a restore from a backup. */
-function isCopy(found: Uint8Array, value: Uint8Array): boolean {
-  return found.length === value.length && found.every((byte, i) => byte === value[i]);
-}
-
 /** The leader of an election. */
 export interface Leader {
   value: Uint8Array;
@@ -509,11 +417,42 @@ export interface Leader {
 }
 
 /** Returns the leader of an election. With `known`, it waits a while for one with another token. */
-export async function readLeader(client: Client, path: string, known?: number): Promise<Leader | undefined> {
+export async function readLeader(client: Client, path: string, known?: number, signal?: AbortSignal): Promise<Leader | undefined> {
   const wait = known === undefined ? undefined : longestWait;
-  const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000 });
+  const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal });
   const { leader } = (await answer.json()) as { leader: { token: number; value?: string; base64?: string } | null };
   if (leader === null) return undefined;
   const value = valueIn(leader) ?? new Uint8Array();
   return { value, text: decode(value), token: leader.token };
+}
+
+/** Is `Client.leaders`. */
+export function followLeaders(client: Client, path: string, signal?: AbortSignal): AsyncGenerator<Leader | undefined, void, undefined> {
+  const end = new AbortController();
+  const stop = () => end.abort();
+  async function* follow(): AsyncGenerator<Leader | undefined, void, undefined> {
+    signal?.addEventListener("abort", stop);
+    try {
+      for (let known: number | undefined; !signal?.aborted && !end.signal.aborted; ) {
+        let leader: Leader | undefined;
+        try {
+          leader = await readLeader(client, path, known, end.signal);
+        } catch (why) {
+          if (end.signal.aborted || (known !== undefined && isOutage(why))) continue;
+          throw why;
+        }
+        if ((leader?.token ?? 0) !== known) yield leader;
+        known = leader?.token ?? 0;
+      }
+    } finally {
+      signal?.removeEventListener("abort", stop);
+    }
+  }
+  const leaders = follow();
+  const finish = leaders.return.bind(leaders);
+  leaders.return = (value) => {
+    stop(); // a generator alone would first wait for the next leader
+    return finish(value);
+  };
+  return leaders;
 }

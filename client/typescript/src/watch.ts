@@ -26,9 +26,11 @@ export interface Progress {
   isLive?: boolean;
   /** Is called when a node has confirmed that there are no further changes. */
   readonly confirm?: () => void;
+  /** Waits before the watch connects again, in place of the usual pause. */
+  readonly pause?: () => Promise<void>;
 }
 
-const silence = 30_000; // milliseconds after which a watch counts as broken; a node sends something every 10 s
+const silence = 15_000; // milliseconds after which a watch counts as broken; a node sends something every 10 s
 
 /** Where a watch begins: after the event with the id `last`, at the revision `rev`, or now. */
 interface Start {
@@ -111,8 +113,9 @@ export async function* changesOf(
       const rightsChange = rightsChangeIn(event);
       if (rightsChange) throw rightsChange;
       if (!movesNearer) progress.problem ??= new Unavailable("the connection to the node has ended");
+      if (stream?.exchange.isLate) client.nodes.choice.noteFailure(stream.node);
       stream?.close(); // if the node no longer has the next change, another one can still have it
-      if (!movesNearer) await sleep(backoff.next(), signal);
+      if (!movesNearer) await (progress.pause?.() ?? sleep(backoff.next(), signal));
       stream = await beginWatch(client, glob, { last, inBackground: true }, progress, signal).catch((why) => {
         if (!(why instanceof Unavailable)) throw why;
         [progress.problem, isOutage] = [why, true];

@@ -99,10 +99,17 @@ for (const options of [5, "s3cret", null, Promise.resolve(5)]) {
   for (const call of calls) assert.match((await failure(call)).message, /the options are an object/);
 }
 
+/** Returns the URL of a server that always sends one answer. So a late request does not reach the next case. */
+async function startProxy({ status, type = "text/html", body, Location = "" }) {
+  const proxy = createServer((_, response) => response.writeHead(status, { "Content-Type": type, Connection: "close", Location }).end(body));
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+  return `http://127.0.0.1:${proxy.address().port}`;
+}
+
 /** Checks a call. closed is a URL that refuses connections. */
 async function checkCall(test, closed) {
   answers = [...test.answers];
-  const urls = Array(test.nodes ?? 1).fill(url);
+  const urls = Array(test.nodes ?? 1).fill(answers[0]?.repeats ? await startProxy(answers.pop()) : url);
   if (test.before) urls.unshift(test.before === "CLOSED" ? closed : test.before);
   const client = new doozer.Client(urls, { timeout: 1000 * (test.timeout ?? 30) });
   Object.assign(client.nodes.choice, { first: 0, prepare() {}, lookAround() {} }); // without probes
@@ -148,7 +155,7 @@ const queue = createServer(keepsConnections, async (request, response) => {
   for await (const part of request) body += part;
   let told = { status: 200, session: "s", lease_ms: 60_000, rev: 9 };
   if (request.url.startsWith("/v1/locks/")) told = answers.length > 1 ? answers.shift() : answers[0];
-  else if (request.url === "/v1/txn") left.push(JSON.parse(body).steps[0].path);
+  else if (request.url === "/v1/txn?durable=1") left.push(JSON.parse(body).steps[0].path);
   response.writeHead(told.status, { "Content-Type": "application/json", ETag: '"7"' }).end(JSON.stringify(told));
 }).listen(0, "127.0.0.1");
 await once(queue, "listening");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Client, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
-import { ignoreStalls } from "./stalls.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
 
 ignoreStalls();
 const node = await new FakeNode().start();
@@ -22,6 +22,18 @@ node.answer = answer;
 for (const send of held) send();
 await Promise.all(reads);
 assert.equal(node.count("/v1/files/b"), 0);
+
+// Requests do not time out in a queue that moves, although all together take longer than the timeout.
+held.length = 0;
+node.answer = (url, response) => held.push(() => answer(url, response));
+db.nodes.pools[0].requests.room = 1;
+const burst = Promise.all(Array.from({ length: 8 }, () => db.get("/paced")));
+for (let served = 0; served < 8; served++) {
+  await until("the next read arrives", () => held.length > 0);
+  skip(db.timeout / 5);
+  held.pop()();
+}
+await burst;
 
 // Each request dials once, and their further dials have a common budget.
 let dials = 0;

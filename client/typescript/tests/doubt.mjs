@@ -1,6 +1,6 @@
 // Checks sessions whose renewals get no answer, while the node keeps them. Its address is the first argument.
 import assert from "node:assert/strict";
-import { Client, put, Unavailable } from "doozer-client";
+import { Client, OutcomeUnknown, put, Unavailable } from "doozer-client";
 import { until } from "./fake_node.mjs";
 import { ignoreStalls, skip } from "./stalls.mjs";
 
@@ -51,4 +51,25 @@ await rival.lock("/free", 60_000);
 await until("the registration is alive", () => registration.state === "alive");
 assert.deepEqual(await revsOf("/s/*"), files);
 await Promise.all([rival, session, registration].map((opened) => opened.close()));
+
+// A request for a lock reaches the node after its call has failed. The session deletes that place. If that answer is lost, too, a
+// durable deletion follows, although the file is gone.
+const late = await db.session({ persistent: true });
+let [delayed, durable] = [undefined, 0];
+db.nodes.ask = async (request) => {
+  if (request.path.startsWith("/v1/locks/")) {
+    delayed = request;
+    request.onUnknown();
+    throw new Unavailable("a test");
+  }
+  if (!request.query?.durable) return ask(request);
+  const answer = await ask({ ...request, query: {} }); // this node has no journal
+  if (++durable === 1) throw new OutcomeUnknown("a test");
+  return answer;
+};
+await assert.rejects(late.lock("/late", 0), Unavailable);
+await ask(delayed);
+await until("the deletion is repeated", () => durable === 2);
+assert.deepEqual(await revsOf("/late/*"), []);
+await late.close();
 console.log("all is well");

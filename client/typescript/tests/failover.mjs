@@ -76,8 +76,6 @@ async function checkRegistration() {
   }
   assert.equal(db.send, send, "the first attempt failed");
   const next = await db.register("/services/web", "2", "10.0.0.9:80");
-  await db.delete("/ctl/sess/" + registration.session.name);
-  await registration.session.renew(); // its own renewal would notice the end only after a third of the lease
   for (const end = performance.now() + 60_000; !registration.replaced; await sleep(50)) {
     assert.ok(performance.now() < end, "the first registration does not end");
   }

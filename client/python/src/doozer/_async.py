@@ -8,7 +8,7 @@ import os
 import ssl
 import weakref
 from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
-from typing import Any, TypeVar
+from typing import Any, Callable, TypeVar
 
 from ._choice import LOOK_JOB
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
@@ -20,7 +20,7 @@ from ._registration import BaseRegistration, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
-from ._tasks import Tasks
+from ._tasks import OPEN_JOB, Tasks
 from ._values import Value, encode
 from ._watch import BaseWatch, Change, Follower
 
@@ -101,6 +101,13 @@ class AsyncClient(BaseClient, _Closing):
     async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
         return await self.send(steps, repeatable)
 
+    async def _open(self, begin: Callable[[], Work[_C]]) -> _C:
+        """Open something in a task that close can cancel."""
+        opened = await self._tasks.open(begin(), lambda result: result.close())
+        if opened is None:
+            raise DoozerError("the client was closed during this call")
+        return opened
+
     def _track(self, opened: _C) -> _C:
         self._opened.add(opened)
         return opened
@@ -156,7 +163,7 @@ class AsyncClient(BaseClient, _Closing):
             await mirror._begin()
             return self._track(mirror)
 
-        return Opening(begin())
+        return Opening(self._open(begin))
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
         """Begin a session, to which files and locks can belong. See Client.session."""
@@ -166,17 +173,17 @@ class AsyncClient(BaseClient, _Closing):
             await session._begin(lease, label)
             return self._track(session)
 
-        return Opening(begin())
+        return Opening(self._open(begin))
 
-    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None) -> Opening[AsyncRegistration]:
-        """Keep the file <service>/<name> with a value until the registration is closed; with a check, only while the service is healthy."""
+    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Opening[AsyncRegistration]:
+        """Keep the file <service>/<name> with a value until the registration is closed. See Client.register."""
 
         async def begin() -> AsyncRegistration:
             registration = AsyncRegistration(self, service_path(service, name), encode(value))
-            await registration._begin(check)
+            await registration._begin(check, background)
             return self._track(registration)
 
-        return Opening(begin())
+        return Opening(self._open(begin))
 
     async def leader(self, path: str) -> Leader | None:
         """Return the leader of an election, or None."""
@@ -187,9 +194,10 @@ class AsyncClient(BaseClient, _Closing):
         return _Leaders(self, path)
 
     async def close(self) -> None:
-        """Close the watches, mirrors, sessions, registrations and idle connections of this client. It stays usable."""
+        """Close the watches, mirrors, sessions, registrations and idle connections of this client, also those being opened. It stays usable."""
 
         async def close_all() -> None:
+            await self._tasks.stop_jobs(OPEN_JOB)
             await asyncio.gather(*[opened.close() for opened in self._opened])
             await self._tasks.stop_jobs(LOOK_JOB)
             self._nodes.close_idle()
@@ -408,6 +416,10 @@ class AsyncRegistration(BaseRegistration, _Closing):
     """Keeps a file as long as this program runs, or while it is healthy. See Registration."""
 
     client: AsyncClient
+
+    async def drain(self, seconds: float) -> None:
+        """Unlist the server, and then wait, so that its callers notice. Stop serving only after that."""
+        await self._drain(seconds)
 
     async def close(self) -> None:
         """End the registration, and delete the file."""

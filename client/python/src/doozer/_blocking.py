@@ -141,12 +141,13 @@ class Client(BaseClient):
         """
         return Session(self, lease, label, persistent)
 
-    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None) -> Registration:
+    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Registration:
         """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
 
-        With a health check, the file exists only while the service is healthy.
+        With a health check, the file exists only while the service is healthy. With background, the call returns at once, also while the
+        cluster is down. If a node then refuses the registration, its state is "ended", and its problem says why.
         """
-        return Registration(self, service_path(service, name), encode(value), check)
+        return Registration(self, service_path(service, name), encode(value), check, background)
 
     def leader(self, path: str) -> Leader | None:
         """Return the leader of an election, or None."""
@@ -326,7 +327,7 @@ class Lock(BaseLock):
 
 
 class Registration(BaseRegistration):
-    """Keeps a file as long as this program runs. If the cluster ends its session, a new one writes the file again, unless another program has
+    """Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another program has
     registered under the same name.
 
     With a health check, the file exists only while the service is healthy. At other times /ctl/unhealthy/<path> says why it is not.
@@ -334,11 +335,15 @@ class Registration(BaseRegistration):
 
     client: Client
 
-    def __init__(self, client: Client, path: str, value: bytes, check: HealthCheck | None = None) -> None:
+    def __init__(self, client: Client, path: str, value: bytes, check: HealthCheck | None = None, background: bool = False) -> None:
         if isinstance(check, HealthCheck) and inspect.iscoroutinefunction(check.run):
             raise TypeError("a health check that is an async function needs doozer.AsyncClient")
         super().__init__(client, path, value)
-        run_blocking(self._begin(check))
+        run_blocking(self._begin(check, background))
+
+    def drain(self, seconds: float) -> None:
+        """Unlist the server, and then wait, so that its callers notice. Stop serving only after that."""
+        run_blocking(self._drain(seconds))
 
     def close(self) -> None:
         """End the registration, and delete the file. In a forked process this does nothing."""

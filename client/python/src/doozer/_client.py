@@ -102,7 +102,7 @@ class BaseClient(ABC):
         self._nodes: Nodes = Nodes(urls, secret, tls, runtime)
         weakref.finalize(self, self._nodes.close_idle)
         self.timeout: float = timeout
-        self._seen_changes = SeenChanges()
+        self._seen_changes: SeenChanges = SeenChanges()
 
     @abstractmethod
     async def _begin_session(self) -> BaseSession:

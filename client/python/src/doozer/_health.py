@@ -32,8 +32,8 @@ class _Probe:
 class HealthCheck:
     """Finds out whether a registered service works.
 
-    run is called with the number of seconds that it may take. It raises an exception if the service does not work, and its text
-    becomes the reason. The service is checked interval seconds after the end of the check before. A healthy service becomes
+    run is called with the number of seconds that it may take. If the service does not work, it returns False, or raises an exception
+    whose text becomes the reason. The service is checked interval seconds after the end of the check before. A healthy service becomes
     unhealthy after so many failures in a row.
 
     With AsyncClient, run can be an async function, which is cancelled when its time is over. Other functions run in a thread.
@@ -181,7 +181,9 @@ class Monitor:
             finally:
                 self._blocks = False
         if inspect.isawaitable(result):  # also from a lambda around an async function
-            await result
+            result = await result
+        if result is False:
+            raise RuntimeError("the check returned false")
 
 
 def _line(why: Exception) -> str:

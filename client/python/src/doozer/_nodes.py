@@ -10,13 +10,14 @@ import os
 import re
 import ssl
 import time
+from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
 from typing import Any, Callable, NamedTuple, TypeVar, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._attempts import Attempts, Backoff
 from ._choice import SURVEY_TIME, Choice
-from ._errors import Denied, DoozerError, OutcomeUnknown, TooLate, Unavailable, error_of
+from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, TooLate, Unavailable, error_of
 from ._http import Response, exchange
 from ._pool import Lane, Pool
 from ._runtime import CONNECT_TIMEOUT, MAX_WAIT, Connection, Flag, Runtime, Work
@@ -28,13 +29,20 @@ T = TypeVar("T")
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
 LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
 NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near
+MAX_OVERTIME = 3.0  # seconds that a node may be silent after the end of a long poll
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
 _FINAL = {"PERMISSION_DENIED": 403, "RECOVERED": 410, "RIGHTS_CHANGED": 410}  # the reasons that all nodes give, with their status
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
-_ERROR_NAME = re.compile("[A-Z_]+")  # as in the protocol; proxies that send JSON have texts such as "Bad Gateway"
+_ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
+_TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
 _RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
-_WITH_REV = ("/v1/files", "/v1/txn", "/v1/walk")  # the endpoints whose JSON always has a revision
+_KEYS = {  # the key that a node's JSON has for these requests
+    "rev": re.compile("[A-Z]+ /v1/(files|txn|walk)"),
+    "lease_ms": re.compile("(POST|PUT) /v1/sessions"),
+    "held": re.compile("POST /v1/(locks|elections)/"),
+    "leader": re.compile("GET /v1/elections/"),
+}
 
 
 class Answer:
@@ -87,9 +95,9 @@ class Request(NamedTuple):
         """How many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
         if not self.repeatable:
             return self.timeout
-        wait = float(self.query.get("wait") or 0)
-        if self.query.get("rev") or "Last-Event-ID" in self.headers:
-            wait = REACH_TIME
+        if wait := float(self.query.get("wait") or 0):
+            return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
+        wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0
         return wait + max(1.0, (self.timeout - wait) / 3)
 
 
@@ -125,6 +133,11 @@ class Nodes:
         """Close the connections that no request uses."""
         for pool in self._pools:
             pool.clear()
+
+    def leave(self, index: int) -> None:
+        """Give up a node that is silent or broken: the next request begins at another one."""
+        self.choice.note_failure(index)
+        self._pool_of(index).clear()
 
     def _pool_of(self, index: int) -> Pool:
         """Return the pool of a node. A forked process has neither the connections of its parent, nor its requests."""
@@ -198,8 +211,9 @@ class Nodes:
                     told = whole.json()
                 except ValueError as why:
                     raise NoAnswer(f"invalid JSON: {why}") from why
-                if path.startswith(_WITH_REV) and not (isinstance(told, dict) and "rev" in told):
-                    raise NoAnswer("JSON without a revision, which no node sends")
+                for key, requests in _KEYS.items():
+                    if requests.match(f"{method} {path}") and not (isinstance(told, dict) and key in told):
+                        raise NoAnswer(f'JSON without "{key}", which no node sends')
             elif whole.rev is None and path.startswith("/v1/"):
                 raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
             return whole
@@ -214,6 +228,7 @@ class Nodes:
         count, order = len(self._nodes), self.choice.order()
         backoff = attempts.backoff or Backoff.of_requests()
         last: DoozerError = Unavailable("no time to ask a node")
+        refusal: DoozerError | None = None  # the latest answer that says why there is an outage
         may_be_done = False  # a node may have done a write, and its answer was lost
         too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
         late_end = end  # until when other nodes are asked after the first of these
@@ -236,10 +251,13 @@ class Nodes:
             lane, ticket = request.lane_in(pool), Flag(self._runtime)
             connection: Connection | None = None
             done = is_free = False
+            begun = time.monotonic()
             try:
                 share = request.timeout / min(3, count)  # so other nodes have time left
-                if not await lane.enter(ticket, min(left, share, MAX_WAIT)) or (left := end - time.monotonic()) <= 0:
-                    last = Unavailable(f"{node.url}: earlier requests of this client have taken all the time")
+                is_admitted = await lane.enter(ticket, min(left, share, MAX_WAIT))
+                end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
+                if not is_admitted or (left := end - time.monotonic()) <= 0:
+                    last = refusal or Unavailable(f"{node.url}: earlier requests of this client have taken all the time")
                     continue
                 connection = attempts.connection = await self._connect(index, request.repeatable, min(left, CONNECT_TIMEOUT, share))
                 if attempts.abandoned.is_set:
@@ -249,28 +267,35 @@ class Nodes:
                 attempts.unanswered += 1
                 sent = time.monotonic()
                 answer = await exchange(connection, request.method, target, headers, request.body)
+                pool.answered_at = time.monotonic()
                 if answer.status // 100 == 2:
                     result = await read(answer, index)
                     self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
-                    done, is_free = True, answer.frees_connection
+                    done, is_free, lane.served_at = True, answer.frees_connection, time.monotonic()
                     if attempt:
                         self.choice.begin_with(index)
                     attempts.unanswered -= 1
                     return result
-                last = _error_in(answer, await answer.read(MAX_REFUSAL), node.url)
+                last = _error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
                 is_free = answer.frees_connection
+                refusal = last if isinstance(last, Unavailable) else None
                 attempts.unanswered -= not isinstance(last, OutcomeUnknown)
-                if last.status in (503, 504):
+                if isinstance(last, OUTAGES):
                     self.choice.note_failure(index)
+                else:
+                    lane.served_at = time.monotonic()
+            except CancelledError:
+                if not request.query.get("wait") and pool.note_cancelled(begun):
+                    self.leave(index)
+                raise
             except (OSError, http.client.HTTPException, NoAnswer) as why:
                 if not attempts.abandoned.is_set:
-                    self.choice.note_failure(index)
-                    pool.clear()
+                    self.leave(index)
                 detail = f"{node.url}: {str(why) or repr(why)}"
                 if connection is not None and not request.repeatable:
                     raise OutcomeUnknown(detail) from why
                 may_be_done |= connection is not None and request.method in ("PUT", "DELETE")
-                last = Unavailable(detail)
+                last = refusal if refusal and time.monotonic() >= end else Unavailable(detail)  # it says more than "timed out"
             finally:
                 attempts.connection = None
                 try:
@@ -366,15 +391,15 @@ def _node(url: str, tls: ssl.SSLContext | None) -> Node:
     return Node(f"{parts.scheme}://{place}", host, port or (443 if secure else 80), tls if secure else None)
 
 
-def _error_in(answer: Response, body: bytes, url: str) -> DoozerError:
-    """Return the error that a node has sent, or raise NoAnswer if a proxy has lost the node."""
+def _error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
+    """Return the error that a node has sent. Any other answer is an outage, and raises NoAnswer if a node may have got the request."""
     if answer.status // 100 == 3:
         place = urlsplit(answer.headers.get("Location", ""))
         shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
-        return DoozerError(f"{url} redirects to {shown}: give the client the address of the nodes there", "OTHER", answer.status)
+        return Unavailable(f"{url} redirects to {shown}: give the client the address of the nodes there")
     try:
         told = json.loads(body)
-        if answer.status not in (408, 429, 502) and _ERROR_NAME.fullmatch(told["error"]):  # no node sends these
+        if _ERROR_NAME.fullmatch(told["error"]):
             return error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
     except (ValueError, KeyError, TypeError):
         pass  # not from a node
@@ -383,8 +408,8 @@ def _error_in(answer: Response, body: bytes, url: str) -> DoozerError:
     detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
     if answer.status >= 500:
         raise NoAnswer(detail)
-    if answer.status in (408, 429):
-        return Unavailable(f"a proxy at {url} has not passed the request on: {answer.status} {answer.reason}: {text}")
+    if path.startswith("/v1/") and answer.status not in _TOO_LARGE:  # elsewhere, nodes send errors as text
+        return Unavailable(detail)
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
 
 

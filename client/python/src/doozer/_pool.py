@@ -14,6 +14,7 @@ from ._runtime import Connection, Flag
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
 MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node closes it after a minute
 MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial finds a dead machine before anything is sent
+MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
 REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
 
@@ -26,13 +27,17 @@ class Lane:
         self._lock = threading.RLock()  # never held during a wait
         self._admitted: set[Flag] = set()
         self._waiting: dict[Flag, None] = {}
+        self.served_at = -inf  # when the node last served a request of this lane
 
     async def enter(self, ticket: Flag, timeout: float) -> bool:
-        """Return whether the request is admitted within timeout seconds. Call leave in any case, also after cancellation."""
+        """Return whether the request is admitted before the lane stands still for timeout seconds. Call leave in any case."""
         with self._lock:
             self._waiting[ticket] = None
             self._admit()
-        return await ticket.wait(timeout)
+        left = timeout
+        while left > 0 and not await ticket.wait(left):
+            left = self.served_at + timeout - time.monotonic()
+        return ticket.is_set
 
     def leave(self, ticket: Flag) -> None:
         """Make room for the next request."""
@@ -60,6 +65,8 @@ class Pool:
         self._idle: deque[tuple[float, Connection]] = deque()  # each with the end of its latest answer, the oldest first
         self._failed_dials = 0  # in a row
         self._redial_at = -inf
+        self.answered_at = -inf
+        self._awaited_since = -inf  # the start of the first cancelled request that got no answer
 
     def take(self, repeatable: bool) -> Connection | None:
         """Return the latest idle connection, if it is fit for a request."""
@@ -86,6 +93,12 @@ class Pool:
         with contextlib.suppress(IndexError):
             while True:
                 self._idle.pop()[1].discard()
+
+    def note_cancelled(self, begun: float) -> bool:
+        """Note that a caller has given up a request, and return whether the node is silent. Short waits add up."""
+        if self._awaited_since <= self.answered_at:
+            self._awaited_since = max(begun, self.answered_at)
+        return time.monotonic() - self._awaited_since >= MAX_SILENCE
 
     def note_dial(self, has_failed: bool) -> None:
         """Note the outcome of an attempt to connect."""

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import logging
+import math
 import os
+import random
 from collections import deque
 
+from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
-from ._errors import Denied, DoozerError, Mismatch, NotFound, OutcomeUnknown
+from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
 from ._health import HealthCheck, Monitor
 from ._nodes import check_path
-from ._runtime import Flag
+from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
 from ._values import MISSING
+from ._watch import BaseWatch
 
 log = logging.getLogger(__package__)
 
@@ -20,6 +24,7 @@ LINKS = "/ctl/link"  # below it are the sessions that files belong to
 UNHEALTHY = "/ctl/unhealthy"  # below it are the reasons why services are not listed
 CHECK_MARK = b"health-check:"  # begins the note of the files of a registration with a health check
 MAX_NOTED_VALUE = 512  # bytes of the registered value that follow it while the service is not listed
+RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first
 
 
 def service_path(service: str, name: str) -> str:
@@ -38,24 +43,31 @@ class BaseRegistration:
         self._runtime = client._runtime
         self._process = os.getpid()
         self._names: deque[str] = deque(maxlen=16)  # the latest sessions, which may own the file
-        self._written = ("", b"")  # with a health check: the path and the content of the present file
+        self._session: BaseSession | None = None
+        self._written: tuple[str, bytes] | None = None  # the path and the content of the file; None: unknown
+        self._rev = 0  # a revision at which that was so; 0 before the first write
+        self._watcher: tuple[Job, BaseWatch] | None = None
         self._closed = Flag(self._runtime)
+        self._ending = self._runtime.signal()
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
 
     @property
     def state(self) -> SessionState:
-        """The state of the present session. The file stays while that is "in doubt"."""
-        return self._session.state
+        """The state of the present session. The file stays while that is "in doubt". So is a registration before its first write."""
+        if self._closed.is_set:
+            return "ended"
+        return self._session.state if self._session is not None and self._rev else "in doubt"
 
-    async def _begin(self, health: HealthCheck | None) -> None:
-        """Write the file, and begin the job that keeps it."""
+    async def _begin(self, health: HealthCheck | None, background: bool) -> None:
+        """Write the file, unless that is left to the background, and begin the job that keeps it."""
         if health is not None:
             if not isinstance(health, HealthCheck):
                 raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
             self._monitor = Monitor(health, self._wake.set, self._runtime)
         try:
-            self._session: BaseSession = await self._write()
+            if not background:
+                await self._write()
         except BaseException:
             await self._runtime.finish(self._end())
             raise
@@ -66,79 +78,60 @@ class BaseRegistration:
         reason = None if self._monitor is None else self._monitor.reason
         return (self.path, self.value) if reason is None else (UNHEALTHY + self.path, reason.encode())
 
-    async def _write(self, *checks: Step) -> BaseSession:
-        """Write the file with a new session, and return that session."""
-        session = await self.client._begin_session()
-        self._names.append(session.name)
-        try:
-            if self._monitor is None and not checks:
-                await session._set(self.path, self.value)
-            else:
-                await self._place(session, *checks)
-        except BaseException:
-            await self._runtime.finish(session._close())
-            raise
-        return session
+    async def _write(self, *checks: Step) -> None:
+        """Write the wanted file, and delete the one in the other place. Begin a session if there is none."""
+        session = self._session
+        if session is None or session.state == "ended":
+            if session is not None:
+                await session._close()  # only its job is left
+            session = self._session = await self.client._begin_session()
+            self._names.append(session.name)
+        if self._closed.is_set:  # by another thread, which may have missed this session
+            return
 
-    async def _place(self, session: BaseSession, *checks: Step) -> None:
-        """Write the wanted file, and delete the one in the other place."""
         path, content = wanted = self._wanted()
+        if self._monitor is None and not checks:
+            self._rev, self._written = await session._set(path, content), wanted
+            return
         other = self.path if path != self.path else UNHEALTHY + self.path
         steps = [*checks, session.check, put(path, content), put(LINKS + path, session.name), delete(other)]
         if self._monitor is not None:
             with_value = path != self.path and len(self.value) <= MAX_NOTED_VALUE
             steps = NotedSteps(steps, CHECK_MARK + (self.value if with_value else b""))
-        self._rev = await self.client._transact(steps, repeatable=not checks)
-        self._written = wanted
-
-    async def _follow_health(self) -> None:
-        """Write the wanted file in place of the present one, if that still belongs to this registration."""
-        checks = [check(LINKS + self._written[0], self._rev)]
-        if self._written[0] != self.path:
-            checks.append(check(self.path, MISSING))  # else a program has registered later
         try:
-            await self._place(self._session, *checks)
-        except (Mismatch, OutcomeUnknown):
-            await self._find_file()
+            self._rev, self._written = await self.client._transact(steps, repeatable=not checks), wanted
+        except Mismatch:
+            await session._renew()  # the cluster may have ended it
+            raise
 
-    async def _restore(self) -> None:
-        """Write the file with a new session, if no other program has registered."""
+    async def _repair(self) -> None:
+        """Read both places, and write the wanted file unless it is there, or another program has registered."""
+        rev = (await self.client._walk(self.path)).rev
         unchanged = []
         for path in (self.path, UNHEALTHY + self.path):
             try:
-                owner, file = await self._read(LINKS + path), await self._read(path)
+                file, owner = await self._read(path), await self._read(LINKS + path)
             except Denied:
                 if path == self.path or self._monitor is not None:
                     raise
                 continue  # nodes of older releases show the second one only to administrators
-            if owner is not None:
-                self.replaced |= owner.text not in self._names
-            elif file is not None and path == self.path:
-                self.replaced |= file.value != self.value  # otherwise it is a copy, for example from a backup
             unchanged += [check(place, MISSING if found is None else found.rev) for place, found in ((LINKS + path, owner), (path, file))]
-        if self.replaced:
-            await self._end()
-        else:
-            await self._session._close()  # only its job is left
-            self._session = await self._write(*unchanged)
-
-    async def _find_file(self) -> None:
-        """Find out which file this registration has after a write that has failed, or whose outcome is unknown."""
-        found = False
-        for path in (self.path, UNHEALTHY + self.path):
-            owner = await self._read(LINKS + path)
-            if await self._read(path) is None:
+            if file is None:
                 continue
-            if owner is not None and owner.text == self._session.name:
-                found, self._written, self._rev = True, (path, b""), owner.rev
-            elif owner is not None or path == self.path:
+            # A file without a session can be a copy, for example from a backup.
+            is_own = owner.text in self._names if owner else path != self.path or file.value == self.value
+            if not is_own:
+                log.warning("another program has registered as %s, so this registration ends", self.path)
                 self.replaced = True
-        if self.replaced:
-            await self._end()
-            await self._runtime.finish(self._session._close())
-        elif not found:
-            self._session._end()  # the cluster has deleted its files
-        self._wake.set()
+                self._closed.set()
+                return
+            wanted = self._wanted()
+            is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])  # a program may set a new value
+            if is_right and owner and owner.text == self._names[-1] and self.state != "ended":
+                self._rev, self._written = rev, wanted
+                return
+            break
+        await self._write(*unchanged)
 
     async def _read(self, path: str) -> File | None:
         try:
@@ -147,41 +140,78 @@ class BaseRegistration:
             return None
 
     async def _keep(self) -> None:
+        backoff = Backoff(0.5, 4.0, 0.5)
         while not self._closed.is_set:
-            await self._wake.wait(1.0)
             self._wake.clear()
             try:
-                if self._closed.is_set:
-                    return
-                if self.state == "in doubt" and (problem := self._session._problem) is not None:
-                    if self.problem is None:
-                        log.warning("the registration of %s is in doubt: %s", self.path, problem)
-                    self.problem = problem
-                    continue
-                if self.state == "ended":
-                    await self._restore()
-                elif self._monitor is not None and self._written != self._wanted():
-                    await self._follow_health()
-                self.problem = None
+                await self._update()
             except DoozerError as why:
-                if str(why) != str(self.problem):
-                    log.warning("%s is not registered as it should be: %s", self.path, why)
+                if type(why) is not type(self.problem) and not self._closed.is_set:
+                    log.warning("%s may not be registered: %s", self.path, why)
                 self.problem = why
-                await self._closed.wait(0.5)
-                self._wake.set()
+                if not self._rev and not isinstance(why, (*OUTAGES, SessionLost, Mismatch)):
+                    break  # register would have raised this
+                await self._closed.wait(backoff.next_pause())
+            else:
+                self.problem = None
+                backoff.reset()
+                if not self._closed.is_set:
+                    await self._wake.wait(1.0)
+        await self._runtime.finish(self._end())
+
+    async def _update(self) -> None:
+        """Ensure that the file is as wanted, and has a watch. At rest this sends nothing."""
+        if self._session is not None and self._session.state == "in doubt" and (problem := self._session._problem):
+            raise problem.with_traceback(None)
+        if self.state == "ended" or self._written != self._wanted():
+            await self._stop_watcher()
+            self._written = None
+            await (self._repair() if self._rev else self._write())
+        if self._watcher is None and self._written is not None:
+            watch = BaseWatch(self.client, self._written[0], self._rev + 1)
+            self._watcher = self._runtime.spawn(self._await_change(watch), "doozer-registration-watch"), watch
+
+    async def _await_change(self, watch: BaseWatch) -> None:
+        """Ask for a repair when the file has changed, or may have. During an outage only the session sends requests."""
+        stopped = watch._attempts.abandoned
+        try:
+            while not stopped.is_set and await watch._advance() is None:
+                while watch._stream is None and not await stopped.wait(random.uniform(*RECONNECT_PAUSE)):
+                    if self._session is not None and self._session._problem is None:
+                        break
+        except DoozerError as why:
+            await stopped.wait(random.random() if isinstance(why, TooLate) else RECONNECT_PAUSE[1])
+        finally:
+            watch._drop()
+        if not stopped.is_set:
+            self._written = None
+            self._wake.set()
+
+    async def _stop_watcher(self) -> None:
+        watcher, self._watcher = self._watcher, None
+        if watcher is not None:
+            watcher[1]._interrupt()
+            await watcher[0].stop()
 
     async def _end(self) -> None:
+        """End the jobs and the session. Each write checks the session, so none that is under way lists the server again."""
         self._closed.set()
         self._wake.set()
+        await self._stop_watcher()
         if self._monitor is not None:
             await self._monitor.close()
+        with self._ending:  # the second thread waits until the first one has unlisted the server
+            if self._session is not None:
+                await self._session._close()
 
     async def _close(self) -> None:
         """End the registration. The caller protects this from cancellation."""
-        if self._process != os.getpid():
-            return
-        await self._keeper.stop()
-        await self._end()
-        await self._session._close()
-        await self._keeper.join()
-        await self._session._close()  # a thread may have begun another one
+        if self._process == os.getpid():
+            await self._keeper.stop()
+            await self._end()
+
+    async def _drain(self, seconds: float) -> None:
+        if not 0 <= seconds < math.inf:
+            raise ValueError(f"the time to drain is a number of seconds from 0 on, not {seconds}")
+        await self._runtime.finish(self._close())
+        await self._runtime.sleep(seconds)

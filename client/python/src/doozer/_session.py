@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import logging
 import os
 import socket
@@ -13,15 +14,17 @@ from typing import Callable, Literal, NamedTuple, get_args
 
 from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
-from ._errors import OUTAGES, DoozerError, Locked, NotFound, SessionLost, Unavailable
+from ._errors import OUTAGES, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
 from ._nodes import Query, file_url
 from ._runtime import Flag, Job
-from ._values import ANY, Value, encode, wait_limit
+from ._survey import try_to_spawn
+from ._values import ANY, MISSING, Value, encode, wait_limit
 from ._watch import value_in
 
 log = logging.getLogger(__package__)
 
-WAIT = 30  # seconds that one request waits for a lock
+WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
+MAX_LOOKS = 20  # reads a second with which a session checks its locks, if it holds several
 PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
 GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
@@ -56,6 +59,8 @@ class BaseSession:
         self._ended = Flag(self._runtime)
         self._problem: DoozerError | None = None  # why the latest renewal has failed
         self._keeper: Job | None = None
+        self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
+        self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk
         self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
         self._lost_at = -inf  # when a doubt last cost the program its locks
@@ -156,13 +161,44 @@ class BaseSession:
         while not await self._ended.wait(max(0.01, min(self._renewed + self._lease / 3 - _now(), 1.0))):
             if self.state == "ended":
                 return
+            if self._held and (self._watcher is None or await self._watcher[0].join(0)):
+                self._begin_watcher()  # only now, so that a short lock costs no connection
             try:
                 if _now() - self._renewed >= self._lease / 3:
                     await self._renew()
                 await self._resolve_doubts()
                 await self._delete_places()
             except DoozerError:
-                await self._ended.wait(self._lease / 24)
+                await self._ended.wait(min(self._lease / 24, 2.0))
+
+    def _begin_watcher(self) -> None:
+        with self._turn:
+            attempts = Attempts(self._runtime)
+            if self._held and (job := try_to_spawn(self._runtime, self._watch_locks(attempts), "doozer-locks")):
+                self._watcher = job, attempts
+
+    async def _stop_watcher(self) -> None:
+        if self._watcher is not None:
+            job, attempts = self._watcher
+            attempts.interrupt()
+            await job.stop()
+
+    async def _watch_locks(self, attempts: Attempts) -> None:
+        """End each lock whose file another program deletes or writes. Several locks share one connection, and are read in turn."""
+        while self.alive and (held := self._held.copy()):
+            for path, token in held.items():
+                with contextlib.suppress(DoozerError):  # in an outage, the lease ends the lock
+                    holder = await read_leader(self.client, path, token if len(held) == 1 else None, attempts)
+                    if holder is None or holder.token != token:
+                        self._lose(path, token)
+                if await attempts.abandoned.wait(1 / min(len(held), MAX_LOOKS)):
+                    return
+
+    def _lose(self, path: str, token: int) -> None:
+        with self._turn:
+            if self._holds(path, token):
+                self._places[path] = self._held.pop(path)  # a file that was overwritten must not block the queue
+                self._turn.notify_all()
 
     async def _renew(self) -> None:
         """Renew the session. If the cluster has ended it, it ends for this program, too."""
@@ -318,6 +354,8 @@ class BaseSession:
 
     async def _leave(self, path: str, token: int, timeout: float) -> None:
         """Leave the queue of a lock, and let other threads or tasks join it. If no node answers, the job that renews the session tries again."""
+        if not self._held:
+            await self._stop_watcher()
         if self.state == "ended":
             return
         done = False
@@ -375,14 +413,27 @@ class BaseSession:
     async def _delete_place(self, path: str, token: int, timeout: float) -> None:
         """Delete a place in a queue, but not a later one, which a request that was delayed on its way could meet."""
         rev = token or await self._find_place(path, timeout)
-        if rev is None:
+        if rev is None and path not in self._unsaved:
             return
+        self._unsaved.add(path)
         try:
-            await self.client._send([delete(f"{path}/{self.name}-http", rev or ANY)], repeatable=True, timeout=timeout)
+            await self._commit_durably(delete(f"{path}/{self.name}-http", MISSING if rev is None else rev or ANY), timeout)
+        except Mismatch:  # another program has written the file
+            await self._delete_place(path, 0, timeout)
         except DoozerError as why:
-            if why.status // 100 != 4 or why.status in (408, 429):  # a proxy's way to say "later"
+            if why.status // 100 != 4:  # otherwise this session may not have a place
                 raise
-            # The place is a later one, or this session may not have one.
+        self._unsaved.discard(path)
+
+    async def _commit_durably(self, step: Step, timeout: float) -> None:
+        """Repeat a step until it is on disk. In the fast mode, a repeated deletion finds no file, and would not wait by itself."""
+        body, headers = json.dumps({"steps": [step]}).encode(), {"Content-Type": "application/json"}
+        try:
+            await self.client._nodes.ask("POST", "/v1/txn", {"durable": 1}, body, headers, timeout)
+        except DoozerError as why:
+            if why.status not in (400, 501):  # the cluster has no journals, or its release does not know them
+                raise
+            await self.client._send([step], repeatable=True, timeout=timeout)
 
     async def _close(self) -> None:
         """End the session. The caller protects this from cancellation."""
@@ -391,6 +442,8 @@ class BaseSession:
             self._end()
         if self._keeper is not None:
             await self._keeper.stop()
+        if self._own:
+            await self._stop_watcher()
         if was_open:
             await self._delete(min(self._lease, self.client.timeout))
 
@@ -416,7 +469,7 @@ class BaseLock:
 
     @property
     def held(self) -> bool:
-        """Whether the program may use the lock: it is not released, and its session has been alive all the time."""
+        """Whether the program may use the lock: it is neither released nor deleted, and its session has been alive all the time."""
         return not self._released and self.session._holds(self.path, self.token) and self._after_loss == self.session._lost_at
 
     async def _wait_lost(self, timeout: float | None) -> bool:
@@ -435,11 +488,11 @@ class Leader(NamedTuple):
     token: int
 
 
-async def read_leader(client: BaseClient, path: str, known: int | None) -> Leader | None:
+async def read_leader(client: BaseClient, path: str, known: int | None, attempts: Attempts | None = None) -> Leader | None:
     """Return the leader of an election, after a while or when it is not the one with the token known."""
     query: Query = {} if known is None else {"token": known, "wait": WAIT}
     timeout = client.timeout + (0 if known is None else WAIT)
-    answer = await client._nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout)
+    answer = await client._nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout, attempts=attempts)
     told = answer.json()["leader"]
     if told is None:
         return None
@@ -448,8 +501,10 @@ async def read_leader(client: BaseClient, path: str, known: int | None) -> Leade
 
 async def await_other_leader(client: BaseClient, path: str, known: Leader | None) -> Leader | None:
     """Return the leader of an election when it is not the known one. This waits during an outage."""
+    token = None  # the first request does not wait, so a caller that always cancels early notices a silent node, too
     while True:
-        with contextlib.suppress(Unavailable):
-            now = await read_leader(client, path, known.token if known else 0)
+        with contextlib.suppress(*OUTAGES):
+            now = await read_leader(client, path, token)
             if now != known:
                 return now
+            token = known.token if known else 0

@@ -20,6 +20,7 @@ from typing import Any, Callable, cast
 from ._connection import Address, Lookup, numeric_addresses
 from ._runtime import Connection, Job, Runtime, Signal, T, Work
 
+OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
 MAX_UNREAD = 1 << 18  # bytes that a connection buffers; beyond them the node has to wait for the reader
 
 
@@ -123,6 +124,7 @@ class _Channel(Connection, asyncio.Protocol):
         self._unread = 0  # the bytes in the parts
         self._ended = False
         self._why: Exception | None = None  # of the end
+        self._silent_since: float | None = None  # when the wait for the next bytes began, also if it was cancelled
         self._process = os.getpid()
         self._closer: AsyncGenerator[None, None] | None = None
 
@@ -170,7 +172,11 @@ class _Channel(Connection, asyncio.Protocol):
     async def receive(self) -> bytes:
         while True:
             unsent = self._count_unsent()
-            if await self._changed.until(lambda: self._parts or self._ended, self.limit()):
+            self._silent_since = self._silent_since or time.monotonic()
+            left = min(self.limit(), self._silent_since + self.silence - time.monotonic())
+            has_news = await self._changed.until(lambda: self._parts or self._ended, left)
+            self._silent_since = None
+            if has_news:
                 break
             if self._count_unsent() == unsent:  # otherwise the node is not silent: it takes a long body
                 raise socket.timeout("timed out")
@@ -256,11 +262,27 @@ class Tasks(Runtime):
     def spawn(self, work: Work[object], name: str) -> Job:
         return _Task(self._begin(work, name))
 
+    async def open(self, work: Work[T], undo: Callable[[T], Work[object]]) -> T | None:
+        """Do work as an OPEN_JOB, and return None if that is stopped. If the caller is cancelled, undo gets any result."""
+        task = self._begin(work, OPEN_JOB)
+        job = _Task(task)
+
+        async def settle() -> None:
+            await job.stop()
+            if not task.cancelled() and task.exception() is None:
+                await undo(task.result())
+
+        try:
+            await job.join()
+        except asyncio.CancelledError:
+            await self.finish(settle())
+            raise
+        return None if task.cancelled() else task.result()
+
     async def stop_jobs(self, name: str) -> None:
         """Cancel the jobs with a name in the present event loop, and wait for their end."""
-        for task in list(self._running):
-            if task.get_name() == name and task.get_loop() is asyncio.get_running_loop():
-                await _Task(task).stop()
+        loop = asyncio.get_running_loop()
+        await asyncio.gather(*[_Task(task).stop() for task in self._running if task.get_name() == name and task.get_loop() is loop])
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

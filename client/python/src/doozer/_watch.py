@@ -6,6 +6,7 @@ import base64
 import http.client
 import json
 import logging
+import socket
 import time
 from collections import deque
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__package__)
 
-SILENCE = 30.0  # seconds after which a watch counts as broken; a node sends something every 10 s
+SILENCE = 15.0  # seconds after which a watch counts as broken; a node sends something every 10 s
 TURN = 0.01  # seconds after which a watch with a backlog lets other tasks run, such as the renewal of a session
 
 
@@ -112,8 +113,10 @@ class BaseWatch:
         stream = self._stream or await self._open(timeout or self._client.timeout)
         try:
             event = None if self._closed else await stream.next_event()
-        except (OSError, http.client.HTTPException):
+        except (OSError, http.client.HTTPException) as why:
             event = None
+            if isinstance(why, socket.timeout):
+                self._client._nodes.leave(stream.node)
         if event is None or event.get("event") == "end":  # another node can still have the next change
             self._leave_node("the connection to the node has ended")
             if event is not None and (final := final_error_in(event)) is not None:

@@ -1,0 +1,215 @@
+// Registrations: files that exist while their program runs, and while it is healthy.
+import { Backoff } from "./backoff.js";
+import { check, del, put, type Client, type File, type Step } from "./client.js";
+import { Denied, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
+import { Monitor, type HealthCheck } from "./health.js";
+import { isOutage } from "./nodes.js";
+import { Session, type SessionState } from "./session.js";
+import { sleep } from "./time.js";
+import { encode } from "./values.js";
+import { beginWatch, changesOf } from "./watch.js";
+
+const links = "/ctl/link"; // below it are the sessions that files belong to
+const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
+const checkMark = "health-check:"; // begins the note of the files of a registration with a health check
+const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
+const [shortestPause, longestPause] = [2000, 10_000]; // milliseconds before the watch of the own file continues
+
+/** The options of `Client.register`. */
+export interface RegisterOptions {
+  /**
+   * The call returns at once, also while the cluster is down. If a node then refuses the registration, its `state` is "ended", and
+   * its `problem` says why.
+   */
+  background?: boolean;
+}
+
+type Content = Pick<File, "path" | "value">;
+
+/**
+ * Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another
+ * program has registered under the same name. With a health check, the file exists only while the service is healthy. At other times
+ * /ctl/unhealthy/<path> says why it is not.
+ */
+export class Registration {
+  /** Another program has registered under this name, which ends this registration. */
+  replaced = false;
+  /** Why the latest attempt to write or keep the file has failed. Undefined if it has succeeded. */
+  problem: Error | undefined;
+
+  private readonly closed = new AbortController();
+  private changed = new AbortController(); // aborted when another file may be wanted
+  private readonly monitor: Monitor | undefined;
+  private session: Session | undefined;
+  private readonly names: string[] = []; // the latest sessions, which may own the file
+  private written: Content | undefined; // undefined: unknown
+  private rev = 0; // a revision at which the file was so; 0 before the first write
+  private watching: AbortController | undefined;
+  private closing: Promise<void> | undefined;
+
+  private constructor(
+    readonly client: Client,
+    readonly path: string,
+    readonly value: Uint8Array,
+    health: HealthCheck | undefined,
+  ) {
+    this.monitor = health && new Monitor(health, () => this.changed.abort(), this.closed.signal);
+  }
+
+  /** Writes the file, unless that is left to the background, and keeps it. */
+  static async begin(client: Client, path: string, value: Uint8Array, health?: HealthCheck, background = false): Promise<Registration> {
+    const registration = new Registration(client, path, value, health);
+    try {
+      if (!background) await registration.write();
+    } catch (why) {
+      await registration.close();
+      throw why;
+    }
+    void registration.keep();
+    return registration;
+  }
+
+  /** The state of the present session. The file stays while that is "in doubt". So is a registration before its first write. */
+  get state(): SessionState {
+    if (this.closed.signal.aborted) return "ended";
+    return this.session && this.rev ? this.session.state : "in doubt";
+  }
+
+  /** The file that there should be. */
+  private get wanted(): Content {
+    const reason = this.monitor?.reason;
+    return reason === undefined ? this : { path: unhealthy + this.path, value: new TextEncoder().encode(reason) };
+  }
+
+  /** Writes the wanted file, and deletes the one in the other place. Begins a session if there is none. */
+  private async write(...checks: Step[]): Promise<void> {
+    if (!this.session || this.session.state === "ended") {
+      this.session = await Session.begin(this.client, { persistent: true }, true, this.closed.signal);
+      this.names.push(this.session.name);
+      this.names.splice(0, this.names.length - 16);
+    }
+    const { session } = this;
+    if (this.closed.signal.aborted) return session.close(); // close has missed it
+
+    const { path, value } = this.wanted;
+    const isListed = path === this.path;
+    const other = isListed ? unhealthy + this.path : this.path;
+    const steps = [...checks, session.check, put(path, value), put(links + path, session.name), del(other)];
+    const noted = !isListed && this.value.length <= maxNotedValue ? this.value : [];
+    const note = this.monitor && Uint8Array.of(...encode(checkMark), ...noted);
+    const isFirst = checks.length === 0;
+    try {
+      this.rev = await (isFirst && !this.monitor ? session.set(path, value) : this.client.send(steps, isFirst, undefined, note));
+    } catch (why) {
+      if (why instanceof Mismatch) await session.renew(); // the cluster may have ended it
+      throw why;
+    }
+    this.written = { path, value };
+  }
+
+  /** Reads both places, and writes the wanted file unless it is there, or another program has registered. */
+  private async repair(): Promise<void> {
+    const { rev } = await this.client.walk(this.path);
+    const unchanged: Step[] = [];
+    for (const path of [this.path, unhealthy + this.path]) {
+      let file: File | undefined;
+      let owner: File | undefined;
+      try {
+        [file, owner] = [await this.read(path), await this.read(links + path)];
+      } catch (why) {
+        if (!(why instanceof Denied) || path === this.path || this.monitor) throw why;
+        continue; // nodes of older releases show the second one only to administrators
+      }
+      unchanged.push(check(links + path, owner?.rev ?? 0), check(path, file?.rev ?? 0));
+      if (!file) continue;
+      // A file without a session can be a copy, for example from a backup.
+      const isOwn = owner ? this.names.includes(owner.text) : path !== this.path || isSame(file, this);
+      if (!isOwn) {
+        this.replaced = true;
+        return this.close();
+      }
+      const { wanted } = this;
+      const isRight = path === this.path ? path === wanted.path : isSame(file, wanted); // a program may set a new value
+      if (!isRight || owner?.text !== this.session?.name || this.state === "ended") break;
+      [this.rev, this.written] = [rev, wanted];
+      return;
+    }
+    await this.write(...unchanged);
+  }
+
+  private read(path: string): Promise<File | undefined> {
+    return this.client.get(path).catch((why) => {
+      if (why instanceof NotFound) return undefined;
+      throw why;
+    });
+  }
+
+  private async keep(): Promise<void> {
+    for (const backoff = new Backoff(); !this.closed.signal.aborted; ) {
+      this.changed = new AbortController(); // before the look at the reason, so that no change is missed
+      try {
+        await this.update();
+        this.problem = undefined;
+        await sleep(1000, this.session?.ended, this.closed.signal, this.changed.signal);
+      } catch (why) {
+        if (this.closed.signal.aborted) return;
+        this.problem = why as Error;
+        const mayPass = isOutage(why) || why instanceof SessionLost || why instanceof Mismatch;
+        if (!this.rev && !mayPass) return this.close(); // register would have thrown this
+        await sleep(backoff.next(), this.closed.signal);
+      }
+    }
+  }
+
+  /** Ensures that the file is as wanted, and has a watch. At rest this sends nothing. */
+  private async update(): Promise<void> {
+    if (this.session?.state === "in doubt" && this.session.problem) throw this.session.problem;
+    if (this.state === "ended" || !this.written || !isSame(this.written, this.wanted)) {
+      this.watching?.abort();
+      [this.watching, this.written] = [undefined, undefined];
+      await (this.rev ? this.repair() : this.write());
+    }
+    if (this.written && !this.watching && !this.closed.signal.aborted) {
+      this.watching = new AbortController();
+      void this.awaitChange(this.written.path, this.watching);
+    }
+  }
+
+  /** Asks for a repair when the file has changed, or may have. During an outage only the session sends requests. */
+  private async awaitChange(path: string, end: AbortController): Promise<void> {
+    const pause = async (): Promise<void> => {
+      do await sleep(shortestPause + Math.random() * (longestPause - shortestPause), end.signal); // renewals and mirrors come first
+      while (this.session?.problem && !end.signal.aborted);
+    };
+    const begun = beginWatch(this.client, path, { rev: this.rev + 1, inBackground: true }, {}, end.signal);
+    const changes = changesOf(this.client, path, begun, end, { pause });
+    try {
+      await changes.next();
+      await changes.return();
+    } catch (why) {
+      await sleep(why instanceof TooLate ? 1000 * Math.random() : longestPause, this.closed.signal);
+    }
+    if (this.watching !== end) return;
+    this.written = undefined;
+    this.changed.abort();
+  }
+
+  /** Unlists the server, and then waits so many milliseconds, so that its callers notice. Stop serving only after that. */
+  async drain(ms: number): Promise<void> {
+    if (!Number.isFinite(ms) || ms < 0) throw new TypeError(`the time to drain is a number of milliseconds from 0 on, not "${ms}"`);
+    await this.close();
+    await sleep(ms);
+  }
+
+  /** Ends the registration, and deletes the file. Each write checks the session, so none that is under way lists the server again. */
+  async close(): Promise<void> {
+    this.closed.abort();
+    this.watching?.abort();
+    this.closing ??= this.session?.close();
+    await this.closing;
+  }
+}
+
+function isSame(a: Content, b: Content): boolean {
+  return a.path === b.path && a.value.length === b.value.length && a.value.every((byte, i) => byte === b.value[i]);
+}

@@ -60,12 +60,29 @@ def check_lost_deletion(db: doozer.Client) -> None:
         db._nodes.ask = ask
 
 
+def check_early_expiry(db: doozer.Client, check: doozer.HealthCheck | None) -> None:
+    """A registration whose session ends before its first write begins another one."""
+    ask = db._nodes.ask
+
+    async def expire(*args: Any, **named: Any) -> Any:
+        db._nodes.ask = ask
+        answer = await ask(*args, **named)
+        await ask("DELETE", "/v1/sessions/" + answer.json()["session"], timeout=60)
+        return answer
+
+    db._nodes.ask = expire
+    with db.register("/early", "a", "x", check) as registration:
+        assert registration.state == "alive" and len(registration._names) == 2
+
+
 def main() -> None:
     """Take sessions through an outage."""
     ignore_stalls()
     logging.getLogger("doozer").setLevel(logging.ERROR)
     db = doozer.Client(sys.argv[1], timeout=60)
     db.set("/ctl/lease", f"{LEASE}s")
+    for check in (None, doozer.HealthCheck(bool)):
+        check_early_expiry(doozer.Client(sys.argv[1], timeout=60), check)
     check_lost_deletion(db)
     outage = hold_renewals(db)
     plain, rival = db.session(), db.session(100 * LEASE)

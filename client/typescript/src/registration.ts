@@ -60,7 +60,7 @@ export class Registration {
   static async begin(client: Client, path: string, value: Uint8Array, health?: HealthCheck, background = false): Promise<Registration> {
     const registration = new Registration(client, path, value, health);
     try {
-      if (!background) await registration.write();
+      if (!background) await registration.writeFirst();
     } catch (why) {
       await registration.close();
       throw why;
@@ -79,6 +79,17 @@ export class Registration {
   private get wanted(): Content {
     const reason = this.monitor?.reason;
     return reason === undefined ? this : { path: unhealthy + this.path, value: new TextEncoder().encode(reason) };
+  }
+
+  /** Writes the file. Under overload a session can expire before that, so it begins others while the client's timeout lasts. */
+  private async writeFirst(): Promise<void> {
+    for (const end = performance.now() + this.client.timeout; !this.rev; ) {
+      try {
+        await this.write();
+      } catch (why) {
+        if (!(why instanceof SessionLost || why instanceof Mismatch) || performance.now() >= end) throw why;
+      }
+    }
   }
 
   /** Writes the wanted file, and deletes the one in the other place. Begins a session if there is none. */

@@ -155,10 +155,11 @@ export class Session {
   async renew(): Promise<void> {
     const begun = new Stopwatch();
     // In doubt no lock is left to save, and haste would only add to the cluster's load.
-    const timeout = this.state === "in doubt" ? Math.min(this.lease, longestRenewal) : Math.min(this.lease / 6, this.left);
+    const inBackground = this.state === "in doubt";
+    const timeout = inBackground ? Math.min(this.lease, longestRenewal) : Math.min(this.lease / 6, this.left);
     const path = "/v1/sessions/" + this.name;
     try {
-      const answer = await this.client.nodes.ask({ method: "PUT", path, timeout, repeatable: true, signal: this.end.signal });
+      const answer = await this.client.nodes.ask({ method: "PUT", path, timeout, repeatable: true, inBackground, signal: this.end.signal });
       const told = (await answer.json()) as { lease_ms: number };
       if (this.state === "ended") return; // this look gives up the locks if the answer is late
       if (begun.elapsed < this.renewed.elapsed) this.renewed = begun;

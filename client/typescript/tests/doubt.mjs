@@ -72,4 +72,18 @@ await ask(delayed);
 await until("the deletion is repeated", () => durable === 2);
 assert.deepEqual(await revsOf("/late/*"), []);
 await late.close();
+
+// A registration whose session ends before its first write begins another one.
+for (const check of [undefined, { run: async () => true }]) {
+  db.nodes.ask = async (request) => {
+    const answer = await ask(request);
+    if (request.path !== "/v1/sessions") return answer;
+    db.nodes.ask = ask;
+    await db.delete(`/ctl/sess/${(await answer.clone().json()).session}`);
+    return answer;
+  };
+  const early = await db.register("/early", "a", "x", check);
+  assert.deepEqual([early.state, early.names.length], ["alive", 2]);
+  await early.close();
+}
 console.log("all is well");

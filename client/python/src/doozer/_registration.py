@@ -6,6 +6,7 @@ import logging
 import math
 import os
 import random
+import time
 from collections import deque
 
 from ._attempts import Backoff
@@ -67,7 +68,7 @@ class BaseRegistration:
             self._monitor = Monitor(health, self._wake.set, self._runtime)
         try:
             if not background:
-                await self._write()
+                await self._write_first()
         except BaseException:
             await self._runtime.finish(self._end())
             raise
@@ -77,6 +78,16 @@ class BaseRegistration:
         """Return the path and the content of the file that there should be."""
         reason = None if self._monitor is None else self._monitor.reason
         return (self.path, self.value) if reason is None else (UNHEALTHY + self.path, reason.encode())
+
+    async def _write_first(self) -> None:
+        """Write the file. Under overload a session can expire before that, so begin others while the client's timeout lasts."""
+        end = time.monotonic() + self.client.timeout
+        while not self._rev:
+            try:
+                await self._write()
+            except (SessionLost, Mismatch):
+                if time.monotonic() >= end:
+                    raise
 
     async def _write(self, *checks: Step) -> None:
         """Write the wanted file, and delete the one in the other place. Begin a session if there is none."""

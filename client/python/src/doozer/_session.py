@@ -12,7 +12,7 @@ import time
 from math import ceil, inf
 from typing import Callable, Literal, NamedTuple, get_args
 
-from ._attempts import Attempts
+from ._attempts import Attempts, Backoff
 from ._client import BaseClient, Step, check, delete
 from ._errors import OUTAGES, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
 from ._nodes import Query, file_url
@@ -204,8 +204,9 @@ class BaseSession:
         """Renew the session. If the cluster has ended it, it ends for this program, too."""
         begun, attempts = _now(), Attempts(self._runtime)
         attempts.abandoned = self._ended
-        # In doubt no lock is left to save, and haste would only add to the cluster's load.
-        timeout = min(self._lease, LONGEST_RENEWAL) if self.state == "in doubt" else max(0.01, min(self._lease / 6, self._left))
+        timeout = max(0.01, min(self._lease / 6, self._left))
+        if self.state == "in doubt":  # no lock is left to save, and haste would only add to the cluster's load
+            timeout, attempts.backoff = min(self._lease, LONGEST_RENEWAL), Backoff(0.25, 2.0, 0.5)
         try:
             answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=timeout, attempts=attempts)
         except NotFound:

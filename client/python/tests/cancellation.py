@@ -155,8 +155,10 @@ class Relay:
 
     def __init__(self) -> None:
         self.holds, self.passes, self.has_passed = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self.tasks = []  # asyncio forgets a task whose client has left
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.tasks.append(asyncio.current_task())
         with contextlib.closing(writer), contextlib.suppress(ConnectionError):
             request = await reader.read(1 << 16)  # the client sends it in one piece
             is_lock = request.startswith(b"POST /v1/locks/")
@@ -195,6 +197,7 @@ async def check_delayed_request(db: doozer.AsyncClient, is_lost: bool) -> None:
             if is_lost:
                 await await_true(is_free)
             assert waiter.cancelled() and await is_free() and session.alive
+        await asyncio.gather(*relay.tasks)
 
 
 async def check_cancelled_reads(db: doozer.AsyncClient) -> None:

@@ -1,0 +1,144 @@
+package webtest
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// relays are the network between one client and its nodes.
+type relays struct {
+	addrs []string
+	mark  []byte // is in the requests of the trial, and not in probes
+
+	mu        sync.Mutex
+	latest    string // the address that has last carried the mark
+	silent    string // the address that drops all bytes, as a dead machine does
+	isRefused bool
+	answer    string         // sent when a request is refused; "" closes the connection
+	refused   map[string]int // by the path of the request
+	conns     []net.Conn
+}
+
+func startRelays(t *testing.T, mark string, targets []string) *relays {
+	t.Helper()
+	r := &relays{mark: []byte(mark), refused: map[string]int{}}
+	for _, target := range targets {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		assert.Equal(t, nil, err)
+		t.Cleanup(func() { l.Close() })
+		r.addrs = append(r.addrs, l.Addr().String())
+		ctx, cancel := context.WithCancel(context.Background()) // t.Context ends before the client closes
+		t.Cleanup(cancel)
+		go func() {
+			for {
+				conn, err := l.Accept()
+				if err != nil {
+					return
+				}
+				context.AfterFunc(ctx, func() { conn.Close() })
+				go r.serve(conn, target)
+			}
+		}()
+	}
+	return r
+}
+
+func (r *relays) serve(conn net.Conn, target string) {
+	r.mu.Lock()
+	isRefused, answer := r.isRefused, r.answer
+	r.conns = append(r.conns, conn)
+	r.mu.Unlock()
+	if isRefused {
+		r.sendRefusal(conn, answer)
+		return
+	}
+
+	node, err := net.Dial("tcp", target)
+	if err != nil {
+		conn.Close()
+		return
+	}
+	defer node.Close()
+	addr := conn.LocalAddr().String()
+	go r.copyBytes(conn, node, addr)
+	r.copyBytes(node, conn, addr)
+}
+
+func (r *relays) sendRefusal(conn net.Conn, answer string) {
+	defer conn.Close()
+	path := ""
+	if answer != "" {
+		request, err := http.ReadRequest(bufio.NewReader(conn))
+		if err != nil {
+			return
+		}
+		path = request.URL.Path
+		_, _ = io.Copy(io.Discard, request.Body) // the client may have left
+		_, _ = io.WriteString(conn, answer)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refused[path]++
+}
+
+// copyBytes passes on the bytes of one direction, and their end, unless the address is silent.
+func (r *relays) copyBytes(to, from net.Conn, addr string) {
+	buf := make([]byte, 4096)
+	for {
+		n, err := from.Read(buf)
+		r.mu.Lock()
+		if bytes.Contains(buf[:n], r.mark) {
+			r.latest = addr
+		}
+		passes := addr != r.silent
+		r.mu.Unlock()
+
+		if passes {
+			_, _ = to.Write(buf[:n]) // the other direction notices a failure
+		}
+		if err != nil {
+			if passes {
+				to.Close()
+			}
+			return
+		}
+	}
+}
+
+// silenceLatest silences the node that the client uses.
+func (r *relays) silenceLatest() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.silent = r.latest
+	return unless(r.silent != "", "the client has used no relay")
+}
+
+// refuse ends all connections, and gives new ones an answer.
+func (r *relays) refuse(answer string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isRefused, r.answer = true, answer
+	for _, conn := range r.conns {
+		conn.Close()
+	}
+}
+
+func (r *relays) accept() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isRefused = false
+}
+
+func (r *relays) refusals(path string) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.refused[path]
+}

@@ -1,0 +1,144 @@
+package webtest
+
+import (
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ha/doozer/internal/test/kit/stalls"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// A faultCase is a sequence of calls and faults in which all clients behave alike. It has its own
+// directory, with the file "value", the election "boss" and the registered server "server".
+type faultCase struct {
+	name     string
+	httpOnly bool
+	lease    time.Duration // if set, the case has its own node with this session lease
+	timeout  time.Duration // of an HTTP client's requests; by default 30 s
+	steps    []faultStep
+}
+
+// faultCases returns the table for all clients. goDriver defines the calls.
+func faultCases() []faultCase {
+	type steps = []faultStep
+	return []faultCase{
+		{name: "silent node/read", steps: steps{
+			call("get", "old"), silenceNode, call("get", "old")}},
+		{name: "silent node/reads that the caller gives up", steps: steps{
+			call("get", "old"), silenceNode, call("poll-get", "old")}},
+		{name: "silent node/watch", steps: steps{
+			call("watch", ""), silenceNode, writeValue, call("next-change", "new")}},
+		{name: "silent node/polled watch", steps: steps{
+			call("watch", ""), silenceNode, writeValue, call("poll-change", "new")}},
+		{name: "silent node/mirror", steps: steps{
+			call("mirror", ""), silenceNode, writeValue, call("await-mirror", "new")}},
+		{name: "silent node/standby", timeout: time.Hour, steps: steps{
+			rivalLeads, during(call("campaign", ""), awaitFiles("boss/*", "me", "rival"), silenceNode, rivalResigns)}},
+		{name: "silent node/observer", steps: steps{
+			call("next-leader", "none"), silenceNode, rivalLeads, call("next-leader", "rival"),
+			rivalResigns, call("next-leader", "none")}},
+		{name: "silent node/polling observer", steps: steps{
+			call("next-leader", "none"), silenceNode, rivalLeads, call("poll-leader", "rival")}},
+		{name: "silent node/deposed leader", steps: steps{
+			call("campaign", ""), silenceNode, deleteFile("boss/*"), call("await-loss", "")}},
+		{name: "silent node/holder renews elsewhere", lease: 30 * time.Second, steps: steps{
+			call("campaign", ""), silenceNode, awaitRenewal, call("held", "true")}},
+
+		{name: "lock/deleted", steps: steps{
+			call("campaign", ""), deleteFile("boss/*"), call("await-loss", ""), call("held", "false"),
+			call("campaign", ""), call("held", "true")}},
+		{name: "lock/one of two deleted", steps: steps{
+			call("lock-other", ""), call("campaign", ""), deleteFile("boss/*"), call("await-loss", ""),
+			call("other-held", "true")}},
+		{name: "lock/overwritten", steps: steps{
+			call("campaign", ""), overwriteLock, call("await-loss", ""), awaitFiles("boss/*")}},
+
+		{name: "registration/deleted", steps: steps{
+			call("register", ""), deleteFile("server"), awaitFiles("server", "me"),
+			deleteFile("server"), awaitFiles("server", "me")}},
+		{name: "registration/session deleted", steps: steps{
+			call("register", ""), deleteSession, awaitNewSession, awaitFiles("server", "me")}},
+		{name: "registration/replaced", steps: steps{
+			call("register", ""), rivalRegisters, call("await-end", "replaced"), awaitFiles("server", "rival")}},
+		{name: "registration/failing check", steps: steps{
+			call("register-sick", ""), awaitReason("the check returned false"), awaitFiles("server")}},
+		{name: "registration/drain", steps: steps{
+			call("register", ""), unlistedWhileDraining}},
+		{name: "registration/refused in the background", steps: steps{
+			blockServerPath, call("register-background", ""), call("await-end", "refused")}},
+
+		{name: "outage/start", steps: steps{
+			refuseConnections, call("register-background", ""), call("state", "in doubt"), awaitRefused(""),
+			reconnect, awaitFiles("server", "me"), call("await-alive", "")}},
+		{name: "outage/running program", lease: 9 * time.Second, steps: steps{
+			call("mirror", ""), call("register", ""), noteServer, startClock, call("campaign", ""),
+			call("next-leader", "me"), pauseNode, call("await-loss", ""), resumeNode,
+			awaitFiles("boss/*"), leaseHasPassed, call("held", "false"), call("next-leader", "none"),
+			call("await-alive", ""), serverIsUnchanged, writeValue, call("await-mirror", "new")}},
+
+		proxyCase(http.StatusOK, `{"status":"maintenance"}`),
+		proxyCase(http.StatusFound, "log in"),
+		proxyCase(http.StatusForbidden, `{"error":"FORBIDDEN"}`),
+		proxyCase(http.StatusNotFound, "no route"),
+		proxyCase(http.StatusRequestTimeout, "too slow"),
+		proxyCase(http.StatusTooManyRequests, "slow down"),
+		proxyCase(http.StatusBadGateway, "no upstream"),
+	}
+}
+
+// proxyCase returns a case in which a proxy answers by itself for a while. That is an outage: the
+// mirror and its copy stay, and the release of a lock is repeated.
+func proxyCase(status int, body string) faultCase {
+	return faultCase{name: "proxy/" + http.StatusText(status), httpOnly: true, steps: []faultStep{
+		call("mirror", ""), copyExists, call("campaign", ""), proxyAnswers(status, body),
+		during(call("resign", ""), awaitRefused("/v1/watch"), awaitRefused("/v1/txn"), copyExists, reconnect),
+		awaitFiles("boss/*"), writeValue, call("await-mirror", "new"),
+	}}
+}
+
+// All clients pass the table against real nodes. The cases mostly wait, so all run at once,
+// whatever -parallel says.
+func TestClientsUnderFaults(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	nodes, _ := startThreeNodes(t)
+	shared := newFaultCluster(t, time.Hour, nodes...)
+
+	var languages sync.WaitGroup
+	defer languages.Wait()
+	for _, language := range []string{"go", "threads", "asyncio", "typescript"} {
+		languages.Go(func() {
+			t.Run(language, func(t *testing.T) { runFaultCases(t, language, shared) })
+		})
+	}
+}
+
+func runFaultCases(t *testing.T, language string, shared *faultCluster) {
+	const maxRuns = 4
+	connect, detector := startDriver(t, language), stalls.Detect(t)
+	var cases sync.WaitGroup
+	defer cases.Wait()
+	for _, c := range faultCases() {
+		if c.httpOnly && language == "go" {
+			continue
+		}
+		cases.Go(func() {
+			t.Run(c.name, func(t *testing.T) {
+				// A stall of the machine rightly costs requests and sessions, so such a run is repeated.
+				for runs := 1; ; runs++ {
+					begun := time.Now()
+					err := newTrial(t, c, shared, language != "go").run(connect)
+					if err == nil {
+						return
+					}
+					if runs == maxRuns || !detector.StalledSince(begun) {
+						t.Fatal(err)
+					}
+					t.Logf("after a stall: %v", err)
+				}
+			})
+		})
+	}
+}

@@ -27,7 +27,7 @@ await admin.set("/shop/keys/pay", new Uint8Array(5000).fill(255));
 const { fetch } = globalThis;
 let requests = 0;
 globalThis.fetch = (...request) => {
-  requests++;
+  if (!request[0].includes("/v1/files/ctl/")) requests++; // a saved copy also asks which cluster this is
   return fetch(...request);
 };
 const mirror = await db.mirror("/shop/**", { save: "shop.json", wait: 60_000 });

@@ -26,7 +26,7 @@ type rule struct {
 // forTests are the packages that only tests and developers' tools use.
 var forTests = []string{
 	"internal/test/...", "consensus/sim/...",
-	"internal/past/pasttest", "internal/rights/rightstest", "proto/secure/securetest",
+	"internal/past/pasttest", "internal/rights/rightstest", "proto/secure/securetest", "peer/doozertest",
 }
 
 var rules = []rule{

@@ -19,6 +19,11 @@ const (
 	bodyWait   = 15 * time.Second // how long a body waits for its share of the budget
 
 	smallestBody = 16 // bytes of a body that show whether it means anything
+
+	// Beyond these, the connection of a refused request is closed with its body unread.
+	discardBytes   = 64 << 20
+	discardChunked = maxTxn / 2 // without Content-Length
+	discardTime    = 2 * time.Second
 )
 
 var errBodies = newError(http.StatusServiceUnavailable, proto.Response_READONLY,
@@ -73,6 +78,21 @@ func (rq *request) readBody(most int64) ([]byte, error) {
 		return nil, badRequest("the body cannot be read: %v", err)
 	}
 	return body, nil
+}
+
+// discardBody reads the rest of a refused request. Closing a connection with unread data resets it,
+// and a client or proxy that still sends then reports that error in place of the refusal.
+// It does not extend readTimeout, which counts from begun.
+func discardBody(w http.ResponseWriter, r *http.Request, begun time.Time) {
+	size, left := r.ContentLength, min(discardTime, readTimeout-time.Since(begun))
+	if size < 0 {
+		size = discardChunked
+	}
+	if size == 0 || size > discardBytes || left <= 0 || r.Header.Get("Expect") != "" {
+		return
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(left)) // tests have no deadlines
+	_, _ = io.CopyN(io.Discard, r.Body, size)                               // the answer is the same
 }
 
 // checkNoBody returns an error if a request has a body that its endpoint does not read. Its sender

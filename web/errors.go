@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
@@ -63,12 +64,15 @@ func writeError(w http.ResponseWriter, err error) {
 
 // refuseRequest answers a request with an error. Scripts get JSON, other clients get text.
 func refuseRequest(w http.ResponseWriter, r *http.Request, why error) {
-	if isAPI(r) {
-		writeError(w, why)
-		return
-	}
 	p := problemOf(why)
-	http.Error(w, p.Detail, p.status)
+	switch {
+	case p.status == http.StatusServiceUnavailable && isEventSource(r):
+		askToReconnect(w, p.Detail)
+	case isAPI(r):
+		writeError(w, why)
+	default:
+		http.Error(w, p.Detail, p.status)
+	}
 }
 
 const jsonType = "application/json"
@@ -103,7 +107,11 @@ func (s *Server) completeAnswers(next http.Handler) http.Handler {
 			}
 			refuseRequest(a, r, errPanic)
 		}()
+		begun := time.Now()
 		next.ServeHTTP(a, r)
+		if a.refused {
+			discardBody(w, r, begun)
+		}
 	})
 }
 
@@ -119,6 +127,7 @@ type answer struct {
 	conn     *conn // may be nil
 	api      bool
 	begun    bool
+	refused  bool
 	replaced bool // JSON has replaced the body, so later writes are dropped
 }
 
@@ -127,7 +136,7 @@ func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
 func (a *answer) WriteHeader(status int) {
-	a.begun = true
+	a.begun, a.refused = true, status >= 400
 	if !a.api || status < 400 || a.Header().Get("Content-Type") == jsonType {
 		a.ResponseWriter.WriteHeader(status)
 		return

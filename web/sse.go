@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -62,6 +63,19 @@ func setStreamHeaders(h http.Header) {
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store, no-transform")
 	h.Set("X-Accel-Buffering", "no")
+}
+
+// isEventSource reports whether a request is a watch as an EventSource sends it.
+func isEventSource(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.URL.Path == "/v1/watch" && r.Header.Get("Accept") == "text/event-stream"
+}
+
+// askToReconnect sends a stream without events in place of status 503, after which an EventSource
+// would never connect again. It has no blank line, which could reset the client's last event id.
+func askToReconnect(w http.ResponseWriter, why string) {
+	setStreamHeaders(w.Header())
+	pause := time.Second + rand.N(4*time.Second)
+	fmt.Fprintf(w, ": %q\nretry: %d\n", why, pause.Milliseconds())
 }
 
 // sendParts writes p in parts, and allows sendTimeout for each.

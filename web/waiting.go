@@ -74,6 +74,7 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	refuse := func(text string) {
 		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
 		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
+		discardBody(out, r, time.Now())
 	}
 	out.Header().Set("Cache-Control", "no-store")
 

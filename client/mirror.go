@@ -26,11 +26,16 @@ type Mirror struct {
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
 
-	mu      sync.Mutex
-	view    *View
-	changed chan struct{} // closed and replaced with each view
-	err     error         // why the mirror has ended; nil until then
-	behind  error         // why it reads all files again, or waits for a watch; nil after that
+	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
+	check   MirrorCheck[any] // may be nil
+	latest  *View            // from a node; written with checkMu, by the goroutine that follows the changes
+
+	mu       sync.Mutex
+	view     *View          // the latest one that has passed the check
+	rejected *RejectedError // why that is not latest, or nil
+	changed  chan struct{}  // closed and replaced with each view
+	err      error          // why the mirror has ended; nil until then
+	behind   error          // why it reads all files again, or waits for a watch; nil after that
 }
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
@@ -43,15 +48,16 @@ type Mirror struct {
 // replaced its own, unless a [Watch] continues there. In the last case revisions can be lower than
 // before.
 //
-// [Config.SavedMirror] returns a mirror that can start while the cluster is down.
+// [Config.SavedMirror] returns a mirror that can start while the cluster is down, and
+// [NewCheckedMirror] one that shows only valid files.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
-	return c.startMirror(ctx, glob, (*Mirror).readAndWatch)
+	return c.startMirror(ctx, glob, nil, (*Mirror).readAndWatch)
 }
 
 // newMirror is Mirror for callers that follow it until it ends, so a refused watch reaches them as
 // its error. That saves a request. It repeats the first read while again returns true.
 func (c *Client) newMirror(ctx context.Context, glob string, again func(error) bool) (*Mirror, error) {
-	return c.startMirror(ctx, glob, func(_ *Mirror, ctx context.Context) (*View, *Watch, error) {
+	return c.startMirror(ctx, glob, nil, func(_ *Mirror, ctx context.Context) (*View, *Watch, error) {
 		view, err := c.readAll(ctx, selection{glob: glob}, 0, again)
 		return view, nil, err
 	})
@@ -61,12 +67,17 @@ func (c *Client) newMirror(ctx context.Context, glob string, again func(error) b
 func (c *Client) startMirror(
 	ctx context.Context,
 	glob string,
+	check MirrorCheck[any],
 	first func(*Mirror, context.Context) (*View, *Watch, error),
 ) (*Mirror, error) {
 	m, ctx := emptyMirror(ctx, glob)
-	m.client = c
+	m.client, m.check = c, check
 	view, w, err := first(m, ctx)
-	if m.view = view; err == nil && !c.conns.startBackground(func() { m.finish(m.follow(ctx, w)) }) {
+	if err == nil {
+		m.offerView(ctx, view)
+		err = m.Rejected()
+	}
+	if err == nil && !c.conns.startBackground(func() { m.finish(m.follow(ctx, w)) }) {
 		err = ErrClosed
 	}
 	if err != nil {
@@ -82,10 +93,12 @@ func emptyMirror(ctx context.Context, glob string) (*Mirror, context.Context) {
 	return &Mirror{glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
 }
 
+func (m *Mirror) selection() selection { return selection{glob: m.glob, root: m.keeper != nil} }
+
 // readAndWatch returns all files, and a watch of their changes that a node has accepted.
 func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 	for round := 0; ; round++ {
-		view, err := m.client.readAll(ctx, selection{glob: m.glob}, round, isTooLate)
+		view, err := m.client.readAll(ctx, m.selection(), round, isTooLate)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -122,6 +135,7 @@ func (m *Mirror) Err() error {
 // no connection or no watch, or has to read all files again. It matches [ErrNoQuorum] if the node
 // answers, but is cut off from the others. It takes some seconds to notice that, or that a node is
 // silent. A Pinned client does not notice the former, and one without Config.Keepalive neither.
+// Without such a reason, it returns that of [Mirror.Rejected].
 func (m *Mirror) Problem() error {
 	m.mu.Lock()
 	view, err := m.view, m.err
@@ -144,7 +158,7 @@ func (m *Mirror) Problem() error {
 	case cn.cutOff.Load():
 		return m.wrapError(cn.wrapError(ErrNoQuorum))
 	}
-	return nil
+	return m.Rejected()
 }
 
 // View returns the latest state.
@@ -191,9 +205,11 @@ func (m *Mirror) awaitView(ctx context.Context, do func(*View) bool) (*View, err
 
 // Await waits until the mirror shows the change of revision rev, and returns the latest state. Use
 // it to see your own write in a mirror. The change must match the glob. The error matches
-// [ErrOtherCluster] if another cluster has replaced the one that made the change.
+// [ErrOtherCluster] if another cluster has replaced the one that made the change. It is a
+// [*RejectedError] if the files with the change did not pass the check.
 func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
-	if _, err := m.awaitView(ctx, func(v *View) bool { return v.saved.IsZero() }); err != nil {
+	_, err := m.awaitView(ctx, func(v *View) bool { return v.saved.IsZero() || m.Rejected() != nil })
+	if err != nil {
 		return nil, err
 	}
 	from := m.client.conns.currentCluster()
@@ -201,11 +217,19 @@ func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
 		now := m.client.conns.currentCluster()
 		return from.isPast(rev) || now != from && (!now.continues(from) || now.hasDropped(rev))
 	}
+	var rejected error
 	view, err := m.awaitView(ctx, func(v *View) bool {
-		return (v.cluster.isOrContinues(from) || from.continues(v.cluster)) && v.rev >= rev || lost()
+		if (v.cluster.isOrContinues(from) || from.continues(v.cluster)) && v.rev >= rev {
+			return true
+		}
+		rejected = m.rejectedFrom(rev)
+		return rejected != nil || lost()
 	})
 	if err == nil && lost() {
 		return nil, m.wrapError(otherCluster{ErrTooLate, m.client.conns.currentCluster().move})
+	}
+	if rejected != nil {
+		return nil, m.wrapError(rejected)
 	}
 	return view, err
 }
@@ -273,17 +297,17 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 			round = 0
 		}
 		m.setBehind(err)
-		if errors.Is(err, errRightsChanged) {
+		if errors.Is(err, errRightsChanged) && m.check == nil { // with a check, no new copy may follow
 			m.keeper.dropCopy() // it may have files that are hidden now
 		}
 
 		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
 		begun = time.Now()
-		view, err := m.client.readAll(ctx, selection{glob: m.glob}, round, isTransient)
+		view, err := m.client.readAll(ctx, m.selection(), round, isTransient)
 		if err != nil {
 			return err
 		}
-		m.setView(view.asNextOf(m.View()))
+		m.offerView(ctx, view.asNextOf(m.latest))
 		m.keeper.noteRead(view, begun)
 		w = nil
 	}
@@ -295,7 +319,7 @@ func (m *Mirror) awaitRoom(ctx context.Context, full error) (*Watch, error) {
 	m.setBehind(full)
 	m.keeper.log.Warn("a mirror waits for room", "glob", m.glob, "err", full)
 	for round := 1; sleep(ctx, backoff(round, m.client.conns.cfg.MaxBackoff)); round++ {
-		w, err := m.acceptedWatchAfter(ctx, m.View())
+		w, err := m.acceptedWatchAfter(ctx, m.latest)
 		if !errors.Is(err, ErrFull) {
 			m.setBehind(err)
 			return w, err
@@ -319,6 +343,7 @@ type selection struct {
 	place *int64
 
 	onDisk bool // ask the node whether the files are durable: see View.onDisk
+	root   bool // read View.root
 }
 
 // placeIn selects the file with a revision and the one before it in the queue of a directory, or
@@ -359,6 +384,15 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 
 // readFilesAt reads files at a revision of a cluster.
 func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection, rev int64) (*View, error) {
+	view := &View{rev: rev, cluster: from}
+	if files.root {
+		var err error
+		view.root, err = c.readRoot(ctx, view)
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	var found []File
 	onDisk := false
 	cur := &listCursor{
@@ -378,7 +412,8 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 		// the connection was lost, and files came twice
 		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path })
 	}
-	return &View{rev: rev, cluster: from, files: newFileList(found), onDisk: onDisk}, nil
+	view.files, view.onDisk = newFileList(found), onDisk
+	return view, nil
 }
 
 // watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
@@ -406,7 +441,7 @@ func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error
 // nil, it opens one.
 func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
 	if w == nil {
-		if w, err = m.watchAfter(ctx, m.View()); err != nil {
+		if w, err = m.watchAfter(ctx, m.latest); err != nil {
 			return err
 		}
 	}
@@ -424,9 +459,9 @@ func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
 
 		upTo, from := batch[n-1].Rev, w.stream.latestCluster()
 		if changes := slices.DeleteFunc(batch[:n], func(ev Event) bool { return ev.Path == "" }); len(changes) > 0 {
-			next := m.View().withChanges(changes)
+			next := m.latest.withChanges(changes)
 			next.cluster = from
-			m.setView(next)
+			m.offerView(ctx, next)
 		}
 		m.keeper.noteApplied(from, upTo)
 		batch = slices.Delete(batch, 0, n)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/savedcopy"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // DefaultSavedWait is the default of SavedCopy.Wait.
@@ -26,6 +27,10 @@ type SavedCopy struct {
 	// Wait is how long the mirror tries to get the files from the cluster before it starts with the
 	// copy. Default: 3 s.
 	Wait time.Duration
+
+	// AwaitValid makes [NewSavedCheckedMirror] wait for files that pass the check, if neither the
+	// cluster nor the copy has such files.
+	AwaitValid bool
 }
 
 // SavedMirror returns a [Mirror] that keeps a copy of its files on disk, so that the program can
@@ -36,14 +41,22 @@ type SavedCopy struct {
 // [View.Saved] says that, and how old the files are. The mirror keeps trying, and then gives the
 // differences as changes. It also keeps trying while no node has room for its watch.
 //
-// It never uses a copy that was made with other addresses, another glob or another user. Without a
-// usable copy it returns an error after saved.Wait, or with Config.Patient waits until ctx ends.
+// It uses only a copy of the same glob and user that shares an address with uri, or is from the
+// cluster that answers. Without a usable copy it returns an error after saved.Wait, or with
+// Config.Patient waits until ctx ends.
 // When a node refuses the secret or the glob, the mirror deletes the copy. If it shows the copy at
 // that time, it ends with [ErrPermission].
 //
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
 // a record for each of these events. doc/mirrors.md describes the file.
 func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved SavedCopy) (*Mirror, error) {
+	return cfg.startSavedMirror(ctx, uri, glob, saved, nil)
+}
+
+// startSavedMirror is SavedMirror with a check, which may be nil.
+func (cfg Config) startSavedMirror(
+	ctx context.Context, uri, glob string, saved SavedCopy, check MirrorCheck[any],
+) (*Mirror, error) {
 	u, err := cfg.ParseURI(uri)
 	if err != nil {
 		return nil, err
@@ -54,15 +67,16 @@ func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved Saved
 	}
 
 	m, ctx := emptyMirror(ctx, glob)
+	m.check = check
 	m.keeper = &copyKeeper{
-		mirror: m, file: file, log: cfg.withDefaults().Log,
+		mirror: m, file: file, log: cfg.withDefaults().Log, awaitsValid: saved.AwaitValid,
 		live: make(chan struct{}), failed: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	own := cfg
 	own.Patient, own.Pinned, own.Keepalive, own.denied = false, false, max(cfg.Keepalive, 0), m.keeper.noteRefusal
 	go func() { m.finish(m.keeper.runMirror(ctx, own, uri)) }()
 
-	if err := m.keeper.awaitFirstView(cmp.Or(saved.Wait, DefaultSavedWait), cfg.Patient); err != nil {
+	if err := m.keeper.awaitFirstView(ctx, cmp.Or(saved.Wait, DefaultSavedWait), cfg.Patient); err != nil {
 		m.Close()
 		return nil, err
 	}
@@ -92,6 +106,18 @@ func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
 	return savedcopy.Source{Addresses: slices.Compact(addrs), Glob: glob, User: userOf(cmp.Or(u.Secret, cfg.Secret))}
 }
 
+// readRoot returns the id that the cluster of a view had before any recovery, or "" if its nodes do
+// not say.
+func (c *Client) readRoot(ctx context.Context, v *View) (string, error) {
+	text, _, err := c.Get(ctx, ctl.Begun, v.readOption())
+	if err != nil && !isAny(err, ErrNoEnt, ErrPermission) {
+		return "", err
+	}
+	founding, _ := ctl.ParseBegun(text)
+	id, _ := v.cluster.getID()
+	return cmp.Or(founding.Root, id), nil
+}
+
 // minUserSecret is the length of the shortest secret that a user can have.
 const minUserSecret = 20
 
@@ -115,6 +141,7 @@ const (
 //
 // The file only gets a view that a node has confirmed after the latest refusal, with the time of
 // that confirmation. A later view is at least as new, so the copy never seems newer than it is.
+// Nothing is confirmed while the check rejects the latest state.
 type copyKeeper struct {
 	mirror *Mirror
 	log    *slog.Logger
@@ -122,7 +149,9 @@ type copyKeeper struct {
 	failed chan struct{} // closed when failure is set
 	wake   chan struct{} // cap 1: confirmed has changed
 
-	fileMu  sync.Mutex // held while the file is used; locked before mu
+	awaitsValid bool // see SavedCopy.AwaitValid
+
+	fileMu  sync.Mutex // held while the file is used; locked before mu and the mirror's locks
 	file    *savedcopy.Copy
 	written *View // the view in the file, or nil
 
@@ -143,14 +172,15 @@ type position struct {
 }
 
 // awaitFirstView returns when the mirror has a view, from a node or from the copy.
-func (k *copyKeeper) awaitFirstView(wait time.Duration, patient bool) error {
+func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration, patient bool) error {
 	timeout := time.After(wait)
 	var failed <-chan struct{}
 	var unusable error
 	for {
 		select {
 		case <-k.live:
-			return nil
+			_, err := k.mirror.awaitView(context.WithoutCancel(ctx), func(v *View) bool { return v != nil })
+			return err
 		case <-k.mirror.done:
 			return k.mirror.Err()
 		case <-failed:
@@ -158,7 +188,7 @@ func (k *copyKeeper) awaitFirstView(wait time.Duration, patient bool) error {
 		case <-timeout:
 		}
 
-		if unusable = k.showCopy(); unusable == nil {
+		if unusable = k.showCopy(ctx); unusable == nil {
 			return k.mirror.Err()
 		}
 		if patient {
@@ -170,9 +200,11 @@ func (k *copyKeeper) awaitFirstView(wait time.Duration, patient bool) error {
 }
 
 // showCopy makes the copy the view of the mirror, unless that has one by now.
-func (k *copyKeeper) showCopy() error {
+func (k *copyKeeper) showCopy(ctx context.Context) error {
 	k.fileMu.Lock()
 	defer k.fileMu.Unlock()
+	k.mirror.checkMu.Lock()
+	defer k.mirror.checkMu.Unlock()
 	if k.mirror.View() != nil {
 		return nil
 	}
@@ -182,7 +214,7 @@ func (k *copyKeeper) showCopy() error {
 	if refused {
 		return errors.New("a node has refused the secret")
 	}
-	content, err := k.file.Read()
+	content, err := k.file.Read(cmp.Or(k.mirror.latest, new(View)).root)
 	if err != nil {
 		return err
 	}
@@ -192,7 +224,12 @@ func (k *copyKeeper) showCopy() error {
 		files = append(files, File{Path: f.Path, Value: f.Value, Rev: f.Rev})
 	}
 	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
-	k.mirror.setView(&View{rev: content.Rev, files: newFileList(files), cluster: new(cluster), saved: content.Time})
+	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(cluster), saved: content.Time}
+	rejected := k.mirror.checkView(ctx, view) // the copy may be from a program with another check
+	if rejected != nil {
+		return fmt.Errorf("%s: %w", k.file.Name(), rejected)
+	}
+	k.mirror.setView(view)
 	k.log.Warn("a mirror starts with its saved copy", "file", k.file.Name(), "confirmed", content.Time.Local(),
 		"age", ageOf(content.Time), "err", k.latestFailure())
 	return nil
@@ -213,7 +250,7 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 		if m.client != nil {
 			m.client.Close()
 		}
-		if errors.Is(err, ErrPermission) {
+		if errors.Is(err, ErrPermission) && !errors.As(err, new(*RejectedError)) { // a check can return any error
 			k.dropCopy()
 		}
 		k.saveView()
@@ -222,6 +259,10 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 	w, err := k.becomeLive(ctx, cfg, uri)
 	if err != nil {
 		return err
+	}
+	unusable := k.showCopy(ctx) // if the check has rejected the first state
+	if unusable != nil && !k.awaitsValid {
+		return fmt.Errorf("%w; no saved copy can be used: %v", m.Rejected(), unusable)
 	}
 	k.saveView()
 	close(k.live)
@@ -266,22 +307,17 @@ func (k *copyKeeper) tryLive(ctx context.Context, cfg Config, uri string) (_ *Wa
 		return nil, err
 	}
 
-	k.fileMu.Lock() // so that showCopy cannot replace the view
-	defer k.fileMu.Unlock()
-	if old := m.View(); old != nil {
-		view = view.asNextOf(old)
-		k.log.Info("a mirror has left its saved copy", "file", k.file.Name())
-	}
-	m.setView(view)
+	m.offerView(ctx, view)
 	k.noteRead(view, begun)
 	return w, nil
 }
 
 // latestFailure returns why the mirror has no view from a node yet.
 func (k *copyKeeper) latestFailure() error {
+	rejected := k.mirror.Rejected()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return cmp.Or(k.failure, errors.New("no node has given the files in time"))
+	return cmp.Or(rejected, k.failure, errors.New("no node has given the files in time"))
 }
 
 // askRegularly asks for the cluster's revision until ctx ends. The answer needs a majority, so a
@@ -305,7 +341,7 @@ func (k *copyKeeper) askRegularly(ctx context.Context) {
 
 // noteApplied notes that the view has all changes up to a revision. k may be nil.
 func (k *copyKeeper) noteApplied(of *cluster, rev int64) {
-	if k == nil {
+	if k == nil || k.mirror.Rejected() != nil {
 		return
 	}
 	k.mu.Lock()
@@ -322,13 +358,18 @@ func (k *copyKeeper) compareLocked() {
 	}
 }
 
-// noteRead notes that the mirror shows a view from a read that began at a time. k may be nil.
+// noteRead notes that the mirror has a state from a read that began at a time. k may be nil.
 func (k *copyKeeper) noteRead(v *View, at time.Time) {
 	if k == nil {
 		return
 	}
+	isShown := k.mirror.Rejected() == nil
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if !isShown { // the read confirms the next state that passes
+		k.asked, k.askedAt = position{v.cluster, v.rev}, at
+		return
+	}
 	k.applied = position{v.cluster, v.rev}
 	k.confirmLocked(at)
 }
@@ -370,9 +411,10 @@ func (k *copyKeeper) saveView() bool {
 		return false
 	}
 
-	err := k.file.Write(savedcopy.Content{Rev: view.rev, Time: confirmed, Files: func(yield func(savedcopy.File) bool) {
+	files := func(yield func(savedcopy.File) bool) {
 		view.All()(func(f File) bool { return yield(savedcopy.File{Path: f.Path, Rev: f.Rev, Value: f.Value}) })
-	}})
+	}
+	err := k.file.Write(savedcopy.Content{Rev: view.rev, Time: confirmed, Files: files, Cluster: view.root})
 	if k.noteResult(err); err == nil {
 		k.written = view
 	}

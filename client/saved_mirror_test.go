@@ -190,7 +190,7 @@ func TestSavedCopyIsOnlyForItsSource(t *testing.T) {
 		s.savedMirror().Close()
 		s.valve.turn(true)
 		for _, c := range []struct{ secret, uri, glob, why string }{
-			{"web:" + userSecret, s.addr + ",10.0.0.1", "/shop/**", "other addresses"},
+			{"web:" + userSecret, "127.0.0.1:1", "/shop/**", "other addresses"},
 			{"web:" + userSecret, s.addr, "/shop/*", "another glob"},
 			{"db:" + userSecret, s.addr, "/shop/**", "another user"},
 			{"web:" + userSecret, "doozer:?sk=other&ca=" + s.addr, "/shop/**", "another user"},

@@ -18,6 +18,8 @@ type View struct {
 	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
 
 	saved time.Time // see Saved; zero if the view is from a node
+	root  string    // see readRoot; only a mirror with a saved copy knows it
+	value any       // see CheckedMirror.ValueOf
 
 	// The node was asked, and has said that all changes of the glob's files up to rev are durable.
 	// Nodes of older releases never say that.
@@ -87,7 +89,7 @@ func (v *View) withChanges(changes []Event) *View {
 	for _, ev := range changes {
 		last[ev.Path] = ev
 	}
-	next := &View{rev: changes[len(changes)-1].Rev, cluster: v.cluster, pastRev: v.pastRev}
+	next := &View{rev: changes[len(changes)-1].Rev, cluster: v.cluster, pastRev: v.pastRev, root: v.root}
 	next.files = v.files.withChanges(slices.SortedFunc(maps.Values(last), func(a, b Event) int {
 		return comparePaths(a.Path, b.Path)
 	}))

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
+	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -36,13 +39,21 @@ and runs again.
   variable, a value or all together are too large, or there are no files.
   Standard error says which. At the start this is an error. No files are allowed
   with -empty; otherwise the directory may be wrong.
+- -check runs with each new environment while the command still has the old one.
+  If it fails, the files count as invalid until they change again.
+- With -spread each restart waits for a random time, so that the instances of a
+  service do not stop together. It then takes the latest valid files. Choose a
+  time much longer than a restart.
 - Files that would be PATH, LD_*, DYLD_* or DOOZER_* are left out, with a
   message: they could change which program runs. Other variables can influence
   the command too, so protect the directory from writes.
 ` + savedHelp + `- See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
-		var x execution
+		x := execution{checkTimeout: time.Minute}
+		fs.StringVar(&x.check, "check", "", "a shell `command` that fails if its environment is wrong")
+		fs.Var(limitFlag(&x.checkTimeout), "check-timeout", "-check fails after this `time`")
+		fs.Var(limitFlag(&x.spread), "spread", "delay each restart at random, by up to this `time`")
 		fs.BoolVar(&x.source.once, "once", false, "do not run the command again")
 		fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
 		x.source.addSavedFlags(fs)
@@ -60,6 +71,10 @@ type execution struct {
 	env    environment // that it has, or is to have next
 	// before is the environment that the command had before env, or nil. It ran with that one.
 	before *environment
+
+	check        string
+	checkTimeout time.Duration
+	spread       time.Duration
 }
 
 func (x *execution) run(ctx context.Context, inv *invocation, args []string) error {
@@ -69,6 +84,7 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 	}
 
 	x.live = render.FilesBelow(x.dir)
+	x.source.accept = x.newAccept()
 	if err := x.source.start(ctx, inv, x.live); err != nil {
 		return err
 	}
@@ -76,7 +92,7 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 	if err := x.checkDir(ctx); err != nil {
 		return err
 	}
-	env, err := x.buildEnviron(ctx)
+	env, err := x.liveEnviron(ctx)
 	if err != nil {
 		return err
 	}
@@ -94,15 +110,66 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 	return err
 }
 
-// buildEnviron returns the environment for the current files, or an error if the command cannot
+// newAccept returns the check of a mirror with a saved copy.
+func (x *execution) newAccept() func(context.Context, *client.View) error {
+	files := render.FilesBelow(x.dir)
+	var verdict error
+	var hasVerdict, hasPassed bool
+	return func(ctx context.Context, v *client.View) error {
+		differs := files.TakeView(v)
+		if hasVerdict && !differs {
+			return verdict
+		}
+		_, verdict = x.checkedEnviron(ctx, files)
+		if verdict != nil && hasPassed { // at the start, the mirror reports it
+			x.reportKept(ctx, verdict)
+		}
+		hasVerdict, hasPassed = ctx.Err() == nil, hasPassed || verdict == nil
+		return verdict
+	}
+}
+
+// liveEnviron returns the environment for the current files, if it is valid.
+func (x *execution) liveEnviron(ctx context.Context) (environment, error) {
+	if x.source.saved.File != "" { // the mirror has run -check
+		return x.buildEnviron(ctx, x.live)
+	}
+	return x.checkedEnviron(ctx, x.live)
+}
+
+// checkedEnviron is buildEnviron, and runs the command of -check with the result.
+func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (environment, error) {
+	env, err := x.buildEnviron(ctx, files)
+	if err != nil || x.check == "" {
+		return env, err
+	}
+
+	limited, cancel := context.WithTimeout(ctx, x.checkTimeout)
+	defer cancel()
+	cmd := x.inv.newCommand(limited, []string{"sh", "-c", x.check}, env.vars)
+	cmd.Stdout, cmd.Stderr = x.inv.errs, x.inv.errs // standard output belongs to the command
+	cmd.WaitDelay = time.Second                     // for processes that the check leaves behind
+	err = x.inv.runner.RunCheck(cmd)
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		return env, nil
+	case ctx.Err() != nil:
+		return environment{}, interruptionError(ctx)
+	case limited.Err() != nil:
+		return environment{}, exitError{exitLate, fmt.Errorf("-check did not end within %v", x.checkTimeout)}
+	}
+	return environment{}, exitError{max(cmd.ProcessState.ExitCode(), 1), fmt.Errorf("-check failed: %w", err)}
+}
+
+// buildEnviron returns the environment for some files, or an error if the command cannot
 // have it. Without files it returns an error, since the directory may be wrong, unless -empty was
 // given.
-func (x *execution) buildEnviron(ctx context.Context) (environment, error) {
-	if x.live.Len() == 0 && !x.empty {
+func (x *execution) buildEnviron(ctx context.Context, files *render.Files) (environment, error) {
+	if files.Len() == 0 && !x.empty {
 		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command without): %w",
 			x.dir, client.ErrNoEnt)
 	}
-	env, err := toEnvironment(x.live, x.dir)
+	env, err := toEnvironment(files, x.dir)
 	if err != nil {
 		return environment{}, err
 	}
@@ -177,28 +244,51 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	return true, nil
 }
 
-// nextEnviron waits until the files make another environment, and returns it. While they make no
-// valid environment, or cannot be followed, it prints the reason, and the command keeps its
-// environment. It returns an error only when ctx ends. The files are followed until life ends, so
-// that the next run of the command can use them.
-func (x *execution) nextEnviron(ctx, life context.Context) (environment, error) {
-	for {
-		err := x.live.Next(ctx)
-		if err != nil && ctx.Err() == nil {
+// nextEnviron waits until the files make another environment, and then for a random part of
+// -spread. It returns the latest valid one, or an error when ctx ends.
+func (x *execution) nextEnviron(ctx, life context.Context) (next environment, err error) {
+	for next = x.env; slices.Equal(next.vars, x.env.vars); {
+		next, err = x.awaitValid(ctx, ctx, life)
+		if err != nil {
+			return environment{}, err
+		}
+		if x.spread == 0 {
+			continue
+		}
+
+		delay, cancel := context.WithTimeout(ctx, rand.N(x.spread))
+		for delay.Err() == nil {
+			later, err := x.awaitValid(ctx, delay, life)
+			if err == nil {
+				next = later
+			}
+		}
+		cancel()
+	}
+	return next, nil
+}
+
+// awaitValid waits for a change after which the files make a valid environment. While they make
+// none, or cannot be followed, it prints the reason. It returns an error only when waiting ends,
+// but lets a check finish until ctx ends. The files are followed until life ends, so that the next
+// run of the command can use them.
+func (x *execution) awaitValid(ctx, waiting, life context.Context) (environment, error) {
+	for waiting.Err() == nil {
+		err := x.live.Next(waiting)
+		if err != nil && waiting.Err() == nil {
 			x.reportKept(ctx, err)
-			err = x.live.Reload(ctx, life, x.source.mirror)
+			err = x.live.Reload(waiting, life, x.source.mirror)
 		}
 		if err != nil {
 			return environment{}, err
 		}
-		next, err := x.buildEnviron(ctx)
-		switch {
-		case err != nil:
-			x.reportKept(ctx, err)
-		case !slices.Equal(next.vars, x.env.vars):
+		next, err := x.liveEnviron(ctx)
+		if err == nil {
 			return next, nil
 		}
+		x.reportKept(ctx, err)
 	}
+	return environment{}, waiting.Err()
 }
 
 // reportKept prints why the command keeps its environment.

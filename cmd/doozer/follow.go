@@ -19,15 +19,18 @@ type fileSource struct {
 	inv   *invocation
 	once  bool             // the verb follows no changes, and does not wait for the cluster
 	saved client.SavedCopy // its File is empty without -saved
+
+	// accept decides which states a mirror with a saved copy shows and saves.
+	accept func(context.Context, *client.View) error
 }
 
 // roomPause is the time between two attempts to get a watch at nodes that are full.
 const roomPause = time.Second
 
-const savedHelp = `- With -saved, doozer keeps a private copy of the files. If the cluster does not
-  give them within -saved-wait, it starts with that copy, prints how old it is,
-  and continues with the cluster when that answers. It never uses a copy of
-  other addresses, files or users, and deletes it when a node refuses the user.
+const savedHelp = `- With -saved, doozer keeps a private copy of the last valid files. It starts
+  with that copy if the cluster has invalid ones, or gives none within
+  -saved-wait, and prints how old it is. It deletes the copy when a node refuses
+  the user. See "doozer help doc/mirrors.md#a-saved-copy".
 `
 
 // addSavedFlags adds the flags for a saved copy.
@@ -91,11 +94,12 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 	if err := checkAddress(cfg, inv.addr); err != nil {
 		return nil, err
 	}
-	m, err := cfg.SavedMirror(ctx, inv.addr, glob, s.saved)
+	check := func(ctx context.Context, v *client.View) (struct{}, error) { return struct{}{}, s.accept(ctx, v) }
+	m, err := client.NewSavedCheckedMirror(ctx, cfg, inv.addr, glob, s.saved, check)
 	if err != nil {
 		return nil, inv.orInterrupted(err)
 	}
-	return m, nil
+	return m.Mirror, nil
 }
 
 // reportSavedCopy prints a record of the client's log, if it is about a saved copy.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
@@ -44,7 +46,16 @@ that it reads, until it is interrupted. These functions read the tree:
   json .Value        JSON as data, for . and index; its numbers keep their
                      digits, and compare with others by value
   env "HOME"         the environment
-  base dir join split replace trim upper lower contains
+  base dir trim upper lower
+
+These take their text first. In a pipeline, use the form on the right:
+
+  replace .Value "-" "_"     .Value | replaceAll "-" "_"
+  split .Value ","           .Value | splitList ","
+  join (ls "/a") ","         ls "/a" | joinList ","
+  contains .Value "x"        .Value | hasText "x"
+
+For example:
 
     $ cat upstream.tmpl
     upstream app {
@@ -56,6 +67,7 @@ that it reads, until it is interrupted. These functions read the tree:
   for changes in the lowest directory that contains all of them, or with -glob
   for those that the glob matches. A file outside of -glob is an error, even if
   it exists.
+- To print a null of JSON is an error. {{or .port 80}} gives it a default.
 - If the text has changed, a new file with the same mode replaces the old one as
   a whole. Before that -check can refuse the new file, which is DOOZER_FILE.
   After that -reload runs.
@@ -109,6 +121,9 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 	if err != nil {
 		return err
 	}
+	if r.source.saved.File != "" {
+		return r.followSaved(ctx)
+	}
 	if err := r.source.start(ctx, inv, r.live); err != nil {
 		return err
 	}
@@ -132,6 +147,46 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 			return inv.orInterrupted(err)
 		}
 	}
+}
+
+// followSaved is the loop of run for -saved. It renders in the mirror's check, so the copy gets
+// only the states that have made a valid file. A failed -reload does not reject a state: the server
+// may just be down.
+func (r *rendering) followSaved(ctx context.Context) error {
+	var isRendered bool
+	var reloadErr error
+	s := &r.source
+	s.inv, s.saved.AwaitValid = r.inv, !s.once
+	s.accept = func(ctx context.Context, v *client.View) error {
+		if s.once && isRendered {
+			return errors.New("-once renders only one state")
+		}
+		r.live.TakeView(v)
+		name, err := r.renderFile(ctx)
+		if err == nil {
+			isRendered, reloadErr = true, r.reloadIfOwed(ctx, name)
+		}
+		failure := cmp.Or(err, reloadErr)
+		if failure != nil && !s.once && ctx.Err() == nil {
+			r.inv.report("%s", cli.OneLine(failure))
+		}
+		return err
+	}
+
+	m, err := s.mirror(ctx, r.glob)
+	switch {
+	case err != nil:
+	case s.once:
+		m.Close()
+		err = reloadErr
+	default:
+		<-m.Done()
+		err = m.Err()
+	}
+	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) { // it has ended a command
+		err = interruptionError(ctx)
+	}
+	return r.inv.orInterrupted(err)
 }
 
 // checkSaved returns an error if -saved lacks -glob, or would overwrite the template or its result.
@@ -164,29 +219,39 @@ func isSamePlace(a, b string) bool {
 // renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
 // command of -reload.
 func (r *rendering) renderAndReload(ctx context.Context) error {
-	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
+	name, err := r.renderFile(ctx)
 	if err != nil {
 		return err
+	}
+	return r.reloadIfOwed(ctx, name)
+}
+
+// renderFile replaces the file if its text has changed, and returns its name without links.
+func (r *rendering) renderFile(ctx context.Context) (string, error) {
+	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
+	if err != nil {
+		return "", err
 	}
 
 	name, err := resolveLinks(r.name)
 	if err != nil {
-		return err
+		return "", err
 	}
 
 	old, err := os.ReadFile(name)
-	if err != nil || !bytes.Equal(old, text) {
-		if err := r.replaceTarget(ctx, name, text); err != nil {
-			return err
-		}
-		r.owed = true
-	} else if err := r.mode.Apply(name); err != nil {
-		return err
+	if err == nil && bytes.Equal(old, text) {
+		return name, r.mode.Apply(name)
 	}
+	err = r.replaceTarget(ctx, name, text)
+	r.owed = r.owed || err == nil
+	return name, err
+}
+
+func (r *rendering) reloadIfOwed(ctx context.Context, name string) error {
 	if !r.owed {
 		return nil
 	}
-	err = r.runShell(ctx, r.reload, name)
+	err := r.runShell(ctx, r.reload, name)
 	r.owed = err != nil
 	return err
 }

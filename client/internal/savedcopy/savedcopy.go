@@ -17,6 +17,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,17 +26,21 @@ import (
 
 const version = 1
 
-// Source says whose files a copy has. A copy is used only for the same source.
+// Source says whose files a copy has.
 type Source struct {
 	Addresses []string `json:"addresses"` // sorted
 	Glob      string   `json:"glob"`
 	User      string   `json:"user"` // a hash of the name; empty without a user
 }
 
-// checkSame returns an error, which continues the name of a copy, unless two sources are equal.
-func (s Source) checkSame(wanted Source) error {
+// checkSame returns an error, which continues the name of a copy, unless it is for a source.
+// cluster is the one that answers, or "". In an outage only the addresses identify the cluster, and
+// one in common is enough, because nodes get replaced.
+func (h header) checkSame(wanted Source, cluster string) error {
+	s := h.Source
+	isShared := func(addr string) bool { return slices.Contains(wanted.Addresses, addr) }
 	switch {
-	case !slices.Equal(s.Addresses, wanted.Addresses):
+	case !slices.ContainsFunc(s.Addresses, isShared) && (cluster == "" || cluster != h.Cluster):
 		return fmt.Errorf("is for other addresses: %.200q", strings.Join(s.Addresses, ","))
 	case s.Glob != wanted.Glob:
 		return fmt.Errorf("is for another glob: %.200q", s.Glob)
@@ -57,6 +62,8 @@ type Content struct {
 	Rev   int64
 	Time  time.Time // when a node last confirmed that the state was current
 	Files iter.Seq[File]
+
+	Cluster string // the id that the cluster had before any recovery; "" if unknown
 }
 
 // header is the JSON of a copy without the files.
@@ -64,7 +71,8 @@ type header struct {
 	Version int       `json:"version"`
 	Time    time.Time `json:"time"`
 	Source
-	Rev int64 `json:"rev"`
+	Cluster string `json:"cluster"`
+	Rev     int64  `json:"rev"`
 }
 
 type jsonFile struct {
@@ -80,8 +88,9 @@ type Copy struct {
 	name   string
 	source Source
 
-	head []byte // how the file begins that Write has written last; nil: there is none
-	rev  int64  // of that file
+	head    []byte // how the file begins that Write has written last; nil: there is none
+	rev     int64  // of that file
+	cluster string // of that file, or the one that Read was given
 }
 
 // Open returns the copy with a name, which need not exist. Its folder has to. Open follows a link,
@@ -136,8 +145,10 @@ func resolveName(name string) (string, error) {
 // Name returns the absolute name of the file.
 func (c *Copy) Name() string { return c.name }
 
-// Read returns the content, or an error that says why the copy must not be used.
-func (c *Copy) Read() (Content, error) {
+// Read returns the content, or an error that says why the copy must not be used. cluster is the one
+// that answers, or "".
+func (c *Copy) Read(cluster string) (Content, error) {
+	c.cluster = cluster
 	f, err := os.Open(c.name)
 	if err != nil {
 		return Content{}, err
@@ -155,7 +166,7 @@ func (c *Copy) Read() (Content, error) {
 	if err != nil {
 		return Content{}, err
 	}
-	content, err := decodeCopy(text, c.source)
+	content, err := decodeCopy(text, c.source, cluster)
 	if err != nil {
 		return Content{}, fmt.Errorf("%s %w", c.name, err)
 	}
@@ -163,7 +174,7 @@ func (c *Copy) Read() (Content, error) {
 }
 
 // decodeCopy returns the content of a copy of a source. Its error continues the name of the file.
-func decodeCopy(text []byte, source Source) (Content, error) {
+func decodeCopy(text []byte, source Source, cluster string) (Content, error) {
 	var all struct {
 		header
 		Files []jsonFile
@@ -176,7 +187,7 @@ func decodeCopy(text []byte, source Source) (Content, error) {
 	case all.Version != version || all.Time.IsZero() || all.Rev < 0 || all.Files == nil:
 		return Content{}, errors.New("is no saved copy")
 	}
-	if err := all.checkSame(source); err != nil {
+	if err := all.checkSame(source, cluster); err != nil {
 		return Content{}, err
 	}
 
@@ -190,12 +201,52 @@ func decodeCopy(text []byte, source Source) (Content, error) {
 			files[i].Value = []byte(*f.Value)
 		}
 	}
-	return Content{all.Rev, all.Time, slices.Values(files)}, nil
+	return Content{all.Rev, all.Time, slices.Values(files), all.Cluster}, nil
 }
 
-// Write replaces the file. After an error, the old one is unchanged.
+// copyStart matches the beginning of every copy, without white space.
+var copyStart = regexp.MustCompile(`^\{"version":\d+,"time":"`)
+
+// checkReplaceable returns an error if a content would destroy data that its cluster does not have.
+// A copy that is cut off or damaged can be replaced.
+func (c *Copy) checkReplaceable(content Content) error {
+	f, err := os.Open(c.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	r := bufio.NewReader(f)
+	start, _ := r.Peek(512) // the file may be shorter
+	start = bytes.Join(bytes.Fields(start), nil)
+	if !copyStart.Match(start) && !bytes.HasPrefix(fmt.Appendf(nil, `{"version":%d,"time":"`, version), start) {
+		return errors.New("that file is no saved copy: name another one, or delete it")
+	}
+
+	for range content.Files {
+		return nil
+	}
+	var old struct {
+		Cluster string
+		Files   []struct{}
+	}
+	err = json.NewDecoder(r).Decode(&old)
+	if err == nil && len(old.Files) > 0 && old.Cluster != content.Cluster {
+		return errors.New("it has the files of another cluster, and this cluster has none: delete it if that is right")
+	}
+	return nil
+}
+
+// Write replaces the file, if checkReplaceable allows that. After an error, the old one is unchanged.
 func (c *Copy) Write(content Content) error {
-	head, err := c.encodeHead(content.Rev, content.Time)
+	err := c.checkReplaceable(content)
+	if err != nil {
+		return err
+	}
+	head, err := c.encodeHead(content.Cluster, content.Rev, content.Time)
 	if err != nil {
 		return err
 	}
@@ -212,15 +263,15 @@ func (c *Copy) Write(content Content) error {
 		os.Remove(f.Name())
 		return err
 	}
-	c.head, c.rev = head, content.Rev
+	c.head, c.rev, c.cluster = head, content.Rev, content.Cluster
 	c.syncFolder()
 	return nil
 }
 
 // encodeHead returns the beginning of a copy, up to its first file. Its length does not depend on
 // the time, which is rounded down to seconds.
-func (c *Copy) encodeHead(rev int64, at time.Time) ([]byte, error) {
-	text, err := json.Marshal(header{version, at.UTC().Truncate(time.Second), c.source, rev})
+func (c *Copy) encodeHead(cluster string, rev int64, at time.Time) ([]byte, error) {
+	text, err := json.Marshal(header{version, at.UTC().Truncate(time.Second), c.source, cluster, rev})
 	return append(bytes.TrimSuffix(text, []byte("}")), `,"files":[`+"\n"...), err
 }
 
@@ -250,7 +301,7 @@ func writeFiles(to io.Writer, head []byte, files iter.Seq[File]) error {
 //
 // It does not sync: after a power cut the copy can seem older than it is, but never newer.
 func (c *Copy) Renew(at time.Time) bool {
-	head, err := c.encodeHead(c.rev, at)
+	head, err := c.encodeHead(c.cluster, c.rev, at)
 	if err != nil || len(head) != len(c.head) {
 		return false
 	}
@@ -276,9 +327,9 @@ func (c *Copy) Renew(at time.Time) bool {
 func (c *Copy) Remove() error {
 	c.head = nil
 	c.removeTemporary(0)
-	var found Source
+	var found header
 	if text, err := os.ReadFile(c.name); err == nil &&
-		(json.Unmarshal(text, &found) != nil || found.checkSame(c.source) != nil) {
+		(json.Unmarshal(text, &found) != nil || found.checkSame(c.source, c.cluster) != nil) {
 		return nil
 	}
 

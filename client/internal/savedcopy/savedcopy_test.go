@@ -23,7 +23,7 @@ func writtenCopy(t *testing.T, name string) *Copy {
 	t.Helper()
 	c, err := Open(name, source)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, c.Write(Content{7, noon.Add(time.Millisecond), slices.Values(files)}))
+	assert.Equal(t, nil, c.Write(Content{7, noon.Add(time.Millisecond), slices.Values(files), "A"}))
 	return c
 }
 
@@ -33,7 +33,7 @@ func TestWriteRenewAndRead(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, os.FileMode(0o600), info.Mode())
 	assert.T(t, c.Renew(noon.Add(72*time.Hour)))
-	got, err := c.Read()
+	got, err := c.Read("A")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, files, slices.Collect(got.Files))
 	assert.T(t, got.Rev == 7 && got.Time.Equal(noon.Add(72*time.Hour)), got)
@@ -41,9 +41,9 @@ func TestWriteRenewAndRead(t *testing.T) {
 	// Another process writes an older state. That must not get the time of this one.
 	other, err := Open(c.Name(), source)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, other.Write(Content{6, noon, slices.Values(files[:0])}))
+	assert.Equal(t, nil, other.Write(Content{6, noon, slices.Values(files[:0]), "A"}))
 	assert.T(t, !c.Renew(noon.Add(73*time.Hour)))
-	got, err = c.Read()
+	got, err = c.Read("A")
 	assert.T(t, err == nil && got.Time.Equal(noon), got, err)
 }
 
@@ -52,7 +52,7 @@ func TestUnusableCopies(t *testing.T) {
 	text, err := os.ReadFile(c.Name())
 	assert.Equal(t, nil, err)
 	for n := range len(text) - 1 { // the last byte is a line end
-		_, err := decodeCopy(text[:n], source)
+		_, err := decodeCopy(text[:n], source, "")
 		assert.NotEqual(t, nil, err, n)
 	}
 	for _, edit := range [][3]string{
@@ -62,12 +62,12 @@ func TestUnusableCopies(t *testing.T) {
 		{`"/b"`, `"/a"`, "damaged"},
 		{`"base64"`, `"hex"`, "damaged"},
 	} {
-		_, err := decodeCopy([]byte(strings.Replace(string(text), edit[0], edit[1], 1)), source)
+		_, err := decodeCopy([]byte(strings.Replace(string(text), edit[0], edit[1], 1)), source, "")
 		assert.T(t, err != nil && strings.Contains(err.Error(), edit[2]), edit, err)
 	}
 
 	assert.Equal(t, nil, os.Chmod(c.Name(), 0o666))
-	_, err = c.Read()
+	_, err = c.Read("A")
 	assert.T(t, err != nil && strings.Contains(err.Error(), "other users"), err)
 }
 
@@ -76,7 +76,7 @@ func TestRemoveLeavesOtherSources(t *testing.T) {
 	other, err := Open(c.Name(), Source{source.Addresses, source.Glob, "wbe"})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, other.Remove())
-	_, err = c.Read()
+	_, err = c.Read("A")
 	assert.Equal(t, nil, err)
 }
 
@@ -113,4 +113,38 @@ func TestTemporaryFilesGoAway(t *testing.T) {
 	assert.Equal(t, []string{".copy.doozer-2", "copy", "other"}, left())
 	assert.Equal(t, nil, c.Remove())
 	assert.Equal(t, []string{"other"}, left())
+}
+
+// A copy without a cluster, as release 1.1.0 wrote it, opens after a new address and with fsGroup.
+func TestOldCopyInNewPod(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	const old = `{"version":1,"time":"2026-10-01T12:00:00Z","addresses":["a:1","b:1"],"glob":"/**","user":"web",
+		"rev":7,"files":[{"path":"/c","rev":5,"value":""}]}`
+	assert.Equal(t, nil, os.WriteFile(c.Name(), []byte(old), 0))
+	assert.Equal(t, nil, os.Chown(c.Name(), -1, os.Getegid()))
+	assert.Equal(t, nil, os.Chmod(c.Name(), 0o660))
+	assert.NotEqual(t, nil, c.Write(Content{8, noon, slices.Values(files[:0]), "B"}))
+	got, err := c.Read("")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, files[2:], slices.Collect(got.Files))
+}
+
+func TestClusterAtOtherAddresses(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	c.source.Addresses = []string{"b:1"}
+	for cluster, isUsable := range map[string]bool{"A": true, "B": false, "": false} {
+		_, err := c.Read(cluster)
+		assert.Equal(t, isUsable, err == nil, cluster, err)
+	}
+}
+
+func TestOnlyCopiesAreReplaced(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	for text, isCopy := range map[string]bool{
+		"": true, `{"vers`: true, `{ "version": 2, "time": "x`: true, `{"version":1,"db":"mine"}`: false, "A=1": false,
+	} {
+		assert.Equal(t, nil, os.WriteFile(c.Name(), []byte(text), 0))
+		err := c.Write(Content{8, noon, slices.Values(files), "A"})
+		assert.Equal(t, isCopy, err == nil, text, err)
+	}
 }

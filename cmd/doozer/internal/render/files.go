@@ -60,7 +60,7 @@ func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 		}
 		l.Close()
 		l.mirror, l.files, l.order = m, nil, nil
-		l.takeView(m.View())
+		l.TakeView(m.View())
 		return nil
 	})
 }
@@ -164,7 +164,7 @@ func (l *Files) Next(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if l.takeView(v) {
+		if l.TakeView(v) {
 			return nil
 		}
 	}
@@ -187,9 +187,9 @@ func (l *Files) Reload(ctx, life context.Context, mirror MirrorFunc) error {
 // reloadPause is the time between two attempts to follow files that a node refuses to show.
 const reloadPause = time.Second
 
-// takeView replaces the files by those of a view, and reports whether they differ. It looks only at
+// TakeView replaces the files by those of a view, and reports whether they differ. It looks only at
 // the changes.
-func (l *Files) takeView(v *client.View) (differ bool) {
+func (l *Files) TakeView(v *client.View) (differ bool) {
 	if l.files == nil {
 		l.view, l.files = new(client.View), make(map[string]client.File, v.Len())
 	}

@@ -33,6 +33,7 @@ type file struct {
 // from l.
 func templateFunctions(l *Files) template.FuncMap {
 	funcs := comparisonFunctions()
+	maps.Copy(funcs, printFunctions())
 	maps.Copy(funcs, template.FuncMap{
 		"get":      l.getFile,
 		"getv":     l.getValue,
@@ -52,6 +53,12 @@ func templateFunctions(l *Files) template.FuncMap {
 		"upper":    strings.ToUpper,
 		"lower":    strings.ToLower,
 		"contains": strings.Contains,
+
+		// A pipeline passes its value as the last argument.
+		"joinList":   func(sep string, list []string) string { return strings.Join(list, sep) },
+		"splitList":  func(sep, text string) []string { return strings.Split(text, sep) },
+		"replaceAll": func(from, to, text string) string { return strings.ReplaceAll(text, from, to) },
+		"hasText":    func(part, text string) bool { return strings.Contains(text, part) },
 	})
 	return funcs
 }

@@ -24,6 +24,12 @@ func Parse(name, text string, files *Files) (*Template, error) {
 	if err != nil {
 		return nil, validate.Error(err.Error())
 	}
+	for _, t := range parsed.Templates() {
+		err = addGuards(t.Tree, t.Root)
+		if err != nil {
+			return nil, validate.Error(err.Error())
+		}
+	}
 	return &Template{parsed}, nil
 }
 

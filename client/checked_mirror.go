@@ -1,0 +1,123 @@
+package client
+
+import (
+	"context"
+	"fmt"
+)
+
+// A MirrorCheck parses and checks the files of a mirror. An error or a panic rejects them. A mirror
+// makes one call at a time, and applies no changes meanwhile. ctx ends with the mirror.
+type MirrorCheck[T any] func(ctx context.Context, files *View) (T, error)
+
+// A CheckedMirror is a [Mirror] that shows and saves only the states that pass its check.
+// [Mirror.Rejected] says why a newer one did not.
+type CheckedMirror[T any] struct{ *Mirror }
+
+// NewCheckedMirror is [Client.Mirror] with a check. If the first state does not pass, the error is
+// a [*RejectedError].
+func NewCheckedMirror[T any](
+	ctx context.Context, c *Client, glob string, check MirrorCheck[T],
+) (*CheckedMirror[T], error) {
+	m, err := c.startMirror(ctx, glob, check.untyped, (*Mirror).readAndWatch)
+	if err != nil {
+		return nil, err
+	}
+	return &CheckedMirror[T]{m}, nil
+}
+
+// NewSavedCheckedMirror is [Config.SavedMirror] with a check. If the first state does not pass, the
+// mirror starts with its copy at once. If there is no copy that passes, the error is a
+// [*RejectedError], unless saved.AwaitValid is set.
+func NewSavedCheckedMirror[T any](
+	ctx context.Context, cfg Config, uri, glob string, saved SavedCopy, check MirrorCheck[T],
+) (*CheckedMirror[T], error) {
+	m, err := cfg.startSavedMirror(ctx, uri, glob, saved, check.untyped)
+	if err != nil {
+		return nil, err
+	}
+	return &CheckedMirror[T]{m}, nil
+}
+
+// Value returns the result of the check for the latest state that has passed.
+func (m *CheckedMirror[T]) Value() T { return m.ValueOf(m.View()) }
+
+// ValueOf returns the result of the check for a view of this mirror.
+func (m *CheckedMirror[T]) ValueOf(v *View) T {
+	value, _ := v.value.(T) // fails for a nil interface
+	return value
+}
+
+// RejectedError says that the files of a mirror did not pass its check.
+type RejectedError struct {
+	Rev int64 // of the files
+	Err error // of the check
+}
+
+func (e *RejectedError) Error() string {
+	return fmt.Sprintf("the files of revision %d did not pass the check: %v", e.Rev, e.Err)
+}
+
+// Unwrap returns the error of the check.
+func (e *RejectedError) Unwrap() error { return e.Err }
+
+// Rejected returns a [*RejectedError] if the latest state from a node did not pass the check of a
+// [CheckedMirror], and otherwise nil.
+func (m *Mirror) Rejected() error { return m.rejectedFrom(0) }
+
+// rejectedFrom is Rejected for states from a revision on.
+func (m *Mirror) rejectedFrom(rev int64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.rejected == nil || m.rejected.Rev < rev {
+		return nil
+	}
+	return m.rejected
+}
+
+// untyped calls the check. A panic becomes an error: the program cannot recover in the mirror's
+// goroutine, so one bad file would crash all instances at once.
+func (check MirrorCheck[T]) untyped(ctx context.Context, v *View) (_ any, err error) {
+	defer func() {
+		why := recover()
+		if why != nil {
+			err = fmt.Errorf("panic: %v", why)
+		}
+	}()
+	return check(ctx, v)
+}
+
+// checkView sets the value of a view that is not shown yet, or rejects it. checkMu is held.
+func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
+	if m.check == nil {
+		return nil
+	}
+	value, err := m.check(ctx, v)
+	if err != nil {
+		return &RejectedError{v.rev, err}
+	}
+	v.value = value
+	return nil
+}
+
+// offerView takes a state from a node, and shows it if it passes the check.
+func (m *Mirror) offerView(ctx context.Context, v *View) {
+	m.checkMu.Lock()
+	defer m.checkMu.Unlock()
+	rejected, old, log := m.checkView(ctx, v), m.View(), m.client.conns.cfg.Log
+	switch {
+	case old == nil:
+	case rejected == nil && !old.saved.IsZero():
+		v = v.asNextOf(old)
+		log.Info("a mirror has left its saved copy", "file", m.keeper.file.Name())
+	case rejected != nil && m.Rejected() == nil && ctx.Err() == nil:
+		log.Warn("a mirror keeps its files", "glob", m.glob, "err", rejected)
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.latest, m.rejected, m.behind = v, rejected, nil
+	if rejected == nil {
+		m.view = v
+	}
+	m.announceChange()
+}

@@ -1,0 +1,112 @@
+package render
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/template"
+	"text/template/parse"
+)
+
+// This file turns two mistakes into errors, for which text/template would write wrong text: a null
+// in the output, and a pipeline into a function that takes its text first.
+
+var errNull = errors.New(`the value is null or missing; give it a default, as in {{or .port 80}}`)
+
+// outputFunction is the function with which addGuards ends each action that prints.
+const outputFunction = "output"
+
+// printFunctions returns the functions by which text/template makes text. These refuse null.
+func printFunctions() template.FuncMap {
+	funcs := template.FuncMap{
+		outputFunction: func(v any) (any, error) { return v, refuseNull(v) },
+		"printf": func(format string, args ...any) (string, error) {
+			return fmt.Sprintf(format, args...), refuseNull(args...)
+		},
+	}
+	for name, toText := range map[string]func(...any) string{
+		"print": fmt.Sprint, "println": fmt.Sprintln,
+		"html": template.HTMLEscaper, "js": template.JSEscaper, "urlquery": template.URLQueryEscaper,
+	} {
+		funcs[name] = func(args ...any) (string, error) {
+			err := refuseNull(args...) // first, because the escapers overwrite args
+			return toText(args...), err
+		}
+	}
+	return funcs
+}
+
+func refuseNull(values ...any) error {
+	if slices.Contains(values, nil) {
+		return errNull
+	}
+	return nil
+}
+
+// addGuards makes the actions in some nodes of a tree refuse null, and checks their pipelines.
+func addGuards(tree *parse.Tree, nodes ...parse.Node) (err error) {
+	for _, node := range nodes {
+		switch n := node.(type) {
+		case *parse.ListNode:
+			if n != nil {
+				err = addGuards(tree, n.Nodes...)
+			}
+		case *parse.IfNode:
+			err = addGuards(tree, n.Pipe, n.List, n.ElseList)
+		case *parse.RangeNode:
+			err = addGuards(tree, n.Pipe, n.List, n.ElseList)
+		case *parse.WithNode:
+			err = addGuards(tree, n.Pipe, n.List, n.ElseList)
+		case *parse.PipeNode:
+			err = checkPipeline(tree, n)
+		case *parse.ActionNode:
+			err = checkPipeline(tree, n.Pipe)
+			if len(n.Pipe.Decl) == 0 {
+				call := []parse.Node{parse.NewIdentifier(outputFunction).SetTree(tree).SetPos(n.Pos)}
+				guard := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: call}
+				n.Pipe.Cmds = append(n.Pipe.Cmds, guard)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPipeline returns an error if a stage would drop the text that is piped into it.
+func checkPipeline(tree *parse.Tree, pipe *parse.PipeNode) error {
+	for i, cmd := range pipe.Cmds {
+		meant := meantFunction(cmd.Args)
+		if i > 0 && meant != "" {
+			place, _ := tree.ErrorContext(cmd)
+			return fmt.Errorf("template: %s: %s takes its text first; in a pipeline use %s", place, cmd.Args[0], meant)
+		}
+		err := addGuards(tree, cmd.Args...)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// meantFunction returns the function to use in a stage of a pipeline whose constants make no sense
+// as the text, or "". A stage such as replace "http://HOST" "HOST" is right as it is.
+func meantFunction(call []parse.Node) string {
+	var texts []string
+	for _, arg := range call[1:] {
+		constant, ok := arg.(*parse.StringNode)
+		if !ok {
+			return ""
+		}
+		texts = append(texts, constant.Text)
+	}
+	switch name := call[0].String(); {
+	case name == "replace" && len(texts) == 2 && (texts[1] == "" || !strings.Contains(texts[0], texts[1])):
+		return "replaceAll"
+	case name == "split" && len(texts) == 1 && len(strings.TrimSpace(texts[0])) <= 1:
+		return "splitList"
+	}
+	return ""
+}

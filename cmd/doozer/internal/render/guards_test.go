@@ -1,0 +1,43 @@
+package render
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestNullAndPipelines(t *testing.T) {
+	execute := func(text string) ([]byte, error) {
+		const start = `{{define "d"}}{{.port}}{{end}}{{with json "{\"port\":null,\"zero\":0,\"list\":[null]}"}}`
+		parsed, err := Parse("t", start+"\n"+text+"{{end}}", new(Files))
+		if err != nil {
+			return nil, err
+		}
+		return parsed.Execute(nil)
+	}
+	for text, want := range map[string]string{
+		`{{or .port 80}} {{.zero}} {{$p := .port}}{{if $p}}x{{end}}{{"<no value>"}}`: "80 0 <no value>",
+		`{{"a-b" | replaceAll "-" "_"}} {{replace "a-b" "-" "_"}}`:                   "a_b a_b",
+		`{{"a,b" | splitList "," | joinList ";"}} {{"ab" | hasText "b"}}`:            "a;b true",
+		`{{"db" | replace "http://HOST" "HOST"}}`:                                    "http://db",
+	} {
+		got, err := execute(text)
+		assert.Equal(t, nil, err, text)
+		assert.Equal(t, "\n"+want, string(got))
+	}
+	for text, says := range map[string]string{
+		`{{.port}}`:                            "t:2:2",
+		`{{index . "none"}}`:                   "null or missing",
+		`{{range .list}}{{.}}{{end}}`:          "null or missing",
+		`{{if .zero}}{{else}}{{.port}}{{end}}`: "null or missing",
+		`{{template "d" .}}`:                   "null or missing",
+		`{{printf "%d" .port}}`:                "null or missing",
+		`{{.port | urlquery}}`:                 "null or missing",
+		`{{"a-b" | replace "-" "_"}}`:          "use replaceAll",
+		`{{range ("a,b" | split ",")}}{{end}}`: "use splitList",
+	} {
+		_, err := execute(text)
+		assert.T(t, err != nil && strings.Contains(err.Error(), says), text, err)
+	}
+}

@@ -62,6 +62,13 @@ class State {
     return this.later.has(path) ? this.later.get(path) : this.base.get(path);
   }
 
+  /** Returns an equal state that has the objects of an older one for the unchanged files. Programs may compare files by identity. */
+  sharing(old: State): State {
+    const files = this.toMap();
+    for (const [path, file] of old.toMap()) if (isSame(file, files.get(path))) files.set(path, file);
+    return new State(files, new Map(), this.rev, this.cluster);
+  }
+
   /** Returns the state after a transaction. */
   after(changed: Changed, rev: number): State {
     const next = new State(this.base, new Map([...this.later, ...changed]), rev, this.cluster);
@@ -225,6 +232,7 @@ export class Mirror<T = unknown> {
     const state = State.of(files, rev, cluster);
     const view = state.toView(this.parse);
     if (view instanceof Rejected) throw view;
+    this.latest = this.latest.sharing(state);
     [this.shown, this.shownView, this.confirmed, this.isFromDisk] = [state, view, time, true];
     if (!this.rejection) this.outage = new Unavailable("no node has answered in time");
   }
@@ -258,13 +266,13 @@ export class Mirror<T = unknown> {
     if (this.closed.signal.aborted) stop();
     try {
       const stream = await beginWatch(client, glob, { rev: seen + 1, inBackground }, progress, end.signal);
-      if (read) this.offer(read, asked);
+      if (read) this.offer(read.sharing(this.shown), asked);
       [this.outage, this.progress] = [undefined, progress];
       return changesOf(client, glob, Promise.resolve(stream), end, progress);
     } catch (why) {
       stop();
       // Without a watch these files are still the newest ones, and they need not be read again.
-      if (read && this.first && why instanceof Unavailable) this.offer(read, asked);
+      if (read && this.first && why instanceof Unavailable) this.offer(read.sharing(this.shown), asked);
       throw why;
     }
   }

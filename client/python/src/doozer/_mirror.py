@@ -261,7 +261,8 @@ class BaseMirror:
         if not walk.files and not self._confirmed:
             await self._check_no_directory()
         cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
-        view = _view_of(walk.files, walk.rev, cluster)
+        shown = self._view  # unchanged files keep their objects, and their memory
+        view = _view_of((shown[file.path] if shown.get(file.path) == file else file for file in walk.files), walk.rev, cluster)
         try:
             await self._open_watch(walk.rev, timeout)
         except OUTAGES as outage:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/web"
 )
@@ -32,4 +34,7 @@ func TestBrowserListsClients(t *testing.T) {
 	b.press("user")
 	b.press("watches")
 	b.until(texts(`#clients td[data-name=Watches]`), []any{"9", "0"})
+
+	b.do(chromedp.EmulateViewport(390, 844))
+	b.until(`[...document.querySelectorAll("html, #clients")].every((el) => el.scrollWidth <= el.clientWidth)`, true)
 }

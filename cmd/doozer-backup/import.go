@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
-	"github.com/ha/doozer/cmd/internal/undo"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -119,7 +119,7 @@ func (im *importer) checkFlags(e *env) error {
 // writeFiles writes files into the cluster, and prints how many had each outcome. It returns an
 // error if the cluster does not have all of them.
 func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, files []putfiles.File) error {
-	note, err := undo.ImportNote(ctx, c)
+	note, err := undocmd.ImportNote(ctx, c)
 	if err != nil {
 		return err
 	}

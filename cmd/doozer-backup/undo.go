@@ -11,9 +11,10 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/undo"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -24,8 +25,8 @@ func undoVerb() verb {
 		brief:   "bring a running cluster back in time",
 		journal: true, moment: true,
 		help: `Brings files or directories of a running cluster back to what they were at a
-time of a backup, or in a snapshot. The path can be /. Shows the difference,
-asks whether to write it, and prints the revision of the result.
+time of a backup, or in a snapshot. The path can be /, or a glob. Shows the
+difference, asks whether to write it, and prints the revision of the result.
 
     $ doozer-backup undo -d /var/lib/doozer-backup -at "2026-10-01 14:00" /
     $ doozer-backup undo -from prod.snap /config
@@ -57,7 +58,7 @@ asks whether to write it, and prints the revision of the result.
 // undoer has the flags of the verb undo.
 type undoer struct {
 	target
-	undo.Options
+	undocmd.Options
 	from           string
 	force, foreign bool
 }
@@ -69,7 +70,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 	if err := u.checkArgs(e, paths); err != nil {
 		return err
 	}
-	cmd := undo.Command{Options: u.Options, Program: "doozer-backup", Out: e.out, Errs: e.errs}
+	cmd := undocmd.Command{Options: u.Options, Program: "doozer-backup", Out: e.out, Errs: e.errs}
 	if !u.force && u.Writes() {
 		if !cli.IsTerminal(e.in) {
 			return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
@@ -119,12 +120,12 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 func momentText(asked time.Time, h *journal.Head, now time.Time) string {
 	text := fmt.Sprint("the saved revision ", h.Rev)
 	if t := recordTime(h.ChangeTime()); !t.IsZero() {
-		text += ", of " + undo.TimeText(t, now)
+		text += ", of " + undocmd.TimeText(t, now)
 	}
 	if asked.IsZero() {
 		return text
 	}
-	return undo.TimeText(asked, now) + ", which is " + text
+	return undocmd.TimeText(asked, now) + ", which is " + text
 }
 
 // checkArgs returns an error unless the command line names a cluster, one saved state, and paths.
@@ -144,7 +145,11 @@ func (u *undoer) checkArgs(e *env, paths []string) error {
 	}
 
 	for _, path := range paths {
-		if err := store.CheckPath(path); err != nil && path != "/" {
+		err := store.CheckPath(path)
+		if undo.IsGlob(path) {
+			_, err = store.CompileGlob(path)
+		}
+		if err != nil && path != "/" {
 			return cli.Usagef("%.80q is no path of a file or directory, such as /config", path)
 		}
 	}
@@ -161,17 +166,21 @@ func (u *undoer) readSaved(ctx context.Context, e *env, roots []string) (*journa
 	if err != nil {
 		return nil, err
 	}
+	var selectors []func(string) bool
+	for _, root := range roots {
+		selectors = append(selectors, undo.Selector(root))
+	}
 	return e.readTree(ctx, a, func(path string) bool {
 		return ctl.Contains(path) ||
-			slices.ContainsFunc(roots, func(root string) bool { return undo.Selects(root, path) })
+			slices.ContainsFunc(selectors, func(selects func(string) bool) bool { return selects(path) })
 	})
 }
 
 // savedFiles returns the files of a saved tree at or below a path.
 func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
-	t := make(undo.Tree)
+	t, selects := make(undo.Tree), undo.Selector(root)
 	for path, f := range saved.Files {
-		if !undo.Selects(root, path) {
+		if !selects(path) {
 			continue
 		}
 		was := undo.File{Value: f.Value, Rev: f.Rev, Lifetime: l.lifetimeOf(path)}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/cmd/internal/undo"
 	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,10 +15,11 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
-	"github.com/ha/doozer/cmd/internal/undo"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
 
@@ -35,8 +37,9 @@ type bulkWrite struct {
 type plannedFile struct {
 	putfiles.File
 	putfiles.Result
-	from  string // where it is from, for people
-	isDir bool   // the source has a directory there: see placeDirValues
+	from        string // where it is from, for people
+	isDir       bool   // the source has a directory there: see placeDirValues
+	isTemporary bool   // the cluster is going to delete the file, although the source does not say so
 }
 
 func (p *bulkWrite) addFile(path, from string, value []byte, lives life) *plannedFile {
@@ -121,10 +124,12 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) error {
 			}
 		}
 		old := there[f.Path]
-		switch f.Known = old.Rev; {
+		f.Known, f.Expires = old.Rev, old.Lifetime > 0
+		f.isTemporary = f.EndsLifetime() && !p.force || old.Session != "" && f.Session == "" && f.Lifetime == 0
+		switch {
 		case old.Rev == client.Dir:
 			return fmt.Errorf("%s: %w", f.Path, client.ErrIsDir)
-		case old.Rev == client.Missing:
+		case old.Rev == client.Missing, p.force && f.EndsLifetime():
 		case bytes.Equal(old.Value, f.Value):
 			f.Outcome = putfiles.Already
 		case p.skip:
@@ -142,31 +147,39 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) error {
 
 // readExisting returns what exists where files are to be written, by path. The revision of a
 // directory is client.Dir.
-func (p *bulkWrite) readExisting(ctx context.Context) (map[string]client.File, error) {
+func (p *bulkWrite) readExisting(ctx context.Context) (undo.Tree, error) {
 	rev, err := p.client.Rev(ctx)
 	if err != nil || rev == 0 {
 		return nil, err
 	}
-	globs := []string{dirPrefix(p.dir) + "**"}
-	for dir := range dirsAbove(globs[0]) {
-		if dir != "" {
-			globs = append(globs, dir) // a file may be in the way
+	there, err := undocmd.ReadTree(ctx, p.client, p.dir, rev)
+	if err != nil {
+		return nil, err
+	}
+	for dir := range undo.DirsAbove(p.dir) { // a file may be in the way
+		for f, err := range p.client.Walk(ctx, dir, client.At(rev)) {
+			if err != nil && !errors.Is(err, client.ErrPermission) {
+				return nil, err
+			}
+			there[dir] = undo.File{Rev: f.Rev}
 		}
 	}
 
-	there := make(map[string]client.File)
-	for _, glob := range globs {
-		for f, err := range p.client.Walk(ctx, glob, client.At(rev)) {
-			if err != nil {
-				return nil, err
-			}
-			there[f.Path] = f
-			for dir := range dirsAbove(f.Path) {
-				there[dir] = client.File{Rev: client.Dir}
-			}
+	for _, path := range slices.Collect(maps.Keys(there)) {
+		for dir := range dirsAbove(path) {
+			there[dir] = undo.File{Rev: client.Dir}
 		}
 	}
 	return there, nil
+}
+
+// reportTemporary warns of files that keep a lifetime or a session which the source does not have.
+func (p *bulkWrite) reportTemporary() {
+	files := slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return !f.isTemporary })
+	if len(files) > 0 {
+		p.report("warning: %s will be deleted when a lifetime or a session ends, as %s (-f removes lifetimes)",
+			filesText(len(files)), files[0].Path)
+	}
 }
 
 const (
@@ -181,6 +194,7 @@ const grace = 5 * time.Second
 // all errors that it can before the first write.
 func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	var disks diskWait
+	var format int
 	err := p.checkFiles()
 	if err == nil {
 		disks, err = p.beginDiskWait(ctx)
@@ -191,17 +205,22 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	if err == nil {
 		err = p.compareWithTree(ctx)
 	}
+	if err == nil {
+		format, err = undocmd.ReadFormat(ctx, p.client)
+	}
 	if err != nil {
 		return nothingWritten(err)
 	}
 	p.reportLeftOut(p.leftOut)
+	p.reportTemporary()
 
 	calls, cancel := proc.OutliveSignal(ctx, grace)
 	defer cancel()
 	if err := disks.awaitSaved(calls); err != nil { // fails before any write if there are no journals
 		return nothingWritten(err)
 	}
-	if fitsOneTxn(p.pendingFiles()) {
+	isAtomic := fitsOneTxn(p.pendingFiles(), format)
+	if isAtomic {
 		p.writeAtOnce(calls)
 	} else if err := p.writeEach(ctx); err != nil {
 		return nothingWritten(err)
@@ -210,7 +229,11 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	if errors.Is(notDurable, errMayBeLost) {
 		p.doubtOutcomes(notDurable)
 	}
-	return cmp.Or(p.reportOutcomes(ctx), notDurable)
+	err = cmp.Or(p.reportOutcomes(ctx), notDurable)
+	if err == nil && !isAtomic {
+		p.report("this was not one transaction: clients have seen the files arrive one by one")
+	}
+	return err
 }
 
 // doubtOutcomes makes the outcome unknown for each file that was written or found in the tree.
@@ -225,7 +248,7 @@ func (p *bulkWrite) doubtOutcomes(why error) {
 // writeEach writes each pending file on its own, until ctx ends or a write fails. It returns
 // an error only before the first write.
 func (p *bulkWrite) writeEach(ctx context.Context) error {
-	note, err := undo.ImportNote(ctx, p.client)
+	note, err := undocmd.ImportNote(ctx, p.client)
 	if err != nil {
 		return err
 	}
@@ -353,6 +376,8 @@ func commitFiles(ctx context.Context, c *client.Client, files []*plannedFile) (i
 			t.Set(ctl.Links+f.Path, client.Clobber, []byte(f.Session))
 		case f.Lifetime > 0:
 			t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
+		case f.EndsLifetime():
+			t.Del(ctl.Links+f.Path, client.Clobber)
 		}
 		if f.Session != "" && !checked[f.Session] {
 			checked[f.Session] = true
@@ -372,13 +397,17 @@ func (p *bulkWrite) setPending(r putfiles.Result) {
 // leftOut counts what a source has and Doozer does not.
 type leftOut struct {
 	session, flags, emptyDirs int
-	beyondLimit               bool // etcd has more keys than the source
+	beyondLimit               bool     // etcd has more keys than the source
+	versionControl            []string // folders such as .git
 }
 
 // reportLeftOut says what is left out.
 func (inv *invocation) reportLeftOut(l leftOut) {
 	if l.session > 0 {
 		inv.report("left out, as they belong to sessions that do not live here: %s", filesText(l.session))
+	}
+	if len(l.versionControl) > 0 {
+		inv.report("left out, as data of version control: %s", strings.Join(l.versionControl, ", "))
 	}
 	if l.flags > 0 {
 		inv.report("left out, as Doozer has none: the flags of %s", cli.Plural(l.flags, "key", "keys"))

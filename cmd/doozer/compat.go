@@ -11,24 +11,27 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
 
-// fitsOneTxn reports whether one transaction can write all of files. It keeps to what nodes of
-// older releases know.
-func fitsOneTxn(files []*plannedFile) bool {
-	size, names, steps := 0, 0, 0
+// fitsOneTxn reports whether one transaction can write all of files. In a cluster of format 0, it
+// keeps to what nodes of older releases know.
+func fitsOneTxn(files []*plannedFile, format int) bool {
+	size, names, steps, paths := 0, 0, 0, 0
 	for _, f := range files {
 		size += len(f.Value)
 		names += strings.Count(f.Path, "/")
+		paths += len(f.Path)
 		steps++
-		if f.Session != "" || f.Lifetime > 0 { // it has a link, and a session is checked
+		if f.Session != "" || f.Lifetime > 0 || f.Expires { // it has a link, and a session is checked
 			size += len(f.Session) + len("for 8784h0m0s")
 			names += strings.Count(ctl.Links+f.Path+ctl.Sessions+"/", "/")
+			paths += len(ctl.Links + f.Path + ctl.Sessions + f.Session)
 			steps += 2
 		}
 	}
-	return steps <= store.MaxSteps && size <= store.MaxValue && names <= store.MaxTxnNames
+	return undo.Size{Steps: steps, Values: size, Names: names, Paths: paths}.Within(undo.LimitsOf(format))
 }
 
 // getFileIfSupported is GetFile. A node of an older release does not know that request: then the

@@ -18,6 +18,8 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/foreign"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/store"
 )
 
@@ -43,19 +45,36 @@ no equal, see "doozer help doc/moving.md".
 - Files that exist with the same value are fine, so an interrupted import can be
   repeated. -f overwrites other values, and -n keeps them. Without -f no write
   of another client is overwritten, even if it comes during the import.
-- Up to 128 files, of 1 MiB together, are written by one transaction: all or
+- Up to 512 files, of 2 MiB together, are written by one transaction: all or
   none. A larger import stops at the first error, and lists which files were
   written and which were not. The exit status is that of this error.
-- Files of sessions that do not live in this cluster are left out.
+- Files of sessions that do not live in this cluster are left out, and so are
+  .git, .hg, .svn, .bzr and .jj in a folder.
+- With -f, a file loses a lifetime that the source does not have.
+- A .json file that does not parse gets a warning with the line.
 - A symbolic link in the folder is an error, since it can lead out of the
   folder. The folder itself can be named by a link.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
+
+With -delete, -unchanged-since or -dry-run, the import is a push. It shows the
+difference as undo does, and prints the revision of the result, for the next
+-unchanged-since. See "doozer help doc/guide-configuration.md".
+
+    $ doozer import -delete -strict -unchanged-since 17 conf.d /config
+    24
+
+- Files of sessions stay. One "doozer undo <path>" takes the push back.
+- If it takes several transactions, it says so first, and deletes last.
+- Exit status 5: a file has changed since that revision, or meanwhile. 65: the
+  source is empty, or -strict has found an error.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var im importer
 		flags.BoolVar(&im.skip, "n", false, "keep existing files")
 		flags.StringVar(&im.dirValue, "dir-value", "",
 			"if a directory has a value, write it to the file `name` in it")
+		flags.BoolVar(&im.strict, "strict", false, "write nothing if a .json file does not parse")
+		im.addPushFlags(flags)
 		return im.importFiles
 	},
 	complete: byPosition(localFile, treePath),
@@ -67,6 +86,10 @@ type importer struct {
 	under    string // what the paths of the source are appended to
 	dirValue string // the name of the file for the value of a directory, if the source has one
 	caveat   string // what the source may lack
+	strict   bool   // invalid JSON is an error
+
+	push       undocmd.Push
+	forceEmpty bool // an empty source may delete all files
 }
 
 func (im *importer) importFiles(ctx context.Context, inv *invocation, args []string) error {
@@ -75,6 +98,9 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 		return err
 	}
 	im.invocation, im.dir, im.under = inv, dir, strings.TrimSuffix(dir, "/")
+	if err := im.checkPushFlags(); err != nil {
+		return err
+	}
 
 	info, err := os.Stat(from)
 	switch {
@@ -91,15 +117,42 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 	if err == nil {
 		err = im.placeDirValues()
 	}
-	if err != nil {
-		return nothingWritten(err)
+	if err == nil {
+		err = im.checkJSON()
 	}
-	if err := im.writeFiles(ctx); err != nil {
+	switch {
+	case err != nil:
+		return nothingWritten(err)
+	case im.isPush():
+		err = im.pushFiles(ctx)
+	default:
+		err = im.writeFiles(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if im.caveat != "" {
 		im.report("%s", im.caveat)
 	}
+	return nil
+}
+
+// checkJSON warns of .json files that do not parse, or with -strict returns that as an error.
+func (im *importer) checkJSON() error {
+	var wrong validate.Problems
+	for _, f := range im.files {
+		if !strings.EqualFold(filepath.Ext(f.Path), ".json") {
+			continue
+		}
+		line, err := strictjson.CheckSyntax(f.Value)
+		if err != nil {
+			wrong.Add(validate.Errorf("%s is not valid JSON: line %d: %v", f.Path, line, err))
+		}
+	}
+	if wrong.Err() == nil || im.strict {
+		return wrong.Err()
+	}
+	im.report("warning: %v (-strict refuses that)", wrong.Err())
 	return nil
 }
 
@@ -205,7 +258,15 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 
 	var wrong validate.Problems
 	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
-		if err = cmp.Or(err, interruptionError(ctx)); err != nil || d.IsDir() {
+		err = cmp.Or(err, interruptionError(ctx))
+		if err == nil && name != folder && isVersionControl(d.Name()) {
+			im.leftOut.versionControl = append(im.leftOut.versionControl, name)
+			if d.IsDir() {
+				return fs.SkipDir
+			}
+			return nil // in a submodule or a worktree, .git is a file
+		}
+		if err != nil || d.IsDir() {
 			return err
 		}
 		rel, err := filepath.Rel(folder, name)
@@ -216,6 +277,12 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 		return nil
 	})
 	return cmp.Or(err, wrong.Err())
+}
+
+// isVersionControl reports whether a system for version control keeps its own data under a name.
+// That data has all earlier versions, and often a token.
+func isVersionControl(name string) bool {
+	return slices.Contains([]string{".git", ".hg", ".svn", ".bzr", ".jj"}, name)
 }
 
 // readFile adds a regular file. Everything else, such as a link, is an error.

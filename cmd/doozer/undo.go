@@ -6,12 +6,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/undo"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/undo"
 )
 
 var undoVerb = verb{
@@ -30,11 +32,13 @@ difference, asks whether to write it, and prints the revision of the result.
     @@ -1,1 +1,1 @@
     -hello, wrold
     +hello, world
+    doozer: this takes back changes by ann@10.0.0.7 (1 file)
     Write 1 file? [y/N] y
     25
     $ doozer undo -at "yesterday 14:00" -users -quotas /
 
 - Files that did not exist then are deleted. Files of sessions are left alone.
+- A path can be a glob, such as the one that "doozer-etcd path -prefix" prints.
 - A whole deldir, import, cp or undo is one change. A write of the same value is
   none.
 - Up to 512 files, of 2 MiB together, are one transaction. If one has changed
@@ -49,7 +53,7 @@ difference, asks whether to write it, and prints the revision of the result.
   file is in their way. 22: there is no such path. 127: you may not write some.
 `,
 	setup: func(flags *flag.FlagSet) action {
-		var options undo.Options
+		var options undocmd.Options
 		options.AddFlags(flags)
 		return func(ctx context.Context, inv *invocation, paths []string) error {
 			return inv.undoPaths(ctx, options, paths)
@@ -58,9 +62,13 @@ difference, asks whether to write it, and prints the revision of the result.
 	complete: func(c *completing, _ []string, word string) []string { return treePath(c, word) },
 }
 
-func (inv *invocation) undoPaths(ctx context.Context, options undo.Options, paths []string) error {
+func (inv *invocation) undoPaths(ctx context.Context, options undocmd.Options, paths []string) error {
 	for _, path := range paths {
-		if err := validate.Path(path, true); err != nil {
+		err := validate.Path(path, true)
+		if undo.IsGlob(path) {
+			_, err = validate.Glob(path)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -68,7 +76,8 @@ func (inv *invocation) undoPaths(ctx context.Context, options undo.Options, path
 		return err
 	}
 
-	cmd := undo.Command{Options: options, Client: inv.writer(), Program: "doozer", Out: inv.out, Errs: inv.errs}
+	cmd := undocmd.Command{Options: options, Client: inv.writer(), Program: "doozer", Out: inv.out, Errs: inv.errs}
+	cmd.User, _, _ = strings.Cut(inv.clientConfig(false).Secret, ":")
 	if !inv.force && options.Writes() {
 		if !cli.IsTerminal(inv.in) {
 			return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
@@ -78,7 +87,7 @@ func (inv *invocation) undoPaths(ctx context.Context, options undo.Options, path
 		}
 	}
 	if !inv.at.IsZero() {
-		cmd.Moment = fmt.Sprintf("%s, which is revision %d", undo.TimeText(inv.at, time.Now()), *inv.rev)
+		cmd.Moment = fmt.Sprintf("%s, which is revision %d", undocmd.TimeText(inv.at, time.Now()), *inv.rev)
 	}
 
 	disks, err := inv.beginDiskWait(ctx)

@@ -25,7 +25,11 @@ type File struct {
 
 	Session  string        // that it belongs to; "": none
 	Lifetime time.Duration // 0: without limit
+	Expires  bool          // the file in the cluster has a lifetime, as far as the caller knows
 }
+
+// EndsLifetime reports whether the write has to remove a lifetime, which it would otherwise inherit.
+func (f *File) EndsLifetime() bool { return f.Expires && f.Lifetime == 0 && f.Session == "" }
 
 // Outcome is what happened to a file, as doozer prints it.
 type Outcome string
@@ -114,9 +118,13 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 		}
 
 		value, rev, err := w.Client.Get(ctx, f.Path)
+		if err == nil && w.Force {
+			f.Expires, err = w.hasLifetime(ctx, f.Path)
+		}
 		switch {
 		case err != nil:
 			return last // why it looked says more
+		case w.Force && f.EndsLifetime():
 		case rev > known && bytes.Equal(value, f.Value) && last.Outcome == Unknown:
 			return Result{Outcome: Written, Rev: rev}
 		case rev > known && bytes.Equal(value, f.Value):
@@ -132,11 +140,23 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 	return last
 }
 
+// hasLifetime reports whether a file in the cluster has a lifetime.
+func (w Writer) hasLifetime(ctx context.Context, path string) (bool, error) {
+	link, _, err := w.Client.Get(ctx, ctl.Links+path)
+	for _, noLink := range []error{client.ErrBadPath, client.ErrIsDir, client.ErrNotDir, client.ErrPermission} {
+		if errors.Is(err, noLink) {
+			return false, nil
+		}
+	}
+	_, has := ctl.ParseLifetime(string(link))
+	return has, err
+}
+
 func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err error) {
 	switch {
 	case f.Session != "":
 		return w.Client.SetEphemeral(ctx, f.Path, known, f.Value, f.Session)
-	case w.Note != nil:
+	case w.Note != nil, f.EndsLifetime():
 		return w.writeWithNote(ctx, f, known)
 	case f.Lifetime > 0:
 		return w.Client.SetFor(ctx, f.Path, known, f.Value, f.Lifetime)
@@ -150,6 +170,8 @@ func (w Writer) writeWithNote(ctx context.Context, f *File, known int64) (int64,
 	t := new(client.Txn).SetWithNote(f.Path, known, f.Value, w.Note)
 	if f.Lifetime > 0 {
 		t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
+	} else if f.EndsLifetime() {
+		t.Del(ctl.Links+f.Path, client.Clobber)
 	}
 	rev, err := w.Client.Commit(ctx, t)
 	if err == nil {

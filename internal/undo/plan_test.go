@@ -16,9 +16,9 @@ func plain(value string) File { return File{Value: []byte(value), Rev: 1} }
 
 func owned(value string) File { return File{Value: []byte(value), Rev: 1, Session: "s"} }
 
-func pathsOf(changes []change) (paths []string) {
+func pathsOf(changes []Change) (paths []string) {
 	for _, c := range changes {
-		paths = append(paths, c.path)
+		paths = append(paths, c.Path)
 	}
 	return paths
 }
@@ -35,11 +35,11 @@ func TestCompare(t *testing.T) {
 		"/held": owned("x"), "/old-lock": owned("x"), "/taken": plain("x"), "/dir": plain("x"),
 		"/lock/below": plain("x"), "/freed": owned("x"), "/after-lock": owned("x"),
 	}
-	p := compare(is, was)
-	assert.Equal(t, []string{"/after-lock", "/created", "/deleted", "/limited", "/other"}, pathsOf(p.changes))
-	assert.T(t, !p.changes[0].was.exists(), "the file of a session comes back")
-	assert.Equal(t, []string{"/dir/lock", "/freed", "/lock", "/new-lock", "/old-lock"}, p.sessions)
-	assert.Equal(t, []string{"/dir", "/lock/below", "/taken"}, p.blocked)
+	p := Compare(is, was)
+	assert.Equal(t, []string{"/after-lock", "/created", "/deleted", "/limited", "/other"}, pathsOf(p.Changes))
+	assert.T(t, !p.Changes[0].Was.Exists(), "the file of a session comes back")
+	assert.Equal(t, []string{"/dir/lock", "/freed", "/lock", "/new-lock", "/old-lock"}, p.Sessions)
+	assert.Equal(t, []string{"/dir", "/lock/below", "/taken"}, p.Blocked)
 }
 
 func manyFiles(n int, dir, value string) Tree {
@@ -68,7 +68,7 @@ func TestSplitKeepsToEachLimit(t *testing.T) {
 		"quota in the way": {Tree{"/ctl/quota/d": plain("1B")}, manyFiles(1, "/d", ""), 1, 2},
 		"other quota":      {Tree{"/ctl/quota/e": plain("1B")}, manyFiles(1, "/d", ""), 1, 1},
 	} {
-		parts := split(compare(c.is, c.was).changes, limitsOf(c.format))
+		parts := Split(Compare(c.is, c.was).Changes, LimitsOf(c.format))
 		assert.Equal(t, c.parts, len(parts), name)
 	}
 }
@@ -80,7 +80,7 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 		"/ctl/quota/y": plain("2MB"), "/ctl/quota/x": plain("1MB"),
 	}
 	var got [][]string
-	for _, part := range split(compare(is, was).changes, limitsOf(1)) {
+	for _, part := range Split((&Goal{Root: "/", Is: is, Was: was}).compare().Changes, LimitsOf(1)) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{
@@ -89,17 +89,48 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 }
 
 func TestMarks(t *testing.T) {
-	for _, m := range []mark{{begun: 7}, {begun: 7, isUndo: true, goal: 3, depth: 2}} {
-		assert.NotEqual(t, 8, len(m.note()), "doozer-etcd would take it for a lease")
-		fields := origin.AppendNote(nil, m.note())
-		assert.Equal(t, m, markIn(fields, 8))
-		assert.Equal(t, mark{}, markIn(fields, 7), "a command cannot begin after its write")
+	for _, m := range []Mark{{Begun: 7}, {Begun: 7, IsUndo: true, goal: 3, depth: 2}} {
+		assert.NotEqual(t, 8, len(m.Note()), "doozer-etcd would take it for a lease")
+		fields := origin.AppendNote(nil, m.Note())
+		assert.Equal(t, m, MarkIn(fields, 8))
+		assert.Equal(t, Mark{}, MarkIn(fields, 7), "a command cannot begin after its write")
 	}
-	assert.Equal(t, mark{}, markIn(origin.AppendNote(nil, []byte("0123456789")), 1<<62))
+	assert.Equal(t, Mark{}, MarkIn(origin.AppendNote(nil, []byte("0123456789")), 1<<62))
 }
 
-func TestRoots(t *testing.T) {
-	o := Options{users: true, quotas: true}
-	assert.Equal(t, []string{"/", "/ctl/quota", "/ctl/user"}, o.Roots([]string{"/", "/ctl/user/a"}))
-	assert.Equal(t, []string{"/a", "/ctl/quota/a", "/ctl/user"}, o.Roots([]string{"/a"}))
+func TestWrittenJustBefore(t *testing.T) {
+	written := func(rev int64, second int, author string) File {
+		o := origin.Origin{Time: time.Date(2026, 10, 1, 0, 0, second, 0, time.UTC), Author: author}
+		return File{Rev: rev, Fields: o.AppendFields(nil)}
+	}
+	files := Tree{
+		"/early": written(10, 0, "me"), "/a": written(20, 30, "me"), "/b": written(21, 34, "me"),
+		"/other": written(22, 35, "you"), "/last": written(23, 38, "me"),
+	}
+	n, before := writtenJustBefore(files, Event{Rev: 23, Fields: files["/last"].Fields})
+	assert.Equal(t, 2, n)
+	assert.Equal(t, int64(19), before)
+}
+
+func TestImportDeletesLast(t *testing.T) {
+	g := Goal{
+		Root: "/", IsImport: true,
+		Is:  Tree{"/a": plain(""), "/in-the-way": plain("")},
+		Was: Tree{"/b": plain(""), "/in-the-way/c": plain("")},
+	}
+	var got [][]string
+	for _, part := range Split(g.compare().Changes, LimitsOf(1)) {
+		got = append(got, pathsOf(part))
+	}
+	assert.Equal(t, [][]string{{"/in-the-way"}, {"/b", "/in-the-way/c"}, {"/a"}}, got)
+}
+
+func TestOverlap(t *testing.T) {
+	for roots, want := range map[[2]string]bool{
+		{"/a", "/a/b"}: true, {"/a", "/ab"}: false, {"/", "/a"}: true, {"/", "/ctl/user"}: false,
+		{"/e/a**", "/e/ab"}: true, {"/e/a**", "/e/b**"}: false, {"/e/a**", "/e"}: true, {"/e/a*", "/e/a"}: true,
+	} {
+		assert.Equal(t, want, Overlap(roots[0], roots[1]), roots)
+		assert.Equal(t, want, Overlap(roots[1], roots[0]), roots)
+	}
 }

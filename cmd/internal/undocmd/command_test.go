@@ -1,4 +1,4 @@
-package undo
+package undocmd
 
 import (
 	"context"
@@ -8,15 +8,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/putfiles"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
 )
 
 // cluster is a node with a client.
@@ -35,12 +37,12 @@ func newCluster(t *testing.T) *cluster {
 	c.client, err = client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.client.Close() })
-	c.put(Tree{ctl.Format: plain("1")})
+	c.put(undo.Tree{ctl.Format: plain("1")})
 	return c
 }
 
 // put writes files without counting for the node's faults, and returns the last revision.
-func (c *cluster) put(files Tree) int64 {
+func (c *cluster) put(files undo.Tree) int64 {
 	c.Do(func() {
 		for _, path := range slices.Sorted(maps.Keys(files)) {
 			if err := c.Write(path, string(files[path].Value)); err != nil {
@@ -70,6 +72,16 @@ func (c *cluster) command(beforeAnswer func()) *Command {
 	}}
 }
 
+func plain(value string) undo.File { return undo.File{Value: []byte(value), Rev: undo.Unwritten} }
+
+func manyFiles(n int, dir, value string) undo.Tree {
+	t := make(undo.Tree)
+	for i := range n {
+		t[fmt.Sprint(dir, "/", i)] = plain(value)
+	}
+	return t
+}
+
 var dir = []string{"/d"}
 
 func TestPartsLeaveWhatHasChangedMeanwhile(t *testing.T) {
@@ -84,7 +96,7 @@ func TestPartsLeaveWhatHasChangedMeanwhile(t *testing.T) {
 
 	_, err := c.command(func() {
 		assert.T(t, strings.Contains(c.said.String(), "this is not one transaction"), c.said.String())
-		c.put(Tree{
+		c.put(undo.Tree{
 			"/d/1": plain("meanwhile"), "/d/5": plain("meanwhile"), "/d/6/a": plain("meanwhile"),
 			"/d/750": plain("meanwhile"), "/d/3": plain("bad"), "/d/4": plain("good"),
 		})
@@ -99,7 +111,7 @@ func TestOneTransactionIsAllOrNothing(t *testing.T) {
 	c := newCluster(t)
 	then := c.put(manyFiles(512, "/d", "good"))
 	c.put(manyFiles(512, "/d", "bad"))
-	change := func() { c.put(Tree{"/d/1": plain(fmt.Sprint(c.Store.View().Applied()))}) }
+	change := func() { c.put(undo.Tree{"/d/1": plain(fmt.Sprint(c.Store.View().Applied()))}) }
 
 	_, err := c.command(change).BackToRev(t.Context(), dir, then)
 	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
@@ -142,7 +154,7 @@ func TestRepeatedUndoContinues(t *testing.T) {
 	const n = 1500
 	for _, imports := range []bool{false, true} {
 		c := newCluster(t)
-		c.put(Tree{"/d/old": plain("old")})
+		c.put(undo.Tree{"/d/old": plain("old")})
 		good, bad, writes := map[string]int{"old": 1, "x": n}, map[string]int{}, 1
 		if imports {
 			note, err := ImportNote(t.Context(), c.client)
@@ -175,7 +187,7 @@ func TestRepeatedUndoContinues(t *testing.T) {
 
 func TestUndoOfImportLeavesOtherWrites(t *testing.T) {
 	c := newCluster(t)
-	c.put(Tree{"/d/a": plain("old"), "/d/deleted": plain("old")})
+	c.put(undo.Tree{"/d/a": plain("old"), "/d/deleted": plain("old")})
 	note, err := ImportNote(t.Context(), c.client)
 	assert.Equal(t, nil, err)
 	for _, txn := range []*client.Txn{
@@ -195,11 +207,11 @@ func TestUndoOfImportLeavesOtherWrites(t *testing.T) {
 // The search for the last change passes many writes without an effect, and finds a deletion.
 func TestLastChangeBehindSameValues(t *testing.T) {
 	c := newCluster(t)
-	c.put(Tree{"/d/a": plain("a"), "/d/b": plain("b")})
+	c.put(undo.Tree{"/d/a": plain("a"), "/d/b": plain("b")})
 	assert.Equal(t, nil, c.client.Del(t.Context(), "/d/b", client.Clobber))
 	for range 3 {
 		c.put(manyFiles(400, "/elsewhere", ""))
-		c.put(Tree{"/d/a": plain("a")})
+		c.put(undo.Tree{"/d/a": plain("a")})
 	}
 
 	_, err := c.command(nil).TakeBackLastChange(t.Context(), dir)
@@ -207,16 +219,69 @@ func TestLastChangeBehindSameValues(t *testing.T) {
 	assert.Equal(t, map[string]int{"a": 1, "b": 1}, c.values())
 }
 
-func TestWrittenJustBefore(t *testing.T) {
-	written := func(rev int64, second int, author string) File {
-		o := origin.Origin{Time: time.Date(2026, 10, 1, 0, 0, second, 0, time.UTC), Author: author}
-		return File{Rev: rev, Fields: o.AppendFields(nil)}
+func TestRoots(t *testing.T) {
+	o := Options{users: true, quotas: true}
+	assert.Equal(t, []string{"/", "/ctl/quota", "/ctl/user"}, o.Roots([]string{"/", "/ctl/user/a"}))
+	assert.Equal(t, []string{"/a", "/ctl/quota/a", "/ctl/user"}, o.Roots([]string{"/a"}))
+}
+
+// Only the user who has begun an undo continues it.
+func TestUndoOfAnotherUserIsTakenBack(t *testing.T) {
+	for user, want := range map[string]map[string]int{"ann": {"old": 2}, "bob": {"new": 2}, "": {"new": 2}} {
+		c := newCluster(t)
+		then, now := c.put(manyFiles(2, "/d", "old")), c.put(manyFiles(2, "/d", "new"))
+		g, src := undo.Goal{Root: "/d"}, source{c.client}
+		assert.Equal(t, nil, errors.Join(g.ReadPresent(t.Context(), src, now), g.GoBackTo(t.Context(), src, then)))
+		p, err := g.Plan()
+		assert.Equal(t, nil, err)
+		undo.MarkParts([][]undo.Change{p.Changes[:1], p.Changes[1:]}, now)
+		write := undo.Steps(p.Changes, undo.LimitsOf(1))[0][1]
+		write.Fields = (&origin.Origin{Author: "ann@10.0.0.7"}).AppendFields(write.Fields)
+		mutation, err := store.EncodeTxn([]store.Step{write})
+		assert.Equal(t, nil, err)
+		c.Do(func() { err = c.Store.Apply([]store.Entry{{Seqn: now + 1, Mutation: mutation}}, now+1, nil)[0] })
+		assert.Equal(t, nil, err)
+
+		cmd := c.command(nil)
+		cmd.User = user
+		_, err = cmd.TakeBackLastChange(t.Context(), dir)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, c.values(), user)
 	}
-	files := Tree{
-		"/early": written(10, 0, "me"), "/a": written(20, 30, "me"), "/b": written(21, 34, "me"),
-		"/other": written(22, 35, "you"), "/last": written(23, 38, "me"),
+}
+
+// An undo that has left a changed file was not interrupted.
+func TestFinishedUndoIsNotContinued(t *testing.T) {
+	c := newCluster(t)
+	then := c.put(manyFiles(600, "/d", "old"))
+	c.put(manyFiles(600, "/d", "new"))
+	_, err := c.command(func() { c.put(undo.Tree{"/d/1": plain("hotfix")}) }).BackToRev(t.Context(), dir, then)
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+	_, err = c.command(nil).TakeBackLastChange(t.Context(), dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, map[string]int{"new": 599, "hotfix": 1}, c.values())
+}
+
+// A push returns no revision that would hide a hotfix from the next push.
+func TestHotfixDuringPush(t *testing.T) {
+	for _, path := range []string{"/d/0", "/d/1"} { // the push writes only the second
+		c := newCluster(t)
+		since := c.put(undo.Tree{"/d/0": plain("x"), "/d/1": plain("old")})
+		c.Do(func() { c.Faults = fakenode.Faults{Cancel: 1, Stop: func() { c.Write(path, "hotfix") }} })
+		_, err := c.command(nil).Push(t.Context(), &Push{Dir: "/d", Files: manyFiles(2, "/d", "x"), Since: &since})
+		assert.T(t, errors.Is(err, client.ErrRevMismatch), path, err)
+		assert.Equal(t, map[string]int{"hotfix": 1, "x": 1}, c.values(), path)
 	}
-	n, before := writtenJustBefore(files, client.Event{Rev: 23, Fields: files["/last"].Fields})
-	assert.Equal(t, 2, n)
-	assert.Equal(t, int64(19), before)
+}
+
+// An import that writes file by file, without reading first, removes lifetimes too.
+func TestForcedImportEndsLifetimes(t *testing.T) {
+	c := newCluster(t)
+	link := plain("for 1h0m0s")
+	c.put(undo.Tree{"/d/a": plain("x"), "/d/b": plain("old"), "/ctl/link/d/a": link, "/ctl/link/d/b": link})
+	files := []putfiles.File{{Path: "/d/a", Value: []byte("x")}, {Path: "/d/b", Value: []byte("x")}}
+	putfiles.Writer{Client: c.client, Force: true}.PutAll(t.Context(), files, func(int, putfiles.Result) bool { return true })
+	assert.Equal(t, map[string]int{"x": 2}, c.values())
+	_, rev := c.Store.View().Get("/ctl/link/d")
+	assert.Equal(t, int64(store.Missing), rev)
 }

@@ -1,4 +1,4 @@
-package undo
+package undocmd
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
 
@@ -31,9 +32,9 @@ const (
 )
 
 // printDiffs prints how each file differs.
-func printDiffs(w io.Writer, changes []change) error {
+func printDiffs(w io.Writer, changes []undo.Change) error {
 	for _, c := range changes {
-		if _, err := io.WriteString(w, cli.PrintableText(c.String())); err != nil {
+		if _, err := io.WriteString(w, cli.PrintableText(diffText(c))); err != nil {
 			return err
 		}
 	}
@@ -41,7 +42,8 @@ func printDiffs(w io.Writer, changes []change) error {
 }
 
 // printOverview prints the differences, or a summary if they are too many.
-func printOverview(w io.Writer, changes []change) {
+// created is the phrase for files that are missing now.
+func printOverview(w io.Writer, changes []undo.Change, created string) {
 	if len(changes) <= mostDiffs {
 		printDiffs(w, changes)
 		return
@@ -53,12 +55,12 @@ func printOverview(w io.Writer, changes []change) {
 	type counts struct{ created, changed, deleted int }
 	byDir := make(map[string]counts)
 	for _, c := range changes {
-		dir := cutToDepth(c.path, min(c.mark.depth+1, depthOf(c.path)-1))
+		dir := c.Dir()
 		n := byDir[dir]
 		switch {
-		case !c.is.exists():
+		case !c.Is.Exists():
 			n.created++
-		case !c.was.exists():
+		case !c.Was.Exists():
 			n.deleted++
 		default:
 			n.changed++
@@ -71,7 +73,7 @@ func printOverview(w io.Writer, changes []change) {
 	slices.SortStableFunc(dirs, func(a, b string) int { return total(b) - total(a) })
 	for _, dir := range dirs[:min(len(dirs), mostListed)] {
 		n := byDir[dir]
-		fmt.Fprintf(w, "    %s: %d come back, %d change, %d are deleted\n", dir, n.created, n.changed, n.deleted)
+		fmt.Fprintf(w, "    %s: %d %s, %d change, %d are deleted\n", dir, n.created, created, n.changed, n.deleted)
 	}
 	if len(dirs) > mostListed {
 		fmt.Fprintf(w, "    and %s\n", cli.Plural(len(dirs)-mostListed, "other directory", "other directories"))
@@ -79,10 +81,10 @@ func printOverview(w io.Writer, changes []change) {
 }
 
 // question returns what to ask before the changes are made.
-func question(changes []change) string {
+func question(changes []undo.Change) string {
 	deleted := 0
 	for _, c := range changes {
-		if !c.was.exists() {
+		if !c.Was.Exists() {
 			deleted++
 		}
 	}
@@ -97,11 +99,11 @@ func question(changes []change) string {
 	return fmt.Sprintf("Write %s, and delete %d?", written, deleted)
 }
 
-// String returns the names of the two states, and the lines that differ, as "diff -u" does.
+// diffText returns the names of the two states, and the lines that differ, as "diff -u" does.
 // Of a binary value it returns the length.
-func (c change) String() string {
-	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", c.path, stateName(c.is), c.path, stateName(c.was))
-	is, was := c.is.Value, c.was.Value
+func diffText(c undo.Change) string {
+	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", c.Path, stateName(c.Is), c.Path, stateName(c.Was))
+	is, was := c.Is.Value, c.Was.Value
 	if !utf8.Valid(is) || !utf8.Valid(was) {
 		return names + fmt.Sprintf("binary: %d bytes, then %d\n", len(is), len(was))
 	}
@@ -123,14 +125,18 @@ func endLine(text []byte) []byte {
 	return append(bytes.Clone(text), '\n')
 }
 
-func stateName(f File) string {
-	switch {
-	case !f.exists():
+func stateName(f undo.File) string {
+	name := fmt.Sprint("revision ", f.Rev)
+	switch f.Rev {
+	case store.Missing:
 		return "missing"
-	case f.Lifetime > 0:
-		return fmt.Sprintf("revision %d, with a lifetime of %v", f.Rev, f.Lifetime)
+	case undo.Unwritten:
+		name = "new"
 	}
-	return fmt.Sprint("revision ", f.Rev)
+	if f.Lifetime > 0 {
+		name += fmt.Sprint(", with a lifetime of ", f.Lifetime)
+	}
+	return name
 }
 
 func filesText(n int) string { return cli.Plural(n, "file", "files") }

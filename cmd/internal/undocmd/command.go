@@ -1,6 +1,10 @@
-package undo
+// Package undocmd runs the plans of package undo for the command lines: it reads through a client,
+// shows the difference, asks, and writes. "doozer undo" takes the wanted state from the cluster,
+// "doozer-backup undo" from a backup or a snapshot, and "doozer import" from its source.
+package undocmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -12,6 +16,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
 )
 
 // Options are the flags that both programs have for undo.
@@ -32,21 +37,21 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 // Writes reports whether the command is to write, and so has to ask first.
 func (o *Options) Writes() bool { return !o.dryRun }
 
-// CheckPaths returns an error if a path cannot be brought back, or contains another one. The paths
-// must be valid. hasMoment says whether the user has named the state to go back to.
+// CheckPaths returns an error if a path cannot be brought back, or contains another one. Each must
+// be a valid path or glob. hasMoment says whether the user has named the state to go back to.
 func (o *Options) CheckPaths(paths []string, hasMoment bool) error {
 	if !hasMoment && (o.users || o.quotas) {
 		return cli.UsageError("-users and -quotas need the time to go back to, as in -at 10m")
 	}
 	for i, path := range paths {
 		switch {
-		case path == "/" && !hasMoment:
+		case undo.PathOf(path) == "/" && !hasMoment:
 			return cli.UsageError("the whole tree needs the time to go back to, as in: undo -at 10m /")
-		case ctl.Contains(path) && !Contains(ctl.Users, path) && !Contains(ctl.Quotas, path):
+		case ctl.Contains(path) && !undo.Contains(ctl.Users, path) && !undo.Contains(ctl.Quotas, path):
 			return cli.UsageError(path + ": the cluster keeps " + ctl.Dir + " for itself")
 		}
 		for _, other := range paths[:i] {
-			if Selects(path, other) || Selects(other, path) {
+			if undo.Overlap(path, other) {
 				return cli.Usagef("%s and %s have files in common: name one of them", other, path)
 			}
 		}
@@ -58,8 +63,8 @@ func (o *Options) CheckPaths(paths []string, hasMoment bool) error {
 func (o *Options) Roots(paths []string) []string {
 	roots := slices.Clone(paths)
 	add := func(root string) {
-		if !slices.ContainsFunc(roots, func(other string) bool { return Selects(other, root) }) {
-			roots = append(slices.DeleteFunc(roots, func(other string) bool { return Selects(root, other) }), root)
+		if !slices.ContainsFunc(roots, func(other string) bool { return undo.Selector(other)(root) }) {
+			roots = append(slices.DeleteFunc(roots, undo.Selector(root)), root)
 		}
 	}
 
@@ -80,6 +85,7 @@ func (o *Options) Roots(paths []string) []string {
 type Command struct {
 	Options
 	Client  *client.Client
+	User    string    // the name with which Client has logged in, if any
 	Program string    // its name, for messages
 	Out     io.Writer // for the difference of a dry run
 	Errs    io.Writer // for people
@@ -95,21 +101,45 @@ type Command struct {
 
 // TakeBackLastChange brings each path back to what it was before its last change.
 func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int64, error) {
+	now, err := cmd.Client.Rev(ctx)
+	if err != nil {
+		return 0, err
+	}
 	cmd.paths = paths
-	var goals []*goal
+	var goals []*undo.Goal
 	for _, path := range paths {
-		g, err := cmd.findLastChange(ctx, path)
+		g, err := undo.BeforeLastChange(ctx, cmd.source(), path, now, cmd.User)
 		if err != nil {
-			return 0, err
+			return 0, explainRefusal(err, path)
 		}
+		for _, remark := range g.Remarks {
+			cmd.report("%s", remark)
+		}
+		cmd.begun = cmp.Or(g.Begun, cmd.begun)
 		goals = append(goals, g)
 	}
 	return cmd.reachGoals(ctx, goals)
 }
 
+func (cmd *Command) source() undo.Source { return source{cmd.Client} }
+
+// explainRefusal gives an error of the planner its exit status, and says what to type.
+func explainRefusal(err error, root string) error {
+	switch {
+	case errors.Is(err, undo.ErrNoFile):
+		return refusalf(client.ErrNoEnt, "%v", err)
+	case errors.Is(err, undo.ErrNoChange):
+		return refusalf(client.ErrTooLate, "%v. Nothing was written: name a time, as in doozer undo -at 1h %s",
+			err, undo.Quote(root))
+	case errors.As(err, new(*undo.SessionError)):
+		return nothingWritten(cli.UsageError(err.Error()))
+	}
+	return err
+}
+
 // BackToRev brings paths back to what they were at a revision of the cluster.
 func (cmd *Command) BackToRev(ctx context.Context, paths []string, rev int64) (int64, error) {
-	return cmd.backTo(ctx, paths, func(g *goal) error { return g.goBackTo(ctx, cmd.Client, rev) })
+	return cmd.backTo(ctx, paths, func(g *undo.Goal) error { return g.GoBackTo(ctx, cmd.source(), rev) })
 }
 
 // BackToSaved brings paths back to a state from outside of the cluster. saved returns the files of
@@ -117,25 +147,25 @@ func (cmd *Command) BackToRev(ctx context.Context, paths []string, rev int64) (i
 func (cmd *Command) BackToSaved(
 	ctx context.Context,
 	paths []string,
-	saved func(root string, is Tree) (Tree, error),
+	saved func(root string, is undo.Tree) (undo.Tree, error),
 ) (int64, error) {
-	return cmd.backTo(ctx, paths, func(g *goal) (err error) {
-		g.was, err = saved(g.root, g.is)
+	return cmd.backTo(ctx, paths, func(g *undo.Goal) (err error) {
+		g.Was, err = saved(g.Root, g.Is)
 		return err
 	})
 }
 
-func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*goal) error) (int64, error) {
+func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*undo.Goal) error) (int64, error) {
 	cmd.paths = paths
-	var goals []*goal
+	var goals []*undo.Goal
 	var absent []error
 	for _, root := range cmd.Roots(paths) {
-		g := &goal{root: root}
+		g := &undo.Goal{Root: root}
 		err := cmd.readNow(ctx, g)
 		if err == nil {
 			err = readPast(g)
 		}
-		if err == nil && len(g.is)+len(g.was) == 0 && root != "/" && slices.Contains(paths, root) {
+		if err == nil && len(g.Is)+len(g.Was) == 0 && root != "/" && slices.Contains(paths, root) {
 			err = cmd.checkHasExisted(ctx, root)
 			if errors.Is(err, client.ErrNoEnt) {
 				absent = append(absent, err)
@@ -159,17 +189,20 @@ func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*g
 }
 
 // readNow reads the present files of a goal.
-func (cmd *Command) readNow(ctx context.Context, g *goal) error {
+func (cmd *Command) readNow(ctx context.Context, g *undo.Goal) error {
 	now, err := cmd.Client.Rev(ctx)
-	if g.is = nil; err == nil && now > 0 {
-		g.is, err = readTree(ctx, cmd.Client, g.root, now)
+	if err != nil {
+		return err
 	}
-	return err
+	return g.ReadPresent(ctx, cmd.source(), now)
 }
 
 // checkHasExisted returns an error for a path without files in both states, which is probably
 // mistyped. It is not if it had files in between, such as those that an earlier undo has deleted.
 func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
+	if undo.IsGlob(path) {
+		return refusalf(client.ErrNoEnt, "%s: no file matches, neither then nor now", path)
+	}
 	_, err := cmd.Client.LastChange(ctx, path)
 	if isAny(err, client.ErrNoEnt, client.ErrTooLate, client.ErrUnknownVerb) {
 		return refusalf(client.ErrNoEnt, "%s: %v, neither then nor now", path, client.ErrNoEnt)
@@ -178,7 +211,7 @@ func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 }
 
 // reachGoals shows the difference, asks, and writes.
-func (cmd *Command) reachGoals(ctx context.Context, goals []*goal) (int64, error) {
+func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, error) {
 	limited, err := hasRules(ctx, cmd.Client)
 	if err != nil {
 		return 0, err
@@ -190,11 +223,11 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*goal) (int64, error
 	if cmd.Moment != "" {
 		cmd.report("going back to %s", cmd.Moment)
 	}
-	if limited && slices.ContainsFunc(goals, func(g *goal) bool { return !g.isFile() }) {
+	if limited && slices.ContainsFunc(goals, func(g *undo.Goal) bool { return !g.IsFile() }) {
 		cmd.report("files that this user may not read are left out, if there are any")
 	}
 
-	if len(p.changes) == 0 {
+	if len(p.Changes) == 0 {
 		cmd.reportLeftOut(&p)
 		if err := incomplete(&p, nil); err != nil {
 			return 0, nothingWritten(err)
@@ -204,24 +237,25 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*goal) (int64, error
 	}
 	if cmd.dryRun {
 		cmd.reportLeftOut(&p)
-		return 0, printDiffs(cmd.Out, p.changes)
+		cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
+		return 0, printDiffs(cmd.Out, p.Changes)
 	}
 
-	format, err := readFormat(ctx, cmd.Client)
+	format, err := ReadFormat(ctx, cmd.Client)
 	if err != nil {
 		return 0, err
 	}
-	a := &applier{client: cmd.Client, limits: limitsOf(format)}
-	parts := split(p.changes, a.limits)
+	a := &applier{client: cmd.Client, limits: undo.LimitsOf(format)}
+	parts := undo.Split(p.Changes, a.limits)
 	a.whole = len(parts) == 1 && !cmd.keepChanged
-	if err := cmd.announce(&p, goals, len(parts)); err != nil {
+	if err := cmd.announce(ctx, &p, goals, len(parts)); err != nil {
 		return 0, err
 	}
 
 	if cmd.Confirm != nil {
-		err := cmd.Confirm(ctx, question(p.changes))
+		err := cmd.Confirm(ctx, question(p.Changes))
 		if err == nil && a.whole {
-			parts[0], err = cmd.checkUnchanged(ctx, goals, limited, p.changes)
+			parts[0], err = cmd.checkUnchanged(ctx, goals, limited, p.Changes)
 		}
 		if err != nil {
 			return 0, err
@@ -231,7 +265,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*goal) (int64, error
 	if len(parts) == 1 && cmd.begun == 0 {
 		err = a.applyAll(ctx, parts, func() {})
 	} else {
-		err = cmd.applyInParts(ctx, a, parts, len(p.changes), format)
+		err = cmd.applyInParts(ctx, a, parts, len(p.Changes), format)
 	}
 	if len(a.changed) > 0 {
 		cmd.report("left as they are, since they have changed meanwhile: %s", listText(a.changed, mostListed))
@@ -246,33 +280,32 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*goal) (int64, error
 }
 
 // makePlan returns the changes that reach all goals, as far as the user may make them.
-func (cmd *Command) makePlan(ctx context.Context, goals []*goal, limited bool) (p plan, err error) {
+func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal, limited bool) (p undo.Plan, err error) {
 	for _, g := range goals {
-		// A file of a session is left out of a directory, but cannot be what the user asks for.
-		if g.isFile() && !g.differs() {
-			if err := g.refuseSession(g.root); err != nil {
-				return p, err
-			}
+		ofGoal, err := g.Plan()
+		if err != nil {
+			return p, explainRefusal(err, g.Root)
 		}
-		p.add(g.plan())
+		p.Add(ofGoal)
 	}
 	if limited && !cmd.dryRun {
-		err = p.dropReadOnly(ctx, cmd.Client)
+		err = dropReadOnly(ctx, cmd.Client, &p)
 	}
 	return p, err
 }
 
 // announce shows what is going to happen.
-func (cmd *Command) announce(p *plan, goals []*goal, parts int) error {
+func (cmd *Command) announce(ctx context.Context, p *undo.Plan, goals []*undo.Goal, parts int) error {
 	again := cmd.commandFor(goals)
 	if parts > 1 && again == "" {
 		return cli.Usagef("%s differ, which takes several transactions. After an interruption the last change of "+
-			"each path would be another one: name one path at a time, or a time (-at)", filesText(len(p.changes)))
+			"each path would be another one: name one path at a time, or a time (-at)", filesText(len(p.Changes)))
 	}
 
-	printOverview(cmd.Errs, p.changes)
+	printOverview(cmd.Errs, p.Changes, "come back")
+	cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
 	cmd.reportLeftOut(p)
-	if slices.ContainsFunc(p.changes, func(c change) bool { return c.phase() == changeUsers }) {
+	if slices.ContainsFunc(p.Changes, func(c undo.Change) bool { return undo.Contains(ctl.Users, c.Path) }) {
 		cmd.report("warning: users and secrets that were removed since then work again, and newer ones stop working")
 	}
 	if parts > 1 {
@@ -283,9 +316,9 @@ func (cmd *Command) announce(p *plan, goals []*goal, parts int) error {
 }
 
 // commandFor says how to reach the same goals again, or returns "" if no single command can.
-func (cmd *Command) commandFor(goals []*goal) string {
-	switch rev := goals[0].rev; {
-	case slices.ContainsFunc(goals, func(g *goal) bool { return g.rev != rev }):
+func (cmd *Command) commandFor(goals []*undo.Goal) string {
+	switch rev := goals[0].Rev; {
+	case slices.ContainsFunc(goals, func(g *undo.Goal) bool { return g.Rev != rev }):
 		return ""
 	case rev == 0:
 		return cmd.Again
@@ -308,29 +341,42 @@ func (o *Options) Words(paths []string) string {
 	if o.quotas {
 		flags = append(flags, "-quotas")
 	}
-	return strings.Join(append(flags, paths...), " ")
+	for _, path := range paths {
+		flags = append(flags, undo.Quote(path))
+	}
+	return strings.Join(flags, " ")
 }
 
 // checkUnchanged plans again after the question, which can take long. It returns the changes with
 // the present revisions, or an error if they are no longer those that the user has seen.
-func (cmd *Command) checkUnchanged(ctx context.Context, goals []*goal, limited bool, seen []change) ([]change, error) {
+func (cmd *Command) checkUnchanged(
+	ctx context.Context,
+	goals []*undo.Goal,
+	limited bool,
+	seen []undo.Change,
+) ([]undo.Change, error) {
 	for _, g := range goals {
 		if err := cmd.readNow(ctx, g); err != nil {
 			return nil, err
 		}
 	}
 	p, err := cmd.makePlan(ctx, goals, limited)
-	if err == nil && !sameChanges(seen, p.changes) {
+	if err == nil && !undo.SameChanges(seen, p.Changes) {
 		cmd.report(keepChangedHint)
 		err = refusalf(client.ErrRevMismatch, "the files have changed meanwhile: nothing was written")
 	}
-	return p.changes, err
+	return p.Changes, err
 }
 
 const keepChangedHint = "-keep-changed leaves files that change all the time, and brings back the others"
 
 // applyInParts writes several transactions, or the rest of them, with marks and progress.
-func (cmd *Command) applyInParts(ctx context.Context, a *applier, parts [][]change, files, format int) (err error) {
+func (cmd *Command) applyInParts(
+	ctx context.Context,
+	a *applier,
+	parts [][]undo.Change,
+	files, format int,
+) (err error) {
 	begun := cmd.begun
 	if begun == 0 {
 		if begun, err = cmd.Client.Rev(ctx); err != nil {
@@ -338,11 +384,7 @@ func (cmd *Command) applyInParts(ctx context.Context, a *applier, parts [][]chan
 		}
 	}
 	if format > 0 { // otherwise the cluster keeps no notes
-		for _, part := range parts {
-			for i := range part {
-				part[i].mark.begun = begun
-			}
-		}
+		undo.MarkParts(parts, begun)
 	}
 
 	bar := progress{w: cmd.Errs, isTerminal: cli.IsTerminal(cmd.Errs), total: files}
@@ -355,8 +397,11 @@ func (cmd *Command) applyInParts(ctx context.Context, a *applier, parts [][]chan
 }
 
 // explainStop adds to the error that has ended the writes how far they have come.
-func (cmd *Command) explainStop(err error, a *applier, p *plan, goals []*goal) error {
-	if a.whole && errors.Is(err, client.ErrRevMismatch) {
+func (cmd *Command) explainStop(err error, a *applier, p *undo.Plan, goals []*undo.Goal) error {
+	done := "back"
+	if goals[0].IsImport {
+		done = "done"
+	} else if a.whole && errors.Is(err, client.ErrRevMismatch) {
 		cmd.report(keepChangedHint)
 	}
 	if errors.Is(err, context.Canceled) {
@@ -364,18 +409,18 @@ func (cmd *Command) explainStop(err error, a *applier, p *plan, goals []*goal) e
 	}
 
 	switch {
-	case errors.Is(err, client.ErrNotDurable) && a.done == len(p.changes):
+	case errors.Is(err, client.ErrNotDurable) && a.done == len(p.Changes):
 		return err
 	case a.done == 0 && !a.unsure:
 		return nothingWritten(err)
 	case a.unsure:
-		cmd.report("%d of %s are back, and the outcome of the last transaction is unknown",
-			a.done, filesText(len(p.changes)))
+		cmd.report("%d of %s are %s, and the outcome of the last transaction is unknown",
+			a.done, filesText(len(p.Changes)), done)
 		if errors.As(err, new(*client.Error)) && !errors.Is(err, client.ErrOutcomeUnknown) {
 			err = fmt.Errorf("%w: %w", client.ErrOutcomeUnknown, err)
 		}
 	default:
-		cmd.report("%d of %s are back", a.done, filesText(len(p.changes)))
+		cmd.report("%d of %s are %s", a.done, filesText(len(p.Changes)), done)
 	}
 	if again := cmd.commandFor(goals); again != "" {
 		cmd.report("continue with %s", again)
@@ -383,27 +428,35 @@ func (cmd *Command) explainStop(err error, a *applier, p *plan, goals []*goal) e
 	return err
 }
 
+// reportAuthors says whose work some changes take back or overwrite.
+func (cmd *Command) reportAuthors(ctx context.Context, effect string, goals []*undo.Goal, changes []undo.Change) {
+	authors := undo.Authors(ctx, cmd.source(), goals, changes)
+	if authors != "" {
+		cmd.report("this %s changes by %s", effect, authors)
+	}
+}
+
 // reportLeftOut names the files that differ, and are not written.
-func (cmd *Command) reportLeftOut(p *plan) {
-	if len(p.sessions) > 0 {
-		cmd.report("left alone, as they belong to sessions: %s", listText(p.sessions, 3))
+func (cmd *Command) reportLeftOut(p *undo.Plan) {
+	if len(p.Sessions) > 0 {
+		cmd.report("left alone, as they belong to sessions: %s", listText(p.Sessions, 3))
 	}
-	if len(p.blocked) > 0 {
-		cmd.report("left out, as files of sessions are in their way: %s", listText(p.blocked, mostListed))
+	if len(p.Blocked) > 0 {
+		cmd.report("left out, as files of sessions are in their way: %s", listText(p.Blocked, mostListed))
 	}
-	if len(p.readOnly) > 0 {
-		cmd.report("left out, as this user may not write them: %s", listText(p.readOnly, mostListed))
+	if len(p.ReadOnly) > 0 {
+		cmd.report("left out, as this user may not write them: %s", listText(p.ReadOnly, mostListed))
 	}
 }
 
 // incomplete returns an error if files are not as they were, after all possible writes of a plan.
-func incomplete(p *plan, changed []string) error {
-	all := slices.Concat(changed, p.blocked, p.readOnly)
+func incomplete(p *undo.Plan, changed []string) error {
+	all := slices.Concat(changed, p.Blocked, p.ReadOnly)
 	if len(all) == 0 {
 		return nil
 	}
 	like := client.ErrRevMismatch
-	if len(all) == len(p.readOnly) {
+	if len(all) == len(p.ReadOnly) {
 		like = client.ErrPermission
 	}
 	return refusalf(like, "%s from that state, such as %s",
@@ -419,7 +472,7 @@ func (cmd *Command) report(format string, args ...any) {
 // refusal is an error with a text of its own, and the exit status of a node's refusal.
 type refusal struct {
 	text string
-	like *client.Error
+	like error
 }
 
 func refusalf(like *client.Error, format string, args ...any) error {

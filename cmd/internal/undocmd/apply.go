@@ -1,4 +1,4 @@
-package undo
+package undocmd
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 // applier writes the transactions of a plan, and counts what has happened.
 type applier struct {
 	client *client.Client
-	limits size
+	limits undo.Size
 	whole  bool // write all changes or none. Otherwise a file that has changed meanwhile is left out
 
 	rev     int64    // a revision that has all writes so far
@@ -31,7 +33,7 @@ type applier struct {
 
 // applyAll writes one part after the other, until ctx ends or one fails. It calls progress after
 // each.
-func (a *applier) applyAll(ctx context.Context, parts [][]change, progress func()) error {
+func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress func()) error {
 	calls, release := proc.OutliveSignal(ctx, grace)
 	defer release()
 	for _, part := range parts {
@@ -51,7 +53,7 @@ func (a *applier) applyAll(ctx context.Context, parts [][]change, progress func(
 
 // apply writes the changes of one transaction. It can repeat a transaction whose outcome is
 // unknown, because the second one fails or changes nothing if the first one was applied.
-func (a *applier) apply(ctx context.Context, part []change) (err error) {
+func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
 	for tries := 0; tries < attempts; tries++ {
 		var rev int64
 		var stepOf []int
@@ -73,7 +75,7 @@ func (a *applier) apply(ctx context.Context, part []change) (err error) {
 
 		refused := ""
 		if step, ok := client.FailedStep(err); ok && step < len(stepOf) {
-			refused = part[stepOf[step]].path
+			refused = part[stepOf[step]].Path
 		}
 		before := len(part)
 		if part, err = a.lookAgain(ctx, part, refused, err, tries >= attempts/2); err != nil {
@@ -92,11 +94,18 @@ func (a *applier) apply(ctx context.Context, part []change) (err error) {
 }
 
 // commit sends a transaction. stepOf has the index of the change for each of its steps.
-func (a *applier) commit(ctx context.Context, part []change) (rev int64, stepOf []int, err error) {
-	t, checked := new(client.Txn), fits(part, true, a.limits)
-	for i := range part {
-		part[i].addSteps(t, checked)
-		for len(stepOf) < t.Len() {
+func (a *applier) commit(ctx context.Context, part []undo.Change) (rev int64, stepOf []int, err error) {
+	t := new(client.Txn)
+	for i, steps := range undo.Steps(part, a.limits) {
+		for _, s := range steps {
+			switch s.Kind {
+			case store.Set:
+				t.SetWithNote(s.Path, s.Rev, s.Value, client.Note(s.Fields))
+			case store.Del:
+				t.DelWithNote(s.Path, s.Rev, client.Note(s.Fields))
+			default:
+				t.Check(s.Path, s.Rev)
+			}
 			stepOf = append(stepOf, i)
 		}
 	}
@@ -109,25 +118,25 @@ func (a *applier) commit(ctx context.Context, part []change) (rev int64, stepOf 
 // changed, unless that happens so often that the caller gives it up.
 func (a *applier) lookAgain(
 	ctx context.Context,
-	part []change,
+	part []undo.Change,
 	refused string,
 	why error,
 	giveUp bool,
-) ([]change, error) {
+) ([]undo.Change, error) {
 	now, err := a.client.Rev(ctx)
 	if err != nil {
 		return nil, err
 	}
-	present := make([]File, len(part))
-	err = forEach(len(part), func(i int) error {
+	present := make([]undo.File, len(part))
+	err = undo.ForEach(len(part), func(i int) error {
 		c := &part[i]
-		_, rev, err := a.client.Stat(ctx, c.path, client.Past(now))
-		if err == nil && rev == c.is.Rev {
-			present[i] = c.is
+		_, rev, err := a.client.Stat(ctx, c.Path, client.Past(now))
+		if err == nil && rev == c.Is.Rev {
+			present[i] = c.Is
 		} else if err == nil && rev > 0 {
-			var t Tree
-			t, err = readTree(ctx, a.client, c.path, now)
-			present[i] = t[c.path]
+			var t undo.Tree
+			t, err = ReadTree(ctx, a.client, c.Path, now)
+			present[i] = t[c.Path]
 		}
 		if errors.Is(err, client.ErrNotDir) {
 			return nil
@@ -138,17 +147,17 @@ func (a *applier) lookAgain(
 		return nil, err
 	}
 
-	var left []change
+	var left []undo.Change
 	var changed []string
 	for i, c := range part {
-		isInTheWay := c.path == refused && (giveUp || !errors.Is(why, client.ErrRevMismatch))
+		isInTheWay := c.Path == refused && (giveUp || !errors.Is(why, client.ErrRevMismatch))
 		switch {
-		case present[i].equals(c.was):
-		case present[i].equals(c.is) && !isInTheWay:
-			c.is = present[i]
+		case present[i].Equals(c.Was):
+		case present[i].Equals(c.Is) && !isInTheWay:
+			c.Is = present[i]
 			left = append(left, c)
 		default:
-			changed = append(changed, c.path)
+			changed = append(changed, c.Path)
 		}
 	}
 

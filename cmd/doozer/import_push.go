@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"slices"
+	"strconv"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
+)
+
+// addPushFlags adds the flags that make an import a push: see undocmd.Push.
+func (im *importer) addPushFlags(flags *flag.FlagSet) {
+	flags.BoolVar(&im.push.Delete, "delete", false, "delete the files below <path> that the source lacks")
+	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files if the source is empty")
+	flags.BoolVar(&im.push.DryRun, "dry-run", false, "print the whole difference, and write nothing")
+	flags.Func("unchanged-since", "overwrite files, but write nothing if one has changed after this `revision`",
+		func(text string) error {
+			rev, err := strconv.ParseInt(text, 10, 64)
+			if err != nil || rev < 0 {
+				return errors.New("it has to be the revision that the last push has printed, or 0 for the first")
+			}
+			im.push.Since = &rev
+			return nil
+		})
+}
+
+func (im *importer) isPush() bool { return im.push.Delete || im.push.DryRun || im.push.Since != nil }
+
+// checkPushFlags returns an error for a push that no source can make valid.
+func (im *importer) checkPushFlags() error {
+	switch {
+	case im.forceEmpty && !im.push.Delete:
+		return usageError("-force-empty is for -delete")
+	case im.isPush() && ctl.Contains(im.dir):
+		return usageError(im.dir + ": the cluster keeps /ctl for itself")
+	}
+	return nil
+}
+
+// pushFiles pushes the files that were read from a source, and prints the revision of the result.
+func (im *importer) pushFiles(ctx context.Context) error {
+	if err := cmp.Or(im.checkFiles(), im.checkComplete()); err != nil {
+		return nothingWritten(err)
+	}
+	disks, err := im.beginDiskWait(ctx)
+	if err != nil {
+		return nothingWritten(err)
+	}
+	im.reportLeftOut(im.leftOut)
+
+	push := im.push
+	push.Dir, push.Overwrite, push.Keep, push.Files = im.dir, im.force, im.skip, make(undo.Tree)
+	for _, f := range im.files {
+		push.Files[f.Path] = undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
+	}
+	cmd := undocmd.Command{Client: im.writer(), Program: "doozer", Out: im.out, Errs: im.errs}
+	rev, err := cmd.Push(ctx, &push)
+	if push.DryRun {
+		return err
+	}
+	if err == nil || errors.Is(err, client.ErrRevMismatch) { // then some files may be written
+		err = cmp.Or(disks.awaitSaved(ctx), err)
+	}
+	if err != nil {
+		return err
+	}
+	return im.printField("rev", rev)
+}
+
+// checkComplete refuses -delete for a source that looks like a failed checkout or export. -f does
+// not override that, because a script has it in every push.
+func (im *importer) checkComplete() error {
+	switch {
+	case !im.push.Delete:
+	case im.leftOut.beyondLimit:
+		return validate.Error("the source lacks the keys beyond etcd's --limit, and -delete would delete them")
+	case !im.forceEmpty && !slices.ContainsFunc(im.files, func(f *plannedFile) bool { return f.Session == "" }):
+		return validate.Errorf("the source has no files, so -delete would delete all of %s (-force-empty does that)", im.dir)
+	}
+	return nil
+}

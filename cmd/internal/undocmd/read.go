@@ -1,0 +1,194 @@
+package undocmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
+)
+
+// source lets the planner read a cluster through a client.
+type source struct{ *client.Client }
+
+// plannerError adds to a node's refusal the error by which the planner knows it.
+func plannerError(err error) error {
+	for refused, kind := range map[error]error{
+		client.ErrTooLate: store.ErrTooLate, client.ErrNoEnt: store.ErrNoEnt, client.ErrPermission: rights.ErrDenied,
+	} {
+		if errors.Is(err, refused) {
+			return &refusal{err.Error(), errors.Join(err, kind)}
+		}
+	}
+	return err
+}
+
+// RevOf implements undo.Source.
+func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error) {
+	_, rev, err := s.Get(ctx, path, client.Past(at)) // Stat would need all files of a directory at once
+	switch {
+	case errors.Is(err, client.ErrIsDir):
+		return store.Dir, nil
+	case errors.Is(err, client.ErrNotDir):
+		return store.Missing, nil
+	}
+	return rev, plannerError(err)
+}
+
+// Files implements undo.Source.
+func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
+	t := make(undo.Tree)
+	for f, err := range s.Walk(ctx, glob, client.Past(at)) {
+		if err != nil {
+			return nil, plannerError(err)
+		}
+		t[f.Path] = undo.File{Value: f.Value, Rev: f.Rev, Created: f.Created, Fields: f.Fields}
+	}
+	return t, nil
+}
+
+// LastChange implements undo.Source.
+func (s source) LastChange(ctx context.Context, path string) (int64, error) {
+	rev, err := s.Client.LastChange(ctx, path)
+	return rev, plannerError(err)
+}
+
+// History implements undo.Source. A watch only reads forwards, so it reads ever longer spans.
+func (s source) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
+	return func(yield func(undo.Event, error) bool) {
+		below := upTo + 1 // later changes have been yielded
+		for end, span := upTo, int64(0); ; span = max(256, span*8) {
+			begin := max(from, end-span)
+			events, tooLate := s.readEvents(ctx, glob, begin, end)
+			err := tooLate
+			first, isKnown := client.FirstKept(tooLate)
+			if isKnown && first < end {
+				// The history moves on meanwhile.
+				events, err = s.readEvents(ctx, glob, first+min(256, (end-first)/16), end)
+			}
+			for _, ev := range slices.Backward(events) {
+				if ev.Rev < below && !yield(ev, nil) {
+					return
+				}
+			}
+
+			err = cmp.Or(err, tooLate)
+			if err != nil {
+				yield(undo.Event{}, plannerError(err))
+			}
+			if err != nil || begin == from {
+				return
+			}
+			if len(events) > 0 {
+				end, below = events[0].Rev, events[0].Rev
+			}
+		}
+	}
+}
+
+// historyTime limits the wait for changes that have already happened.
+const historyTime = time.Minute
+
+// readEvents returns the changes of some revisions, the oldest first. upTo has to have one.
+func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) ([]undo.Event, error) {
+	ctx, cancel := context.WithTimeout(ctx, historyTime)
+	defer cancel()
+	w, err := s.Watch(ctx, glob, from)
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+
+	var events []undo.Event
+	for {
+		ev, err := w.Next()
+		if err != nil {
+			return nil, fmt.Errorf("the history of %s: %w", glob, err)
+		}
+		if ev.Rev <= upTo {
+			events = append(events, undo.Event{Path: ev.Path, Rev: ev.Rev, Fields: slices.Clone(ev.Fields)})
+		}
+		if ev.Rev > upTo || ev.Rev == upTo && !ev.More {
+			return events, nil
+		}
+	}
+}
+
+// ReadTree is undo.ReadTree for a client.
+func ReadTree(ctx context.Context, c *client.Client, root string, rev int64) (undo.Tree, error) {
+	return undo.ReadTree(ctx, source{c}, root, rev)
+}
+
+// ImportNote returns the note for each write of an import that begins now, so that undo takes them
+// back together. It is nil if the cluster keeps no notes, as while it is upgraded.
+func ImportNote(ctx context.Context, c *client.Client) ([]byte, error) {
+	format, err := ReadFormat(ctx, c)
+	if err != nil || format == 0 {
+		return nil, err
+	}
+	begun, err := c.Rev(ctx)
+	return undo.Mark{Begun: begun}.Note(), err
+}
+
+// ReadFormat returns the format of mutations that the cluster can use.
+func ReadFormat(ctx context.Context, c *client.Client) (int, error) {
+	text, _, err := c.Get(ctx, ctl.Format)
+	format, _ := ctl.FormatNumbers(string(text))
+	return format, err
+}
+
+// hasRules reports whether the client may do less than everything.
+func hasRules(ctx context.Context, c *client.Client) (bool, error) {
+	_, _, err := c.Stat(ctx, ctl.Users)
+	if errors.Is(err, client.ErrPermission) {
+		return true, nil
+	}
+	return false, err
+}
+
+// askedTogether is how many paths fit into one transaction, however deep they are.
+const askedTogether = store.MaxTxnNames/store.MaxNames - 1
+
+// dropReadOnly moves the changes that the user may not make to p.ReadOnly.
+func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan) error {
+	denied := make([]bool, len(p.Changes))
+	err := undo.ForEach((len(p.Changes)+askedTogether-1)/askedTogether, func(lot int) error {
+		end := min((lot+1)*askedTogether, len(p.Changes))
+		for next := lot * askedTogether; next < end; next++ {
+			allowed, err := countWritable(ctx, c, p.Changes[next:end])
+			if next += allowed; err != nil || next == end {
+				return err
+			}
+			denied[next] = true
+		}
+		return nil
+	})
+	p.DropReadOnly(func(i int) bool { return denied[i] })
+	return err
+}
+
+// countWritable returns how many of the first files a user with rules may write.
+//
+// Users cannot read their rules, but a node names the first step of a transaction that they deny.
+// The last step here is denied to all of them, so nothing is proposed. It can never hold either, so
+// nothing is written for a user that has become an administrator.
+func countWritable(ctx context.Context, c *client.Client, changes []undo.Change) (int, error) {
+	t := new(client.Txn)
+	for i := range changes {
+		t.Del(changes[i].Path, client.Missing)
+	}
+	_, err := c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
+	if step, ok := client.FailedStep(err); ok && errors.Is(err, client.ErrPermission) {
+		return step, nil
+	}
+	return len(changes), err
+}

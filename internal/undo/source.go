@@ -1,0 +1,149 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/store"
+)
+
+// Source reads a cluster with the rights of one user. Several goroutines can call RevOf at once.
+// The planner tells store.ErrTooLate, store.ErrNoEnt and rights.ErrDenied from other errors.
+type Source interface {
+	// RevOf returns the revision that a file had at revision at, or store.Missing, or store.Dir.
+	RevOf(ctx context.Context, path string, at int64) (int64, error)
+
+	// Files returns the files that matched a glob at revision at, without lifetimes and sessions.
+	Files(ctx context.Context, glob string, at int64) (Tree, error)
+
+	// LastChange returns the revision of the latest write or deletion at or below a path.
+	LastChange(ctx context.Context, path string) (int64, error)
+
+	// History yields the changes that match a glob, from revision upTo down to revision from. upTo
+	// has to have one. If the history ends earlier, the last result is store.ErrTooLate.
+	History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[Event, error]
+}
+
+// Event is a write or a deletion.
+type Event struct {
+	Path   string
+	Rev    int64
+	Fields []byte
+}
+
+// ReadTree reads the files of a root at a revision. There can be none.
+func ReadTree(ctx context.Context, src Source, root string, at int64) (Tree, error) {
+	glob := root
+	if !IsGlob(root) {
+		rev, err := src.RevOf(ctx, root, at)
+		switch {
+		case err != nil:
+			return nil, err
+		case rev == store.Missing:
+			return Tree{}, nil
+		case rev == store.Dir:
+			glob = globBelow(root)
+		}
+	}
+
+	t, err := src.Files(ctx, glob, at)
+	if err != nil || ctl.Contains(root) {
+		return t, err
+	}
+	maps.DeleteFunc(t, func(path string, _ File) bool { return ctl.Contains(path) })
+	return t, readLives(ctx, src, t, glob, at)
+}
+
+// readLives adds their lifetimes and sessions to the files of a tree, which match a glob.
+func readLives(ctx context.Context, src Source, t Tree, glob string, at int64) error {
+	claims := make(map[string][]string) // the files of each session, if that exists
+	for path, f := range t {
+		if strings.HasPrefix(path, store.OldLockDir+"/") {
+			claims[string(f.Value)] = append(claims[string(f.Value)], path)
+		}
+	}
+
+	if _, err := store.CompileGlob(ctl.Links + glob); err == nil { // otherwise the path is too long for a link
+		links, err := src.Files(ctx, ctl.Links+glob, at)
+		if err != nil && !errors.Is(err, rights.ErrDenied) { // then the user sees no links there
+			return err
+		}
+		for name, link := range links {
+			path, text := strings.TrimPrefix(name, ctl.Links), string(link.Value)
+			f, exists := t[path]
+			if lifetime, ok := ctl.ParseLifetime(text); ok && exists {
+				f.Lifetime = lifetime
+				t[path] = f
+			} else if exists {
+				claims[text] = append(claims[text], path)
+			}
+		}
+	}
+
+	// Users with rules cannot list sessions, so each is asked for by its name.
+	names := slices.Collect(maps.Keys(claims))
+	var mu sync.Mutex // for t
+	return ForEach(len(names), func(i int) error {
+		owns, err := ownsFiles(ctx, src, names[i], at)
+		if !owns {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, path := range claims[names[i]] {
+			f := t[path]
+			f.Session = names[i]
+			t[path] = f
+		}
+		return nil
+	})
+}
+
+// ownsFiles reports whether a session lives, or has ended and its files are about to be deleted.
+// The name can be any text.
+func ownsFiles(ctx context.Context, src Source, name string, at int64) (bool, error) {
+	for _, dir := range []string{ctl.Sessions, ctl.Ended} {
+		path := dir + "/" + name
+		if strings.Contains(name, "/") || store.CheckPath(path) != nil {
+			return false, nil
+		}
+		rev, err := src.RevOf(ctx, path, at)
+		if err != nil || rev > 0 {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// atOnce is how many requests ForEach has open.
+const atOnce = 16
+
+// ForEach calls do for 0 <= i < n, from several goroutines, until a call returns an error.
+func ForEach(n int, do func(i int) error) error {
+	var next atomic.Int64
+	var failure atomic.Pointer[error]
+	var workers sync.WaitGroup
+	for range min(n, atOnce) {
+		workers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && failure.Load() == nil; i = int(next.Add(1)) - 1 {
+				if err := do(i); err != nil {
+					failure.CompareAndSwap(nil, &err)
+				}
+			}
+		})
+	}
+	workers.Wait()
+
+	if err := failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

@@ -1,0 +1,216 @@
+package undo
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// Size is what steps use of the limits of a transaction, or these limits.
+type Size struct{ Steps, Values, Names, Paths int }
+
+// maxPathBytes keeps a transaction with the largest values below the size of a frame.
+const maxPathBytes = 1 << 20
+
+// LimitsOf returns the limits of a transaction in a cluster with that format of mutations.
+func LimitsOf(format int) Size {
+	if format == 0 {
+		return Size{store.MaxSteps, store.MaxValue, store.MaxTxnNames, maxPathBytes}
+	}
+	// The node adds checks for a user with rules, each with the three names of a user's file.
+	return Size{store.MostSteps, store.LargestValue, store.MaxTxnNames - 3*store.MaxChecks, maxPathBytes}
+}
+
+func (s Size) plus(o Size) Size {
+	return Size{s.Steps + o.Steps, s.Values + o.Values, s.Names + o.Names, s.Paths + o.Paths}
+}
+
+// Within reports whether a size exceeds none of the limits.
+func (s Size) Within(limits Size) bool {
+	return s.Steps <= limits.Steps && s.Values <= limits.Values && s.Names <= limits.Names && s.Paths <= limits.Paths
+}
+
+// needsCheck reports whether the write of a change would miss that its file was deleted meanwhile.
+// A write only fails for a file that is newer.
+func (c *Change) needsCheck() bool { return c.Is.Exists() && c.Was.Exists() }
+
+// size returns the size of the steps of a change.
+func (c *Change) size(checked bool) (s Size) {
+	for _, step := range c.steps(checked) {
+		s = s.plus(Size{1, len(step.Value), depthOf(step.Path), len(step.Path)})
+	}
+	return s
+}
+
+// steps returns the steps of a change. The file gets the lifetime that it had, or none.
+func (c *Change) steps(checked bool) (steps []store.Step) {
+	var fields []byte
+	if c.mark.Begun > 0 {
+		fields = origin.AppendNote(nil, c.mark.Note())
+	}
+	if !c.Was.Exists() {
+		return []store.Step{{Kind: store.Del, Path: c.Path, Rev: c.Is.Rev, Fields: fields}}
+	}
+
+	if checked && c.needsCheck() {
+		steps = append(steps, store.Step{Kind: store.Check, Path: c.Path, Rev: c.Is.Rev})
+	}
+	steps = append(steps, store.Step{Kind: store.Set, Path: c.Path, Rev: c.Is.Rev, Value: c.Was.Value, Fields: fields})
+	if c.Was.Lifetime > 0 {
+		lifetime := ctl.FormatLifetime(c.Was.Lifetime)
+		steps = append(steps, store.Step{Kind: store.Set, Path: ctl.Links + c.Path, Rev: store.Clobber, Value: lifetime})
+	} else if c.Is.Lifetime > 0 {
+		steps = append(steps, store.Step{Kind: store.Del, Path: ctl.Links + c.Path, Rev: store.Clobber})
+	}
+	return steps
+}
+
+// Steps returns the steps for each change of one transaction: checks, writes and deletions, whose
+// fields have at most a note.
+func Steps(part []Change, limits Size) [][]store.Step {
+	checked := fits(part, true, limits)
+	steps := make([][]store.Step, len(part))
+	for i := range part {
+		steps[i] = part[i].steps(checked)
+	}
+	return steps
+}
+
+// MarkParts marks the transactions of a command that began after a revision as one change.
+func MarkParts(parts [][]Change, begun int64) {
+	for n, part := range parts {
+		for i := range part {
+			part[i].mark.Begun = begun
+			if n == len(parts)-1 {
+				part[i].mark.goal = 0
+			}
+		}
+	}
+}
+
+// fits reports whether the steps of all changes are within the limits of a transaction.
+func fits(changes []Change, checked bool, limits Size) bool {
+	var total Size
+	for i := range changes {
+		if total = total.plus(changes[i].size(checked)); !total.Within(limits) {
+			return false
+		}
+	}
+	return true
+}
+
+// Split returns the changes of each transaction, in order. If one can have them all, it is one.
+func Split(changes []Change, limits Size) (parts [][]Change) {
+	swapped := swappedPaths(changes)
+	if fits(changes, false, limits) && len(swapped) == 0 && !needsQuotaFirst(changes) {
+		return [][]Change{changes}
+	}
+
+	phaseOf := func(c *Change) phase {
+		if !c.mark.IsUndo && c.phase() == deleteFiles && !swapped[c.Path] {
+			return pruneFiles
+		}
+		return c.phase()
+	}
+
+	// Files that shrink come before those that grow, so no state in between exceeds a quota.
+	ordered := slices.Clone(changes)
+	slices.SortStableFunc(ordered, func(a, b Change) int {
+		return cmp.Or(cmp.Compare(phaseOf(&a), phaseOf(&b)), cmp.Compare(a.grows(), b.grows()))
+	})
+
+	var used Size
+	begin := 0
+	for i := range ordered {
+		needs := ordered[i].size(true)
+		if i > begin && (phaseOf(&ordered[i]) != phaseOf(&ordered[begin]) || !used.plus(needs).Within(limits)) {
+			parts, begin, used = append(parts, ordered[begin:i:i]), i, Size{}
+		}
+		used = used.plus(needs)
+	}
+	return append(parts, ordered[begin:])
+}
+
+// phase orders the changes of a plan that takes several transactions. No transaction has two.
+type phase int
+
+const (
+	loosenQuotas  phase = iota // so that the old files fit
+	deleteFiles                // which makes room, also for a file in the place of a directory
+	writeFiles                 // those that shrink first
+	pruneFiles                 // the deletions of an import, so that a renamed file is never missing
+	tightenQuotas              // which the old files may have exceeded
+	changeUsers                // last, because that can take the rights of this client away
+)
+
+func (c *Change) phase() phase {
+	switch {
+	case Contains(ctl.Users, c.Path):
+		return changeUsers
+	case Contains(ctl.Quotas, c.Path) && (!c.Was.Exists() || quotaIn(c.Was) > quotaIn(c.Is)):
+		return loosenQuotas
+	case Contains(ctl.Quotas, c.Path):
+		return tightenQuotas
+	case !c.Was.Exists():
+		return deleteFiles
+	}
+	return writeFiles
+}
+
+// grows returns 1 if the file becomes larger, and otherwise 0.
+func (c *Change) grows() int {
+	if c.Was.Exists() && (!c.Is.Exists() || len(c.Was.Value) > len(c.Is.Value)) {
+		return 1
+	}
+	return 0
+}
+
+// quotaIn returns the limit that a file below ctl.Quotas sets.
+func quotaIn(f File) int64 {
+	limit, err := store.ParseSize(f.Value)
+	if err != nil {
+		return store.NoBound
+	}
+	return limit
+}
+
+// swappedPaths returns the paths of the changes by which a file takes the place of a directory, or
+// the other way round. No transaction can do that, because all its steps see the tree as it was
+// before.
+func swappedPaths(changes []Change) map[string]bool {
+	paths := make(map[string]bool, len(changes))
+	for i := range changes {
+		paths[changes[i].Path] = true
+	}
+
+	swapped := make(map[string]bool)
+	for path := range paths {
+		for dir := range DirsAbove(path) {
+			if paths[dir] {
+				swapped[path], swapped[dir] = true, true
+			}
+		}
+	}
+	return swapped
+}
+
+// needsQuotaFirst reports whether a file grows below a quota that is loosened. A transaction has to
+// fit into the quotas from before it.
+func needsQuotaFirst(changes []Change) bool {
+	for _, quota := range changes {
+		if quota.phase() != loosenQuotas {
+			continue
+		}
+		dir := cmp.Or(strings.TrimSuffix(strings.TrimPrefix(quota.Path, ctl.Quotas), "/."), "/")
+		if slices.ContainsFunc(changes, func(c Change) bool {
+			return c.phase() == writeFiles && c.grows() > 0 && Contains(dir, c.Path)
+		}) {
+			return true
+		}
+	}
+	return false
+}

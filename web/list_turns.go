@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"sync"
@@ -18,6 +19,8 @@ const (
 
 // listTurns has the turns of the users that ask for lists. The zero value is ready.
 type listTurns struct {
+	perUser int // 0: turnsOfUser
+
 	mu     sync.Mutex
 	byUser map[string]*userTurns
 }
@@ -55,7 +58,7 @@ func (l *listTurns) count(user string, n int) *userTurns {
 		if l.byUser == nil {
 			l.byUser = make(map[string]*userTurns)
 		}
-		turns = &userTurns{taken: make(chan struct{}, turnsOfUser)}
+		turns = &userTurns{taken: make(chan struct{}, cmp.Or(l.perUser, turnsOfUser))}
 		l.byUser[user] = turns
 	}
 	if turns.requests += n; turns.requests == 0 {

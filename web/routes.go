@@ -49,6 +49,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/watch", proto.Request_WATCH, (*request).serveWatch},
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
+		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
 		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
 
 		{"POST /v1/sessions", proto.Request_CHECKIN, (*request).beginSession},

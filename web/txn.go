@@ -70,8 +70,8 @@ func (rq *request) serveTxn() error {
 // maxNote is the maximum length of a note in bytes. With the origin it fits into a change's fields.
 const maxNote = 900
 
-// addNote gives the steps that set a file the note in the header Doozer-Note. Nodes of older
-// releases ignore the header, so this one does, too, while the tree's format has no notes.
+// addNote gives the steps that set or delete a file the note in the header Doozer-Note. Nodes of
+// older releases ignore the header, so this one does, too, while the tree's format has no notes.
 func (rq *request) addNote(steps []store.Step) error {
 	note, err := base64.StdEncoding.DecodeString(rq.r.Header.Get("Doozer-Note"))
 	if err != nil || len(note) > maxNote {
@@ -83,7 +83,7 @@ func (rq *request) addNote(steps []store.Step) error {
 
 	fields := origin.AppendNote(nil, note)
 	for i := range steps {
-		if steps[i].Kind == store.Set {
+		if steps[i].Kind == store.Set || steps[i].Kind == store.Del {
 			steps[i].Fields = fields
 		}
 	}

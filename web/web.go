@@ -103,6 +103,7 @@ type Server struct {
 	http     *http.Server
 
 	turns listTurns
+	plans listTurns // of undo
 
 	// What all streams share.
 	buffers   bufferPool
@@ -142,6 +143,7 @@ func New(cfg Config) (*Server, error) {
 	s.conns.load = &cfg.Counts.HTTP
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
+	s.plans.perUser = 1
 	s.addRoutes()
 	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)
 	return s, nil

@@ -4,6 +4,7 @@
 import { button } from "./button.js";
 import { conflict } from "./conflict.js";
 import { explain, read, refused, write } from "./files.js";
+import { lineOfError } from "./json-syntax.js";
 import { element } from "./line.js";
 import { lineEnd } from "./text.js";
 import { size } from "./value.js";
@@ -21,6 +22,7 @@ export class Editor {
   #conflict = element("div");
   #field = element("textarea", "field");
   #ending = element("span", "ending");
+  #syntax = element("p", "message syntax");
   #message = element("p", "message");
   #save = button("Save", () => this.save(), "primary");
   #cancel = button("Cancel", () => this.#stop());
@@ -33,9 +35,10 @@ export class Editor {
     this.#field.setAttribute("aria-label", `New value of ${path}`);
     this.#field.addEventListener("input", () => this.#measure());
     this.#message.setAttribute("role", "status");
+    this.#syntax.setAttribute("role", "status");
     const buttons = element("p", "buttons");
     buttons.append(this.#save, this.#cancel, this.#ending);
-    this.element.append(this.#conflict, this.#field, buttons, this.#message);
+    this.element.append(this.#conflict, this.#field, buttons, this.#message, this.#syntax);
     this.element.addEventListener("keydown", (e) => this.#key(e));
     this.#begin(now);
   }
@@ -146,6 +149,9 @@ export class Editor {
     const { text } = this;
     const feed = text.endsWith("\n") ? "ends with a line feed" : "no line feed at the end";
     this.#ending.textContent = `${size(new TextEncoder().encode(text).length)}, ${text ? feed : "empty"}`;
+    const line = /\.json$/i.test(this.#path) ? lineOfError(text) : 0;
+    this.#syntax.textContent = line ? `This is not valid JSON: see line ${line}.` : "";
+    this.#save.textContent = line ? "Save anyway" : "Save";
   }
 
   #key(e) {

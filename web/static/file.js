@@ -119,7 +119,7 @@ export class FilePanel {
     this.#history.mark(now.past, now.fixed);
     this.#below.hidden = now.entries === undefined;
     const isOffered = (now.rev > 0 || now.entries !== undefined || this.#history.isKnown) && !now.down && !now.fixed && !/^\/ctl(\/|$)/.test(path);
-    this.#undo.offer(isOffered, now.past, this.user !== "");
+    this.#undo.offer(isOffered, now.past);
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read

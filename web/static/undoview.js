@@ -3,7 +3,7 @@
 import { button } from "./button.js";
 import { element } from "./line.js";
 import { difference } from "./shown.js";
-import { commit, commitParts, explainUndo, planUndo } from "./undo.js";
+import { commit, commitParts, explainUndo, planUndo, statesOf } from "./undo.js";
 
 const MOST = 50; // differences shown at once
 
@@ -12,7 +12,6 @@ export class Undo {
   #path;
   #write; // (done, act): performs a write, and shows the sentence done if it succeeds
   #past = 0; // the revision that the page shows; 0: now
-  #asks = false; // whether the rules of a user decide about writes
   #planning = new AbortController();
   #button = button("", () => this.#plan());
   #answer = element("div"); // the difference with the question, or why there is none
@@ -33,8 +32,7 @@ export class Undo {
   }
 
   // Offers what fits to the state that the panel shows, or nothing.
-  offer(isOffered, past, asks) {
-    this.#asks = asks;
+  offer(isOffered, past) {
     this.#button.hidden = !isOffered;
     this.#button.textContent = past ? "Bring this state back" : "Undo the last change";
     if (past !== this.#past || !isOffered) this.#clear();
@@ -58,8 +56,9 @@ export class Undo {
     const { signal } = this.#planning;
     this.#button.disabled = true;
     try {
-      const plan = await planUndo(this.#path, this.#past, this.#asks, signal);
-      if (!signal.aborted) this.#ask(plan);
+      const plan = await planUndo(this.#path, this.#past, signal);
+      const first = await Promise.all(plan.writes.slice(0, MOST).map((write) => statesOf(plan, write, signal)));
+      if (!signal.aborted) this.#ask(plan, first);
     } catch (err) {
       if (!signal.aborted) this.#answer.replaceChildren(element("p", "", `${explainUndo(err)} Nothing was written.`));
     }
@@ -68,22 +67,23 @@ export class Undo {
     this.#answer.focus();
   }
 
-  #ask(plan) {
-    const { changes, parts } = plan;
+  // first has the states of the files whose differences are shown.
+  #ask(plan, first) {
+    const { writes, transactions } = plan;
     const notes = notesOf(plan).map((note) => element("p", "", note));
-    if (changes.length === 0) {
+    if (writes.length === 0) {
       this.#answer.replaceChildren(element("p", "", "The files are as they were. There is nothing to write."), ...notes);
       return;
     }
     const write = () => {
       this.#end();
-      if (parts.length > 1) this.#writeParts(plan);
-      else this.#write(outcome(plan, []), () => commit(changes));
+      if (transactions.length > 1) this.#writeParts(plan);
+      else this.#write(outcome(plan, []), () => commit(transactions[0]));
     };
     const buttons = element("p", "buttons");
-    buttons.append(button(question(changes), write, "danger"), button("Cancel", () => this.#end()));
-    const shown = changes.slice(0, MOST).flatMap((change) => [change.path === this.#path ? "" : element("h3", "path", change.path), compared(change)]);
-    const more = changes.length > MOST ? element("p", "quiet", `And ${changes.length - MOST} more.`) : "";
+    buttons.append(button(question(writes), write, "danger"), button("Cancel", () => this.#end()));
+    const shown = first.flatMap((change) => [change.path === this.#path ? "" : element("h3", "path", change.path), compared(change)]);
+    const more = writes.length > MOST ? element("p", "quiet", `And ${writes.length - MOST} more.`) : "";
     this.#answer.replaceChildren(...notes, buttons, ...shown, more);
   }
 
@@ -96,10 +96,10 @@ export class Undo {
     let said;
     let written = 0;
     try {
-      const changed = await commitParts(plan.parts, (n) => (progress.textContent = `${(written = n)} of ${files(plan.changes.length)}`));
+      const changed = await commitParts(plan.transactions, (n) => (progress.textContent = `${(written = n)} of ${files(plan.writes.length)}`));
       said = outcome(plan, changed);
     } catch (err) {
-      said = `${explainUndo(err)} ${written} of ${files(plan.changes.length)} are known to be back. ${toContinue(plan)}`;
+      said = `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be back. ${toContinue(plan)}`;
     }
     this.#clear();
     this.#write(said, () => {});
@@ -108,32 +108,34 @@ export class Undo {
 
 const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
 
-const some = (paths) => (paths.length > 1 ? `${paths[0]} and ${paths.length - 1} more` : paths[0]);
+const some = ({ first, count }) => (count > 1 ? `${first} and ${count - 1} more` : first);
 
-const toContinue = ({ then }) => `To continue, go to revision ${then}, and bring that state back.`;
+const toContinue = ({ to }) => `To continue, go to revision ${to}, and bring that state back.`;
 
 // What the user has to know before the answer.
 function notesOf(plan) {
-  const { parts, sessions, kept } = plan;
+  const { transactions, sessions, blocked, readOnly, remarks = [] } = plan;
   return [
-    parts.length > 1 && `This is not one transaction, but ${parts.length}: clients see the states in between, and files that change meanwhile stay as they are. Closing the page interrupts it. ${toContinue(plan)}`,
-    sessions.length > 0 && `Files of sessions are left alone: ${some(sessions)}.`,
-    kept.length > 0 && `Left out, because you may only read them, or a file of a session is in the way: ${some(kept)}.`,
+    transactions.length > 1 && `This is not one transaction, but ${transactions.length}: clients see the states in between, and files that change meanwhile stay as they are. Closing the page interrupts it. ${toContinue(plan)}`,
+    ...remarks.map((remark) => `Note: ${remark}`),
+    sessions.count > 0 && `Files of sessions are left alone: ${some(sessions)}.`,
+    blocked.count > 0 && `Left out, because a file of a session is in the way: ${some(blocked)}.`,
+    readOnly.count > 0 && `Left out, because you may only read them: ${some(readOnly)}.`,
   ].filter(Boolean);
 }
 
 // The sentence after the writes. changed has the paths of files that have changed meanwhile.
-function outcome({ then, kept }, changed) {
-  const when = then ? `at revision ${then}` : "before its first change";
-  const left = [...changed, ...kept];
-  return left.length > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be brought back.` : `This is again as it was ${when}.`;
+function outcome({ to, blocked, readOnly }, changed) {
+  const when = to ? `at revision ${to}` : "before its first change";
+  const left = { first: changed[0] ?? blocked.first ?? readOnly.first, count: changed.length + blocked.count + readOnly.count };
+  return left.count > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be brought back.` : `This is again as it was ${when}.`;
 }
 
 // What the transaction does, as in "Write 2 files, and delete 1".
-function question(changes) {
-  const deleted = changes.filter(({ was }) => !was).length;
-  if (deleted === changes.length) return `Delete ${files(deleted)}`;
-  return `Write ${files(changes.length - deleted)}${deleted ? `, and delete ${deleted}` : ""}`;
+function question(writes) {
+  const deleted = writes.filter(({ op }) => op === "del").length;
+  if (deleted === writes.length) return `Delete ${files(deleted)}`;
+  return `Write ${files(writes.length - deleted)}${deleted ? `, and delete ${deleted}` : ""}`;
 }
 
 function compared({ is, was }) {

@@ -362,3 +362,21 @@ func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
 	b.until(text("#file .notice"), "none")
 	b.assertClean(url)
 }
+
+// The editor names the line of an error in a .json file, as import does, and can still save it.
+func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/a.json", "[]")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a.json")
+	b.press("Edit")
+	b.until(text("#file .syntax"), "none")
+	b.typed(field, "[1,\r]")
+	b.until(text("#file .syntax"), "This is not valid JSON: see line 2.")
+	b.press("Save anyway")
+	b.until(text("#file .facts"), "revision 2, 5 B")
+
+	cases := readFile(t, repository+"/internal/text/strictjson/testdata/syntax.json")
+	b.until(`import("/static/json-syntax.js").then(({ lineOfError }) =>
+	  `+cases+`.filter(({ text, line }) => lineOfError(text) !== line))`, []any{})
+}

@@ -1,0 +1,103 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"net/http"
+	"time"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
+)
+
+// maxPlanned is the number of files in each of the two states of a plan. Beyond it, the command line
+// has to plan. A plan shares its values with the store, and a user gets one plan at a time, so that
+// takes about as much memory as the lists that a user can have at once.
+const maxPlanned = 100_000
+
+// undoSource lets the planner read this node's store as the sender of a request sees it.
+type undoSource struct {
+	rq   *request
+	last int64 // the result of LastChange, once known. The planner asks about a single path
+}
+
+// view returns the state of a revision for reads of a path or a glob, if check allows them.
+func (s *undoSource) view(path string, at int64, check func(sight.View) error) (sight.View, error) {
+	all := s.rq.cfg.Store.View()
+	err := cmp.Or(s.rq.ctx.Err(), check(s.rq.visible(all)))
+	if err == nil {
+		all, err = s.rq.pastView(path, at, time.Time{}, false)
+	}
+	return s.rq.visible(all), err
+}
+
+// RevOf implements undo.Source.
+func (s *undoSource) RevOf(_ context.Context, path string, at int64) (int64, error) {
+	if at == 0 { // before the first change
+		return store.Missing, nil
+	}
+	v, err := s.view(path, at, func(v sight.View) error { return v.CheckPath(path) })
+	if err != nil {
+		return 0, err
+	}
+	_, rev := v.Get(path)
+	return rev, searchError(v, nil)
+}
+
+// Files implements undo.Source.
+func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree, error) {
+	g, err := store.CompileGlob(glob)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.view(glob, at, func(v sight.View) error { return v.CheckGlob(g) })
+	if err != nil {
+		return nil, err
+	}
+
+	t := make(undo.Tree)
+	v.Search(store.Search{Glob: g}, func(f *store.File) bool {
+		t[f.Path] = undo.File{Value: f.Value, Rev: f.Rev, Fields: f.Fields}
+		return len(t) <= maxPlanned
+	})
+	if len(t) > maxPlanned {
+		return nil, otherError(http.StatusRequestEntityTooLarge,
+			fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo", maxPlanned))
+	}
+	return t, searchError(v, nil)
+}
+
+// LastChange implements undo.Source.
+func (s *undoSource) LastChange(ctx context.Context, path string) (_ int64, err error) {
+	if s.last == 0 {
+		s.last, err = api.LastChange(ctx, s.rq.cfg.Past, s.rq.durable, s.rq.cfg.Store, path, s.rq.who.User())
+	}
+	return s.last, err
+}
+
+// History implements undo.Source.
+func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
+	return func(yield func(undo.Event, error) bool) {
+		now := s.rq.cfg.Store.View()
+		g, err := store.CompileGlob(glob)
+		for before := upTo + 1; before > from && err == nil; {
+			log := api.TrimLog(now, g, store.Glob{}, s.rq.visible(now).Log(g, store.Glob{}, before, lookAtOnce, lookAtOnce))
+			for _, ev := range log.Events {
+				if ev.Seqn < from || !yield(undo.Event{Path: ev.Path, Rev: ev.Seqn, Fields: ev.Fields}, nil) {
+					return
+				}
+			}
+			before, err = log.Next, ctx.Err()
+			if err == nil && before == 0 && log.First > from {
+				err = store.ErrTooLate
+			}
+		}
+		if err != nil {
+			yield(undo.Event{}, err)
+		}
+	}
+}

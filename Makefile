@@ -36,7 +36,7 @@ PARTS      := lint unit e2e browser sim
 REST_PARTS := api race modules robustness e2e packages unit browser shortchaos mutants sim
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl postgresql prometheus python3 python3-etcd3 python3-pytest rpm shellcheck spin systemd zsh
+TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl postgresql prometheus python3 python3-etcd3 python3-pytest rpm shellcheck spin systemd zsh
 
 # The checkers and tools that Debian lacks, and the folder in which `make tools` installs them.
 RUFF         := ruff==0.16.9

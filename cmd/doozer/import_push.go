@@ -82,7 +82,8 @@ func (im *importer) checkComplete() error {
 	case im.leftOut.beyondLimit:
 		return validate.Error("the source lacks the keys beyond etcd's --limit, and -delete would delete them")
 	case !im.forceEmpty && !slices.ContainsFunc(im.files, func(f *plannedFile) bool { return f.Session == "" }):
-		return validate.Errorf("the source has no files, so -delete would delete all of %s (-force-empty does that)", im.dir)
+		return validate.Errorf("the source has no files, so -delete would delete all of %s (-force-empty does that)",
+			im.dir)
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func TestUndoAsks(t *testing.T) {
 		cmd := exec.Command("doozer", "undo", "-r", fmt.Sprint(then), test.path)
 		cmd.Env = append(os.Environ(), "DOOZER_URI="+addr, "NO_COLOR=1")
 		rest, status := answerOnTerminal(t, cmd, func(question string) {
-			assert.T(t, strings.Contains(question, "-two\r\n+one\r\nWrite 1 file?"), question)
+			assert.T(t, strings.Contains(question, "-two\r\n+one\r\n"+
+				"doozer: this takes back changes by 127.0.0.1 (1 file)\r\nWrite 1 file?"), question)
 			if test.changes != "" {
 				write(t, addr, test.changes)
 			}

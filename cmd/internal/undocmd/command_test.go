@@ -280,7 +280,8 @@ func TestForcedImportEndsLifetimes(t *testing.T) {
 	link := plain("for 1h0m0s")
 	c.put(undo.Tree{"/d/a": plain("x"), "/d/b": plain("old"), "/ctl/link/d/a": link, "/ctl/link/d/b": link})
 	files := []putfiles.File{{Path: "/d/a", Value: []byte("x")}, {Path: "/d/b", Value: []byte("x")}}
-	putfiles.Writer{Client: c.client, Force: true}.PutAll(t.Context(), files, func(int, putfiles.Result) bool { return true })
+	w := putfiles.Writer{Client: c.client, Force: true}
+	w.PutAll(t.Context(), files, func(int, putfiles.Result) bool { return true })
 	assert.Equal(t, map[string]int{"x": 2}, c.values())
 	_, rev := c.Store.View().Get("/ctl/link/d")
 	assert.Equal(t, int64(store.Missing), rev)

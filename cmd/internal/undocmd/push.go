@@ -172,7 +172,8 @@ func (cmd *Command) checkSince(ctx context.Context, since int64, g *undo.Goal, c
 	}
 	cmd.reportAuthors(ctx, "would replace", []*undo.Goal{then}, conflicts)
 	cmd.report("make the same changes in the source, or overwrite them with -unchanged-since %d", g.Now)
-	return refusalf(client.ErrRevMismatch, "changed since revision %d: %s", since, listText(pathsOf(conflicts), mostListed))
+	return refusalf(client.ErrRevMismatch, "changed since revision %d: %s",
+		since, listText(pathsOf(conflicts), mostListed))
 }
 
 // findDeleted stands in for the state of a revision that no node keeps. It returns the missing files
@@ -215,7 +216,8 @@ func (cmd *Command) checkPushed(ctx context.Context, push *Push, g *undo.Goal, a
 	left := undo.Compare(is, push.result(is))
 	changed := append(pathsOf(left.Changes), left.Blocked...)
 	if len(changed) > 0 {
-		return refusalf(client.ErrRevMismatch, "these have changed meanwhile, and stay: %s", listText(changed, mostListed))
+		return refusalf(client.ErrRevMismatch, "these have changed meanwhile, and stay: %s",
+			listText(changed, mostListed))
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (inv *invocation) undoPaths(ctx context.Context, options undocmd.Options, p
 	}
 
 	cmd := undocmd.Command{Options: options, Client: inv.writer(), Program: "doozer", Out: inv.out, Errs: inv.errs}
-	cmd.User, _, _ = strings.Cut(inv.clientConfig(false).Secret, ":")
+	cmd.User = inv.loginName()
 	if !inv.force && options.Writes() {
 		if !cli.IsTerminal(inv.in) {
 			return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
@@ -108,4 +108,18 @@ func (inv *invocation) undoPaths(ctx context.Context, options undocmd.Options, p
 		return err
 	}
 	return inv.printField("rev", rev)
+}
+
+// loginName returns the name of the user as which doozer connects, or "".
+func (inv *invocation) loginName() string {
+	cfg := inv.clientConfig(false)
+	uri, err := cfg.ParseURI(inv.addr)
+	if err != nil {
+		return ""
+	}
+	name, _, isUser := strings.Cut(cmp.Or(uri.Secret, cfg.Secret), ":")
+	if !isUser {
+		return ""
+	}
+	return name
 }

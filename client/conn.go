@@ -144,7 +144,8 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 		}
 
 		q.tag = c.nextTag()
-		if c.frames.TryQueue(&q.msg) {
+		// A renewal is small, and must not compete with large values for room.
+		if c.frames.TryQueue(&q.msg) || q.idempotent && c.frames.Queue(&q.msg) == nil {
 			c.addRequest(q.tag, openRequest{
 				sink:      s,
 				isStream:  many,

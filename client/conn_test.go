@@ -294,3 +294,26 @@ func TestDrainWakesSenders(t *testing.T) {
 		c.Close()
 	})
 }
+
+// A renewal does not compete with large writes for room in the output.
+func TestRenewalPassesWaitingSenders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		cn := newConn(ours, "node")
+		defer cn.close(ErrClosed)
+		for range 32 {
+			cl := newCall(proto.Request_SET)
+			cl.msg.Value = make([]byte, maxWaiting)
+			go cn.roundTrip(t.Context(), cl)
+			synctest.Wait()
+		}
+		renewal := newCall(proto.Request_TXN)
+		renewal.idempotent = true
+		go cn.roundTrip(t.Context(), renewal)
+		synctest.Wait()
+
+		node := &fakeNode{t: t, nc: theirs}
+		assert.Equal(t, proto.Request_SET, node.recv().GetVerb())
+		assert.Equal(t, proto.Request_TXN, node.recv().GetVerb())
+	})
+}

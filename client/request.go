@@ -21,7 +21,7 @@ type request struct {
 	rev        int64
 	offset     int32
 	limit      int32
-	idempotent bool     // the request may be sent twice, even if its verb writes
+	idempotent bool     // it renews a session, so it may be sent twice although it writes
 	from       *cluster // the cluster that its revisions are from; nil: the current one
 	shown      int64    // of a watch: the latest revision whose files or changes the caller has seen
 }

@@ -39,6 +39,7 @@ type clients struct {
 	queue     fairQueue
 	open      handleTable[openProposal]
 	openBytes int
+	large     largeWindow
 	openLimit int  // how many writes may be open, if that is more than minOpen
 	expensive bool // a write of this turn takes long to apply
 	quotas    quotaGuard
@@ -57,6 +58,7 @@ type openProposal struct {
 	to    server.Completer
 	tag   uint64
 	size  int
+	large int   // its part of clients.large.open
 	since int64 // the beginning of the turn that took it from the inbox
 	from  *flow // its flow in the queue, if it waited there
 	adds  []store.Charge
@@ -74,11 +76,17 @@ func (c *clients) isFull() bool {
 	return c.open.n >= max(c.openLimit, minOpen) || c.openBytes >= maxOpenBytes
 }
 
+func (c *clients) takesLarge() bool { return c.large.hasRoom(max(c.openLimit, minOpen)) }
+
+// canPropose reports whether there is room for a write that waits.
+func (c *clients) canPropose() bool { return c.queue.canPop(c.takesLarge()) && !c.isFull() }
+
 // propose passes new writes, and those that wait, to consensus within the limits.
 func (c *clients) propose(now int64, ps []server.Proposal, m *consensus.Machine) {
+	c.large.dropSaved()
 	for i := range ps {
 		switch p := &ps[i]; {
-		case c.queue.n == 0 && !c.isFull():
+		case c.queue.n == 0 && !c.isFull() && c.takesLarge():
 			c.proposeNow(now, p, nil, m)
 		case !c.queue.push(now, *p):
 			c.complete(p.To, p.Tag, 0, api.ErrReadonly)
@@ -88,7 +96,7 @@ func (c *clients) propose(now int64, ps []server.Proposal, m *consensus.Machine)
 		if c.isFull() {
 			return
 		}
-		w, from, ok := c.queue.pop()
+		w, from, ok := c.queue.pop(c.takesLarge())
 		if !ok {
 			return
 		}
@@ -110,16 +118,22 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 	extra := c.quotas.st.ExtraCost(p.Mutation)
 	c.expensive = c.expensive || extra > maxQuickCost
 	size := len(p.Mutation) + extra
+	large := 0
+	if isLarge(p) {
+		large = len(p.Mutation)
+	}
 	key := c.open.put(openProposal{
 		to:      p.To,
 		tag:     p.Tag,
 		size:    size,
+		large:   large,
 		since:   since,
 		from:    from,
 		adds:    adds,
 		guarded: p.Guarded,
 	})
 	c.openBytes += size
+	c.large.open += large
 	m.Propose(since, key, p.Mutation)
 }
 
@@ -135,8 +149,9 @@ func (c *clients) read(now int64, rs []server.Reader, m *consensus.Machine) {
 	m.Read(now, c.reads.put(append(buf, rs...)))
 }
 
-// expire refuses the writes that have waited for too long.
+// expire refuses the writes that have waited for too long, and ends the hold of large ones.
 func (c *clients) expire(now int64) {
+	c.queue.releaseLarge(now - int64(maxHold))
 	for {
 		w, ok := c.queue.popOld(now - int64(waitTimeout))
 		if !ok {
@@ -151,12 +166,16 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 	if !d.Read {
 		p := c.open.take(d.Key)
 		c.openBytes -= p.size
+		c.large.open -= p.large
 		c.quotas.release(p.adds)
 		c.latency.add(now - p.since)
 		if p.from != nil {
 			c.queue.finish(p.from)
 		}
 		err := errorOfDone(d)
+		if p.large > 0 && err == nil {
+			c.large.addUnsaved(d.Seqn, p.large)
+		}
 		if err != nil && p.guarded != nil {
 			if err = c.decideAgain(now, &p, err); err == nil {
 				return
@@ -241,7 +260,7 @@ func (c *clients) end(rest *batch) {
 	for _, p := range rest.proposals {
 		c.complete(p.To, p.Tag, 0, api.ErrReadonly)
 	}
-	for w, _, ok := c.queue.pop(); ok; w, _, ok = c.queue.pop() {
+	for w, _, ok := c.queue.pop(true); ok; w, _, ok = c.queue.pop(true) {
 		c.complete(w.p.To, w.p.Tag, 0, api.ErrReadonly)
 	}
 

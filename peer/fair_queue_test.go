@@ -26,7 +26,7 @@ func pushAll(t *testing.T, q *fairQueue, to *someone, first uint64, n int) {
 // popAll takes n, or all that there are, and returns their tags.
 func popAll(q *fairQueue, n int) (tags []uint64) {
 	for range n {
-		w, _, ok := q.pop()
+		w, _, ok := q.pop(true)
 		if !ok {
 			break
 		}
@@ -72,20 +72,20 @@ func TestFairQueueCountsWhatIsOpen(t *testing.T) {
 	popAll(&q, 1)
 	pushAll(t, &q, a, 0, maxInteractive)
 	var from []*flow
-	for q.flows[a].ring != nil {
-		if _, l, _ := q.pop(); l.to == a {
+	for q.flows[flowKey{to: a}].ring != nil {
+		if _, l, _ := q.pop(true); l.to == a {
 			from = append(from, l)
 		}
 	}
 
 	pushAll(t, &q, a, 10, 1)
-	assert.Equal(t, &q.bulk, q.flows[a].ring)
+	assert.Equal(t, &q.bulk, q.flows[flowKey{to: a}].ring)
 	popAll(&q, 1000)
 	for _, l := range from {
 		q.finish(l)
 	}
 	pushAll(t, &q, a, 20, 1)
-	assert.Equal(t, &q.interactive, q.flows[a].ring)
+	assert.Equal(t, &q.interactive, q.flows[flowKey{to: a}].ring)
 }
 
 func TestFairQueueBounds(t *testing.T) {
@@ -131,7 +131,7 @@ func TestFairQueueModel(t *testing.T) {
 				}
 				open = open[:0]
 			default:
-				w, from, ok := q.pop()
+				w, from, ok := q.pop(true)
 				if !ok {
 					break
 				}
@@ -154,7 +154,7 @@ func TestFairQueueModel(t *testing.T) {
 		}
 
 		assert.Equal(t, left, q.n)
-		for w, from, ok := q.pop(); ok; w, from, ok = q.pop() {
+		for w, from, ok := q.pop(true); ok; w, from, ok = q.pop(true) {
 			who := w.p.To.(*someone).name
 			assert.Equal(t, twin[who][0], w.p.Tag)
 			twin[who] = twin[who][1:]
@@ -186,9 +186,9 @@ func TestFairQueueDoesNotGrow(t *testing.T) {
 	q.push(0, server.Proposal{To: to})
 	for range 1 << 16 {
 		q.push(0, server.Proposal{To: to})
-		q.pop()
+		q.pop(true)
 	}
-	assert.T(t, cap(q.flows[to].items) < 1000, cap(q.flows[to].items))
+	assert.T(t, cap(q.flows[flowKey{to: to}].items) < 1000, cap(q.flows[flowKey{to: to}].items))
 }
 
 // TestFairQueueRoomForInteractive: however many bulk writes wait, there is room for interactive

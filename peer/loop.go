@@ -89,7 +89,10 @@ func (l *loop) endTurn() {
 	l.answerClients()
 	l.sendMessages()
 	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.clients.reads.n <= 1)
-	if l.clients.queue.n > 0 && !l.clients.isFull() {
+	if l.clients.queue.large.Len() > 0 {
+		l.clients.large.wakeWhenSaved()
+	}
+	if l.clients.canPropose() {
 		l.exec.pending.Store(true) // there is room for writes that wait, and no other work may come
 	}
 }

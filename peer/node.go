@@ -135,6 +135,10 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		ticks:   time.NewTimer(0), // the first tick
 		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit},
 		clients: clients{
+			large: largeWindow{
+				disks:  n.durable,
+				waiter: durable.Waiter{Wake: func() { n.inbox.call(func(*loop) {}) }},
+			},
 			queue:   fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)},
 			quotas:  quotaGuard{st: st},
 			latency: latencyBatch{times: &n.counts.Writes},

@@ -29,6 +29,7 @@ type Proposal struct {
 
 	Guarded *rights.GuardedWrite // decides whether the client may write this; nil: it may
 	MayWait time.Duration        // how long the node may keep it, to propose it together with others
+	Renews  bool                 // it renews a session, and may pass earlier writes of its connection
 }
 
 // Completer receives the results of proposals. The node's loop calls it, so it must be quick, and

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -28,7 +29,18 @@ func (c *conn) serveCheckin(i int32) error {
 			return err
 		}
 	}
-	return c.proposeSteps(i, api.SessionSteps(v, name, c.call.Rev, 0, ""))
+	err := c.proposeSteps(i, api.SessionSteps(v, name, c.call.Rev, 0, ""))
+	if err == nil && c.call.Rev != store.Missing {
+		c.markRenewal(ctl.Sessions + "/" + name)
+	}
+	return err
+}
+
+// markRenewal lets the latest proposal pass the other writes of the connection. The session's file
+// has to exist, or the renewal could pass the write that creates it.
+func (c *conn) markRenewal(file string) {
+	_, rev := c.cfg.Store.View().Get(file)
+	c.proposals[len(c.proposals)-1].Renews = rev > 0
 }
 
 // isRenewal reports whether a transaction changes only the file of an existing session.

@@ -229,3 +229,15 @@ func TestHeldCheckinWeighsNothing(t *testing.T) {
 	c.send(a(self).tag(9))
 	c.expect(`tag 9 flags 3 value "0123456789abcdef"`)
 }
+
+// A renewal must not pass the write that creates its session.
+func TestOnlyRenewalsOfExistingSessionsPass(t *testing.T) {
+	var cfg *Config
+	h := start(t, func(c *Config) { cfg = c })
+	h.node.write(t, set(t, "/ctl/sess/old", ""))
+	for name, want := range map[string]bool{"old": true, "new": false} {
+		c := conn{cfg: cfg, proposals: make([]Proposal, 1)}
+		c.markRenewal("/ctl/sess/" + name)
+		assert.Equal(t, want, c.proposals[0].Renews, name)
+	}
+}

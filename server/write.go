@@ -90,6 +90,7 @@ func (c *conn) serveTxn(i int32) error {
 	m, err := store.EncodeTxn(steps)
 	err = c.propose(i, m, err)
 	if err == nil && isRenewal(steps) {
+		c.markRenewal(steps[len(steps)-1].Path)
 		c.proposals[len(c.proposals)-1].MayWait = c.noteRenewal(steps[len(steps)-1].Path)
 	}
 	return err

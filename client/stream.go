@@ -21,6 +21,10 @@ const (
 	maxQueueBytes = 1 << 20 // bytes of values
 )
 
+// maxJournalBytes replaces maxQueueBytes for the writer of a node's journal. All durable writes
+// would wait while it requests large values again.
+const maxJournalBytes = 32 << 20
+
 // maxRevisionBytes limits the memory of the queue while it ends within a revision. A request can
 // only begin at the start of a revision, so a watch takes all of one before it is cancelled. This
 // is enough for the deletion of about a million files.
@@ -335,6 +339,7 @@ func (sub *subscription) takeReply(r reply) {
 	}
 
 	full, dedicated := s.isFull(), sub.conn == s.dedicated
+	queued := len(s.queue) - s.head
 	s.mu.Unlock()
 	s.wakeReader()
 	switch {
@@ -343,6 +348,8 @@ func (sub *subscription) takeReply(r reply) {
 	case full:
 		runtime.Gosched() // the reader may only lack a processor, not speed
 		sub.cancelIfFull(r.tag)
+	case queued > 0 && queued%maxQueue == 0:
+		runtime.Gosched() // within a large revision, which is faster if the queue stays short
 	}
 }
 
@@ -354,6 +361,8 @@ func (s *stream) isFull() bool {
 		return false
 	case s.queue[len(s.queue)-1].has(proto.Response_MORE):
 		return s.memory+queued*int(unsafe.Sizeof(reply{})) >= maxRevisionBytes
+	case s.conns.cfg.Journal != "":
+		return queued >= maxQueue || s.bytes >= maxJournalBytes
 	}
 	return queued >= maxQueue || s.bytes >= maxQueueBytes
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,9 @@ type Event struct {
 	Previous *File // the file that was replaced or deleted; only of a [Client.WatchPrevious]
 }
 
-func newEvent(r *reply) Event {
-	from := origin.Of(r.origin)
+func newEvent(r *reply) Event { return newEventFrom(r, origin.Of(r.origin)) }
+
+func newEventFrom(r *reply, from origin.Origin) Event {
 	return Event{
 		Path:  r.path,
 		Value: r.value,
@@ -178,9 +180,14 @@ func (w *Watch) All() iter.Seq2[Event, error] {
 // buf unchanged.
 func (w *Watch) NextBatch(buf []Event) ([]Event, error) {
 	err := w.stream.awaitReplies(func() {
+		var fields []byte
+		var from origin.Origin
 		for range min(len(w.stream.queue)-w.stream.head, maxQueue) {
 			r := w.stream.popReply()
-			buf = append(buf, newEvent(&r))
+			if !bytes.Equal(r.origin, fields) { // the changes of a revision usually have the same
+				fields, from = r.origin, origin.Of(r.origin)
+			}
+			buf = append(buf, newEventFrom(&r, from))
 		}
 	})
 	if err != nil {

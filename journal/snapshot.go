@@ -10,6 +10,7 @@ import (
 	"iter"
 	"path/filepath"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -76,7 +77,7 @@ func (d Disk) SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.
 		err = f.Chmod(mode)
 	}
 	if err == nil {
-		err = WriteSnapshot(f, h, files)
+		err = WriteSnapshot(&steadyWriter{file: f}, h, files)
 	}
 
 	if err == nil {
@@ -89,6 +90,27 @@ func (d Disk) SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.
 		return errors.Join(err, d.FS().Remove(f.Name()))
 	}
 	return d.syncDir(dir)
+}
+
+// syncEvery is how many bytes of a snapshot are synced at a time. A commit on the same disk can
+// have to wait for all of them.
+const syncEvery = 4 << 20
+
+// steadyWriter syncs a file after each syncEvery bytes.
+type steadyWriter struct {
+	file     fsenv.File
+	unsynced int
+}
+
+// Write implements io.Writer.
+func (w *steadyWriter) Write(b []byte) (int, error) {
+	n, err := w.file.Write(b)
+	w.unsynced += n
+	if err != nil || w.unsynced < syncEvery {
+		return n, err
+	}
+	w.unsynced = 0
+	return n, w.file.Sync()
 }
 
 // SnapshotReader reads the files of a snapshot one by one.

@@ -59,8 +59,7 @@ type Tracker struct {
 
 	store  *store.Store
 	ruleOf func(store.View) Rule
-	all    store.Glob // every file
-	first  int64      // the revision that the store had at the beginning
+	first  int64 // the revision that the store had at the beginning
 
 	rev       atomic.Int64 // the durable revision that the tree proves; it never falls
 	isOn      atomic.Bool  // the cluster has journals
@@ -84,18 +83,10 @@ type Rule = func(saved map[string]int64) int64
 // New returns a Tracker of a store.
 func New(st *store.Store, ruleOf func(store.View) Rule) *Tracker {
 	t := &Tracker{WriteLimit: defaultWriteLimit, ReadLimit: defaultReadLimit,
-		store: st, ruleOf: ruleOf, all: mustCompile("/**"), first: st.View().Rev()}
+		store: st, ruleOf: ruleOf, first: st.View().Rev()}
 	t.Update()
 	t.UpdateNodes()
 	return t
-}
-
-func mustCompile(pattern string) store.Glob {
-	g, err := store.CompileGlob(pattern)
-	if err != nil {
-		panic(err) // the pattern is a constant
-	}
-	return g
 }
 
 // Update reads the files below ctl.Recovery. The goroutine that applies changes to the store has to
@@ -192,11 +183,8 @@ func (t *Tracker) Rev() int64 {
 // result. rev is the write's own revision. If the write failed, or changed nothing, its client
 // learns about earlier changes only.
 func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
-	if !failed {
-		log := t.store.View().Log(t.all, store.Glob{}, rev+1, 1, 1)
-		if len(log.Events) > 0 && log.Events[0].Seqn == rev {
-			return rev
-		}
+	if !failed && t.store.View().LastChangeOf(rev, 1, func(string) bool { return true }) == rev {
+		return rev
 	}
 	return t.LastChange(rev)
 }

@@ -143,6 +143,7 @@ func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueu
 			return err
 		}
 		recs := filter.dropRenewals(g.groupEvents(events, f.wall.Time()))
+		f.precedence.noteArriving(len(g.partial.GetChanges()))
 		if len(recs) == 0 {
 			continue
 		}
@@ -161,19 +162,21 @@ type grouper struct {
 // groupEvents returns the complete records. They are valid until the next call.
 func (g *grouper) groupEvents(events []client.Event, heard time.Time) []*journal.Record {
 	g.recs = g.recs[:0]
+	changes := make([]journal.Change, len(events))
 	for i := range events {
 		ev := &events[i]
 		if g.partial == nil {
 			g.partial = &journal.Record{Rev: ev.Rev, Time: heard.UnixNano()}
 		}
-		g.partial.Changes = append(g.partial.Changes, &journal.Change{
+		changes[i] = journal.Change{
 			Path:    ev.Path,
 			Value:   ev.Value,
 			Del:     ev.Del,
 			Fields:  ev.Fields,
 			Created: ev.Created,
 			Writes:  ev.Writes,
-		})
+		}
+		g.partial.Changes = append(g.partial.Changes, &changes[i])
 		if !ev.More {
 			g.recs = append(g.recs, g.partial)
 			g.partial = nil

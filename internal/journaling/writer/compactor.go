@@ -234,13 +234,25 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 // saveSnapshot makes a snapshot of a revision from the journal's own files.
 func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int64) error {
 	begun := time.Now()
-	t, err := a.At(rev, func(int64) error { return ctx.Err() })
+	giveWay := f.precedence.newYielder(ctx)
+	t, err := a.At(rev, func(int64) error {
+		giveWay()
+		return ctx.Err()
+	})
 	if err != nil {
 		return err
 	}
 
-	if err := f.storage.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, t.Head,
-		FilesUntil(ctx, t.Match(store.MustCompileGlob(all)))); err != nil {
+	files := func(yield func(store.File, error) bool) {
+		for file, err := range t.Match(store.MustCompileGlob(all)) {
+			giveWay()
+			if !yield(file, err) {
+				return
+			}
+		}
+	}
+	err = f.storage.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, t.Head, FilesUntil(ctx, files))
+	if err != nil {
 		return err
 	}
 	f.state.addSnapshot(t.Head)

@@ -62,6 +62,8 @@ type follower struct {
 	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
 	released   int64       // the size of the reserve when it was last released for a recovery
 	overdrawn  int64       // the bytes of a backlog that were written for that recovery, though there was no room
+
+	precedence precedence
 }
 
 // runLong calls a task that needs the processor for more than a few milliseconds.

@@ -82,7 +82,9 @@ func (s *scrubber) run(ctx context.Context) {
 
 // scrubAll is one pass over all files. Error: journal.ErrLost if the newest tree is damaged.
 func (s *scrubber) scrubAll(ctx context.Context) error {
+	giveWay := s.precedence.newYielder(ctx)
 	pace := func(bytes int64) error {
+		giveWay()
 		wait.Sleep(ctx, time.Duration(bytes)*time.Second/scrubRate)
 		return ctx.Err()
 	}

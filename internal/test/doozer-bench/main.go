@@ -66,6 +66,8 @@ func main() {
 		switch os.Args[1] {
 		case echoCommand:
 			exitWith(runEcho(os.Args[2]))
+		case carelessCommand:
+			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
 		case fleetCommand:

@@ -64,6 +64,8 @@ func (b *bench) plan() []section {
 			{row: tenfoldTimeRow, most: 10},
 			{row: tenfoldCPURow, most: 10},
 		}},
+		{"neighbours", []string{largeWritesPart, deletionsPart}, true, 3, "three nodes, on disk",
+			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, 1, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
 		{"restart1gb", nil, true, 1, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
 		{"requests", requests, false, 1, "outstanding requests", b.measureRequests, nil},

@@ -11,6 +11,9 @@ import (
 // Large writes wait for stalled journals without failing. A session on their connection lives,
 // although its client may not renew on another one.
 func TestLargeWritesWithStalledJournals(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it copies 24 MB to each node and journal")
+	}
 	t.Parallel()
 	withRivals(t, func(r *rivals) {
 		ctx := r.t.Context()

@@ -16,7 +16,7 @@ func (OS) Space(dir string) (size, free int64, err error) {
 	if err := unix.Statfs(dir, &s); err != nil {
 		return 0, 0, err
 	}
-	return int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize), nil
+	return int64(s.Blocks) * blockSize(&s), int64(s.Bavail) * blockSize(&s), nil
 }
 
 // IsMounted implements FS.

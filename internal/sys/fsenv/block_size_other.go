@@ -1,0 +1,8 @@
+//go:build darwin || freebsd || dragonfly || aix
+
+package fsenv
+
+import "golang.org/x/sys/unix"
+
+// blockSize returns the unit of the counts of blocks.
+func blockSize(s *unix.Statfs_t) int64 { return int64(s.Bsize) }

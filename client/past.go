@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/ha/doozer/proto"
@@ -45,4 +46,28 @@ func (c *Client) askPastRev(ctx context.Context, cl *call) (rev int64, err error
 		return 0, err
 	}
 	return r.rev, nil
+}
+
+// Log returns the newest changes that pass a filter, of the files that match a glob, or lie at or
+// below a path. It searches the history and then the journal of one node, which can take long. The
+// next page has the filter [proto.LogFilter.After]. A node of a release up to 1.1.0 causes
+// [ErrUnknownVerb].
+func (c *Client) Log(ctx context.Context, path string, f proto.LogFilter, opts ...ReadOption) (*proto.LogPage, error) {
+	filter, err := json.Marshal(f)
+	if err != nil {
+		return nil, callError(proto.Request_LOG, path, err)
+	}
+	cl := c.readCall(proto.Request_LOG, path, opts)
+	cl.msg.Value, cl.msg.Past = filter, &isTrue
+	r, err := c.do(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+
+	page := new(proto.LogPage)
+	err = json.Unmarshal(r.value, page)
+	if err != nil {
+		return nil, callError(proto.Request_LOG, path, err)
+	}
+	return page, nil
 }

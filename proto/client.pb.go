@@ -51,6 +51,7 @@ const (
 	Request_PROGRESS Request_Verb = 35 // -> rev: up to which all watches of the connection are complete, except for those with the tags in value, as varints
 	Request_SAVED    Request_Verb = 36 // from the journal next to the node, rev: up to which it is on disk, value: the id of the cluster. There is no response
 	Request_CLIENTS  Request_Verb = 37 // -> value: the busiest clients of all nodes, as JSON: see load.go. Only for administrators
+	Request_LOG      Request_Verb = 38 // path: a path or a glob, value: a LogFilter -> value: a LogPage. Both are JSON: see log.go
 	Request_ACCESS   Request_Verb = 99 // value: a secret. It holds for all later requests of the connection
 )
 
@@ -77,6 +78,7 @@ var (
 		35: "PROGRESS",
 		36: "SAVED",
 		37: "CLIENTS",
+		38: "LOG",
 		99: "ACCESS",
 	}
 	Request_Verb_value = map[string]int32{
@@ -100,6 +102,7 @@ var (
 		"PROGRESS": 35,
 		"SAVED":    36,
 		"CLIENTS":  37,
+		"LOG":      38,
 		"ACCESS":   99,
 	}
 )
@@ -1116,7 +1119,7 @@ var File_client_proto protoreflect.FileDescriptor
 
 const file_client_proto_rawDesc = "" +
 	"\n" +
-	"\fclient.proto\x12\x06doozer\"\x84\x06\n" +
+	"\fclient.proto\x12\x06doozer\"\x8d\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1139,7 +1142,7 @@ const file_client_proto_rawDesc = "" +
 	"\x04past\x18\x1c \x01(\bR\x04past\x12\x12\n" +
 	"\x04time\x18\x1d \x01(\x03R\x04time\x12\x1f\n" +
 	"\vsame_rights\x18\x1e \x01(\bR\n" +
-	"sameRights\"\xe6\x01\n" +
+	"sameRights\"\xef\x01\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1164,7 +1167,8 @@ const file_client_proto_rawDesc = "" +
 	"\x06STATUS\x10\"\x12\f\n" +
 	"\bPROGRESS\x10#\x12\t\n" +
 	"\x05SAVED\x10$\x12\v\n" +
-	"\aCLIENTS\x10%\x12\n" +
+	"\aCLIENTS\x10%\x12\a\n" +
+	"\x03LOG\x10&\x12\n" +
 	"\n" +
 	"\x06ACCESS\x10c\"\xa5\x01\n" +
 	"\x04Page\x12\x12\n" +

@@ -3,10 +3,12 @@ package server
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -145,3 +147,34 @@ func (c *conn) servePastRev(i int32) error {
 		return err
 	})
 }
+
+// serveLog answers with a page of past changes.
+func (c *conn) serveLog(i int32) error {
+	q, who, local := past.LogQuery{Path: string(c.call.Path)}, c.who, c.call.Local
+	if len(c.call.Value) > 0 && json.Unmarshal(c.call.Value, &q.LogFilter) != nil {
+		return errLogFilter
+	}
+
+	return c.startStream(i, func(ctx context.Context) error {
+		if !local && c.cfg.Sync != nil {
+			err := c.cfg.Sync(ctx)
+			if err != nil {
+				return err
+			}
+		}
+		page, err := c.cfg.Past.Log(ctx, q, who.User())
+		if err == nil && len(page.Changes) > 0 {
+			err = c.cfg.Durable.AwaitRev(ctx, page.Changes[0].Rev, q.Path, time.Now())
+		}
+		if err != nil {
+			return err
+		}
+		value, err := json.Marshal(page)
+		if err == nil {
+			c.awaitFinish(i, &reply{flags: valid | done, value: value})
+		}
+		return err
+	})
+}
+
+var errLogFilter = otherError("the value of LOG is not a filter in JSON")

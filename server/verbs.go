@@ -33,6 +33,7 @@ func handlers() map[proto.Request_Verb]handler {
 		proto.Request_CLIENTS:  (*conn).serveClients,
 		proto.Request_GETDIR:   (*conn).serveGetDir,
 		proto.Request_WALK:     (*conn).serveWalk,
+		proto.Request_LOG:      (*conn).serveLog,
 		proto.Request_WAIT:     (*conn).serveWait,
 		proto.Request_WATCH:    (*conn).serveWatch,
 		proto.Request_PROGRESS: (*conn).serveProgress,

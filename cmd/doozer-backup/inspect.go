@@ -12,7 +12,9 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -83,7 +85,7 @@ func diffRevisions(ctx context.Context, e *env, args []string) error {
 		return usageError("usage: doozer-backup diff -d DIR REV1 REV2 [glob]")
 	}
 	var from, to int64
-	if err := cmp.Or(revInto(&from)(args[0]), revInto(&to)(args[1]), e.takeGlob(args[2:])); err != nil {
+	if err := cmp.Or(cli.RevInto(&from)(args[0]), cli.RevInto(&to)(args[1]), e.takeGlob(args[2:])); err != nil {
 		return err
 	}
 
@@ -164,16 +166,16 @@ revision, its time, "set" or "del", the path, and the length of the new value.
   exact time at which a client asked for the change, and the author: a user, an
   address, or both. They are "-" for changes by nodes, and if they are unknown.
   -o json has them as "asked" and "by".
+- A path without wildcards includes the files below it. The filters are those of
+  "doozer log".
 - Missing or damaged changes are reported on standard error, between the others.
 - Exit status 65: there were some. Changes that are known to be missing do not
   count, nor does an incomplete end, which may still be written.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			l := changeLog{to: math.MaxInt64}
-
+			var l changeLog
 			fs.BoolVar(&l.by, "by", false, "print when and by whom each change was made, too")
-			fs.Func("from", "begin with revision `N` (default: the first)", revInto(&l.from))
-			fs.Func("to", "end with revision `N` (default: the last)", revInto(&l.to))
+			cli.AddLogFlags(fs, &l.filter)
 			return l.printLog
 		},
 	}
@@ -181,15 +183,17 @@ revision, its time, "set" or "del", the path, and the length of the new value.
 
 // changeLog has the flags of the verb log.
 type changeLog struct {
-	from, to int64 // from 0: the first one
-	by       bool  // print the origin of each change
+	filter proto.LogFilter
+	by     bool // print the origin of each change
 }
 
 func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
-	if l.from > l.to {
-		return cli.Usagef("-from %d is beyond -to %d", l.from, l.to)
+	err := cmp.Or(cli.CheckLogFilter(l.filter), e.takeGlob(args))
+	if err != nil {
+		return err
 	}
-	if err := e.takeGlob(args); err != nil {
+	selects, err := past.LogQuery{Path: e.pattern, LogFilter: l.filter}.Selector()
+	if err != nil {
 		return err
 	}
 	a, err := e.openArchive()
@@ -199,13 +203,15 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 
 	var damaged error
 	found := false
-	for r, err := range a.Records(cmp.Or(l.from, a.First()+1), l.to) {
+	for r, err := range a.Records(cmp.Or(l.filter.From, a.First()+1), cmp.Or(l.filter.To, math.MaxInt64)) {
 		switch {
 		case ctx.Err() != nil:
 			return cli.ErrInterrupted
 		case r != nil:
+			at := recordTime(r.ChangeTime())
 			for _, c := range r.Changes {
-				if !e.glob.Match(c.Path) {
+				_, ok := selects(store.Event{Seqn: r.Rev, Path: c.Path, Fields: c.Fields}, at)
+				if !ok {
 					continue
 				}
 				found = true
@@ -222,7 +228,11 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 			return err
 		}
 	}
-	if !found && damaged == nil {
+	switch {
+	case found || damaged != nil:
+	case l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero():
+		e.warn("no change passes the filters")
+	default:
 		e.warnOfNothing()
 	}
 	return damaged

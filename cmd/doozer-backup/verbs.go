@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"strconv"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -83,7 +82,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 		fs.StringVar(&e.dir, "d", "", "the journal is in the folder `DIR`")
 	}
 	if v.moment {
-		fs.Func("rev", "read the files of revision `N` (default: the latest)", revInto(&e.rev))
+		fs.Func("rev", "read the files of revision `N` (default: the latest)", cli.RevInto(&e.rev))
 		readTime := func(text string) (err error) {
 			e.at, err = cli.ParsePast(text, time.Now())
 			return err
@@ -103,16 +102,6 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 	}
 	if v.values {
 		fs.BoolVar(&e.values, "values", false, "print the values, too, each with a line feed")
-	}
-}
-
-// revInto returns a function that parses a revision.
-func revInto(rev *int64) func(text string) error {
-	return func(text string) (err error) {
-		if *rev, err = strconv.ParseInt(text, 10, 64); err != nil || *rev < 1 {
-			return cli.Usagef("%.40q is not a revision, as in 16385", text)
-		}
-		return nil
 	}
 }
 

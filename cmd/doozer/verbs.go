@@ -47,7 +47,7 @@ func (inv *invocation) program() *cli.Program {
 				treeVerb, getdirVerb, deldirVerb, undoVerb, cpVerb, importVerb, exportVerb),
 			inv.bindVerbs("Together", txnVerb, lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
 				sessionsVerb, esetVerb, checkinVerb),
-			inv.bindVerbs("Changes", watchVerb, waitVerb, waitDurableVerb, templateVerb, execVerb),
+			inv.bindVerbs("Changes", watchVerb, logVerb, waitVerb, waitDurableVerb, templateVerb, execVerb),
 			inv.bindVerbs("The cluster, and doozer itself", statusVerb, clientsVerb, membersVerb, userVerb, canVerb,
 				revVerb, selfVerb, nopVerb, benchVerb, completionVerb),
 		},

@@ -1,6 +1,9 @@
 package ctl
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Status files are those by which the cluster describes itself, and which the nodes write without
 // a client. They differ from all other files in two ways:
@@ -25,4 +28,11 @@ func IsStatusPath(path string) bool {
 	}
 	top, _ := CutTop(path)
 	return slices.Contains(StatusFiles(), top)
+}
+
+// IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a
+// setting of the cluster, or a slot. The other files are renewals, reports and links, which change
+// all the time. web/static/log.js has the same rule.
+func IsClientsFile(path string) bool {
+	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/")
 }

@@ -31,6 +31,8 @@ type Journal interface {
 	// Files yields the files that Wanted.Selection selects, in any order, until yield returns false.
 	// It returns where the range of their paths ends, or "" if it has no end.
 	Files(ctx context.Context, w Wanted, yield func(store.File) bool) (last string, err error)
+	// Log returns the newest changes that a query selects, up to revision q.To. It ignores q.Skip.
+	Log(ctx context.Context, q LogQuery) (*LogPart, error)
 	// Progress returns a number that grows while the journal is read.
 	Progress() int64
 }

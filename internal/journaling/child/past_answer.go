@@ -46,7 +46,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	r := &reading{question: q, disk: journal.DiskOf(ctx), progress: signProgress(ctx, out)}
 	t, err := r.repeatWhilePruned()
 	var lacks *past.JournalError
-	a := answer{Rev: r.found, Last: r.last}
+	a := answer{Rev: r.found, Last: r.last, Log: r.logged}
 	switch {
 	case errors.As(err, &lacks):
 		a = answer{Begins: lacks.Begins, Lacks: lacks.Why}
@@ -89,6 +89,7 @@ type reading struct {
 	archive  *journal.Archive
 	found    int64
 	last     string // where the range of the files ends
+	logged   *past.LogPart
 }
 
 // repeatWhilePruned reads again if files of the journal were dropped meanwhile.
@@ -116,6 +117,10 @@ func (r *reading) repeatWhilePruned() (t *journal.Tree, err error) {
 
 // read returns the files that the question is about, or sets the revision that it is about.
 func (r *reading) read() (t *journal.Tree, err error) {
+	if r.Log != nil {
+		r.logged, err = r.searchLog()
+		return nil, err
+	}
 	if r.Change {
 		r.found, err = r.findLastChange()
 		return nil, err

@@ -1,12 +1,16 @@
 package child
 
-import "time"
+import (
+	"time"
+
+	"github.com/ha/doozer/internal/past"
+)
 
 // AnswerCommand is the only argument of the doozer-backup that answers a question.
 const AnswerCommand = "answer-node"
 
-// question is about the revision of a time, about the latest change, or else about the files of
-// a revision.
+// question is about the revision of a time, about the latest change, about the log, or else about
+// the files of a revision.
 type question struct {
 	Dir  string    `json:"dir"`
 	Time time.Time `json:"time,omitzero"`
@@ -23,6 +27,8 @@ type question struct {
 
 	Change bool  `json:"change,omitempty"` // in Area, up to Rev
 	After  int64 `json:"after,omitempty"`  // with Change: only later ones count
+
+	Log *past.LogQuery `json:"log,omitempty"`
 }
 
 // answer has one of the errors if the journal does not have what the node wants. Spaces
@@ -33,4 +39,6 @@ type answer struct {
 	Begins time.Time `json:"begins,omitzero"` // the journal begins later, at this time
 	Lacks  string    `json:"lacks,omitempty"` // another reason
 	Large  bool      `json:"large,omitempty"` // the files do not fit, and one side knows no parts
+
+	Log *past.LogPart `json:"log,omitempty"`
 }

@@ -48,6 +48,19 @@ func (r *PastReader) LastChange(ctx context.Context, area past.Area, after, upTo
 	return r.askRev(ctx, question{Change: true, Area: area.String(), After: after, Rev: upTo})
 }
 
+// Log implements past.Journal.
+func (r *PastReader) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, error) {
+	a, err := r.ask(ctx, question{Log: &q})
+	if err != nil {
+		return nil, err
+	}
+	defer a.end()
+	if a.Log == nil {
+		return nil, &past.JournalError{Why: "doozer-backup is of an older release than the node"}
+	}
+	return a.Log, nil
+}
+
 // askRev asks a question whose answer is a revision.
 func (r *PastReader) askRev(ctx context.Context, q question) (int64, error) {
 	a, err := r.ask(ctx, q)

@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -299,4 +300,31 @@ func TestProcessesEndLate(t *testing.T) {
 		rev, err := r.RevAt(t.Context(), noon, 1)
 		assert.Equal(t, int64(7), rev, err)
 	}
+}
+
+func TestLogOfJournal(t *testing.T) {
+	r := readerOf(newJournal(t).dir, os.Executable)
+	q := past.LogQuery{Path: "/a"}
+	q.To = 60
+	var revs []int64
+	var gaps []past.LogGap
+	for more := true; more; {
+		part, err := r.Log(t.Context(), q)
+		assert.Equal(t, nil, err)
+		for _, c := range part.Changes {
+			revs = append(revs, c.Rev)
+		}
+		more, q.To, gaps = part.More, part.After, append(gaps, part.Gaps...)
+	}
+	assert.Equal(t, []int64{50, 48, 46, 44, 42, 20, 18, 16, 14, 12}, revs)
+	assert.Equal(t, []past.LogGap{{After: 50, UpTo: 60}, {After: 20, UpTo: 40}}, gaps)
+	assert.Equal(t, int64(10), q.To)
+}
+
+func TestLogKeepsNewestRevisions(t *testing.T) {
+	part := &past.LogPart{Changes: []proto.LogEntry{{Rev: 1}, {Rev: 1}, {Rev: 2}, {Rev: 3}, {Rev: 3}}}
+	dropOldRevisions(part, past.LogBytes+1)
+	assert.T(t, part.After == 1 && len(part.Changes) == 3, part)
+	dropOldRevisions(part, 2*past.LogBytes)
+	assert.T(t, part.After == 2 && len(part.Changes) == 2, part)
 }

@@ -125,5 +125,26 @@ func (n *Node) Files(ctx context.Context, w past.Wanted, yield func(store.File) 
 	return *last, nil
 }
 
+// Log implements past.Journal. Each part has one revision.
+func (n *Node) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, error) {
+	n.Asked.Add(1)
+	selects, err := q.Selector()
+	if err != nil {
+		return nil, err
+	}
+	part := &past.LogPart{After: q.To - 1, Begins: n.timeOf(q.To), More: q.To-1 > n.First}
+	if q.To == n.Lacks {
+		part.Gaps = []past.LogGap{{After: q.To - 1, UpTo: q.To}}
+		return part, nil
+	}
+	for _, ev := range slices.Backward(n.All.Events(q.To, q.To, nil)) {
+		e, ok := selects(ev, time.Time{})
+		if ok {
+			part.Changes = append(part.Changes, e)
+		}
+	}
+	return part, ctx.Err()
+}
+
 // Progress implements past.Journal.
 func (n *Node) Progress() int64 { return 0 }

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+)
+
+var logVerb = verb{
+	name: "log", args: "[path or glob]", max: 1, atNode: true, formats: "json",
+	brief: "print who has changed which files, and when",
+	help: `Prints past changes, the newest first: the revision, the time, "set" or "del",
+the path, the length of the new value, and the author. It prints no values.
+
+    $ doozer log -since 2h /config
+    49105 2026-10-01T12:00:03Z del /config/db/port 0 ann@10.0.3.7
+    49102 2026-10-01T12:00:00Z set /config/db/host 8 deploy@10.0.3.9
+    $ doozer log -user ann -limit 10
+
+- A path includes the files below it. You see only files that you may read now.
+- The author is "-" for changes by nodes, and an address for a client that is no
+  user.
+- Below /ctl, it prints users, quotas, slots and settings. For the reports of
+  nodes and sessions, name a path that begins with /ctl.
+- It searches the history of a node, and then its journal, which usually goes
+  back a day. Standard error says where they begin. For older changes, use
+  "doozer-backup log", which has the same filters.
+- Exit status 4: the node lacks changes in between. Another node may have them.
+`,
+	setup: func(fs *flag.FlagSet) action {
+		var l changeLog
+		cli.AddLogFlags(fs, &l.filter)
+		fs.UintVar(&l.limit, "limit", 0, "print at most `N` changes (default: all)")
+		return l.run
+	},
+}
+
+// changeLog has the flags of the verb log.
+type changeLog struct {
+	filter proto.LogFilter
+	limit  uint
+}
+
+func (l *changeLog) run(ctx context.Context, inv *invocation, args []string) error {
+	path := cmp.Or(strings.TrimSuffix(globArg(args), "/"), "/")
+	l.filter.Clients = !ctl.Contains(path)
+	err := cli.CheckLogFilter(l.filter)
+	if err == nil {
+		err = l.narrowRevisions(ctx, inv)
+	}
+	if err == nil {
+		err = l.printPages(ctx, inv, path)
+	}
+	if errors.Is(err, client.ErrUnknownVerb) {
+		return fmt.Errorf(`%w: the node is of an older release; "doozer-backup log" reads its journal`, err)
+	}
+	return err
+}
+
+// timeMargin is how far the times of changes can be out of order: a change gets its time before
+// its revision.
+const timeMargin = time.Minute
+
+// narrowRevisions turns -since into a bound of revisions, which spares the node the older part of
+// its journal.
+func (l *changeLog) narrowRevisions(ctx context.Context, inv *invocation) error {
+	if l.filter.Since.IsZero() {
+		return nil
+	}
+	rev, err := inv.client.RevAt(ctx, l.filter.Since.Add(-timeMargin), inv.readOptions()...)
+	if errors.Is(err, client.ErrTooLate) {
+		return nil
+	}
+	l.filter.From = max(l.filter.From, rev+1)
+	return err
+}
+
+func (l *changeLog) printPages(ctx context.Context, inv *invocation, path string) error {
+	var missing []string
+	printed := uint(0)
+	for more := true; more; {
+		page, err := inv.client.Log(ctx, path, l.filter, inv.readOptions()...)
+		if err != nil {
+			return err
+		}
+		more, missing, l.filter = page.More, append(missing, page.Missing...), l.filter.After(page)
+		for _, c := range page.Changes {
+			inv.printLine(c, "%d %s %s %s %d %s", c.Rev, logTime(c.Time), c.Op, inv.paint(pathColor, c.Path), c.Len,
+				quotedWord(cmp.Or(c.By, "-")))
+			printed++
+			if printed == l.limit {
+				more, page.First = false, 0
+				break
+			}
+		}
+		err = inv.out.Flush()
+		if err != nil {
+			return err
+		}
+		l.reportBeginning(inv, page)
+	}
+
+	if missing != nil {
+		slices.Sort(missing)
+		return exitError{exitStatus(client.ErrTooLate),
+			fmt.Errorf("the list can be incomplete: %s", strings.Join(slices.Compact(missing), "; "))}
+	}
+	if printed == 0 {
+		inv.report("no change was found")
+	}
+	return nil
+}
+
+// reportBeginning says where the changes of the node begin, if the filter asks for older ones.
+func (l *changeLog) reportBeginning(inv *invocation, page *proto.LogPage) {
+	switch {
+	case page.First == 0:
+	case page.Begins.IsZero():
+		inv.report("the node has no changes before revision %d", page.First)
+	case page.Begins.After(l.filter.Since):
+		inv.report("the node has no changes before revision %d, at %s", page.First, logTime(page.Begins))
+	}
+}
+
+func logTime(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.RFC3339)
+}

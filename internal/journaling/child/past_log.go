@@ -1,0 +1,92 @@
+package child
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+// searchLog answers a question about the log. It reads one segment after the other, the newest
+// first, until one has changes that the query selects.
+func (r *reading) searchLog() (*past.LogPart, error) {
+	part := &past.LogPart{After: r.Log.To}
+	for _, s := range slices.Backward(r.archive.Segments) {
+		after := max(s.After, r.Log.From-1)
+		if after >= part.After || len(part.Changes) > 0 {
+			continue
+		}
+		err := r.extendLog(part, after)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	first := r.archive.First()
+	part.More = len(part.Changes) > 0 && part.After > first
+	part.After = max(part.After, first)
+	slices.Reverse(part.Changes)
+	return part, nil
+}
+
+// extendLog searches the revisions in (after, part.After]. If their changes exceed a page, it keeps
+// the newest revisions.
+func (r *reading) extendLog(part *past.LogPart, after int64) error {
+	selects, err := r.Log.Selector()
+	if err != nil {
+		return err
+	}
+	upTo, reached, bytes := part.After, after, 0
+	part.After, part.Begins = after, time.Time{}
+
+	// Only a later record shows that the journal does not end before upTo.
+	for rec, err := range r.archive.Records(after+1, math.MaxInt64) {
+		gap, isGap := errors.AsType[*journal.Gap](err)
+		switch {
+		case isGap:
+			if gap.After < upTo {
+				part.Gaps = append(part.Gaps, past.LogGap{After: gap.After, UpTo: min(gap.UpTo, upTo)})
+			}
+			reached = gap.UpTo
+		case errors.As(err, new(*journal.Damage)): // a gap follows if changes are lost
+		case err != nil:
+			return err
+		case rec.Rev > upTo:
+			return nil
+		default:
+			at := time.Unix(0, rec.ChangeTime())
+			reached, part.Begins = rec.Rev, cmp.Or(part.Begins, at)
+			for _, c := range rec.Changes {
+				e, ok := selects(store.Event{Seqn: rec.Rev, Path: c.Path, Value: c.Value, Del: c.Del, Fields: c.Fields}, at)
+				if ok {
+					part.Changes, bytes = append(part.Changes, e), bytes+past.EntryBytes(e)
+				}
+			}
+			bytes = dropOldRevisions(part, bytes)
+		}
+
+		err = r.progress(0)
+		if err != nil || reached >= upTo {
+			return err
+		}
+	}
+	part.Gaps = append(part.Gaps, past.LogGap{After: reached, UpTo: upTo})
+	return nil
+}
+
+// dropOldRevisions drops whole revisions, except the newest, until the bytes of the changes fit into
+// a page. It returns the bytes that are left. The changes are in the order of the journal.
+func dropOldRevisions(part *past.LogPart, bytes int) int {
+	for bytes > past.LogBytes && part.Changes[0].Rev != part.Changes[len(part.Changes)-1].Rev {
+		part.After = part.Changes[0].Rev
+		for part.Changes[0].Rev == part.After {
+			part.Changes, bytes = part.Changes[1:], bytes-past.EntryBytes(part.Changes[0])
+		}
+	}
+	return bytes
+}

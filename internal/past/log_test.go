@@ -1,0 +1,94 @@
+package past_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/rightstest"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// readLog returns the revision and the path of the changes in all pages.
+func readLog(t *testing.T, r *past.Reader, q past.LogQuery, who *rights.User) (changes []string, pages int) {
+	t.Helper()
+	for more := true; more; pages++ {
+		page, err := r.Log(t.Context(), q, who)
+		assert.Equal(t, nil, err)
+		assert.T(t, len(page.Changes) > 0 || !page.More, "an empty page shows where hidden changes are")
+		for _, c := range page.Changes {
+			changes = append(changes, fmt.Sprint(c.Rev, c.Path))
+		}
+		more, q.LogFilter = page.More, q.After(page)
+	}
+	return changes, pages
+}
+
+// The log has each change that the user may read once, wherever the history ends.
+func TestLog(t *testing.T) {
+	modeltest.Run(t, 200, func(t *testing.T, seed uint64) {
+		rnd := rand.New(rand.NewPCG(seed, 3))
+		n := pasttest.NewNode(t, 1+rnd.IntN(40))
+		rules := "read /**\n" + rightstest.RandomRules(rnd)
+		who, err := rights.Parse("deploy", []byte(rules))
+		assert.Equal(t, nil, err)
+		timeOf := func(rev int64) time.Time { return noon.Add(time.Duration(rev) * time.Minute) }
+		for rev := int64(2); rev <= 30; rev++ {
+			n.Commit(timeOf(rev), rightstest.RandomSteps(rnd)...)
+		}
+
+		from, to := 2+rnd.Int64N(10), 15+rnd.Int64N(16)
+		var want []string
+		for _, ev := range slices.Backward(n.All.Events(from, to, nil)) {
+			visible := rightstest.Rules(rules).Visible([]store.Step{{Kind: store.Set, Path: ev.Path}})
+			if len(visible) > 0 {
+				want = append(want, fmt.Sprint(ev.Seqn, ev.Path))
+			}
+		}
+		for _, f := range []proto.LogFilter{{From: from, To: to}, {Since: timeOf(from), Until: timeOf(to)}} {
+			got, _ := readLog(t, past.New(n.Store, n), past.LogQuery{Path: "/", LogFilter: f}, who)
+			assert.Equal(t, want, got)
+		}
+	})
+}
+
+func TestLogContinuesWithinARevision(t *testing.T) {
+	n := pasttest.NewNode(t, 10_000)
+	for range 7 {
+		var steps []store.Step
+		for i := range 500 {
+			steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprintf("/a/%0200d", i), Rev: store.Clobber})
+		}
+		n.Commit(noon, steps...)
+	}
+	n.Set(noon, "/ab", "")
+	got, pages := readLog(t, past.New(n.Store, nil), past.LogQuery{Path: "/a"}, nil)
+	distinct := slices.Compact(slices.Sorted(slices.Values(got)))
+	assert.Equal(t, []int{2, 3500, 3500}, []int{pages, len(got), len(distinct)})
+}
+
+func TestLogSaysWhatItLacks(t *testing.T) {
+	n := pasttest.NewNode(t, 1)
+	for range 20 {
+		n.Set(noon, "/a", "")
+	}
+	n.First, n.Lacks = 3, 6
+	r, q := past.New(n.Store, n), past.LogQuery{Path: "/b"}
+	page, err := r.Log(t.Context(), q, nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{"the journal of the node lacks the changes after revision 5, up to 6"}, page.Missing)
+	assert.Equal(t, int64(4), page.First)
+
+	_, err = r.Log(t.Context(), q, &rights.User{Name: "ann"})
+	assert.T(t, errors.Is(err, rights.ErrDenied), err)
+}

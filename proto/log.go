@@ -1,0 +1,47 @@
+package proto
+
+import "time"
+
+// LogFilter selects changes: the value of a request LOG, as JSON. Zero fields select all, and all
+// bounds are inclusive.
+type LogFilter struct {
+	User    string    `json:"user,omitempty"` // the author's name, its address, or name@address
+	Since   time.Time `json:"since,omitzero"`
+	Until   time.Time `json:"until,omitzero"`
+	From    int64     `json:"from,omitempty"`    // the lowest revision
+	To      int64     `json:"to,omitempty"`      // the highest revision
+	Skip    int       `json:"skip,omitempty"`    // changes of revision To that earlier pages had
+	Clients bool      `json:"clients,omitempty"` // leave out the reports, renewals and links below /ctl
+}
+
+// After returns the filter for the changes that follow a page.
+func (f LogFilter) After(p *LogPage) LogFilter {
+	for _, c := range p.Changes {
+		if c.Rev != f.To {
+			f.To, f.Skip = c.Rev, 0
+		}
+		f.Skip++
+	}
+	return f
+}
+
+// LogPage is the value of the response to LOG, as JSON. Fields may be added.
+type LogPage struct {
+	Changes []LogEntry `json:"changes,omitempty"` // the newest first
+	More    bool       `json:"more,omitempty"`    // there may be older ones: see LogFilter.After
+	Missing []string   `json:"missing,omitempty"` // for people: changes that the node could not search
+
+	// If the search has reached the oldest change of the node: its revision, and its time if known.
+	First  int64     `json:"first,omitempty"`
+	Begins time.Time `json:"begins,omitzero"`
+}
+
+// LogEntry is a change without its value.
+type LogEntry struct {
+	Rev  int64     `json:"rev"`
+	Time time.Time `json:"time,omitzero"`
+	Op   string    `json:"op"` // set or del
+	Path string    `json:"path"`
+	Len  int       `json:"len"` // of the new value
+	By   string    `json:"by,omitempty"`
+}

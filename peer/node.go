@@ -126,6 +126,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		MaxBytes:     cfg.MaxBytes,
 		MaxBytesFits: cfg.MaxBytesFits,
 		FastWrites:   cfg.FastWrites,
+		Keys:         cfg.Keys,
 		Returns:      cfg.usesSeeds(),
 	})
 

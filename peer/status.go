@@ -19,6 +19,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	}
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
+	s.Certificates = n.members.Certificates()
 	if n.cfg.Etcd != nil {
 		s.Etcd = n.cfg.Etcd()
 	}

@@ -49,6 +49,28 @@ type Status struct {
 
 	Recovery *RecoveryStatus `json:"recovery,omitempty"` // nil from older releases
 	Etcd     *EtcdStatus     `json:"etcd,omitempty"`     // nil without doozerd -etcd
+
+	// of all nodes that report theirs, each followed by its CAs; none without TLS
+	Certificates []CertificateStatus `json:"certificates,omitempty"`
+}
+
+// CertificateStatus describes the certificate of a node, or of a CA that it depends on.
+type CertificateStatus struct {
+	Addr    string `json:"addr,omitempty"` // of the node
+	Subject string `json:"subject"`
+	CA      bool   `json:"ca,omitempty"`
+
+	// Both are zero for a certificate that the node renews itself.
+	Due     time.Time `json:"due,omitzero"` // from then on it has to be replaced
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+// IsDue reports whether the certificate has to be replaced at a time.
+func (c CertificateStatus) IsDue(now time.Time) bool { return !c.Due.IsZero() && now.After(c.Due) }
+
+// HasExpired reports whether the certificate is no longer valid at a time.
+func (c CertificateStatus) HasExpired(now time.Time) bool {
+	return !c.Expires.IsZero() && now.After(c.Expires)
 }
 
 // EtcdStatus is the state of the doozer-etcd that a node runs. It starts while it neither serves

@@ -103,6 +103,10 @@ func (rq *request) identify() *rights.Login {
 		return rights.AsNobody()
 	}
 
+	if isForMonitors(rq.r.URL.Path) && rq.cfg.Secrets.IsForMetrics([]byte(password)) {
+		return rights.AsReader()
+	}
+
 	users := usersOf(rq.cfg.Node)
 	who, ok := rq.cfg.Secrets.Identify(users, []byte(password))
 	if !ok {
@@ -111,8 +115,16 @@ func (rq *request) identify() *rights.Login {
 	return who
 }
 
+// isForMonitors reports whether the secret for metrics opens an address. None of them shows a file.
+func isForMonitors(path string) bool {
+	return path == "/metrics" || path == "/v1/health" || path == "/readyz"
+}
+
 // basicChallenge makes a browser ask its user for a secret.
 const basicChallenge = `Basic realm="doozer", charset="UTF-8"`
+
+var errOnlyMetrics = otherError(http.StatusUnauthorized,
+	"permission denied; this secret allows only /metrics, /v1/health and /readyz")
 
 // denyAccess returns the error for a request that needs another secret. A browser then asks its
 // user for one. A user of the tree has shown the right one, and its rules decide.
@@ -121,7 +133,10 @@ func (rq *request) denyAccess() error {
 		return errRules
 	}
 	rq.w.Header().Set("WWW-Authenticate", basicChallenge)
-	if _, password, _ := rq.r.BasicAuth(); password != "" && rq.who.User() == rights.Reader() {
+	switch _, password, _ := rq.r.BasicAuth(); {
+	case rq.cfg.Secrets.IsForMetrics([]byte(password)):
+		return errOnlyMetrics
+	case password != "" && rq.who.User() == rights.Reader():
 		return errOnlyReads
 	}
 	return errPermission

@@ -21,7 +21,8 @@ var (
 	errHost      = forbidden("this host name is not allowed; ask by IP address, or add the name to the node's certificate or its setting hosts")
 	errRules     = forbidden("permission denied; the rules of the user do not allow this")
 	errForeign   = forbidden("pages of other origins may not ask for this")
-	errWholeTree = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**")
+	errWholeTree = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**; " +
+		"a monitor can use DOOZER_METRICS_SECRET instead")
 )
 
 // newError returns an error that only HTTP has. All others are in the table of package api.

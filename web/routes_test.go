@@ -63,6 +63,36 @@ func TestEveryRouteAsksForSecret(t *testing.T) {
 	}
 }
 
+// Promise: A monitor with the secret for metrics reads metrics and health, and no file.
+func TestSecretForMetrics(t *testing.T) {
+	_, err := access.Config{RW: "rw", RO: "ro", Metrics: "ro"}.New()
+	assert.NotEqual(t, nil, err)
+	secrets, err := access.Config{RW: "rw", RO: "ro", Metrics: "monitor"}.New()
+	assert.Equal(t, nil, err)
+	_, opensTCP := secrets.Identify(nil, []byte("monitor"))
+	assert.T(t, !opensTCP)
+
+	w := newWriter(t, store.Config{})
+	cfg := Config{Store: w.Store, Node: lone{w}, Secrets: secrets, Profile: true}
+	s, err := New(cfg)
+	assert.Equal(t, nil, err)
+	waiting := NewWaitingNode("a:1", cfg)
+	var open, told []string
+	routes(t, s, func(pattern string, r *http.Request) {
+		r.SetBasicAuth("prometheus", "monitor")
+		got := httptest.NewRecorder()
+		s.ServeHTTP(got, r)
+		if got.Code != http.StatusUnauthorized && got.Code != http.StatusForbidden {
+			open = append(open, pattern)
+		}
+		if waiting.tells(r) {
+			told = append(told, pattern)
+		}
+	})
+	assert.Equal(t, []string{"GET /readyz", "GET /metrics", "GET /v1/health"}, open)
+	assert.Equal(t, open, told)
+}
+
 // A wrong secret is counted and logged once, with the client's address and without the secret. So
 // is an old one, while it is replaced.
 func TestWrongSecretsAreNoted(t *testing.T) {

@@ -16,13 +16,16 @@ import (
 // healthInfo is the answer of /v1/health.
 type healthInfo struct {
 	State    health.State   `json:"state"`
-	Findings health.Verdict `json:"findings"` // the worst first
+	Findings health.Verdict `json:"findings"`        // the worst first
+	Steps    string         `json:"steps,omitempty"` // the command that prints the manual for the first one
 }
+
+func newHealthInfo(v health.Verdict) healthInfo { return healthInfo{v.State(), v, v[0].Steps()} }
 
 // serveHealth answers with the verdict. The status is 200 in every state, unlike that of /readyz.
 func (rq *request) serveHealth() error {
 	v := rq.assess(rq.statusInTime())
-	return rq.send(healthInfo{v.State(), v})
+	return rq.send(newHealthInfo(v))
 }
 
 // assess returns the verdict for the sender, from the result of a request for the node's status. It
@@ -44,6 +47,17 @@ func (rq *request) assess(st *proto.Status, err error) health.Verdict {
 
 // verdictText returns a verdict with a line for each finding.
 func verdictText(v health.Verdict) string { return strings.Join(v.Lines(), "\n") + "\n" }
+
+// verdictPage returns a verdict as plain text for a browser. Each clause has a line, and so has a
+// command, which can be copied as it is.
+func verdictPage(v health.Verdict) (text string) {
+	inLines := strings.NewReplacer("; ", ";\n", ": doozerd ", ":\n\n    doozerd ", health.ForDecision,
+		health.ForDecision+"\n\n")
+	for _, f := range v {
+		text += string(f.State) + ": " + inLines.Replace(f.Why) + "\n\n" + f.Cure + ".\n\n"
+	}
+	return text + "steps: " + v[0].Steps()
+}
 
 // healthMetrics sends a verdict. Alerts fire on the state and the cause, which are stable, and look
 // up the words.

@@ -89,8 +89,10 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	case path == "/metrics":
 		w.metrics.ServeHTTP(out, r)
 	case path == "/v1/health":
-		v := w.assess()
-		writeJSON(out, http.StatusOK, healthInfo{v.State(), v})
+		writeJSON(out, http.StatusOK, newHealthInfo(w.assess()))
+	case path == "/" && strings.HasPrefix(w.whom.Load().(string), health.ForDecision):
+		out.Header().Set("Refresh", "30") // a reload ends the selection of the command
+		http.Error(out, verdictPage(w.assess()), http.StatusServiceUnavailable)
 	case path == "/" || path == "/readyz" && r.URL.Query().Has("verbose"):
 		refuse(w.assess().String())
 	default:
@@ -116,7 +118,11 @@ func (w *Waiting) needsPrompt(r *http.Request) bool {
 }
 
 func (w *Waiting) assess() health.Verdict {
-	return health.Assess(health.Facts{Waiting: []health.Wait{{Addr: w.addr, For: w.whom.Load().(string)}}})
+	return health.Assess(health.Facts{
+		Waiting:      []health.Wait{{Addr: w.addr, For: w.whom.Load().(string)}},
+		Certificates: w.guard.cfg.Keys.Certificates(w.addr),
+		Now:          time.Now(),
+	})
 }
 
 // waitingCollector has the metrics of a node without a tree.

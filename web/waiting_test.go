@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -73,4 +74,13 @@ func TestWaitingAsksBrowserForSecret(t *testing.T) {
 	assert.Equal(t, http.StatusUnauthorized, got.Code)
 	assert.Equal(t, basicChallenge, got.Header().Get("WWW-Authenticate"))
 	assert.Equal(t, "not ready\n", got.Body.String())
+}
+
+func TestWaitingPageHasCommandOnItsOwnLine(t *testing.T) {
+	w, got := NewWaitingNode("a:1", Config{}), httptest.NewRecorder()
+	w.For(health.ForConflict + "; this joins them: doozerd -follow K")
+	w.answer(got, httptest.NewRequest("GET", "http://localhost/", nil))
+	for _, want := range []string{"down: two clusters have met", "\n    doozerd -follow K\n", "#two-clusters-have-met"} {
+		assert.T(t, strings.Contains(got.Body.String(), want), got.Body)
+	}
 }

@@ -36,7 +36,7 @@ which journals are late.
 
 - On a terminal the first line says whether the cluster is well, at risk or
   down, why, and what to do. Each further fault has a line, too. ADDR then comes
-  before ID.
+  before ID. In a pipe, and with -o json, faults go to standard error.
 - If all nodes wait for their cluster, it prints their reasons. If reads need a
   secret, that takes one of the cluster: a waiting node knows no users.
 - APPLIED: the last revision that the node has applied, or, if it does not
@@ -71,9 +71,12 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 		return inv.explainOutage(ctx, err)
 	}
 
+	verdict := health.Assess(inv.withBusiest(ctx, cl.facts(inv.connectedStatus(ctx, cl))))
 	if inv.showsVerdict() {
-		inv.printVerdict(health.Assess(inv.withBusiest(ctx, cl.facts(inv.connectedStatus(ctx, cl)))))
+		inv.printVerdict(verdict)
 		inv.printf("\n")
+	} else {
+		inv.reportFaults(verdict)
 	}
 	inv.printStatus(cl)
 	if err := cl.noQuorum(); err != nil {

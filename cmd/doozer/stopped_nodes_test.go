@@ -113,7 +113,8 @@ func TestStatusWithOneDeadAndOneStopped(t *testing.T) {
 		time.Sleep(2 * defaultPatience().silence)
 		out, o := c.run("status")
 		assert.Equal(t, 127, o.Status)
-		assert.Equal(t, "doozer: 1 of 3 members answer: no answer within 2s: no quorum\n", o.Stderr)
+		assertMatches(t, o.Stderr, `\Adoozer: down: .* hears no majority`,
+			`^doozer: 1 of 3 members answer: no answer within 2s: no quorum\n\z`)
 		assertMatches(t, out, oneAnswers,
 			`^`+c.ids[0]+` +\S+ +member +\d+ +\d+ +no +no .* yes$`,
 			`^`+c.ids[2]+` .* - .* no: no answer within 2s$`)

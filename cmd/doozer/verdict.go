@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // This file collects the facts for the first lines of "doozer status". Package health has the words.
@@ -24,6 +26,17 @@ func (inv *invocation) printVerdict(v health.Verdict) {
 	if steps := v[0].Steps(); steps != "" {
 		inv.printf("steps: %s\n", steps)
 	}
+}
+
+// reportFaults prints the findings of a cluster that is not well on standard error.
+func (inv *invocation) reportFaults(v health.Verdict) {
+	if v.State() == health.Well {
+		return
+	}
+	for _, line := range v.Lines() {
+		inv.report("%s", cli.PrintableText(line))
+	}
+	inv.report("steps: %s", v[0].Steps())
 }
 
 // showsVerdict reports whether the output is for a person. Scripts parse the other forms.
@@ -94,13 +107,13 @@ func (inv *invocation) explainOutage(ctx context.Context, err error) error {
 		return err
 	}
 
-	waiting := inv.findWaitingNodes(ctx)
-	verdict := health.Assess(health.Facts{Waiting: waiting})
+	facts := inv.factsOfOutage(ctx)
+	verdict := health.Assess(facts)
 	if inv.showsVerdict() {
 		inv.printVerdict(verdict)
 	}
 	switch {
-	case waiting == nil:
+	case facts.Waiting == nil && facts.Certificates == nil:
 		return err
 	case inv.showsVerdict():
 		return exitError{exitStatus(err), errors.New("no node serves clients")}
@@ -108,11 +121,12 @@ func (inv *invocation) explainOutage(ctx context.Context, err error) error {
 	return exitError{exitStatus(err), fmt.Errorf("%w; %s", err, verdict)}
 }
 
-// findWaitingNodes asks the nodes of -a at the same time, and returns those that wait.
-func (inv *invocation) findWaitingNodes(ctx context.Context) (waiting []health.Wait) {
+// factsOfOutage asks the nodes of -a at the same time. It finds those that wait, and those whose
+// certificate has expired.
+func (inv *invocation) factsOfOutage(ctx context.Context) (f health.Facts) {
 	given, err := inv.clientConfig(false).ParseURI(inv.addr)
 	if err != nil {
-		return nil
+		return f
 	}
 	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
 	defer cancel()
@@ -121,16 +135,23 @@ func (inv *invocation) findWaitingNodes(ctx context.Context) (waiting []health.W
 	var mu sync.Mutex
 	for _, addr := range given.Addrs {
 		asking.Go(func() {
-			refused, ok := errors.AsType[*client.Error](inv.tryNode(ctx, addr))
+			err := inv.tryNode(ctx, addr)
+			mu.Lock()
+			defer mu.Unlock()
+			refused, ok := errors.AsType[*client.Error](err)
 			if ok && refused.Is(client.ErrReadonly) {
-				mu.Lock()
-				defer mu.Unlock()
-				waiting = append(waiting, health.ParseWait(addr, refused.Detail))
+				f.Waiting = append(f.Waiting, health.ParseWait(addr, refused.Detail))
+			}
+			expired, ok := secure.ExpiredIn(err)
+			if ok {
+				expired.Addr = addr
+				f.Certificates = append(f.Certificates, expired)
 			}
 		})
 	}
 	asking.Wait()
-	return waiting
+	f.Now = time.Now()
+	return f
 }
 
 // tryNode returns the error of a request for a node's status. A waiting node gives its reason in

@@ -74,6 +74,10 @@ func program() *cli.Program {
 					Name: "DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD",
 					Text: "the secrets before these, which stay valid while they are replaced; also with _FILE",
 				},
+				{
+					Name: "DOOZER_METRICS_SECRET",
+					Text: "the secret for monitors, which opens metrics and health, and no file; also with _FILE",
+				},
 			},
 			Notes: "All nodes of a cluster need the same secrets.\n",
 		},

@@ -164,6 +164,10 @@ const (
 	Reads    = "reads"     // NewestReads, if its reads in the durable mode wait for the disks, and show no older state
 )
 
+// Certificates is the entry in which a node with TLS says when its certificate and its CAs expire,
+// as JSON.
+const Certificates = "certificates"
+
 // FullAddr is an entry that only members of version 1.1.0 write, when they are stopped. It has the
 // address, while Addr has the host alone for a moment. Their journals can end at that moment.
 const FullAddr = "full-addr"

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/proto"
 )
@@ -72,6 +73,10 @@ type Facts struct {
 
 	// Waiting are nodes that serve no clients yet. They count only if Status is nil.
 	Waiting []Wait
+	// Certificates are those of nodes that return no status, as of the time Now. They count only if
+	// Status is nil.
+	Certificates []proto.CertificateStatus
+	Now          time.Time
 	// Stuck is why the observer's own node has a tree, but returns no status.
 	Stuck error
 }
@@ -89,23 +94,23 @@ func Assess(f Facts) Verdict {
 		return Verdict{{Down, "stuck", "this node does not report its state: " + f.Stuck.Error(),
 			"Ask another node. Restart this one only if the others have a majority without it"}}
 	case f.Status == nil && len(f.Waiting) == 0:
-		return Verdict{{Down, "unreachable", "no node answers",
-			"Start the nodes. If they run, check the addresses, the network and the certificates"}}
+		return Verdict{cmp.Or(f.certificates(), Finding{Down, "unreachable", "no node answers",
+			"Start the nodes. If they run, check the addresses, the network and the certificates"})}
 	case f.Status == nil:
-		return Verdict{waiting(f.Waiting)}
+		return collect(f.certificates(), waiting(f.Waiting))
 	case recoveryOf(f.Status).Closed != "":
-		return Verdict{waiting([]Wait{{f.Status.Addr, ForJournals(f.Status.Recovery.Closed)}})}
+		return collect(f.certificates(), waiting([]Wait{{f.Status.Addr, ForJournals(f.Status.Recovery.Closed)}}))
 	case !HearsMajority(f.Status):
 		// Journals and backups cannot report without a majority, so their silence means nothing.
-		return collect(f.noMajority(), f.conflicts(), f.failedJournals())
+		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.failedJournals())
 	}
 
-	found := collect(f.conflicts(),
+	found := collect(f.conflicts(), f.certificates(),
 		f.notDurable(), f.silentMembers(), f.cutMembers(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())
 	if len(found) == 0 {
-		return Verdict{f.well()}
+		return Verdict{cmp.Or(f.suspectMajority(), f.well())}
 	}
 	return found
 }

@@ -3,8 +3,11 @@ package health
 import (
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -37,6 +40,14 @@ func silenceMembers(f *Facts, members ...int) {
 	for _, i := range members {
 		f.Status.Members[i].HeardMS = 1000
 	}
+}
+
+// addCertificate adds a certificate that expires in some days, and is due 30 days before.
+func addCertificate(f *Facts, addr string, isCA bool, days int) {
+	f.Status.Time = time.Date(2026, 10, 2, 12, 0, 0, 0, time.UTC)
+	end := f.Status.Time.AddDate(0, 0, days)
+	f.Status.Certificates = append(f.Status.Certificates,
+		proto.CertificateStatus{Addr: addr, Subject: "x", CA: isCA, Due: end.AddDate(0, 0, -30), Expires: end})
 }
 
 var situations = []struct {
@@ -101,12 +112,32 @@ var situations = []struct {
 	}, "at risk etcd: etcd's port at b:1 (B) does not work: it is in use"},
 	{3, func(f *Facts) {
 		f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "L", Loss: true}}
-	}, "at risk conflict: two clusters have met: x:1 has data of the cluster K that L lacks: a recovery has lost durable changes"},
+	}, "at risk conflict: two clusters have met: x:1 has data of the cluster K that this one (L) lacks: " +
+		"a recovery has lost durable changes"},
+
+	{3, func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[2].Suspect = true, true },
+		"at risk slow: b:1 (B), c:1 (C) are so slow that the others have no quorum"},
+
+	{3, func(f *Facts) {
+		f.Status.Certificates = []proto.CertificateStatus{{Addr: "c:1"}} // the node renews it
+		addCertificate(f, "a:1", false, 31)
+		addCertificate(f, "b:1", false, 29)
+	}, "at risk certificate: the certificate of b:1 expires at 2026-10-31T12:00:00Z, and then new connections fail"},
+	{3, func(f *Facts) { addCertificate(f, "b:1", false, -1) },
+		"at risk certificate: the certificate of b:1 expired at 2026-10-01T12:00:00Z, so new connections fail"},
+	{2, func(f *Facts) { addCertificate(f, "a:1", true, -1); addCertificate(f, "b:1", true, -1) },
+		`down certificate: the certificate of the CA "x" expired at 2026-10-01T12:00:00Z, so new connections fail`},
+	{0, func(f *Facts) {
+		addCertificate(f, "a:1", false, -1)
+		*f = Facts{Certificates: f.Status.Certificates, Now: f.Status.Time}
+	}, "down certificate: the certificate of a:1 expired at 2026-10-01T12:00:00Z, so new connections fail"},
 
 	{3, func(f *Facts) { f.Status.Recovery.Closed = "J is missing" },
 		"down waits: no clients are served yet: a:1 waits for the journals: J is missing"},
 	{0, func(f *Facts) { *f = Facts{Waiting: []Wait{{"b:1", "c:1"}, {"a:1", ForCluster}}} },
 		"down waits: no clients are served yet: a:1 waits for its cluster; b:1 waits for c:1"},
+	{0, func(f *Facts) { *f = Facts{Waiting: []Wait{{"a:1", ForConflict}}} },
+		"down conflict: two clusters have met: a:1 waits for a decision: this node has the data of another cluster"},
 	{0, func(f *Facts) { *f = Facts{} }, "down unreachable: no node answers"},
 	{0, func(f *Facts) { *f = Facts{Stuck: errors.New("it hangs")} },
 		"down stuck: this node does not report its state: it hangs"},
@@ -175,4 +206,43 @@ func TestCureOfShortWait(t *testing.T) {
 	assert.T(t, strings.HasPrefix(waiting([]Wait{other}).Cure, "Start or repair"))
 	short := ParseWait("a:1", Wait{"a:1", ForMoment + "all are there"}.String())
 	assert.T(t, strings.HasPrefix(waiting([]Wait{short, other}).Cure, "Look again"))
+}
+
+// While the condition of a critical alert holds, the cluster is not well.
+func TestCriticalAlertsAreInTheVerdict(t *testing.T) {
+	conditions := map[string]func(*Facts){
+		"DoozerDown":        func(f *Facts) { *f = Facts{} },
+		"DoozerNoQuorum":    func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[2].Suspect = true, true },
+		"DoozerNotDurable":  func(f *Facts) { f.Status.Recovery.BehindMS, f.Status.Recovery.Mode = 60_001, "" },
+		"DoozerTwoClusters": func(f *Facts) { f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1"}} },
+
+		// No node can see these.
+		"DoozerNoTargets":     nil,
+		"DoozerEtcdNoCluster": nil,
+	}
+	rules, err := os.ReadFile("../../doc/prometheus/alerts.yml")
+	assert.Equal(t, nil, err)
+	for _, rule := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
+		cause, isListed := conditions[rule[1]]
+		assert.Equal(t, rule[2] == "critical", isListed, rule[1])
+		if cause != nil {
+			f := healthy(3)
+			cause(&f)
+			assert.NotEqual(t, Well, Assess(f).State(), rule[1])
+		}
+		delete(conditions, rule[1])
+	}
+	assert.Equal(t, 0, len(conditions))
+}
+
+func TestNodeInConflictIsNotToBeReplaced(t *testing.T) {
+	f := healthy(3)
+	silenceMembers(&f, 2)
+	f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "c:1"}}
+	f.Status.Recovery.Journals[0] = proto.JournalStatus{Addr: "c:1", BehindMS: 99_000}
+	v := Assess(f)
+	assert.Equal(t, 3, len(v))
+	for _, found := range v[1:] {
+		assert.Equal(t, "Settle the conflict with c:1 first, and do not replace that node", found.Cure)
+	}
 }

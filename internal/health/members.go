@@ -86,8 +86,15 @@ func (f Facts) silentMembers() Finding {
 	if silent == nil {
 		return Finding{}
 	}
+	var addrs []string
+	for _, m := range f.Status.Members {
+		if isSilent(m) {
+			addrs = append(addrs, f.Addrs[m.ID])
+		}
+	}
 	return Finding{AtRisk, "silent", subject(silent, "is", "are") + " silent, and " + f.describeMargin(),
-		"Start the node, or repair its network. If it is gone for good, replace it, or run doozer members remove"}
+		f.unlessInConflict(addrs,
+			"Start the node, or repair its network. If it is gone for good, replace it, or run doozer members remove")}
 }
 
 func (f Facts) cutMembers() Finding {
@@ -141,6 +148,17 @@ func (f Facts) laggingNodes() Finding {
 	}
 	return Finding{AtRisk, "lag", subject(late, "is", "are") + " far behind the others",
 		"Check the processor, the memory and the network of the machine"}
+}
+
+// suspectMajority is for members that are heard, but too late for the node to count on them. /readyz
+// and the alert DoozerNoQuorum count in the same way.
+func (f Facts) suspectMajority() Finding {
+	suspect := f.members(func(m proto.MemberStatus) bool { return m.Suspect })
+	if len(f.Status.Members)-len(suspect) >= f.Status.Quorum {
+		return Finding{}
+	}
+	return Finding{AtRisk, "slow", subject(suspect, "is", "are") + " so slow that the others have no quorum",
+		"If this lasts, check the processors and the network of the members"}
 }
 
 func (f Facts) emptySlots() Finding {

@@ -13,6 +13,7 @@ func (f Finding) Steps() string {
 		"not-durable":    "writes-are-not-saved",
 		"conflict":       "two-clusters-have-met",
 		"stuck":          "a-node-is-stuck",
+		"certificate":    "a-certificate-expires",
 		"silent":         "a-member-is-missing",
 		"slot":           "a-member-is-missing",
 		"cut":            "a-member-is-cut-off",

@@ -33,15 +33,16 @@ func (f Facts) notDurable() Finding {
 }
 
 func (f Facts) lateJournals() Finding {
-	var late []string
+	var late, addrs []string
 	for _, j := range status.Late(recoveryOf(f.Status)) {
-		late = append(late, name(j.Addr, "journal "+j.ID))
+		late, addrs = append(late, name(j.Addr, "journal "+j.ID)), append(addrs, j.Addr)
 	}
 	if late == nil {
 		return Finding{}
 	}
 	return Finding{AtRisk, "journal-behind", subject(late, "has", "have") + " saved nothing of the last minute",
-		"If its node is down, start that. If not, look at the disk and the log of the journal"}
+		f.unlessInConflict(addrs,
+			"If its node is down, start that. If not, look at the disk and the log of the journal")}
 }
 
 func (f Facts) failedJournals() Finding {

@@ -1,6 +1,9 @@
 package health
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Wait is a node that serves no clients yet.
 type Wait struct {
@@ -16,6 +19,9 @@ const ForMoment = "a moment: "
 
 // ForDecision begins what a node waits for if only an operator can end the wait.
 const ForDecision = "a decision: "
+
+// ForConflict begins what a node waits for if it cannot follow the cluster that it has met.
+const ForConflict = ForDecision + "this node has the data of another cluster"
 
 // ForJournals returns what a recovered node waits for, given why it refuses clients.
 func ForJournals(closed string) string { return "the journals: " + closed }
@@ -52,6 +58,10 @@ func waiting(nodes []Wait) Finding {
 		if strings.HasPrefix(w.For, ForDecision) {
 			cure = "Decide as the node says, and delete no journal"
 		}
+	}
+	if slices.ContainsFunc(nodes, func(w Wait) bool { return strings.HasPrefix(w.For, ForConflict) }) {
+		return Finding{Down, "conflict", "two clusters have met: " + list(clauses, "; "),
+			"The other cluster may still serve clients. Decide whose data counts, and delete no journal"}
 	}
 	return Finding{Down, "waits", "no clients are served yet: " + list(clauses, "; "), cure}
 }

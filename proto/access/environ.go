@@ -10,6 +10,9 @@ const (
 	ROVariable   = "DOOZER_ROSECRET"
 	UserVariable = "DOOZER_USER"
 
+	// MetricsVariable has the secret for metrics and health. Only nodes read it.
+	MetricsVariable = "DOOZER_METRICS_SECRET"
+
 	// The cluster's secrets before these, while they are being replaced.
 	OldRWVariable = "DOOZER_RWSECRET_OLD"
 	OldROVariable = "DOOZER_ROSECRET_OLD"
@@ -17,7 +20,7 @@ const (
 
 // Variables returns all variables that have a secret.
 func Variables() []string {
-	return []string{RWVariable, ROVariable, OldRWVariable, OldROVariable, UserVariable}
+	return []string{RWVariable, ROVariable, OldRWVariable, OldROVariable, UserVariable, MetricsVariable}
 }
 
 // FromEnv returns the secrets in a node's environment. getenv is os.Getenv.
@@ -27,6 +30,8 @@ func FromEnv(getenv func(string) string) (*Secrets, error) {
 		RO:    getenv(ROVariable),
 		OldRW: getenv(OldRWVariable),
 		OldRO: getenv(OldROVariable),
+
+		Metrics: getenv(MetricsVariable),
 	}.New()
 }
 

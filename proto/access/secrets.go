@@ -36,6 +36,8 @@ type Config struct {
 
 	// The secrets before these. They stay valid while nodes and clients receive the new ones.
 	OldRW, OldRO string
+
+	Metrics string // the secret for metrics and health over HTTP, and for nothing else
 }
 
 // Secrets holds the digests of a cluster's secrets. It does not change, and any goroutine may use
@@ -43,6 +45,7 @@ type Config struct {
 type Secrets struct {
 	granted []grant // by level
 	keys    []Key   // for the proofs of nodes, the newest first; none: no secrets are set
+	metrics []byte  // SHA-256 of Config.Metrics; nil: it is not set
 }
 
 // grant is what clients may do that present a secret.
@@ -75,6 +78,11 @@ func (c Config) New() (*Secrets, error) {
 		s.granted = append(s.granted, grantOf(c.OldRW, Write, true))
 	}
 
+	if c.Metrics != "" {
+		sum := sha256.Sum256([]byte(c.Metrics))
+		s.metrics = sum[:]
+	}
+
 	for _, rw := range []string{c.RW, c.OldRW} {
 		if rw != "" {
 			s.keys = append(s.keys, newKey(rw))
@@ -93,6 +101,9 @@ func (c Config) check() error {
 			OldRWVariable, OldROVariable, RWVariable)
 	case c.RW != "" && c.RW == c.RO:
 		return ErrSameSecrets
+	case c.Metrics != "" && slices.Contains([]string{c.RW, c.RO, c.OldRW, c.OldRO}, c.Metrics):
+		return fmt.Errorf("%s is also a secret for files: a monitor could read them; choose another one",
+			MetricsVariable)
 	case c.RW != "" && c.RW == c.OldRW:
 		return sameSecrets(OldRWVariable, RWVariable)
 	case c.RO != "" && c.RO == c.OldRO:
@@ -118,7 +129,9 @@ func Open() *Secrets { return &Secrets{granted: []grant{grantOf("", Write, false
 // Optional returns the same Secrets for a time in which clients and nodes that show no secret may
 // still do everything.
 func (s *Secrets) Optional() *Secrets {
-	return &Secrets{granted: append(slices.Clone(s.granted), grantOf("", Write, false)), keys: s.keys}
+	optional := *s
+	optional.granted = append(slices.Clone(s.granted), grantOf("", Write, false))
+	return &optional
 }
 
 // Grant returns what a client may do that presents a secret. If the secret is wrong, ok is false
@@ -144,6 +157,12 @@ func (s *Secrets) IsOld(secret []byte) bool {
 		sum, ofLine := sha256.Sum256(secret), sha256.Sum256(bytes.TrimRight(secret, "\r\n"))
 		return hmac.Equal(sum[:], g.sum[:]) || hmac.Equal(ofLine[:], g.sum[:])
 	})
+}
+
+// IsForMetrics reports whether a secret is the one for metrics and health. Grant refuses it.
+func (s *Secrets) IsForMetrics(secret []byte) bool {
+	sum := sha256.Sum256(secret)
+	return hmac.Equal(sum[:], s.metrics)
 }
 
 // Everybody returns what clients may do without a secret.

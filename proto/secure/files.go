@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto"
 )
 
 // Files are the PEM files that a program needs for TLS. The zero value means no TLS.
@@ -76,6 +77,8 @@ func (f Files) readFiles() (c contents, err error) {
 
 // keys is the parsed content of the files.
 type keys struct {
+	chain []proto.CertificateStatus // for nodes: see Keys.Certificates
+
 	authority *x509.CertPool
 	own       []tls.Certificate // at most one
 	expires   time.Time         // for nodes: when the first certificate of the chain expires

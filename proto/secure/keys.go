@@ -111,6 +111,7 @@ func (k *Keys) useContents(now contents) error {
 	if fresh.expires, err = fresh.proveNode(k.host); err != nil {
 		return fmt.Errorf("%s: %w", k.source(), err)
 	}
+	fresh.chain = fresh.describeChain()
 	k.keys.Store(fresh)
 	return nil
 }

@@ -101,7 +101,7 @@ func Lines(s *proto.RecoveryStatus, name Naming) (lines []string) {
 
 // DescribeConflict returns a clause about a node of another cluster.
 func DescribeConflict(c proto.Conflict) string {
-	clause := c.Addr + " has data of the cluster " + c.Cluster + " that " + c.Own + " lacks"
+	clause := c.Addr + " has data of the cluster " + c.Cluster + " that this one (" + c.Own + ") lacks"
 	if c.Serves {
 		clause += ", and serves clients"
 	}

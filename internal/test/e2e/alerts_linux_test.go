@@ -29,8 +29,9 @@ import (
 )
 
 const (
-	monitoredRW = "secret-for-writes-0123456789"
-	monitoredRO = "secret-for-reads-0123456789"
+	monitoredRW      = "secret-for-writes-0123456789"
+	monitoredRO      = "secret-for-reads-0123456789"
+	monitoredMetrics = "secret-for-metrics-0123456789"
 )
 
 // monitored is a cluster of three nodes with journals, secrets and client certificates, and a
@@ -155,7 +156,7 @@ scrape_configs:
     tls_config: {ca_file: %q, cert_file: %q, key_file: %q}
     basic_auth: {username: prometheus, password: %q}
     static_configs: [{targets: [%q, %q, %q]}]
-`, m.clientKeys.CA, m.clientKeys.Cert, m.clientKeys.Key, monitoredRO, m.pages[0], m.pages[1], m.pages[2]), 0o600))
+`, m.clientKeys.CA, m.clientKeys.Cert, m.clientKeys.Key, monitoredMetrics, m.pages[0], m.pages[1], m.pages[2]), 0o600))
 
 	m.prometheus = m.freeAddr()
 	startProgram(m.t, "prometheus", nil, "Prometheus", "--config.file", config,
@@ -164,7 +165,8 @@ scrape_configs:
 
 // start starts a node. Its service manager is the test, if it is the first one.
 func (m *monitored) start(i int) {
-	env := []string{"DOOZER_RWSECRET=" + monitoredRW, "DOOZER_ROSECRET=" + monitoredRO}
+	env := []string{"DOOZER_RWSECRET=" + monitoredRW, "DOOZER_ROSECRET=" + monitoredRO,
+		"DOOZER_METRICS_SECRET=" + monitoredMetrics}
 	if i == 0 {
 		env = append(env, "NOTIFY_SOCKET="+m.listenAsServiceManager())
 	}

@@ -125,14 +125,15 @@ func describeRivals(own recovery.State, rivals []recovery.Reply, command string)
 	if own.IsUnbound() {
 		name += ", which was restored"
 	}
-	why := fmt.Sprintf("%sthis node has the data of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
-		health.ForDecision, strings.Join(addrs, ", "), name, other.State.Cluster)
+	why := fmt.Sprintf("%s than %s: its own is %s, and theirs is %s; it keeps its data",
+		health.ForConflict, strings.Join(addrs, ", "), name, other.State.Cluster)
 	switch {
 	case !other.Quorum && (!other.HasTree || own.IsUnbound()):
 		return why + "; stop the nodes whose data is not to count, until the others serve"
 	case command == "":
 		return why + " until most nodes in -peers serve one cluster of the same origin; a restart discards it"
 	}
-	return why + "; if -peers is right and their data is to count, save this node's as a snapshot and join them with: " +
+	return why + "; if -peers is right and their data is to count, " +
+		"this saves the node's own as a snapshot and joins them: " +
 		command + " -follow " + other.State.Cluster
 }

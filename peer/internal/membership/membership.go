@@ -34,6 +34,7 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
+	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/store"
 )
 
@@ -92,6 +93,7 @@ type Config struct {
 	MaxBytes     int64
 	MaxBytesFits bool
 	FastWrites   bool
+	Keys         *secure.Keys
 
 	// Returns says that the node takes over the slot of the node that was at its address before.
 	Returns bool
@@ -287,6 +289,10 @@ func (k *Keeper) keepPulse(ctx, serving context.Context) {
 		}
 		if err := k.writePulse(ctx, v); err != nil && ctx.Err() == nil {
 			k.Log.Debug("no pulse", "err", err)
+		}
+		err := k.reportCertificates(ctx, v)
+		if err != nil && ctx.Err() == nil {
+			k.Log.Debug("the certificates are not reported", "err", err)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (a *Authority) Replace(
 func template(name string, expires time.Duration) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: name},
-		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(expires)}
+		NotBefore: now.Add(min(expires, 0) - time.Hour), NotAfter: now.Add(expires)}
 }
 
 func newKey(tb testing.TB) crypto.Signer {

@@ -1,0 +1,70 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/proto"
+)
+
+// certificates returns the finding about certificates and CAs that have expired, or else about
+// those that will soon. The cluster is down if no member accepts a new connection.
+func (f Facts) certificates() Finding {
+	all, now := f.Certificates, f.Now
+	if f.Status != nil {
+		all, now = nil, f.Status.Time
+		for _, n := range f.nodes() {
+			all = append(all, n.Certificates...)
+		}
+	}
+
+	var due, expired []proto.CertificateStatus
+	for _, c := range all {
+		if c.HasExpired(now) {
+			expired = append(expired, c)
+		} else if c.IsDue(now) {
+			due = append(due, c)
+		}
+	}
+	acceptsClients := func(m proto.MemberStatus) bool {
+		return !slices.ContainsFunc(expired, func(c proto.CertificateStatus) bool { return c.Addr == f.Addrs[m.ID] })
+	}
+
+	switch {
+	case expired != nil:
+		state := Down
+		if f.Status != nil && f.members(acceptsClients) != nil {
+			state = AtRisk
+		}
+		return Finding{state, "certificate", listCertificates(expired, "expired") + ", so new connections fail",
+			howToRenew(expired) + ". Restart no node before that"}
+	case due != nil:
+		return Finding{AtRisk, "certificate", listCertificates(due, "expires") + ", and then new connections fail",
+			howToRenew(due)}
+	}
+	return Finding{}
+}
+
+// listCertificates returns a clause for each certificate. A CA of several nodes has one.
+func listCertificates(all []proto.CertificateStatus, verb string) string {
+	var clauses []string
+	for _, c := range all {
+		owner := c.Addr
+		if c.CA {
+			owner = fmt.Sprintf("the CA %.64q", c.Subject)
+		}
+		clause := fmt.Sprintf("the certificate of %s %s at %s", owner, verb, c.Expires.UTC().Format(time.RFC3339))
+		if !slices.Contains(clauses, clause) {
+			clauses = append(clauses, clause)
+		}
+	}
+	return list(clauses, "; ")
+}
+
+func howToRenew(all []proto.CertificateStatus) string {
+	if slices.ContainsFunc(all, func(c proto.CertificateStatus) bool { return c.CA }) {
+		return "Replace the CA on all nodes and clients"
+	}
+	return "Write a new certificate to the node's files, which it reloads by itself"
+}

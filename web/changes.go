@@ -3,12 +3,12 @@ package web
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
 
@@ -46,8 +46,27 @@ func (rq *request) serveChanges() error {
 	for i, ev := range log.Events {
 		answer.Changes[i] = newChange(ev)
 		answer.Changes[i].addTime(now)
+		answer.Changes[i].Command = commandOf(ev)
 	}
 	return rq.send(answer)
+}
+
+// command is an import or an undo that takes several revisions. Its changes have the same author
+// and the same Begun.
+type command struct {
+	Kind  string `json:"kind"`  // import or undo
+	Begun int64  `json:"begun"` // the revision before its first write
+}
+
+// commandOf returns the command that a change belongs to, or nil.
+func commandOf(ev store.Event) *command {
+	switch m := undo.MarkIn(ev.Fields, ev.Seqn); {
+	case m.IsUndo:
+		return &command{"undo", m.Begun}
+	case m.Begun > 0:
+		return &command{"import", m.Begun}
+	}
+	return nil
 }
 
 func newChange(ev store.Event) file {
@@ -57,13 +76,6 @@ func newChange(ev store.Event) file {
 	}
 	f.JSON = origin.ToJSON(ev.Fields)
 	return f
-}
-
-// isClientsFile reports whether clients decide what a file says: it lies outside of ctl.Dir, or is
-// a setting of the cluster, or a slot. The other files are renewals, reports and links, which
-// change all the time. static/log.js has the same rule.
-func isClientsFile(path string) bool {
-	return !ctl.Contains(path) || ctl.IsSetting(path) || path == ctl.Durable || strings.HasPrefix(path, ctl.Slots+"/")
 }
 
 // lookAtOnce is how many changes clientsLog holds in memory before it filters them.
@@ -79,7 +91,7 @@ func clientsLog(v sight.View, g, except store.Glob, before int64, limit int) (lo
 				log.Next = log.Events[n-1].Seqn
 				return log
 			}
-			if isClientsFile(ev.Path) {
+			if ctl.IsClientsFile(ev.Path) {
 				log.Events = append(log.Events, ev)
 			}
 		}

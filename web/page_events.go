@@ -25,6 +25,8 @@ type file struct {
 
 	origin.JSON // of a change
 
+	Command *command `json:"command,omitempty"` // in the log of changes only
+
 	// Of an instance of a service, in the stream only.
 	Address string `json:"address,omitempty"` // as in a URL, if the value has one
 	Checked bool   `json:"checked,omitempty"` // its program runs a health check

@@ -8,7 +8,7 @@ const PATIENCE = 3_000; // ms that an answer may take
 
 /**
  * One line of the banner. The node sends these in /v1/health.
- * @typedef {{state: string, why: string, cure: string}} Finding
+ * @typedef {{state: string, why: string, cure: string, steps?: string}} Finding
  */
 
 /**
@@ -27,7 +27,8 @@ const NO_ANSWER = {
  */
 async function askNode() {
   try {
-    return (await getJSON("health", {}, AbortSignal.timeout(PATIENCE))).findings;
+    const { findings, steps } = await getJSON("health", {}, AbortSignal.timeout(PATIENCE));
+    return [{ ...findings[0], steps }, ...findings.slice(1)];
   } catch {
     return [NO_ANSWER];
   }
@@ -38,9 +39,10 @@ async function askNode() {
  * @param {Finding} finding
  * @returns {HTMLElement}
  */
-function lineOf({ state, why, cure }) {
+function lineOf({ state, why, cure, steps }) {
   const line = element("p");
   line.append(element("strong", "", `${state}:`), ` ${why}. `, element("span", "cure", `${cure}.`));
+  if (steps) line.append(" Steps: ", element("code", "", steps));
   return line;
 }
 

@@ -1,23 +1,25 @@
 // The view "Changes": what clients changed, newest first, updated while the store changes.
 
 import { button } from "./button.js";
+import { ChangeRows } from "./change-rows.js";
+import { joinRuns, runsOf } from "./change-runs.js";
 import { explain } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { changesOf, selectionOf } from "./log.js";
-import { format } from "./route.js";
-import { originOf, printable, size } from "./value.js";
 
 const PAGE = 100; // changes requested at once
-const MOST = 1000; // changes kept here; those dropped at either end are requested again
+const LONG_PAGE = 1000; // the same within an import or an undo
+const MOST = 1000; // runs kept here; those dropped at either end are requested again
 const REST = 300; // ms between two requests, however much changes
 
 export class Changes {
   #element;
   #filter = null; // the filter of the shown changes; null while the view is hidden
   #selection; // the changes that it stands for
-  #rows = []; // { rev, element }: the shown changes, without gaps
+  #runs = []; // the shown changes, without gaps
+  #hasOlder = false; // whether the node may have changes before them
   #newest = true; // whether they begin with the newest change
   #paused = false;
   #wanted = false; // whether the user waits for the newest changes, which a pause does not hold back
@@ -28,6 +30,7 @@ export class Changes {
   #pause = button("Pause", () => this.#toggle());
   #news = button("Newer changes", () => this.#top(), "primary");
   #list = element("ol", "log");
+  #rows = new ChangeRows(this.#list);
   #end = element("p", "quiet");
 
   constructor(el, route) {
@@ -84,7 +87,7 @@ export class Changes {
   async #load(signal) {
     const page = await this.#ask(0, signal);
     if (!page) return;
-    const fresh = page.changes.filter(({ rev }) => rev > (this.#rows[0]?.rev ?? 0));
+    const fresh = page.changes.filter(({ rev }) => rev > (this.#runs[0]?.newest ?? 0));
     if (this.#paused && !this.#wanted) { // the request is from before the pause
       if (fresh.length > 0) this.#news.hidden = false;
       return;
@@ -92,8 +95,9 @@ export class Changes {
 
     this.#wanted = false;
     if (fresh.length < page.changes.length) {
-      this.#put(fresh.map(row), true);
+      this.#put(runsOf(fresh), true);
     } else {
+      this.#hasOlder = Boolean(page.next);
       this.#replace(fresh);
       this.#tell(page);
     }
@@ -101,18 +105,20 @@ export class Changes {
 
   // Shows older changes.
   async #more() {
-    const oldest = this.#rows.at(-1);
-    if (!oldest) return;
-    const page = await this.#ask(oldest.rev);
-    if (!page || oldest !== this.#rows.at(-1)) return;
-    this.#put(page.changes.map(row), false);
+    const last = this.#runs.at(-1);
+    if (!last) return;
+    const selection = this.#selection;
+    const page = await this.#ask(last.oldest, undefined, last.first.command ? LONG_PAGE : PAGE);
+    if (!page || selection !== this.#selection || last.oldest !== this.#runs.at(-1)?.oldest) return;
+    this.#hasOlder = Boolean(page.next);
+    this.#put(runsOf(page.changes), false);
     this.#tell(page);
   }
 
-  async #ask(before, signal) {
+  async #ask(before, signal, limit = PAGE) {
     try {
       const { glob, clients } = this.#selection;
-      const page = await changesOf(glob, { limit: PAGE, before, clients }, signal);
+      const page = await changesOf(glob, { limit, before, clients }, signal);
       signal?.throwIfAborted();
       return page;
     } catch (err) {
@@ -123,27 +129,21 @@ export class Changes {
   }
 
   #replace(changes) {
-    this.#rows = changes.map(row);
-    this.#list.replaceChildren(...this.#rows.map((row) => row.element));
+    this.#runs = runsOf(changes);
+    this.#rows.show(this.#runs, this.#hasOlder, false);
   }
 
-  // Adds rows above or below. If there are too many then, it removes rows at the other end.
-  #put(rows, above) {
-    const elements = rows.map((row) => row.element);
-    if (above) {
-      for (const el of elements) el.classList.add("fresh");
-      this.#list.prepend(...elements);
-      this.#rows.unshift(...rows);
-      const many = this.#rows.splice(MOST);
-      for (const row of many) row.element.remove();
-      if (many.length > 0) this.#goOn();
-    } else {
-      this.#list.append(...elements);
-      this.#rows.push(...rows);
-      const many = this.#rows.splice(0, Math.max(0, this.#rows.length - MOST));
-      for (const row of many) row.element.remove();
-      if (many.length > 0) this.#newest = this.#news.hidden = false;
+  // Adds runs above or below. If there are too many then, it removes runs at the other end.
+  #put(runs, above) {
+    const all = joinRuns(above ? [...runs, ...this.#runs] : [...this.#runs, ...runs]);
+    this.#runs = above ? all.slice(0, MOST) : all.slice(-MOST);
+    if (all.length > MOST && above) {
+      this.#hasOlder = true;
+      this.#goOn();
+    } else if (all.length > MOST) {
+      this.#newest = this.#news.hidden = false;
     }
+    this.#rows.show(this.#runs, this.#hasOlder, above);
   }
 
   // Shows where the log ends, or prepares to load more if the last page was not its end.
@@ -153,7 +153,7 @@ export class Changes {
       this.#goOn();
       return;
     }
-    const none = this.#rows.length === 0 ? "Nothing that fits was changed. " : "";
+    const none = this.#runs.length === 0 ? "Nothing that fits was changed. " : "";
     const own = this.#selection.clients ? " The filter /ctl shows the cluster's own changes." : "";
     this.#end.textContent = `${none}The history is kept from revision ${floor} on.${own}`;
   }
@@ -163,25 +163,4 @@ export class Changes {
     this.#end.textContent = "…";
     this.#bottom.observe(this.#end);
   }
-}
-
-function row(change) {
-  const { path, rev, del, text, hex, len = 0, cut } = change;
-  const el = element("li", del ? "change del" : "change");
-  const at = element("a", "rev", String(rev));
-  at.href = format({ rev });
-  at.title = `the tree at revision ${rev}`;
-  const name = element("a", "name");
-  name.append(element("bdi", "", path)); // see changes.css
-  name.href = format({ path });
-  name.title = path;
-  const value = element("span", cut ? "value cut" : "value");
-  if (del) value.textContent = "";
-  else if (text === undefined) value.textContent = hex.replace(/../g, "$& ").trimEnd();
-  else value.append(...printable(text).map(([part, escaped]) => (escaped ? element("span", "esc", part) : part)));
-  value.classList.toggle("binary", !del && text === undefined);
-  const made = element("span", "made", originOf(change).join(" "));
-  el.title = made.textContent;
-  el.append(at, element("span", "kind", del ? "del" : "set"), name, element("span", "size", del ? "" : size(len)), made, value);
-  return { rev, element: el };
 }

@@ -20,9 +20,9 @@ const COLUMNS = {
 // a slot. look is how the row stands out: well, weak, bad or free.
 export function rowsOf({ node, slots, nodes }) {
   const byId = new Map(nodes.map((one) => [one.id, one]));
-  const members = slots.map((slot) => (slot.id && !slot.unknown ? nodeRow(byId.get(slot.id), node.id, slot.slot) : slotRow(slot)));
+  const members = slots.map((slot) => (slot.id && !slot.unknown ? nodeRow(byId.get(slot.id), node, slot.slot) : slotRow(slot)));
   const others = nodes.filter((one) => !one.member).sort((a, b) => a.role.localeCompare(b.role));
-  return [...members, ...others.map((one) => nodeRow(one, node.id, ""))];
+  return [...members, ...others.map((one) => nodeRow(one, node, ""))];
 }
 
 function slotRow({ slot, id }) {
@@ -31,10 +31,11 @@ function slotRow({ slot, id }) {
 }
 
 function nodeRow(one, self, slot) {
-  const [look, state] = stateOf(one);
+  const inConflict = self.recovery?.conflicts?.some(({ addr }) => addr === one.addr);
+  const [look, state] = inConflict ? ["bad", "has another cluster's data"] : stateOf(one);
   return {
     look,
-    self: one.id === self,
+    self: one.id === self.id,
     cells: {
       Slot: slot,
       Role: one.role,

@@ -2,6 +2,7 @@
 
 import { getJSON } from "./api.js";
 import { Charts } from "./cluster-charts.js";
+import { Limits } from "./cluster-limits.js";
 import { newNodes, rowsOf } from "./cluster-nodes.js";
 import { element } from "./line.js";
 import { write } from "./table.js";
@@ -21,6 +22,7 @@ export class ClusterView {
   #element;
   #stale = element("p", "asof");
   #nodes = newNodes();
+  #limits = new Limits();
   #recovery = element("section", "recovery");
   #recovered = element("ul");
   #facts = FACTS.map(() => element("dd"));
@@ -40,7 +42,7 @@ export class ClusterView {
       facts.append(pair);
     });
     this.#recovery.append(element("h2", "", "Recovery"), this.#recovered);
-    this.#element.append(this.#stale, frame, this.#recovery, element("h2", "", "This node"), facts, this.#charts.element);
+    this.#element.append(this.#stale, frame, this.#limits.element, this.#recovery, element("h2", "", "This node"), facts, this.#charts.element);
   }
 
   show() {
@@ -78,6 +80,7 @@ export class ClusterView {
     this.#element.classList.remove("outdated");
     write(this.#stale, "");
     this.#nodes.show(rowsOf(cluster));
+    this.#limits.show(cluster.node);
     this.#showRecovery(cluster.recovery ?? []);
     FACTS.forEach(([, of], i) => write(this.#facts[i], String(of(cluster.node))));
     this.#charts.show(stats);

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
@@ -22,7 +23,7 @@ const (
 	outdated  = `document.querySelector("#members .asof").textContent`
 
 	// The rows of the table of nodes, as slot, role, state, id and lag.
-	nodeRows = `[...document.querySelectorAll(".nodes tbody tr")].map((tr) =>
+	nodeRows = `[...document.querySelectorAll("#members > .scroll tbody tr")].map((tr) =>
 	  ["slot", "role", "look", "node", "lag"].map((name) => tr.querySelector("." + name).textContent).join(" "))`
 
 	// The charts, as the text of their captions and the marks of their axes.
@@ -112,6 +113,10 @@ func TestBrowserShowsCluster(t *testing.T) {
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member silent for 7 s C "})
 	b.until(`getComputedStyle(document.querySelector(".nodes tr:nth-child(3) .look"), "::before").content.slice(0, 3)`,
 		`"✕"`)
+	p.node.reports(&proto.RecoveryStatus{Conflicts: []proto.Conflict{{Addr: "c:8046"}}})
+	b.until(nodeRows+"[2]", "2 member has another cluster's data C ")
+	b.until(text("#banner code"), "doozer help doc/recover.md#two-clusters-have-met")
+	p.node.reports(nil)
 	p.set("/ctl/cal/2", "")
 	p.set("/ctl/cal/3", "TYPO")
 	p.node.hears(0, 3)
@@ -237,5 +242,29 @@ func TestBrowserShowsClusterOnPhone(t *testing.T) {
 	b.until(`[...document.querySelectorAll("#members, #members *")].filter((el) => el.getBoundingClientRect().right > innerWidth).length`,
 		0.0)
 	b.until(`document.querySelector("#members").scrollWidth <= innerWidth`, true)
+	b.assertClean(p.url)
+}
+
+func TestBrowserShowsRoomAndCertificates(t *testing.T) {
+	t.Parallel()
+	p := startClusterPage(t)
+	now := time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
+	ca := proto.CertificateStatus{Subject: "<b>", CA: true, Due: now.Add(-time.Hour), Expires: now.Add(time.Hour)}
+	p.node.mu.Lock()
+	st := &p.node.status
+	st.Time, st.Bytes, st.MaxBytes = now, 12_345_678, 1e9
+	st.Quotas = []proto.QuotaStatus{{Dir: "/config", Bytes: 19_000, MaxBytes: 20_000}}
+	st.Certificates = []proto.CertificateStatus{{Addr: "a:8046"}, ca, {Addr: "b:8046", Due: ca.Due, Expires: ca.Due}, ca}
+	p.node.mu.Unlock()
+
+	b := browse(t, p.url+"/#cluster")
+	b.until(`[...document.querySelectorAll(".limits tbody tr")].map((tr) =>
+	  [tr.dataset.look, ...[...tr.cells].map((td) => td.textContent)].join("|"))`, []any{
+		"well|the store|1 % used|12.3 MB|1 GB",
+		"weak|/config|95 % used|19 kB|20 kB",
+		"weak|CA <b>|expires soon|2026-10-01 13:00 UTC",
+		"well|a:8046|renewed by the node|",
+		"bad|b:8046|expired|2026-10-01 11:00 UTC",
+	})
 	b.assertClean(p.url)
 }

@@ -1,11 +1,13 @@
 package webtest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
@@ -35,5 +37,42 @@ func TestHistoryNamesAuthors(t *testing.T) {
 	b.visit("#/?rev=3")
 	b.until(moment, from.Time.Local().Format(time.DateTime))
 	b.until(`[...document.querySelectorAll(".row.file .age")].some((el) => el.textContent !== "")`, true)
+	b.assertClean(url)
+}
+
+// An import is one row, also across pages and the writes of others. No value appears by itself.
+func TestBrowserFoldsChanges(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set(ctl.Format, "1")
+	write := func(m undo.Mark, dir string, files int) {
+		var steps []store.Step
+		for i := range files {
+			steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprint(dir, "/", i), Value: []byte("hunter2"),
+				Rev: store.Clobber, Fields: origin.AppendNote(nil, m.Note())})
+		}
+		w.apply(store.EncodeTxn(steps))
+	}
+	write(undo.Mark{Begun: 1}, "/app/a", 500)
+	w.set("/password", "hunter2")
+	write(undo.Mark{Begun: 1}, "/app/ab", 500)
+	write(undo.Mark{Begun: 1}, "/app/c", 500)
+	write(undo.Mark{}, "/small", 2)
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+	b := browse(t, url+"/#changes")
+	rows := texts("#changes > .log > li > :is(.kind, .name)")
+	older := []any{"txn", "2 files in /small/", "import", "1,500 files in /app/", "set", "/password"}
+	b.until(rows, older)
+
+	b.press("Show files")
+	b.until(texts(".log .log .name"), []any{"/small/1", "/small/0"})
+	b.until(`document.querySelector("#changes").outerHTML.includes("hunter2")`, false)
+	b.press("Show value")
+
+	for range 2 {
+		write(undo.Mark{Begun: 6, IsUndo: true}, "/app/c", 3)
+	}
+	b.until(rows, append([]any{"undo", "6 files in /app/c/"}, older...))
+	b.until(texts(".log .log .value"), []any{"hunter2", "Show value"})
 	b.assertClean(url)
 }

@@ -19,7 +19,10 @@ import (
 const (
 	when   = `document.querySelector("#time .when").textContent + " " + document.querySelector("#time .at").value`
 	moment = `document.querySelector("#time .moment").value`
-	tops   = `[...document.querySelectorAll(".log .change")].slice(0, 3).map((el) => el.textContent)`
+
+	// The newest changes, after a click for each value.
+	tops = `[...document.querySelectorAll(".log .change")].slice(0, 3).map((el) =>
+	  (el.querySelector(".reveal")?.click(), el.textContent))`
 )
 
 func TestBrowserTravelsInTime(t *testing.T) {
@@ -204,7 +207,7 @@ func TestBrowserLogsChanges(t *testing.T) {
 
 	// Further down are the older changes, back to the first one.
 	last := `document.querySelector(".log").lastChild.textContent`
-	b.until(`(document.querySelector("#changes").scrollTop = 1e6, `+last+`)`, "1set/old/01 Bv")
+	b.until(`(document.querySelector("#changes").scrollTop = 1e6, `+last+`)`, "1set/old/01 BShow value")
 	b.until(text("#changes > .quiet"),
 		"The history is kept from revision 1 on. The filter /ctl shows the cluster's own changes.")
 	b.eval(`document.querySelector("#changes").scrollTop = 0`)

@@ -41,6 +41,7 @@ func TestWithAPIServer(t *testing.T) {
 		"older-manifests": testOlderManifests,
 		"secrets":         testSecretsAreKept,
 		"refusals":        testRefusedReleases,
+		"quorum":          testQuorumIsKept,
 		"values":          testValuesArrive,
 		"pods-plain":      testPodsOfManifests,
 		"pods-etcd":       testPodsWithEtcd,

@@ -2,10 +2,12 @@ package kubernetes_test
 
 import (
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -91,6 +93,47 @@ func testRefusedReleases(k *tools) {
 
 	k.helm("install doozer chart --set replicaCount=5")
 	k.helmRefuses("upgrade doozer chart --set image.tag=v2", "replicaCount is 3, but the StatefulSet doozer has 5")
+
+	claim := k.t.TempDir() + "/claim.json"
+	writeFile(k.t, claim, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "journal-old-doozer-4"},
+		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`, 0o600)
+	k.kubectl("create", "-f", claim)
+	k.helmRefuses("install old chart", "journal-old-doozer-4 is from a cluster of five")
+}
+
+// testQuorumIsKept checks that Helm and the API server refuse to replace a pod that the quorum
+// needs. The test writes the status in place of a controller.
+func testQuorumIsKept(k *tools) {
+	setStatus := func(fields string) {
+		k.kubectl("patch", "statefulset", "doozer", "--subresource=status", "-p",
+			`{"status": {"replicas": 3, "currentRevision": "a", `+fields+`}}`)
+	}
+	refusalOf := func(spec string) string {
+		_, errs, _ := k.try("kubectl", "patch", "statefulset", "doozer", "--dry-run=server", "-p", `{"spec": `+spec+`}`)
+		return errs
+	}
+	const restart = `{"template": {"metadata": {"annotations": {"restarted": "now"}}}}`
+
+	k.helm("install doozer chart --set admissionPolicy=true")
+	setStatus(`"readyReplicas": 2, "updatedReplicas": 3, "updateRevision": "a"`)
+	k.helmRefuses("upgrade doozer chart --reuse-values --set image.tag=v2", "only 2 of 3 pods are ready")
+	for end := time.Now().Add(patience); refusalOf(restart) == ""; time.Sleep(time.Second) {
+		assert.T(k.t, time.Now().Before(end), "the server does not load the policy")
+	}
+	for spec, want := range map[string]string{restart: "doozer/allow-outage=1", `{"replicas": 5}`: "the members first"} {
+		got := refusalOf(spec)
+		assert.T(k.t, strings.Contains(got, want), got)
+	}
+
+	k.kubectl("annotate", "statefulset", "doozer", "doozer/allow-outage=1")
+	k.helm("upgrade doozer chart --reuse-values --set image.tag=v2")
+	k.helmRefuses("upgrade doozer chart --reuse-values --set image.tag=v3", "doozer/allow-outage=2")
+
+	setStatus(`"readyReplicas": 2, "updatedReplicas": 1, "updateRevision": "b"`) // the new pod fails
+	k.helm("upgrade doozer chart --reuse-values --set image.tag=v3")
+	setStatus(`"readyReplicas": 3, "updatedReplicas": 3, "updateRevision": "a"`)
+	k.helm("upgrade doozer chart --reuse-values --set image.tag=v4")
+	k.kubectl("scale", "statefulset", "doozer", "--replicas=5")
 }
 
 // testValuesArrive checks the objects of two releases in one namespace: one with the chart's own
@@ -124,6 +167,8 @@ func testValuesArrive(k *tools) {
 	checkOtherValues(t, all["StatefulSet/store-doozer"])
 	assert.Equal(t, "monitoring", all["PodMonitor/store-doozer"].Metadata.Labels["release"])
 	assert.Equal(t, "monitoring", all["PrometheusRule/store-doozer"].Metadata.Labels["release"])
+	password := all["PodMonitor/store-doozer"].Spec.PodMetricsEndpoints[0].BasicAuth.Password
+	assert.Equal(t, secretKey{"store-doozer", "DOOZER_METRICS_SECRET"}, password)
 	checkAlerts(t, all["PrometheusRule/store-doozer"], k.namespace+"/store-doozer")
 }
 
@@ -151,6 +196,7 @@ func checkOtherValues(t *testing.T, set object) {
 	for name, want := range map[string]string{
 		"DOOZERD_MEMBERS": "5", "DOOZERD_DRAIN": "60", "DOOZERD_HIST": "1000000", "DOOZERD_MAX_BYTES": "100MB",
 		"DOOZERD_PPROF": "true", "DOOZERD_ADVERTISE": "$(POD).store-doozer:8046", "DOOZER_RWSECRET": "store-doozer",
+		"DOOZERD_HOSTS":     "store-doozer,$(POD).store-doozer",
 		"DOOZERD_ETCDFLAGS": "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
 	} {
 		assert.Equal(t, want, env[name], name)
@@ -168,6 +214,10 @@ func checkAlerts(t *testing.T, rule object, job string) {
 				assert.Equal(t, `absent(up{job="`+job+`"})`, r.Expr)
 			}
 			assert.T(t, !regexp.MustCompile(`job="doozer(-etcd)?"`).MatchString(r.Expr), r.Expr)
+			for _, series := range regexp.MustCompile(`\b(up\b|doozerd?_\w+)({.*?})?`).FindAllString(r.Expr, -1) {
+				assert.T(t, strings.Contains(series, job), r.Alert, series)
+			}
+			assert.Equal(t, path.Dir(job), r.Labels["namespace"], r.Alert)
 		}
 	}
 	assert.T(t, slices.Contains(alerts, "DoozerNoTargets"), alerts)

@@ -83,6 +83,7 @@ spec:
             - {name: DOOZERD_A, value: "doozer-0.doozer:8046,doozer-1.doozer:8046,doozer-2.doozer:8046"}
             - {name: DOOZERD_MEMBERS, value: "3"}
             - {name: DOOZERD_RECOVER, value: /journal}
+            - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer"}
             - {name: DOOZERD_DRAIN, value: "10"}
           ports:
             - {name: doozer, containerPort: 8046}

@@ -36,7 +36,10 @@ type object struct {
 
 		// Of a PrometheusRule.
 		Groups []struct {
-			Rules []struct{ Alert, Expr string }
+			Rules []struct {
+				Alert, Expr string
+				Labels      map[string]string
+			}
 		}
 	}
 }

@@ -69,11 +69,16 @@ tolerations: []
 # How long a node that stops may take to hand over its clients. The pods' grace period follows from it.
 drainSeconds: 10
 
+# Let the API server refuse a change that would cost the cluster its quorum. Helm checks that by itself only in install
+# and upgrade, so set this with Argo CD or "helm template". It needs Kubernetes 1.30, and rights for the whole cluster.
+admissionPolicy: false
+
 # The objects for the Prometheus Operator: a PodMonitor, and a PrometheusRule with the alerts.
 prometheus:
   enabled: false
   alerts: true
   labels: {}  # by which your Prometheus selects them, as in {release: kube-prometheus-stack}
+  secretKey: ""  # the key with Prometheus' password: DOOZER_METRICS_SECRET if Helm sees it in the Secret, or else DOOZER_ROSECRET
   clientSecret: ""  # with tls.clients: a Secret with Prometheus' tls.crt and tls.key
 
 # Further flags of doozerd, as in {max-bytes: 100MB, logformat: json}.

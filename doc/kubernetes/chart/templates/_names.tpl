@@ -8,6 +8,24 @@
 {{- .Values.secrets.existingSecret | default (include "doozer.name" .) -}}
 {{- end }}
 
+{{/* The key of that Secret with Prometheus' password. A Secret from an older chart has none for metrics. */}}
+{{- define "doozer.prometheusKey" -}}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace (include "doozer.secret" .) -}}
+{{- $isNew := not (or $secret .Values.secrets.existingSecret) -}}
+{{- $hasKey := or $isNew (hasKey ($secret.data | default dict) "DOOZER_METRICS_SECRET") -}}
+{{- .Values.prometheus.secretKey | default (ternary "DOOZER_METRICS_SECRET" "DOOZER_ROSECRET" $hasKey) -}}
+{{- end }}
+
+{{/* The names in HTTP requests. A node also accepts each with a private domain, such as .default.svc.cluster.local. */}}
+{{- define "doozer.hosts" -}}
+{{- $name := include "doozer.name" . -}}
+{{- $name }},$(POD).{{ $name }}
+{{- if ne .Values.clusterDomain "cluster.local" }}
+{{- $full := printf "%s.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }},{{ $full }},$(POD).{{ $full }}
+{{- end }}
+{{- with get (.Values.settings | default dict) "hosts" }},{{ . }}{{ end -}}
+{{- end }}
+
 {{/* The Secret with the certificate. */}}
 {{- define "doozer.tlsSecret" -}}
 {{- .Values.tls.existingSecret | default (print (include "doozer.name" .) "-tls") -}}

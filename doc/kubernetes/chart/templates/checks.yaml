@@ -44,6 +44,25 @@
   {{- if ne (int .spec.replicas) (int $v.replicaCount) }}
     {{- fail (printf "replicaCount is %d, but the StatefulSet %s has %d pods. Change the members first: %s#change-the-number-of-nodes" (int $v.replicaCount) $name (int .spec.replicas) $.Chart.Home) }}
   {{- end }}
+
+  {{- /*
+  With podManagementPolicy Parallel, Kubernetes replaces a pod even while another one is down. An upgrade that has stopped
+  at its first pod may be repaired, because the next one begins with the same pod. policy.yaml has the same rule.
+  */}}
+  {{- $ready := dig "status" "readyReplicas" 0 . | int }}
+  {{- $inUpgrade := ne (dig "status" "currentRevision" "" .) (dig "status" "updateRevision" "" .) }}
+  {{- $atFirstPod := and $inUpgrade (eq (dig "status" "updatedReplicas" 0 . | int) 1) (eq (add1 $ready) (int64 .spec.replicas)) }}
+  {{- $allowed := eq (dig "metadata" "annotations" "doozer/allow-outage" "" .) (toString .metadata.generation) }}
+  {{- if and (eq $ready (div .spec.replicas 2 | add1 | int)) (not $atFirstPod) (not $allowed) }}
+    {{- fail (printf "only %d of %d pods are ready, so replacing one would stop all writes. Repair the others first. To accept the outage once: kubectl -n %s annotate --overwrite statefulset %s doozer/allow-outage=%v" $ready (int .spec.replicas) $.Release.Namespace $name .metadata.generation) }}
+  {{- end }}
+{{- else }}
+  {{- /* The claims outlive a release, and with them the members. */}}
+  {{- range untilStep (int $v.replicaCount) 5 1 }}
+    {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "journal-%s-%d" $name .) }}
+      {{- fail (printf "replicaCount is %d, but the claim %s is from a cluster of five. Set replicaCount=5, or delete the claim if its member was removed: %s#change-the-number-of-nodes" (int $v.replicaCount) .metadata.name $.Chart.Home) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 
 {{- /* An empty secret counts as none, and would leave the cluster open. */}}

@@ -78,6 +78,7 @@ spec:
             - {name: DOOZERD_A, value: {{ include "doozer.addresses" . | quote }}}
             - {name: DOOZERD_MEMBERS, value: {{ quote .Values.replicaCount }}}
             - {name: DOOZERD_RECOVER, value: /journal}
+            - {name: DOOZERD_HOSTS, value: {{ include "doozer.hosts" . | quote }}}
             - {name: DOOZERD_DRAIN, value: {{ quote .Values.drainSeconds }}}
             {{- if .Values.tls.enabled }}
             - {name: DOOZERD_TLSCERT, value: /tls/tls.crt}
@@ -94,7 +95,7 @@ spec:
             {{- if .Values.etcd.certificates }}
             - {name: DOOZERD_ETCDCERTS, value: "true"}
             {{- end }}
-            {{- range $flag, $value := $settings }}
+            {{- range $flag, $value := omit $settings "hosts" }}
             {{- /* toJson, because Helm would write a million as 1e+06. */}}
             - {name: DOOZERD_{{ upper $flag | replace "-" "_" }}, value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}}
             {{- end }}

@@ -19,7 +19,7 @@ spec:
       {{- if .Values.secrets.enabled }}
       basicAuth:
         username: {name: {{ $name }}-prometheus, key: username}
-        password: {name: {{ include "doozer.secret" . | quote }}, key: DOOZER_ROSECRET}
+        password: {name: {{ include "doozer.secret" . | quote }}, key: {{ include "doozer.prometheusKey" . }}}
       {{- end }}
       {{- if .Values.tls.enabled }}
       tlsConfig:
@@ -55,14 +55,30 @@ spec:
     - port: metrics
 {{- end }}
 {{- if .Values.prometheus.alerts }}
-{{- $job := printf "job=\"%s/%s" .Release.Namespace $name }}
-{{- $alerts := .Files.Get "alerts.yml" | replace "job=\"doozer\"" (print $job "\"") | replace "job=\"doozer-etcd\"" (print $job "-etcd\"") }}
+{{- $job := print .Release.Namespace "/" $name }}
+{{- $nodes := printf "job=%q" $job }}
+{{- $etcd := printf "job=~\"%s(-etcd)?\"" $job }}
+{{- /* The chart runs no backup, so its job can also have the name in the manual. */}}
+{{- $backup := printf "job=~\"doozer-backup|%s-backup\",namespace=~\"%s|\"" $job .Release.Namespace }}
+{{- $alerts := .Files.Get "alerts.yml" | fromYaml }}
+{{- range $alerts.groups }}
+  {{- range .rules }}
+    {{- $expr := .expr | replace "job=\"doozer\"" $nodes | replace "job=\"doozer-etcd\"" (printf "job=\"%s-etcd\"" $job) | replace "job=\"doozer-backup\"" $backup }}
+    {{- /* Each metric gets a selector for this release. */}}
+    {{- range $prefix, $selector := dict "doozerd_" $nodes "doozer_etcd_" $etcd "doozer_backup_" $backup }}
+      {{- $expr = regexReplaceAll (print $prefix "\\w+") $expr (print "${0}{" $selector "}") | replace "}{" "," }}
+    {{- end }}
+    {{- $_ := set . "expr" $expr }}
+    {{- /* An AlertmanagerConfig routes only the alerts of its own namespace. */}}
+    {{- $_ = set .labels "namespace" $.Release.Namespace }}
+  {{- end }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
   labels: {{- toYaml $labels | nindent 4 }}
-spec: {{- fromYaml $alerts | toYaml | nindent 2 }}
+spec: {{- toYaml $alerts | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -13,6 +13,7 @@ metadata:
 data:
   DOOZER_RWSECRET: {{ randAlphaNum 40 | b64enc }}
   DOOZER_ROSECRET: {{ randAlphaNum 40 | b64enc }}
+  DOOZER_METRICS_SECRET: {{ randAlphaNum 40 | b64enc }}
 {{- end }}
 
 {{- $tls := include "doozer.tlsSecret" . }}

@@ -95,7 +95,8 @@ func testRefusedReleases(k *tools) {
 	k.helmRefuses("upgrade doozer chart --set image.tag=v2", "replicaCount is 3, but the StatefulSet doozer has 5")
 
 	claim := k.t.TempDir() + "/claim.json"
-	writeFile(k.t, claim, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "journal-old-doozer-4"},
+	writeFile(k.t, claim, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+		"metadata": {"name": "journal-old-doozer-4"},
 		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`, 0o600)
 	k.kubectl("create", "-f", claim)
 	k.helmRefuses("install old chart", "journal-old-doozer-4 is from a cluster of five")

@@ -222,7 +222,8 @@ func TestCriticalAlertsAreInTheVerdict(t *testing.T) {
 	}
 	rules, err := os.ReadFile("../../doc/prometheus/alerts.yml")
 	assert.Equal(t, nil, err)
-	for _, rule := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
+	alert := regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`)
+	for _, rule := range alert.FindAllStringSubmatch(string(rules), -1) {
 		cause, isListed := conditions[rule[1]]
 		assert.Equal(t, rule[2] == "critical", isListed, rule[1])
 		if cause != nil {

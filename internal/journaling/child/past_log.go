@@ -62,7 +62,8 @@ func (r *reading) extendLog(part *past.LogPart, after int64) error {
 			at := time.Unix(0, rec.ChangeTime())
 			reached, part.Begins = rec.Rev, cmp.Or(part.Begins, at)
 			for _, c := range rec.Changes {
-				e, ok := selects(store.Event{Seqn: rec.Rev, Path: c.Path, Value: c.Value, Del: c.Del, Fields: c.Fields}, at)
+				ev := store.Event{Seqn: rec.Rev, Path: c.Path, Value: c.Value, Del: c.Del, Fields: c.Fields}
+				e, ok := selects(ev, at)
 				if ok {
 					part.Changes, bytes = append(part.Changes, e), bytes+past.EntryBytes(e)
 				}

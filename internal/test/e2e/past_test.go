@@ -17,6 +17,8 @@ func TestPastFromTheJournal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := startLone(t, dir, "-hist", "20")
+	set(t, n.c, "/others", client.Clobber, "first")
+	n.saved("/others", "first") // the journal has begun
 	before := time.Now().Add(-time.Hour)
 	rev := set(t, n.c, "/config/title", client.Clobber, "one")
 	pause(5 * time.Millisecond) // times have milliseconds

@@ -24,6 +24,7 @@ import (
 func TestWrongTLS(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	good, other := ca.Node(t), ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.1")
+	old := ca.Sign(t, 14*time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1") // it began an hour ago
 	open := filepath.Join(t.TempDir(), "key")
 	key, err := os.ReadFile(good.Key)
 	assert.Equal(t, nil, err)
@@ -51,8 +52,7 @@ func TestWrongTLS(t *testing.T) {
 			0,
 			open + " is open to all users of this machine (mode 0644): type chmod o= " + open,
 		},
-		// in an hour, of a day
-		{[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", good.Key}, 0, "the certificate expires soon"},
+		{[]string{"-tlsca", old.CA, "-tlscert", old.Cert, "-tlskey", old.Key}, 0, "the certificate expires soon"},
 	} {
 		args := append([]string{"-check", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0"}, c.args...)
 		status, out := exit(t, args...)
@@ -105,9 +105,10 @@ func TestOpenKey(t *testing.T) {
 func TestCertificateOfOtherMachine(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	other := ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.2")
+	old := ca.Sign(t, 14*time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1") // it began an hour ago
 	for files, want := range map[secure.Files]string{
-		ca.Node(t): "the certificate expires soon",
-		other:      "not 127.0.0.1: that is where others dial this node",
+		old:   "the certificate expires soon",
+		other: "not 127.0.0.1: that is where others dial this node",
 	} {
 		_, says := exit(t, "-check", "-l", ":8046", "-w", "false", "-a", "127.0.0.1:8046,127.0.0.2:8047",
 			"-members", "2",

@@ -11,6 +11,7 @@ const TOKENS = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|[\w.+-]+|[^ \t\r\n]/g;
  */
 export function lineOfError(text) {
   if (parses(text)) return 0;
+  /** @type {string[]} */
   const closers = []; // of the open objects and arrays
   let expected = "value"; // or "key", ":" or ","
   let previous = "";

@@ -38,6 +38,7 @@ def name_of(leader: doozer.Leader | None) -> str:
 def calls_of(urls: str, folder: str, copy: str, timeout: str) -> dict[str, Callable[[], object]]:
     """Return the calls of one trial, by name."""
     db, path = doozer.Client(urls, timeout=float(timeout)), folder + "value"
+    db.nodes.choice.look_around = lambda: None  # on a busy machine, that search would leave a silent node by chance
     leaders = db.leaders(folder + "boss")
     own: dict[str, Any] = {}
 

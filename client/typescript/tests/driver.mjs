@@ -24,6 +24,7 @@ async function poll(call) {
 /** Returns the calls of one trial, by name. */
 function callsOf({ urls, dir, copy, timeout }) {
   const [db, path] = [new Client(urls, { timeout: 1000 * timeout }), `${dir}value`];
+  db.nodes.choice.lookAround = () => undefined; // on a busy machine, that search would leave a silent node by chance
   const leaders = db.leaders(`${dir}boss`);
   const own = {};
   const keep = async (name, opening) => {

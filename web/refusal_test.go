@@ -13,10 +13,11 @@ import (
 func TestEventSourceRetriesInOutage(t *testing.T) {
 	r, got := httptest.NewRequest("GET", "http://localhost/v1/watch", nil), httptest.NewRecorder()
 	waiting := NewWaitingNode("a:1", Config{})
+	r.Header.Set("Accept", "text/event-stream") // as a script does
 	waiting.answer(got, r)
 	assert.Equal(t, http.StatusServiceUnavailable, got.Code)
 
-	r.Header.Set("Accept", "text/event-stream")
+	r.Header.Set("Cache-Control", "no-cache")
 	got = httptest.NewRecorder()
 	waiting.answer(got, r)
 	assert.Equal(t, http.StatusOK, got.Code)

@@ -65,9 +65,12 @@ func setStreamHeaders(h http.Header) {
 	h.Set("X-Accel-Buffering", "no")
 }
 
-// isEventSource reports whether a request is a watch as an EventSource sends it.
+// isEventSource reports whether a request is a watch as an EventSource sends it. Accept alone
+// does not show that: scripts send it too, and need status 503 to try another node.
 func isEventSource(r *http.Request) bool {
-	return r.Method == http.MethodGet && r.URL.Path == "/v1/watch" && r.Header.Get("Accept") == "text/event-stream"
+	h := r.Header
+	return r.Method == http.MethodGet && r.URL.Path == "/v1/watch" && h.Get("Accept") == "text/event-stream" &&
+		(h.Get("Cache-Control") == "no-cache" || h.Get("Sec-Fetch-Site") != "")
 }
 
 // askToReconnect sends a stream without events in place of status 503, after which an EventSource

@@ -22,6 +22,9 @@ func printFunctions() template.FuncMap {
 	funcs := template.FuncMap{
 		outputFunction: func(v any) (any, error) { return v, refuseNull(v) },
 		"printf": func(format string, args ...any) (string, error) {
+			if format == "%T" { // the only way to ask for the type of a value
+				return fmt.Sprintf(format, args...), nil
+			}
 			return fmt.Sprintf(format, args...), refuseNull(args...)
 		},
 	}

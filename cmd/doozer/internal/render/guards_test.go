@@ -21,6 +21,7 @@ func TestNullAndPipelines(t *testing.T) {
 		`{{"a-b" | replaceAll "-" "_"}} {{replace "a-b" "-" "_"}}`:                   "a_b a_b",
 		`{{"a,b" | splitList "," | joinList ";"}} {{"ab" | hasText "b"}}`:            "a;b true",
 		`{{"db" | replace "http://HOST" "HOST"}}`:                                    "http://db",
+		`{{if ne (printf "%T" .port) "string"}}other{{end}}`:                         "other",
 	} {
 		got, err := execute(text)
 		assert.Equal(t, nil, err, text)

@@ -1,8 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 )
 
 // A MirrorCheck parses and checks the files of a mirror. An error or a panic rejects them. A mirror
@@ -97,6 +99,16 @@ func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
 	}
 	v.value = value
 	return nil
+}
+
+// losesShownFile reports whether the step from the latest state to next removes a file that the
+// mirror shows.
+func (m *Mirror) losesShownFile(next *View) bool {
+	shown := cmp.Or(m.View(), m.latest) // it has no view while it awaits valid files
+	return slices.ContainsFunc(next.ChangesSince(m.latest), func(ev Event) bool {
+		_, isShown := shown.Get(ev.Path)
+		return ev.Del && isShown
+	})
 }
 
 // offerView takes a state from a node, and shows it if it passes the check.

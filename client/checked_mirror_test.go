@@ -56,12 +56,12 @@ func TestCheckedMirrorShowsValidStates(t *testing.T) {
 
 func TestCheckedMirrorSavesValidStates(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		s := newShop(t, "read /shop/**")
+		s := newShop(t, "read /shop/title")
 		m, err := s.checkedMirror(parseTitle)
 		assert.Equal(t, nil, err)
 		good := s.copyText()
 		setFile(t, s.admin, "/shop/title", "{")
-		s.setRules("read /shop/title")
+		s.setRules("read /shop/**")
 		time.Sleep(4 * confirmEvery)
 		m.Close()
 		assert.Equal(t, good, s.copyText()) // with its time
@@ -85,6 +85,25 @@ func TestCheckedMirrorSavesValidStates(t *testing.T) {
 		setFile(t, s.admin, rights.FilePath("web"), s.secret.String()+"\nread /elsewhere")
 		<-m.Done()
 		assert.T(t, errors.Is(m.Err(), ErrPermission) && s.copyText() == "", m.Err())
+	})
+}
+
+// A copy keeps no file that its user may no longer read, even if the others do not pass the check.
+func TestCheckedMirrorDropsHiddenFiles(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		s := newShop(t, "read /shop/**")
+		m, err := s.checkedMirror(parseTitle)
+		assert.Equal(t, nil, err)
+
+		s.setRules("read /shop/db/**")
+		time.Sleep(4 * confirmEvery)
+		assert.T(t, m.Rejected() != nil && m.Value() == "one")
+		assert.Equal(t, "", s.copyText())
+
+		s.setRules("read /shop/title")
+		awaitContents(t, m.Mirror, map[string]string{"/shop/title": "one"})
+		m.Close()
+		assert.T(t, strings.Contains(s.copyText(), "title") && !strings.Contains(s.copyText(), "/shop/db"))
 	})
 }
 

@@ -297,7 +297,8 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 			round = 0
 		}
 		m.setBehind(err)
-		if errors.Is(err, errRightsChanged) && m.check == nil { // with a check, no new copy may follow
+		hasOtherRights := errors.Is(err, errRightsChanged)
+		if hasOtherRights && m.check == nil { // with a check, no new copy may follow
 			m.keeper.dropCopy() // it may have files that are hidden now
 		}
 
@@ -306,6 +307,9 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 		view, err := m.client.readAll(ctx, m.selection(), round, isTransient)
 		if err != nil {
 			return err
+		}
+		if hasOtherRights && m.check != nil && m.losesShownFile(view) {
+			m.keeper.dropCopyAt(begun)
 		}
 		m.offerView(ctx, view.asNextOf(m.latest))
 		m.keeper.noteRead(view, begun)

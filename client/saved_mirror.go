@@ -433,14 +433,20 @@ func (k *copyKeeper) noteResult(err error) {
 }
 
 // dropCopy deletes the copy. The next one needs a new confirmation of the view. k may be nil.
-func (k *copyKeeper) dropCopy() {
+func (k *copyKeeper) dropCopy() { k.dropCopyAt(time.Now()) }
+
+// dropCopyAt is dropCopy for a reason that arose at a time. A read since then confirms the view.
+func (k *copyKeeper) dropCopyAt(at time.Time) {
 	if k == nil {
 		return
 	}
 	k.fileMu.Lock()
 	defer k.fileMu.Unlock()
 	k.mu.Lock()
-	k.dropped, k.confirmed = time.Now(), time.Time{}
+	if at.After(k.dropped) {
+		k.dropped = at
+	}
+	k.confirmed = time.Time{}
 	k.mu.Unlock()
 	k.written = nil
 	k.noteResult(k.file.Remove())

@@ -43,7 +43,8 @@ func faultCases() []faultCase {
 			call("next-leader", "none"), silenceNode, rivalLeads, call("poll-leader", "rival")}},
 		{name: "silent node/deposed leader", steps: steps{
 			call("campaign", ""), silenceNode, deleteFile("boss/*"), call("await-loss", "")}},
-		{name: "silent node/holder renews elsewhere", lease: 30 * time.Second, steps: steps{
+		// The first renewal is due before a long poll can show that the node is silent.
+		{name: "silent node/holder renews elsewhere", lease: 18 * time.Second, steps: steps{
 			call("campaign", ""), silenceNode, awaitRenewal, call("held", "true")}},
 
 		{name: "lock/deleted", steps: steps{

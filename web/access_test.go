@@ -243,6 +243,7 @@ var asked = []struct {
 	{"GET /v1/walk", "GET", "walk", "", access.Read},
 	{"GET /v1/changes", "GET", "changes", "", access.Read},
 	{"GET /v1/last-change", "GET", "last-change?path=/", "", access.Read},
+	{"GET /v1/undo-plan", "GET", "undo-plan?path=/&to=1", "", access.Read},
 	{"GET /v1/cluster", "GET", "cluster", "", access.Read},
 	{"GET /v1/clients", "GET", "clients", "", access.Write},
 	{"GET /v1/stats", "GET", "stats", "", access.Read},

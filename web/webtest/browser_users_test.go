@@ -61,6 +61,8 @@ func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 	b.visit("#/app")
 	b.press("Undo the last change")
 	b.until(text("#file .undo p"), "This would change /app/name, which you may only read. Nothing was written.")
+	b.until(`fetch("/v1/undo-plan?path=/&to=1").then((answer) => answer.json()).then(({ readOnly }) => readOnly)`,
+		map[string]any{"count": 1.0, "first": "/app/name"}) // without /hidden
 	b.visit("#/app/port")
 	b.press("Undo the last change")
 	b.press("Delete 1 file")

@@ -68,7 +68,7 @@ func TestRepeatableVerbs(t *testing.T) {
 		cl := newCall(verb)
 		cl.setRev(5)
 		harmless := access.Read.Allows(verb) && verb != proto.Request_PEER || verb == proto.Request_NOP ||
-			verb == proto.Request_SAVED
+			verb == proto.Request_SAVED || verb == proto.Request_CLIENTS
 		assert.Equal(t, harmless, cl.repeatable(), verb)
 	}
 	renewal := newCall(proto.Request_CHECKIN)

@@ -174,7 +174,7 @@ func Decide(self string, before, now []Reply) Action {
 		return Action{AttachTo: addrs}
 	}
 	if slices.ContainsFunc(now, func(r Reply) bool { return r.Quorum && own.joinsTooEarly(r) && !isOutdated(r.State, now) }) {
-		return Action{WaitFor: "the other nodes, which save their recovered cluster: if this takes long, look at their logs"}
+		return Action{WaitFor: "the other nodes, which save their recovered cluster: if the disk of one is full or fails, stop that node"}
 	}
 	own.Decision.Follow = "" // it counts only for a cluster that has quorum
 	if rivals := Rivals(own, now); rivals != nil {

@@ -170,8 +170,11 @@ func (d *drill) setFile(ctx context.Context, path, value string) error {
 	return untilDone(ctx, func(ctx context.Context) error { return d.cluster.set(ctx, path, []byte(value)) })
 }
 
-// measureRest measures the processor time for a lease.
+// measureRest measures the processor time for a lease, once Java has compiled its busy code.
 func (d *drill) measureRest(ctx context.Context, add record) error {
+	if d.kind == fleetAtZooKeeper {
+		_ = pauseFor(ctx, 3*fleetLease) // the next pause reports the error
+	}
 	nodes, fleet, begun := d.nodes.cpuTime(), d.fleet.cpuTime(), time.Now()
 	if err := pauseFor(ctx, fleetLease); err != nil {
 		return err

@@ -74,7 +74,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
 	cm.dialer = &dialer{
 		cfg: cfg, nodes: cm.nodes,
-		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, patience: cm.dialPatience, pause: cm.pauseAfterFailure,
+		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, patience: cm.dialPatience, roundTime: cm.roundTime,
 	}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm

@@ -31,7 +31,7 @@ func (c *conn) spreadTime() time.Duration { return time.Duration(c.spread.Load()
 // tries the next address. While thousands of clients move, all nodes answer late, and a second
 // attempt of each client would double their load.
 //
-// After an outage the clients of all nodes connect together, and no lock is left to save by haste.
+// After an outage the clients of all nodes connect together, so they wait longer still.
 func (cm *connManager) dialPatience() time.Duration {
 	cn := cm.current.Load()
 	switch {
@@ -43,10 +43,10 @@ func (cm *connManager) dialPatience() time.Duration {
 	return min(cn.spreadTime()/2, maxDialPatience)
 }
 
-// pauseAfterFailure returns the pause between two attempts of a round. It grows during an outage, so
+// roundTime returns the time over which a round spreads its attempts. It grows during an outage, so
 // that many clients leave the nodes time to start, and return at a rate that these can serve.
-func (cm *connManager) pauseAfterFailure() time.Duration {
-	return backoff(int(cm.failedRounds.Load()), cm.dialPatience())
+func (cm *connManager) roundTime() time.Duration {
+	return 3 * backoff(int(cm.failedRounds.Load()), min(cm.dialPatience()/2, cm.cfg.MaxBackoff))
 }
 
 // pauseBeforeLeaving returns how long the client stays at a node that is about to stop. The node

@@ -222,28 +222,42 @@ func TestCrowdFinishesSlowMove(t *testing.T) {
 	})
 }
 
-// The clients of a large fleet dial rarely while all nodes are down, and return within a lease.
+// The clients of a large fleet dial rarely while all nodes are down. They return soon, also if a
+// minority stays down or hangs.
 func TestCrowdSlowsDownInOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "a:1", "b:1")
-		clients := w.crowd(w.config(), 3000)
-		for _, addr := range []string{"a:1", "b:1"} {
-			w.do(addr, func(m *fakeMember) { m.refuse = true })
-			w.cut(addr)
-		}
-		time.Sleep(20 * time.Second)
-		w.do("a:1", func(*fakeMember) { w.dials = nil })
-		time.Sleep(time.Minute)
-		each := w.dialed() / crowdSize
-		assert.T(t, 15 <= each && each <= 30, "dials of a client in a minute:", each)
+	for _, c := range []struct {
+		nodes  int
+		hangs  bool
+		within time.Duration
+	}{{3, false, proto.DefaultLease}, {5, false, proto.DefaultLease}, {3, true, 10 * time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			addrs := []string{"a:1", "b:1", "c:1", "d:1", "e:1"}[:c.nodes]
+			w := newWorld(t, addrs...)
+			clients := w.crowd(w.config(), 3000)
+			for i, addr := range addrs {
+				hangs := c.hangs && i == 0
+				w.do(addr, func(m *fakeMember) { m.mute, m.refuse = hangs, !hangs })
+				for _, one := range clients {
+					one.conns.nodes.setAddr(addr, addr)
+				}
+			}
+			w.cut("a:1")
+			time.Sleep(20 * time.Second)
+			w.do("a:1", func(*fakeMember) { w.dials = nil })
+			time.Sleep(30 * time.Second)
+			each := w.dialed() / crowdSize / c.nodes
+			assert.T(t, 2 <= each && each <= 6, c, "dials of a client at a node:", each)
 
-		w.do("b:1", func(b *fakeMember) { b.refuse = false })
-		time.Sleep(proto.DefaultLease)
-		synctest.Wait()
-		for _, c := range clients {
-			assert.Equal(t, nil, c.conns.current.Load().endReason())
-		}
-	})
+			for _, addr := range addrs[c.nodes/2:] {
+				w.do(addr, func(m *fakeMember) { m.refuse = false })
+			}
+			time.Sleep(c.within)
+			synctest.Wait()
+			for _, one := range clients {
+				assert.Equal(t, nil, one.conns.current.Load().endReason(), c)
+			}
+		})
+	}
 }
 
 // In a large fleet, a session without locks tries another node after a sudden silence, but not

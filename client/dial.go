@@ -135,7 +135,7 @@ type dialer struct {
 	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
 	isInUse    func(string) bool    // whether the client's connection leads to an address
 	patience   func() time.Duration // how much longer than usual a node may take for a handshake
-	pause      func() time.Duration // after a failed attempt
+	roundTime  func() time.Duration // over which attempts that fail are spread
 	stragglers sync.WaitGroup       // attempts that are being closed
 	budget     dialBudget
 
@@ -152,7 +152,9 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 // dialOver is dialOne for a link that has begun.
 func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 	addr := l.addr
-	ctx, cancel := withAnswerTimeout(ctx, addr, answerTimeout+2*d.patience())
+	whole, cancel := withAnswerTimeout(ctx, addr, answerTimeout+2*d.patience())
+	defer cancel()
+	ctx, cancel = withAnswerTimeout(ctx, addr, answerTimeout) // until the first answer shows that the node runs
 	defer cancel()
 	nc, err := l.await(ctx)
 	if err != nil {
@@ -173,7 +175,12 @@ func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 	cn := newConn(nc, addr)
 	cn.distance = l.took
 	a := attempt{addr: addr, conn: cn}
-	if err := d.handshake(ctx, &a); err != nil {
+	err = d.askNodeID(ctx, cn)
+	if err == nil {
+		ctx = whole
+		err = d.handshake(ctx, &a)
+	}
+	if err != nil {
 		cn.close(ErrClosed)
 		return attempt{addr: addr, err: err}
 	}
@@ -185,10 +192,8 @@ func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (c
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: no answer within %v", addr, limit))
 }
 
-// handshake asks for the node's id, presents the secret, calls Config.Admit, and asks about the
-// node's cluster and majority.
-func (d *dialer) handshake(ctx context.Context, a *attempt) error {
-	cn := a.conn
+// askNodeID makes the first request of a connection.
+func (d *dialer) askNodeID(ctx context.Context, cn *conn) error {
 	r := cn.roundTrip(ctx, selfCall(d.cfg.Journal))
 	if r.err != nil && !isAnswer(r.err) {
 		return fmt.Errorf("%w (is that a doozerd?)", orCause(ctx, cn.wrapError(r.err)))
@@ -198,9 +203,12 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	}
 
 	cn.id, cn.wrongUpTo, cn.discards = string(r.value), r.at, r.changed
-	if err := d.checkJournal(cn, r.path); err != nil {
-		return err
-	}
+	return d.checkJournal(cn, r.path)
+}
+
+// handshake presents the secret, calls Config.Admit, and asks about the node's cluster and majority.
+func (d *dialer) handshake(ctx context.Context, a *attempt) error {
+	cn := a.conn
 	if secret := *d.secret.Load(); secret != "" {
 		if err := d.presentSecret(ctx, cn, secret); err != nil {
 			if err = callError(proto.Request_ACCESS, "", err); d.cfg.denied != nil && errors.Is(err, ErrPermission) {
@@ -227,7 +235,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	}
 	defer time.AfterFunc(quorumWait+d.patience(), cancel).Stop()
 
-	r = <-proof
+	r := <-proof
 	if errors.Is(r.err, ErrLost) {
 		return cn.wrapError(r.err)
 	}

@@ -80,7 +80,7 @@ func (d *dialer) dialAmong(
 				return d.chooseAttempt(a), nil
 			}
 			if len(r.running) == 0 && len(r.addrs) > 0 && r.spare.conn == nil {
-				sleep(ctx, d.pause())
+				sleep(ctx, d.roundTime()/time.Duration(max(2, len(addrs)-1))-time.Since(r.latest.begun))
 			}
 		}
 		r.startNext(ctx)

@@ -59,7 +59,7 @@
 // many clients, they spread that over a longer time: 1 s for 1,000 clients, and at most
 // Config.MaxBackoff. Only watches and Wait notice this, since any other call ends the pause. While
 // no node answers, the client tries all of them in rounds, with growing, random pauses of up to
-// Config.MaxBackoff. The clients of a large fleet also pause within a round, for up to 4 s, and wait
+// Config.MaxBackoff. The clients of a large fleet also pause within a round, for up to 3 s, and wait
 // longer for an answer, so that they do not overload the nodes that return.
 //
 // A node that failed is tried last for the next 10 s. A node that stops without

@@ -61,7 +61,7 @@ type parentNode struct {
 func startParent(t *testing.T, cfg client.Config, flags ...string) *parentNode {
 	t.Helper()
 	flags = append([]string{"-etcd", "127.0.0.1:0"}, flags...)
-	if f := cfg.TLS; f.CA != "" {
+	if f := cfg.TLS; f.Cert != "" {
 		flags = append(flags, "-tlsca", f.CA, "-tlscert", f.Cert, "-tlskey", f.Key)
 	}
 	p, addr := startNodeIn(t, append(installAsChild(t), "DOOZER_RWSECRET="+cfg.Secret), flags...)
@@ -259,6 +259,16 @@ func TestChildNeedsCertificates(t *testing.T) {
 			assert.NotEqual(t, nil, err, flag)
 		}
 	}
+}
+
+func TestChildIssuesItsCertificate(t *testing.T) {
+	t.Parallel()
+	cert, key, err := secure.NewAuthority("ours")
+	assert.Equal(t, nil, err)
+	files := secure.Files{CA: t.TempDir() + "/ca"}
+	assert.Equal(t, nil, os.WriteFile(files.CA, []byte(cert+key), 0o600))
+	n := startParent(t, client.Config{TLS: files}, "-tlsca", files.CA, "-tlscakey", files.CA)
+	assert.Equal(t, nil, putAs(t, dialChild(t, n.etcdAddr(), tlsOf(t, files)), "", ""))
 }
 
 func TestChildUsesRenewedCertificate(t *testing.T) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/clientfile"
 )
 
 func TestInit(t *testing.T) {
@@ -64,5 +68,24 @@ func TestUnusableSecretsFile(t *testing.T) {
 	for _, text := range []string{"", "DOOZER_RWSECRET=\n", "Environment=DOOZER_RWSECRET=a\n"} {
 		assert.Equal(t, nil, os.WriteFile(opt.secretsFile, []byte(text), 0o600))
 		assert.NotEqual(t, nil, opt.readSecrets(), text)
+	}
+}
+
+// Go programs use the default client file, unless DOOZER_URI names the cluster.
+func TestDialEnvWithClientFile(t *testing.T) {
+	t.Setenv("DOOZER_RWSECRET", "for-writes")
+	addr, home := startNode(t).addr(), t.TempDir()
+	t.Setenv("DOOZER_RWSECRET", "")
+	t.Setenv("HOME", home)
+	f := clientfile.File{Nodes: []string{addr}, Secret: "for-writes"}
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(home, ".doozer-client"), []byte(f.Text()), 0o600))
+
+	for uri, want := range map[string]error{"": nil, addr: client.ErrPermission} {
+		t.Setenv("DOOZER_URI", uri)
+		c, err := client.DialEnv(t.Context())
+		assert.Equal(t, nil, err)
+		_, err = c.Set(t.Context(), "/a", -1, nil)
+		c.Close()
+		assert.T(t, errors.Is(err, want), uri, err)
 	}
 }

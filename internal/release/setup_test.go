@@ -105,6 +105,9 @@ func TestSetupUnderSystemd(t *testing.T) {
 	// The sandbox lets a node see all addresses of its machine.
 	h.expect(true, "curl -sS -w '%{http_code}' --cacert web.client https://10.0.0.22:8080/v1/files/web/greeting", "401")
 
+	h.expect(true, "sudo . /etc/doozer/secrets; curl -sS -u :$DOOZER_METRICS_SECRET --cacert web.client "+
+		"https://10.0.0.3:8080/metrics | grep certificate", "doozerd_certificate_expires_seconds")
+
 	node := h[firstHost].show("MainPID")
 	h.expect(false, "doozerd join prod.cluster", "use sudo")
 	h.expect(true, "sudo doozerd join prod.cluster", "nothing has changed")

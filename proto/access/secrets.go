@@ -161,7 +161,7 @@ func (s *Secrets) IsOld(secret []byte) bool {
 
 // IsForMetrics reports whether a secret is the one for metrics and health. Grant refuses it.
 func (s *Secrets) IsForMetrics(secret []byte) bool {
-	sum := sha256.Sum256(secret)
+	sum := sha256.Sum256(bytes.TrimRight(secret, "\r\n")) // see Identify
 	return hmac.Equal(sum[:], s.metrics)
 }
 

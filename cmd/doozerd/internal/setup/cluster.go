@@ -45,6 +45,7 @@ http-port = %d
 
 DOOZER_RWSECRET=%s
 DOOZER_ROSECRET=%s
+DOOZER_METRICS_SECRET=%s
 
 %s%s`
 
@@ -63,7 +64,7 @@ func NewText(name string, addrs []string, httpPort int) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf(clusterText, name, strings.Join(peers, ", "), len(peers), httpPort,
-		rand.Text(), rand.Text(), cert, key), nil
+		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 
 var (

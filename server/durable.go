@@ -38,7 +38,7 @@ func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
 		return false
 	}
 
-	c.requests.setBytes(i, 0) // the cluster has the write, and this node no longer keeps it for the client
+	c.requests.setMutation(i, nil) // the cluster has the write, and this node no longer keeps it for the client
 	c.signalRoomLocked()
 	h := &c.delayed
 	at := len(h.writes)

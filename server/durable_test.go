@@ -323,3 +323,23 @@ func TestWalkSaysWhatIsOnDisk(t *testing.T) {
 	h.node.write(t, set(t, ctl.Durable, ctl.DurableOffNow))
 	c.expect(`flags 5 rev 4 path /queue/next value ""`, "flags 2")
 }
+
+// Writes that wait for the disks no longer count for MaxWriting, so they must not keep their values.
+func TestWritesThatWaitForDisksKeepNoValues(t *testing.T) {
+	h := startWithJournal(t, nil)
+	c := dial(t, h)
+	c.send(a(write).tag(1).path("/a").rev(-1).value("x").durable(), a(write).tag(2).path("/b").rev(0))
+	c.expect("tag 2 flags 3 rev 4")
+	c.expectSlots(h, 1)
+	for sc := range h.conns() {
+		sc.mu.Lock()
+		for _, r := range sc.requests.all {
+			if r.mutation != nil {
+				t.Errorf("request %d keeps its mutation", r.tag)
+			}
+		}
+		sc.mu.Unlock()
+	}
+	h.save(t, 4)
+	c.expect("tag 1 flags 35 rev 3")
+}

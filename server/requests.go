@@ -183,14 +183,13 @@ type request struct {
 	delayed bool         // a CHECKIN whose response is delayed
 	need    durable.Need // when a write is answered
 	verb    proto.Request_Verb
-	bytes   int32              // size of the mutation that it proposed
 	next    int32              // in its tag's chain, or in the free list
 	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
 	watch   *sight.Changes     // what its stream follows; nil: nothing
 
 	// For the audit log.
 	who      *rights.Login // its sender
-	mutation []byte        // that it proposed
+	mutation []byte        // that it proposed, until that is applied
 }
 
 // requestTable has the outstanding requests of a connection: an array, and a hash table from tags
@@ -233,10 +232,10 @@ func (s *requestTable) acquire(tag int32, hasTag bool, verb proto.Request_Verb) 
 	return i
 }
 
-// setBytes sets the size of a request's mutation, which counts until the request ends.
-func (s *requestTable) setBytes(i int32, bytes int) {
-	s.bytes += bytes - int(s.all[i].bytes)
-	s.all[i].bytes = int32(bytes)
+// setMutation sets the mutation of a request. Its size counts for as long as the request keeps it.
+func (s *requestTable) setMutation(i int32, mutation []byte) {
+	s.bytes += len(mutation) - len(s.all[i].mutation)
+	s.all[i].mutation = mutation
 }
 
 // silence cancels a request: it gets no further responses, and its tag can be used again.
@@ -251,7 +250,7 @@ func (s *requestTable) release(i int32) {
 		panic("server: a request was ended twice")
 	}
 	s.unlink(i)
-	s.bytes -= int(s.all[i].bytes)
+	s.bytes -= len(s.all[i].mutation)
 	s.all[i] = request{next: s.free}
 	s.free = i
 	s.used--

@@ -104,7 +104,7 @@ func (c *conn) delayCheckinLocked(i int32) {
 		return
 	}
 
-	c.requests.setBytes(i, 0) // the write is done, but the request may stay for long
+	c.requests.setMutation(i, nil) // the write is done, but the request may stay for long
 	c.signalRoomLocked()
 	timer := time.AfterFunc(api.Lease(c.cfg.Store.View())/2, func() {
 		c.finish(i, &reply{flags: valid | done})

@@ -167,8 +167,8 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 	}
 
 	c.mu.Lock()
-	c.requests.setBytes(i, len(mutation))
-	c.requests.all[i].need, c.requests.all[i].mutation = need, mutation
+	c.requests.setMutation(i, mutation)
+	c.requests.all[i].need = need
 	c.mu.Unlock()
 	c.proposals = append(c.proposals, Proposal{
 		Mutation: mutation,

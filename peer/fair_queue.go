@@ -81,8 +81,7 @@ type waiting struct {
 func (q *fairQueue) push(now int64, p server.Proposal) bool {
 	key := flowKey{p.To, p.Renews}
 	l := q.flows[key]
-	heavy := isLarge(&p) || l != nil && l.inProgress() >= maxInteractive
-	if !q.hasRoom(heavy) {
+	if !q.hasRoom(l != nil && l.inProgress() >= maxInteractive, isLarge(&p)) {
 		return false
 	}
 	if l == nil {
@@ -127,11 +126,14 @@ func (q *fairQueue) releaseLarge(before int64) {
 	}
 }
 
-// hasRoom reports whether one more write may wait.
-func (q *fairQueue) hasRoom(heavy bool) bool {
+// hasRoom reports whether one more write may wait. Large writes of interactive connections get half
+// of their share: each HTTP request looks like such a connection.
+func (q *fairQueue) hasRoom(bulk, large bool) bool {
 	n, bytes := maxWaiting, cmp.Or(q.maxBytes, maxWaitingBytes)
-	if heavy {
+	if bulk {
 		n, bytes = n-n/interactiveShare, bytes-bytes/interactiveShare
+	} else if large {
+		bytes -= bytes / interactiveShare / 2
 	}
 	return q.n < n && q.bytes <= bytes
 }

@@ -94,3 +94,17 @@ func TestHeldLargeWrites(t *testing.T) {
 	}
 	assert.Equal(t, 0, len(q.flows))
 }
+
+// A connection that fills the queue leaves room for the large writes of others, and these leave
+// room for small ones.
+func TestFullQueueTakesPoliteWrites(t *testing.T) {
+	q := fairQueue{maxBytes: 64 * largeWrite}
+	careless, value := &someone{0}, make([]byte, largeWrite)
+	for range 100 {
+		q.push(0, server.Proposal{To: careless, Mutation: value})
+	}
+	for i := range 100 {
+		assert.Equal(t, i < 4, q.push(0, server.Proposal{To: &someone{1}, Mutation: value}), i)
+	}
+	assert.T(t, q.push(0, server.Proposal{To: careless, Renews: true}))
+}

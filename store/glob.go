@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ha/doozer/store/internal/glob"
@@ -57,6 +58,18 @@ func (g Glob) In(r Range) (some, all bool) {
 	some, all = g.pattern.Below(dirPrefix(r.Dir) + start)
 	isFirst := start != "" && r.hasName(start) && g.String() == dirPrefix(r.Dir)+start // Below wants longer paths
 	return some || isFirst, all
+}
+
+// DirectlyIn is In without the files in subdirectories.
+func (g Glob) DirectlyIn(r Range) (some, all bool) {
+	dir := dirPrefix(r.Dir)
+	start, isInDir := strings.CutPrefix(g.pattern.Prefix(), dir)
+	overlaps := r.hasName(start) || g.hasWildcard() && strings.HasPrefix(r.From, start)
+	if isInDir && (!overlaps || strings.Contains(start, "/")) {
+		return false, false
+	}
+	some, all = g.In(r)
+	return some, all || strings.HasSuffix(g.String(), "*") && g.Match(dir+r.commonStart())
 }
 
 // matchesAllIn reports whether the glob matches all files in a directory.

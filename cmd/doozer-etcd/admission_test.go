@@ -58,7 +58,7 @@ func TestLimitsOfNodeHold(t *testing.T) {
 	assert.Equal(t, errPortFull.Error(), createWatch(t, stream, "a", ""))
 	_, err = third.Put(ctx, "b", "1")
 	assert.T(t, err != nil && err.Error() == errPortFull.Error(), err)
-	n.awaitLog(`port=etcd .*2 clients \(-max-clients`)
+	n.awaitLog(`2 clients \(-max-clients.* port=etcd`)
 
 	first.Close()
 	n.await("a place for a watch", func() bool { return createWatch(t, stream, "a", "") == "" })
@@ -137,7 +137,8 @@ func TestForbiddenWatchesAndComparisons(t *testing.T) {
 	uri, admin := startGuarded(t)
 	text, rev, err := admin.Get(ctx, rights.FilePath("app"))
 	assert.Equal(t, nil, err)
-	_, err = admin.Set(ctx, rights.FilePath("app"), rev, append(text, "read /etcd/one\nnone /etcd/.app.pin\n"...))
+	text = append(text, "read /etcd/one\nnone /etcd/.app.pin\nread /etcd/.star.*\nnone /etcd/.star.x*\n"...)
+	_, err = admin.Set(ctx, rights.FilePath("app"), rev, text)
 	assert.Equal(t, nil, err)
 	app, err := logIn(t, "app", appSecret, startServer(t, uri))
 	assert.Equal(t, nil, err)
@@ -156,6 +157,11 @@ func TestForbiddenWatchesAndComparisons(t *testing.T) {
 		{"\x00", "\x00", rights.Somewhere},
 		{"one", "onf", rights.Somewhere},
 		{"/app/pin", "/app/pio", rights.Somewhere},
+		{"/star/", "/star0", rights.Somewhere},
+		{"/star/xa", "/star/z", rights.Somewhere},
+		{"/star/x", "/star/y", rights.Nowhere},
+		{"/star/a/", "/star/a0", rights.Everywhere},
+		{"/app/a", "/app/c", rights.Everywhere},
 		{"one", "", rights.Everywhere},
 		{"/app/web/", "/app/web0", rights.Everywhere},
 	} {

@@ -53,12 +53,20 @@ func (u *User) Below(dir string) Extent { return u.extentBelow(Read, dir) }
 // In is Below for the files of a range.
 func (u *User) In(r store.Range) Extent { return u.extentIn(Read, r) }
 
+// DirectlyIn is In without the files in subdirectories.
+func (u *User) DirectlyIn(r store.Range) Extent { return u.extentBy(store.Glob.DirectlyIn, Read, r) }
+
 func (u *User) extentBelow(need Right, dir string) Extent {
 	return u.extentIn(need, store.Range{Dir: dir})
 }
 
 // extentIn is extentBelow for the files of a range.
 func (u *User) extentIn(need Right, in store.Range) Extent {
+	return u.extentBy(store.Glob.In, need, in)
+}
+
+// extentBy is extentIn with a function that says how much of the range a rule covers.
+func (u *User) extentBy(covers func(store.Glob, store.Range) (some, all bool), need Right, in store.Range) Extent {
 	dir := in.Dir
 	switch {
 	case u.IsAdmin():
@@ -73,7 +81,7 @@ func (u *User) extentIn(need Right, in store.Range) Extent {
 
 	allowed, denied := dir == "/" && need <= Read, dir == "/" // the root has ctl.Dir, in which some files are visible
 	for r := range u.lastRulesFirst() {
-		some, all := r.Glob.In(in)
+		some, all := covers(r.Glob, in)
 		if !some {
 			continue
 		}

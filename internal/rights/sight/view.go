@@ -53,7 +53,11 @@ func (v View) CheckSearch(s *store.Search, least rights.Extent) error {
 	}
 	path, isFile := s.Glob.Path()
 	files := store.Range{Dir: s.Glob.Dir(), From: s.From, To: s.To}
-	if isFile && !v.mayRead(path) || !isFile && v.who.In(files) < least {
+	extent := v.who.In
+	if s.Glob.String() == files.Dir+"/*" {
+		extent = v.who.DirectlyIn
+	}
+	if isFile && !v.mayRead(path) || !isFile && extent(files) < least {
 		return rights.ErrDenied
 	}
 	return nil

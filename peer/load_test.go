@@ -66,20 +66,20 @@ func TestAuditLog(t *testing.T) {
 
 		log := r.logs.String()
 		for _, want := range []string{
-			`refused user=intern port=tcp verb=GET path=/pay/get err="permission denied"`,
-			`refused user=intern port=tcp verb=\w+ path=/pay/set `,
-			`refused user=intern port=tcp verb=TXN path=/pay/txn `,
-			`refused user=intern port=tcp verb=\w+ path=/pay/\* `,
-			`refused user=intern port=tcp verb=WALK path=/pay/\*\* `,
-			`refused user=intern port=tcp verb=\w+ path=/web/full err=".*quota`,
-			`login-failed user=intern port=tcp`,
-			`login-failed user="" port=tcp`,
-			`user-changed user=ann path=/ctl/user/intern action=add`,
-			`user-changed user=ann path=/ctl/user/intern action=delete`,
-			`member-changed user=ann path=/ctl/cal/9 action=add`,
-			`member-changed user="" path=/ctl/cal/1 .* new=[^"]`,
+			`err="permission denied" audit=refused user=intern port=tcp verb=GET path=/pay/get\s`,
+			`err=".*" audit=refused user=intern port=tcp verb=\w+ path=/pay/set\s`,
+			`err=".*" audit=refused user=intern port=tcp verb=TXN path=/pay/txn\s`,
+			`err=".*" audit=refused user=intern port=tcp verb=\w+ path=/pay/\*\s`,
+			`err=".*" audit=refused user=intern port=tcp verb=WALK path=/pay/\*\*\s`,
+			`err=".*quota.*" audit=refused user=intern port=tcp verb=\w+ path=/web/full\s`,
+			`audit=login-failed user=intern port=tcp`,
+			`audit=login-failed user="" port=tcp`,
+			`audit=user-changed user=ann path=/ctl/user/intern action=add`,
+			`audit=user-changed user=ann path=/ctl/user/intern action=delete`,
+			`audit=member-changed user=ann path=/ctl/cal/9 action=add`,
+			`audit=member-changed user="" path=/ctl/cal/1 .* new=[^"]`,
 		} {
-			assert.T(t, regexp.MustCompile(`client=\S+ audit=`+want).MatchString(log), want, log)
+			assert.T(t, regexp.MustCompile(`client=\S+ `+want).MatchString(log), want, log)
 		}
 		assert.Equal(t, 6, strings.Count(log, "audit=refused"), log)
 		for _, never := range []string{"treasure", userSecret, hashedSecret(), "/ctl/user/ann action=delete"} {

@@ -2,13 +2,19 @@ package web
 
 import (
 	"context"
+	"fmt"
+	"net"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
+	"github.com/ha/doozer/proto/secure/securetest"
 	"github.com/ha/doozer/store"
 )
 
@@ -32,4 +38,22 @@ func TestHTTPLoadIsCounted(t *testing.T) {
 	}
 	totals := s.cfg.Counts.HTTP.Totals()
 	assert.Equal(t, []int64{3, 15}, []int64{totals.Requests, totals.Sent})
+}
+
+func TestFailedHandshakeIsAudited(t *testing.T) {
+	keys, err := secure.Open(securetest.New(t, "authority").Node(t))
+	assert.Equal(t, nil, err)
+	w, lines := newWriter(t, store.Config{}), make(chan string, 10)
+	warn := func(msg string, args ...any) { lines <- fmt.Sprint(msg, args) }
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}, Keys: keys, Warn: warn})
+	conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+	assert.Equal(t, nil, err)
+	defer conn.Close()
+	fmt.Fprint(conn, "GET / HTTP/1.0\r\n\r\n")
+	select {
+	case line := <-lines:
+		assert.T(t, strings.Contains(line, "TLS handshake audit tls-failed"), line)
+	case <-time.After(patience):
+		t.Fatal("no line")
+	}
 }

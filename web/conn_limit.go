@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/load"
 )
 
@@ -36,6 +37,7 @@ func ownLimits(streams int) *api.Limits {
 type connSet struct {
 	limits  *api.Limits
 	load    *load.Table // has their meters; nil for a node that waits
+	audit   *audit.Log  // nil for a node that waits
 	began   time.Time
 	changed chan struct{} // cap 1: a connection has ended
 	evicted atomic.Int64  // how many were closed to make room
@@ -99,9 +101,22 @@ func (s *connSet) newServer(h http.Handler, log *slog.Logger) *http.Server {
 		},
 		ConnState: func(nc net.Conn, state http.ConnState) {
 			if state == http.StateClosed {
+				s.auditHandshake(nc)
 				s.remove(nc)
 			}
 		},
+	}
+}
+
+// auditHandshake logs why the TLS handshake of a closed connection has failed, if it has.
+func (s *connSet) auditHandshake(nc net.Conn) {
+	secured, ok := nc.(*tls.Conn)
+	if !ok || s.audit == nil {
+		return
+	}
+	err := secured.Handshake() // it only repeats its first result
+	if err != nil {
+		s.audit.FailedHandshake(audit.Client{Addr: nc.RemoteAddr().String(), Port: load.HTTP}, err)
 	}
 }
 

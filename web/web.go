@@ -140,7 +140,7 @@ func New(cfg Config) (*Server, error) {
 		audit:   auditOf(cfg.Node, cfg.Warn),
 	}
 	s.conns = newConnSet(s.limits)
-	s.conns.load = &cfg.Counts.HTTP
+	s.conns.load, s.conns.audit = &cfg.Counts.HTTP, s.audit
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
 	s.plans.perUser = 1

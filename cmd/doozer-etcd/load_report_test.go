@@ -149,13 +149,13 @@ func TestHTTPAndEtcdAreCountedAndAudited(t *testing.T) {
 	n.awaitPage("/metrics", "\ndoozer_etcd_refusals_total 3\n")
 
 	for _, line := range []string{
-		`refused user=http port=http verb="GET /v1/files" path=/pay/get `,
-		`refused user=http port=http verb="PUT /v1/files" path=/pay/put `,
+		`refused user=http port=http verb="GET /v1/files" path=/pay/get\s`,
+		`refused user=http port=http verb="PUT /v1/files" path=/pay/put\s`,
 		`login-failed user=http port=http`,
-		`refused user=etcd port=etcd verb=/etcdserverpb.KV/Put path=/etcd/.pay.put `,
+		`refused user=etcd port=etcd verb=/etcdserverpb.KV/Put path=/etcd/.pay.put\s`,
 		`login-failed user=etcd port=etcd`,
 	} {
-		n.awaitLog(`client=127.0.0.1:\d+ audit=` + line)
+		n.awaitLog(`client=127.0.0.1:\d+ .*audit=` + line)
 	}
 	assert.T(t, !strings.Contains(n.Stderr.String(), "treasure"), n.Stderr.String())
 

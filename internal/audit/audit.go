@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ha/doozer/internal/load"
 )
 
 // The limits on the lines of one kind. The next line has the number of those that were left out.
@@ -49,15 +51,24 @@ func (c Client) withoutConn() Client {
 	return c
 }
 
-func (c Client) fields(event string, more ...any) []any {
-	return append([]any{"client", c.Addr, "audit", event, "user", c.User, "port", c.Port}, more...)
+// fields returns the fields of a line. why may be nil. Those before "audit" are as in release 1.1.0,
+// since filters such as fail2ban match them.
+func (c Client) fields(event string, why error, more ...any) []any {
+	fields := []any{"client", c.Addr}
+	if c.Port == load.HTTP {
+		fields = append(fields, "by", "HTTP")
+	}
+	if why != nil {
+		fields = append(fields, "err", shorten(why.Error()))
+	}
+	return append(append(fields, "audit", event, "user", c.User, "port", c.Port), more...)
 }
 
 // FailedLogin logs that a client has presented a wrong secret.
 func (l *Log) FailedLogin(c Client) {
 	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
 	if ok {
-		l.Warn("a client presented a wrong secret", c.fields("login-failed", leftOut...)...)
+		l.Warn("a client presented a wrong secret", c.fields("login-failed", nil, leftOut...)...)
 	}
 }
 
@@ -65,8 +76,7 @@ func (l *Log) FailedLogin(c Client) {
 func (l *Log) BadCertificate(c Client, why error) {
 	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
 	if ok {
-		l.Warn("a client has no valid certificate",
-			append(c.fields("tls-failed", "err", shorten(why.Error())), leftOut...)...)
+		l.Warn("a client has no valid certificate", c.fields("tls-failed", why, leftOut...)...)
 	}
 }
 
@@ -80,7 +90,7 @@ func (l *Log) FailedHandshake(c Client, why error) {
 	}
 	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
 	if ok {
-		l.Warn("refused a connection", append(c.fields("tls-failed", "err", shorten(why.Error())), leftOut...)...)
+		l.Warn("refused a connection", c.fields("tls-failed", why, leftOut...)...)
 	}
 }
 
@@ -88,7 +98,7 @@ func (l *Log) FailedHandshake(c Client, why error) {
 func (l *Log) Refused(c Client, verb, path string, why error) {
 	leftOut, ok := l.refusals.allow(c.withoutConn(), clientLines, maxLines)
 	if ok {
-		fields := c.fields("refused", "verb", shorten(verb), "path", shorten(path), "err", shorten(why.Error()))
+		fields := c.fields("refused", why, "verb", shorten(verb), "path", shorten(path))
 		l.Warn("refused a request", append(fields, leftOut...)...)
 	}
 }

@@ -3,6 +3,7 @@ package audit
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -22,7 +23,7 @@ func TestFloodIsLimitedAndHidesNoOtherClient(t *testing.T) {
 		assert.Equal(t, clientLines, len(lines))
 		assert.T(t, len(lines[0]) < 2*maxText, lines[0])
 		refuse("10.0.0.2:1", "/b")
-		assert.T(t, strings.HasSuffix(lines[clientLines], "path /b err no and_lines_left_out 990]"), lines)
+		assert.T(t, strings.HasSuffix(lines[clientLines], "path /b and_lines_left_out 990]"), lines)
 
 		for i := range 250 {
 			refuse(fmt.Sprintf("10.0.1.%d:1", i), "/c")
@@ -33,4 +34,22 @@ func TestFloodIsLimitedAndHidesNoOtherClient(t *testing.T) {
 		refuse("10.0.0.1:1", "/a")
 		assert.Equal(t, maxLines+2, len(lines))
 	})
+}
+
+func TestLinesBeginAsReleased(t *testing.T) {
+	var lines []string
+	log := Log{Warn: func(msg string, args ...any) { lines = append(lines, fmt.Sprint(msg, args)) }}
+	c, why := Client{Addr: "h:1", Port: "http", User: "u"}, errors.New("no")
+	log.FailedLogin(c)
+	log.BadCertificate(c, why)
+	log.Refused(c, "GET", "/a", why)
+	c.Port = "etcd"
+	log.FailedHandshake(c, io.EOF)
+	log.FailedHandshake(c, why)
+	assert.Equal(t, []string{
+		"a client presented a wrong secret[client h:1 by HTTP audit login-failed user u port http]",
+		"a client has no valid certificate[client h:1 by HTTP err no audit tls-failed user u port http]",
+		"refused a request[client h:1 by HTTP err no audit refused user u port http verb GET path /a]",
+		"refused a connection[client h:1 err no audit tls-failed user u port etcd]",
+	}, lines)
 }

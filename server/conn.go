@@ -75,6 +75,8 @@ type conn struct {
 	running sync.WaitGroup // workers and streams; none is added once closed
 
 	meter load.Meter // in Counts.TCP from the first request on, except for nodes and the node's own tools
+
+	logTurn chan struct{} // cap 1: a LOG is being answered. The reader creates it for the first one
 }
 
 func newConn(srv *Server, nc net.Conn) *conn {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -148,24 +149,31 @@ func (c *conn) servePastRev(i int32) error {
 	})
 }
 
-// serveLog answers with a page of past changes.
+// serveLog answers with a page of past changes. A page can take megabytes until its client reads
+// it, so those of a connection take turns.
 func (c *conn) serveLog(i int32) error {
 	q, who, local := past.LogQuery{Path: string(c.call.Path)}, c.who, c.call.Local
 	if len(c.call.Value) > 0 && json.Unmarshal(c.call.Value, &q.LogFilter) != nil {
 		return errLogFilter
 	}
+	if c.logTurn == nil {
+		c.logTurn = make(chan struct{}, 1)
+	}
 
 	return c.startStream(i, func(ctx context.Context) error {
+		select {
+		case c.logTurn <- struct{}{}:
+			defer func() { <-c.logTurn }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 		if !local && c.cfg.Sync != nil {
 			err := c.cfg.Sync(ctx)
 			if err != nil {
 				return err
 			}
 		}
-		page, err := c.cfg.Past.Log(ctx, q, who.User())
-		if err == nil && len(page.Changes) > 0 {
-			err = c.cfg.Durable.AwaitRev(ctx, page.Changes[0].Rev, q.Path, time.Now())
-		}
+		page, err := c.searchLog(ctx, q, who)
 		if err != nil {
 			return err
 		}
@@ -175,6 +183,21 @@ func (c *conn) serveLog(i int32) error {
 		}
 		return err
 	})
+}
+
+// searchLog returns a page when the client may see it. A search can take long, and begins again if
+// the client's rights have changed meanwhile.
+func (c *conn) searchLog(ctx context.Context, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
+	for {
+		user := who.User()
+		page, err := c.cfg.Past.Log(ctx, q, user)
+		if err == nil && len(page.Changes) > 0 {
+			err = c.cfg.Durable.AwaitRev(ctx, page.Changes[0].Rev, q.Path, time.Now())
+		}
+		if err != nil || who.User() == user {
+			return page, err
+		}
+	}
 }
 
 var errLogFilter = otherError("the value of LOG is not a filter in JSON")

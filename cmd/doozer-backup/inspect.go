@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -188,6 +189,9 @@ type changeLog struct {
 }
 
 func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
+	if len(args) == 1 && args[0] != "/" { // as in "doozer log"
+		args = []string{strings.TrimSuffix(args[0], "/")}
+	}
 	err := cmp.Or(cli.CheckLogFilter(l.filter), e.takeGlob(args))
 	if err != nil {
 		return err
@@ -230,7 +234,8 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 	}
 	switch {
 	case found || damaged != nil:
-	case l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero():
+	case l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero(),
+		!strings.ContainsAny(e.pattern, "*?"): // a directory needs no wildcard here
 		e.warn("no change passes the filters")
 	default:
 		e.warnOfNothing()

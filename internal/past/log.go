@@ -110,7 +110,16 @@ func (s *logSearch) searchHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var pace *rights.Pace
+	if !s.who.ListsAll("/") {
+		pace = s.who.Pace()
+	}
+
 	for first := firstRev(s.view); s.after > first && s.wantsOlder() && !s.page.More && ctx.Err() == nil; {
+		if pace != nil && !pace.Begin(ctx) {
+			break
+		}
+		began := time.Now()
 		log := s.view.Log(allFiles, store.Glob{}, s.after+1, lookAtOnce, lookAtOnce)
 		for _, ev := range log.Events {
 			e, ok := selects(ev, time.Time{})
@@ -119,6 +128,9 @@ func (s *logSearch) searchHistory(ctx context.Context) error {
 			}
 		}
 		s.after = max(log.Next-1, first)
+		if pace != nil {
+			pace.Owe(len(log.Events), min(time.Since(began), rights.SearchPartTime))
+		}
 	}
 	return ctx.Err()
 }

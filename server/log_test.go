@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/access"
+)
+
+func (j silentJournal) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, error) {
+	j.Asked.Add(1)
+	select {
+	case <-j.answers:
+	case <-ctx.Done():
+	}
+	return j.Node.Log(ctx, q)
+}
+
+// A user that loses a right during a search does not get its result.
+func TestLogFollowsNewRules(t *testing.T) {
+	j, users := silentJournal{newPast(t, time.Now()), make(chan struct{})}, new(rights.Users)
+	secret, err := rights.NewSecret("1", plainSecret)
+	assert.Equal(t, nil, err)
+	setRule := func(rule string) {
+		j.Set(time.Now(), rights.FilePath("u"), secret.String()+"\n"+rule+"\n")
+		users.Change(nil, j.View)
+	}
+	setRule("read /b")
+	secrets, err := access.New("rw", "ro")
+	assert.Equal(t, nil, err)
+	c := dial(t, start(t, func(cfg *Config) {
+		cfg.Store, cfg.Past, cfg.Secrets, cfg.Users = j.Store, past.New(j.Store, j), secrets, users
+	}))
+	c.send(a(present).value("u:" + plainSecret))
+	c.expect("flags 3")
+
+	c.send(a(proto.Request_LOG).path("/b"))
+	until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
+	setRule("read /c")
+	close(j.answers)
+	c.expect("flags 3 OTHER (permission denied)")
+}
+
+// A connection holds one page at a time, however many it asks for. Its other requests do not wait.
+func TestLogsTakeTurns(t *testing.T) {
+	j := silentJournal{newPast(t, time.Now()), make(chan struct{})}
+	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past = j.Store, past.New(j.Store, j) }))
+	c.send(a(proto.Request_LOG).tag(1).path("/b"))
+	until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
+	c.send(a(proto.Request_LOG).tag(2).path("/a/x")) // the history has this page
+	for range 100 {
+		c.send(a(get).path("/b"))
+		c.expect(`flags 3 rev 3 value "old"`)
+	}
+
+	close(j.answers)
+	for _, path := range []string{`"/b"`, `"/a/x"`} {
+		page := string(c.recv().Value)
+		assert.T(t, strings.Contains(page, path), page)
+	}
+}
+
+// A search of the history shares one processor with the other searches among hidden files.
+func TestLogRestsAmongHiddenChanges(t *testing.T) {
+	w := withLongSearches(t)
+	ended, end := context.WithCancel(t.Context())
+	end()
+	w.user.send(a(proto.Request_LOG).tag(1).path("/**"))
+	until(t, "the user has to rest", func() bool { return !w.pace().Begin(ended) })
+	w.user.send(a(cancel).tag(2).otherTag(1))
+	w.user.expect("tag 2 flags 3")
+}

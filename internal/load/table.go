@@ -95,6 +95,19 @@ func (m *Meter) source() source { return source{user: m.User(), host: m.from.Add
 // Table has the meters of one port. The zero value is ready for use by any goroutine.
 type Table struct {
 	mu      sync.Mutex
+	*meters // a pointer keeps the released type tally.Counters comparable
+}
+
+// lock locks the table, and prepares it at the first use.
+func (t *Table) lock() {
+	t.mu.Lock()
+	if t.meters == nil {
+		t.meters = new(meters)
+	}
+}
+
+// meters is the content of a Table.
+type meters struct {
 	open    map[*Meter]struct{}
 	ticks   [2]time.Time         // the last two, the older one first
 	ended   [2]map[source]Counts // since each tick, of connections that have closed or changed their user
@@ -104,7 +117,7 @@ type Table struct {
 // Add adds the meter of a connection from an address, as in "10.0.0.7:51234". Remove has to follow.
 func (t *Table) Add(m *Meter, from string) {
 	addr, _ := netip.ParseAddrPort(from) // other networks have no addresses
-	t.mu.Lock()
+	t.lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
 		t.open, t.ticks = make(map[*Meter]struct{}), [2]time.Time{time.Now(), time.Now()}
@@ -114,7 +127,7 @@ func (t *Table) Add(m *Meter, from string) {
 
 // Remove removes a meter if the table has it. Its recent counts stay in the rows.
 func (t *Table) Remove(m *Meter) {
-	t.mu.Lock()
+	t.lock()
 	defer t.mu.Unlock()
 	_, isOpen := t.open[m]
 	if isOpen {
@@ -128,7 +141,7 @@ func (t *Table) SetUser(m *Meter, user string) {
 	if m.User() == user {
 		return
 	}
-	t.mu.Lock()
+	t.lock()
 	defer t.mu.Unlock()
 	_, isOpen := t.open[m]
 	logsIn := m.user.Load() == nil && m.Requests.Load() <= loginRequests && m.Refusals.Load() == 0
@@ -167,7 +180,7 @@ func (t *Table) Run(ctx context.Context) {
 }
 
 func (t *Table) tick() {
-	t.mu.Lock()
+	t.lock()
 	defer t.mu.Unlock()
 	t.ticks = [2]time.Time{t.ticks[1], time.Now()}
 	t.ended = [2]map[source]Counts{t.ended[1], nil}
@@ -178,7 +191,7 @@ func (t *Table) tick() {
 
 // Totals returns the counts of all connections since the start.
 func (t *Table) Totals() Counts {
-	t.mu.Lock()
+	t.lock()
 	defer t.mu.Unlock()
 	sum := t.removed
 	for m := range t.open {
@@ -196,7 +209,7 @@ type sample struct {
 
 // samples returns the recent use without some connections, and the seconds that it covers.
 func (t *Table) samples(omit map[netip.AddrPort]bool) (all []sample, seconds float64) {
-	t.mu.Lock()
+	t.lock()
 	defer t.mu.Unlock()
 	all = make([]sample, 0, len(t.open)+len(t.ended[0])+len(t.ended[1]))
 	for m := range t.open {

@@ -201,8 +201,13 @@ func (l *Local) Limits() *api.Limits {
 	return l.server.Limits()
 }
 
-// Warn logs an event that other programs can cause. It leaves out lines beyond a limit.
-func (l *Local) Warn(msg string, args ...any) { l.node.remoteErrors.Warn(msg, args...) }
+// Warn logs an event that other programs can cause. It leaves out lines beyond a limit. A nil Local
+// has no log.
+func (l *Local) Warn(msg string, args ...any) {
+	if l != nil {
+		l.node.remoteErrors.Warn(msg, args...)
+	}
+}
 
 // Audit returns the node's audit log. A nil Local has none.
 func (l *Local) Audit() *audit.Log {

@@ -114,7 +114,7 @@ func TestUndoCases(t *testing.T) {
 				got := make(map[string]int)
 				for f, err := range c.Walk(t.Context(), dir+"/**") {
 					assert.Equal(t, nil, err)
-					got[strings.TrimRight(string(f.Value), " \xff")]++
+					got[strings.TrimRight(strings.ToValidUTF8(string(f.Value), ""), " ")]++
 				}
 				assert.Equal(t, want, got, dir, i)
 			}

@@ -111,7 +111,7 @@ func TestVersion(t *testing.T) {
 		p = start(t, "doozerd", help)
 		assert.Equal(t, 0, p.status(t, patience))
 		assert.Equal(t, "", p.Stderr.String())
-		for _, flag := range []string{"-a", "-c", "-fill", "-hist", "-l", "-pulse", "-timeout", "-v", "-w"} {
+		for _, flag := range []string{"-peers", "-cluster-name", "-fill", "-hist", "-listen", "-pulse", "-timeout", "-v", "-http"} {
 			assert.T(t, strings.Contains(p.Stdout.String(), "\n  "+flag), flag)
 		}
 	}

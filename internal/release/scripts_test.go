@@ -101,8 +101,8 @@ func TestSettingsOfNewNodes(t *testing.T) {
 		args          []string
 		before, after string
 	}{
-		{[]string{"configure", ""}, "", "recover = "},
-		{[]string{"1"}, "", "recover = "},
+		{[]string{"configure", ""}, "", "\ndata-dir = "},
+		{[]string{"1"}, "", "\ndata-dir = "},
 		{[]string{"configure", ""}, "drain = 5\n", "drain = 5\n"},
 		{[]string{"configure", "1.0"}, "drain = 5\n", "drain = 5\n"},
 		{[]string{"2"}, "drain = 5\n", "drain = 5\n"},

@@ -49,7 +49,7 @@ func BeforeLastChange(ctx context.Context, src Source, root string, now int64, u
 		return nil, err
 	}
 	if g.IsFile() {
-		return g, g.skipSameValues(ctx, src)
+		return g, g.goBeforeFileChange(ctx, src, user)
 	}
 
 	ev, err := g.findLastEvent(ctx, src, last)
@@ -75,6 +75,23 @@ func BeforeLastChange(ctx context.Context, src Source, root string, now int64, u
 			origin.Of(ev.Fields).Author, plural(n, "other file"), before, Quote(root))
 	}
 	return g, nil
+}
+
+// goBeforeFileChange sets the goal for a root that is a file, or was. If the command that has
+// created the file has deleted a directory to make room, the directory comes back.
+func (g *Goal) goBeforeFileChange(ctx context.Context, src Source, user string) error {
+	f := g.Is[g.Root]
+	m := MarkIn(f.Fields, f.Rev)
+	if m.Begun > 0 && len(g.Was) == 0 {
+		rev, err := src.RevOf(ctx, g.Root, m.Begun)
+		if err != nil && !errors.Is(err, store.ErrTooLate) {
+			return err
+		}
+		if rev == store.Dir {
+			return g.takeWholeCommand(ctx, src, m, Event{g.Root, f.Rev, f.Fields}, user)
+		}
+	}
+	return g.skipSameValues(ctx, src)
 }
 
 // skipSameValues goes back until a file had another value or lifetime.
@@ -143,7 +160,8 @@ func (g *Goal) takeWholeCommand(ctx context.Context, src Source, m Mark, last Ev
 	if m.IsUndo {
 		scope, what = cutToDepth(last.Path, m.depth), "undo"
 	}
-	deletes := m.IsUndo || !g.Is[last.Path].Exists() // an import deletes last
+	deletes := m.IsUndo || !g.Is[last.Path].Exists() // an import deletes last, except to make room
+	isReplaced := inTheWay(g.Is, func(f File) bool { return MarkIn(f.Fields, f.Rev).Begun == m.Begun })
 	var deletions map[string]Event
 	g.wants = func(c Change) bool {
 		ev, isKnown := deletions[c.Path]
@@ -153,7 +171,7 @@ func (g *Goal) takeWholeCommand(ctx context.Context, src Source, m Mark, last Ev
 		case c.Is.Exists():
 			ev = Event{c.Path, c.Is.Rev, c.Is.Fields}
 		case !isKnown:
-			return deletes
+			return deletes || isReplaced(c.Path)
 		case m.IsUndo && origin.Of(ev.Fields).Author == author: // nodes of 1.0 drop the notes of deletions
 			return true
 		}

@@ -75,7 +75,7 @@ type Plan struct {
 func Compare(is, was Tree) (p Plan) {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(is)), maps.Keys(was))
 	slices.Sort(paths)
-	isBlocked := sessionsInTheWay(is)
+	isBlocked := inTheWay(is, func(f File) bool { return f.Session != "" })
 
 	for _, path := range slices.Compact(paths) {
 		c := Change{Path: path, Is: is[path], Was: was[path]}
@@ -99,12 +99,12 @@ func Compare(is, was Tree) (p Plan) {
 	return p
 }
 
-// sessionsInTheWay returns a function that reports whether a session has a file at a path, below
-// it, or in place of a directory above it.
-func sessionsInTheWay(t Tree) func(path string) bool {
+// inTheWay returns a function that reports whether a file that counts is at a path, below it,
+// or in place of a directory above it.
+func inTheWay(t Tree, counts func(File) bool) func(path string) bool {
 	taken := make(map[string]bool)
 	for path, f := range t {
-		if f.Session != "" {
+		if counts(f) {
 			taken[path] = true
 			for dir := range DirsAbove(path) {
 				taken[dir] = true
@@ -114,7 +114,7 @@ func sessionsInTheWay(t Tree) func(path string) bool {
 
 	return func(path string) bool {
 		for dir := range DirsAbove(path) {
-			if t[dir].Session != "" {
+			if counts(t[dir]) {
 				return true
 			}
 		}

@@ -219,21 +219,19 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	if err := disks.awaitSaved(calls); err != nil { // fails before any write if there are no journals
 		return nothingWritten(err)
 	}
-	isAtomic := fitsOneTxn(p.pendingFiles(), format)
-	if isAtomic {
+	if fitsOneTxn(p.pendingFiles(), format) {
 		p.writeAtOnce(calls)
-	} else if err := p.writeEach(ctx); err != nil {
-		return nothingWritten(err)
+	} else {
+		p.report("this is not one transaction: clients see the files arrive one by one")
+		if err := p.writeEach(ctx); err != nil {
+			return nothingWritten(err)
+		}
 	}
 	notDurable := disks.awaitSaved(calls)
 	if errors.Is(notDurable, errMayBeLost) {
 		p.doubtOutcomes(notDurable)
 	}
-	err = cmp.Or(p.reportOutcomes(ctx), notDurable)
-	if err == nil && !isAtomic {
-		p.report("this was not one transaction: clients have seen the files arrive one by one")
-	}
-	return err
+	return cmp.Or(p.reportOutcomes(ctx), notDurable)
 }
 
 // doubtOutcomes makes the outcome unknown for each file that was written or found in the tree.

@@ -62,3 +62,13 @@ func TestUndoPlanRefusals(t *testing.T) {
 		assert.Equal(t, want, resp.StatusCode, query, body(t, resp))
 	}
 }
+
+func TestUndoPlanLimit(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	for i := range maxPlanned + 1 {
+		w.set(fmt.Sprint("/d/", i), "")
+	}
+	_, url := start(t, Config{Store: w.Store})
+	resp := get(t, url+"/v1/undo-plan?path=/d&to=1")
+	assert.Equal(t, http.StatusRequestEntityTooLarge, resp.StatusCode, body(t, resp))
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"path"
 	"slices"
 	"strconv"
 
@@ -38,6 +39,8 @@ func (im *importer) checkPushFlags() error {
 	switch {
 	case im.forceEmpty && !im.push.Delete:
 		return usageError("-force-empty is for -delete")
+	case im.push.Delete && im.dir == "/": // as for deldir: "/$APP" is the root if the variable is unset
+		return usageError("-delete does not work on the root: name a directory below it")
 	case im.isPush() && ctl.Contains(im.dir):
 		return usageError(im.dir + ": the cluster keeps /ctl for itself")
 	}
@@ -81,9 +84,16 @@ func (im *importer) checkComplete() error {
 	case !im.push.Delete:
 	case im.leftOut.beyondLimit:
 		return validate.Error("the source lacks the keys beyond etcd's --limit, and -delete would delete them")
-	case !im.forceEmpty && !slices.ContainsFunc(im.files, func(f *plannedFile) bool { return f.Session == "" }):
-		return validate.Errorf("the source has no files, so -delete would delete all of %s (-force-empty does that)",
+	case !im.forceEmpty && !slices.ContainsFunc(im.files, isContent):
+		return validate.Errorf("the source is empty, so -delete would delete all of %s (-force-empty does that)",
 			im.dir)
 	}
 	return nil
+}
+
+// isContent reports whether a source with this file is not empty. git has no empty folders, but
+// folders with a placeholder.
+func isContent(f *plannedFile) bool {
+	placeholders := []string{".gitkeep", ".keep", ".gitignore", ".gitattributes", ".DS_Store"}
+	return f.Session == "" && !slices.Contains(placeholders, path.Base(f.Path))
 }

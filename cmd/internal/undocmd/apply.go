@@ -24,6 +24,7 @@ type applier struct {
 	client *client.Client
 	limits undo.Size
 	whole  bool // write all changes or none. Otherwise a file that has changed meanwhile is left out
+	isPush bool // delete nothing after a file was left out, which may be the new name of another one
 
 	rev     int64    // a revision that has all writes so far
 	done    int      // files that are as they were
@@ -39,6 +40,11 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 	for _, part := range parts {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if a.isPush && len(a.changed) > 0 && !part[0].Was.Exists() {
+			return refusalf(client.ErrRevMismatch,
+				"no further file is deleted, since these have changed meanwhile, or a file is in their way: %s",
+				listText(a.changed, mostListed))
 		}
 		if err := a.apply(calls, slices.Clone(part)); err != nil {
 			if ctx.Err() != nil {

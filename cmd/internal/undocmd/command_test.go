@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -285,4 +286,41 @@ func TestForcedImportEndsLifetimes(t *testing.T) {
 	assert.Equal(t, map[string]int{"x": 2}, c.values())
 	_, rev := c.Store.View().Get("/ctl/link/d")
 	assert.Equal(t, int64(store.Missing), rev)
+}
+
+// A push that cannot write the new name of a file keeps the old one.
+func TestIncompletePushDeletesNothing(t *testing.T) {
+	c := newCluster(t)
+	c.put(undo.Tree{"/d/old": plain("old")})
+	c.Do(func() { c.Faults = fakenode.Faults{Cancel: 1, Stop: func() { c.Write("/d/99/a", "in the way") }} })
+	_, err := c.command(nil).Push(t.Context(), &Push{Dir: "/d", Files: manyFiles(600, "/d", "x"), Delete: true})
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+	assert.Equal(t, map[string]int{"old": 1, "in the way": 1, "x": 599}, c.values())
+}
+
+// withoutHistory is a node that has earlier revisions only in its journal.
+type withoutHistory struct{ source }
+
+func (withoutHistory) History(context.Context, string, int64, int64) iter.Seq2[undo.Event, error] {
+	return func(yield func(undo.Event, error) bool) { yield(undo.Event{}, store.ErrTooLate) }
+}
+
+// Undo brings back what a push has deleted to make room for a file or a directory.
+func TestUndoOfSwap(t *testing.T) {
+	for before, after := range map[string]string{"/d/a": "/d/a/b", "/d/a/b": "/d/a"} {
+		c := newCluster(t)
+		c.put(undo.Tree{before: plain("old")})
+		push := &Push{Dir: "/d", Files: undo.Tree{after: plain("new")}, Delete: true}
+		now, err := c.command(nil).Push(t.Context(), push)
+		assert.Equal(t, nil, err)
+		for i, src := range []undo.Source{source{c.client}, withoutHistory{source{c.client}}} {
+			for _, root := range []string{"/d", "/d/a"} {
+				g, err := undo.BeforeLastChange(t.Context(), src, root, now, "")
+				assert.Equal(t, nil, err)
+				p, err := g.Plan()
+				assert.Equal(t, nil, err)
+				assert.Equal(t, []string{"/d/a", "/d/a/b"}, pathsOf(p.Changes), before, i, root)
+			}
+		}
+	}
 }

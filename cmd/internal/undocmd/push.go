@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 )
 
 // Push is an import that is planned, shown and written like an undo.
@@ -38,7 +39,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	if err != nil {
 		return 0, nothingWritten(err)
 	}
-	a := &applier{client: cmd.Client, limits: undo.LimitsOf(format), rev: g.Now}
+	a := &applier{client: cmd.Client, limits: undo.LimitsOf(format), isPush: true, rev: g.Now}
 	parts := undo.Split(p.Changes, a.limits)
 	a.whole = len(parts) == 1
 
@@ -73,6 +74,9 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	}
 	if err := cmd.checkPushed(ctx, push, g, a); err != nil {
 		return 0, fmt.Errorf("%s written or deleted, but %w", filesText(a.done), err)
+	}
+	if a.whole && a.done > 0 && push.Dir == "/" { // for which undo needs a revision
+		cmd.report("to take this back: %s", cmd.undoTo(g.Now))
 	}
 	cmd.report("%s written, %d deleted", written, deleted)
 	return a.rev, nil
@@ -177,7 +181,7 @@ func (cmd *Command) checkSince(ctx context.Context, since int64, g *undo.Goal, c
 }
 
 // findDeleted stands in for the state of a revision that no node keeps. It returns the missing files
-// among some changes whose later deletion a node still knows, without values.
+// among sorted changes whose later deletion a node still knows, without values.
 func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, all []undo.Change) (undo.Tree, error) {
 	created := pathsOf(filter(all, func(c undo.Change) bool { return !c.Is.Exists() }))
 	if len(created) == 0 {
@@ -185,13 +189,32 @@ func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, 
 	}
 	cmd.report("no node keeps revision %d, so a file that was deleted long ago counts as new", since)
 
-	// Each question can read the journal, so ask about the whole directory first.
-	last, err := cmd.Client.LastChange(ctx, g.Root)
-	if err == nil && last <= since {
-		return nil, nil
-	}
 	deleted := make(undo.Tree)
-	for _, path := range created {
+	for wanted := (proto.LogFilter{From: since + 1, To: g.Now, Clients: true}); ; {
+		page, err := cmd.Client.Log(ctx, g.Root, wanted)
+		if errors.Is(err, client.ErrUnknownVerb) {
+			return cmd.findDeletedWithoutLog(ctx, since, created)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range page.Changes {
+			if _, isCreated := slices.BinarySearch(created, c.Path); isCreated {
+				deleted[c.Path] = undo.File{Rev: since}
+			}
+		}
+		if !page.More {
+			return deleted, nil
+		}
+		wanted = wanted.After(page)
+	}
+}
+
+// findDeletedWithoutLog is findDeleted for a node of release 1.1.0, which reads its journal once
+// for each path.
+func (cmd *Command) findDeletedWithoutLog(ctx context.Context, since int64, paths []string) (undo.Tree, error) {
+	deleted := make(undo.Tree)
+	for _, path := range paths {
 		last, err := cmd.Client.LastChange(ctx, path)
 		if err != nil && !isAny(err, client.ErrNoEnt, client.ErrTooLate) {
 			return nil, err

@@ -54,10 +54,14 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 			"timeout": {fmt.Sprint(cmp.Or(tr.timeout, 30*time.Second).Seconds())},
 		}.Encode() + "&call="
 		tr.t.Cleanup(func() { // otherwise the client would go on dialing ports that other tests get
-			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+			limit := 5 * time.Minute
+			if !tr.passed { // its fault lasts, and a call that still waits can block the close
+				limit = 10 * time.Second
+			}
+			ctx, cancel := context.WithTimeout(context.Background(), limit)
 			defer cancel()
 			_, err := askDriver(ctx, target+"close")
-			assert.Equal(tr.t, nil, err)
+			assert.T(tr.t, err == nil || !tr.passed, err)
 		})
 		return func(call string) (string, error) { return askDriver(tr.ctx, target+call) }
 	}

@@ -29,13 +29,18 @@ type faultCluster struct {
 
 func newFaultCluster(t *testing.T, lease time.Duration, nodes ...*testcluster.Node) *faultCluster {
 	t.Helper()
-	admin, err := nodes[0].Dial(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
+	defer cancel()
+	admin, err := client.Config{Patient: true}.Dial(ctx, nodes[0].Addr) // a stall can cost a connection
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { admin.Close() })
-	_, err = admin.Set(t.Context(), "/ctl/lease", client.Clobber, []byte(lease.String()))
-	assert.Equal(t, nil, err)
-	return &faultCluster{nodes, admin}
+	setup := &trial{faultCluster: &faultCluster{nodes, admin}, ctx: ctx}
+	assert.Equal(t, nil, setup.set(ctl.Lease, lease.String()))
+	return setup.faultCluster
 }
+
+// trialLimit is the time for all steps of a case.
+const trialLimit = 3 * time.Minute
 
 // A trial is the run of one case with one client.
 type trial struct {
@@ -47,6 +52,7 @@ type trial struct {
 	copy   string // the file for a mirror's saved copy
 	relays *relays
 	driver driver
+	passed bool
 
 	clock      time.Time
 	rival      *client.Leadership
@@ -61,7 +67,7 @@ func newTrial(t *testing.T, c faultCase, cluster *faultCluster, overHTTP bool) *
 	if c.lease > 0 {
 		cluster = newFaultCluster(t, c.lease, startLoneNode(t))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
 	t.Cleanup(cancel)
 	name := rand.Text()
 	tr := &trial{faultCase: c, faultCluster: cluster, t: t, ctx: ctx, dir: "/" + name + "/"}
@@ -88,6 +94,7 @@ func (tr *trial) run(connect func(*trial) driver) error {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
 	}
+	tr.passed = true
 	return nil
 }
 

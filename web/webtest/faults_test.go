@@ -73,7 +73,7 @@ func faultCases() []faultCase {
 		{name: "outage/start", steps: steps{
 			refuseConnections, call("register-background", ""), call("state", "in doubt"), awaitRefused(""),
 			reconnect, awaitFiles("server", "me"), call("await-alive", "")}},
-		{name: "outage/running program", lease: 9 * time.Second, steps: steps{
+		{name: "outage/running program", lease: 20 * time.Second, steps: steps{
 			call("mirror", ""), call("register", ""), noteServer, startClock, call("campaign", ""),
 			call("next-leader", "me"), pauseNode, call("await-loss", ""), resumeNode,
 			awaitFiles("boss/*"), leaseHasPassed, call("held", "false"), call("next-leader", "none"),

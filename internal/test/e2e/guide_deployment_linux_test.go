@@ -21,7 +21,10 @@ import (
 )
 
 // TestDeploymentGuide replaces two servers with the guide's commands, while nginx and a client with
-// a mirror call them. The servers die at once after SIGTERM, and no caller repeats a request.
+// a mirror call them. The servers die at once, and no caller repeats a request.
+//
+// No fixed -drain is enough on a slow machine. So the test ends each drain when the callers have
+// left the server. cmd/doozer tests the signal at the end of a drain.
 func TestDeploymentGuide(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "nginx", "python3")
@@ -30,8 +33,9 @@ func TestDeploymentGuide(t *testing.T) {
 	extendLeases(t, n.c)
 	dir, front := t.TempDir(), freeAddr(t)
 	block := func(marker string) string { return guideBlock(t, "guide-deployment.md", marker) }
+	patient := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m")
 	shell := func(marker string, env ...string) *process {
-		cmd := exec.Command("sh", "-ec", block(marker))
+		cmd := exec.Command("sh", "-ec", patient.Replace(block(marker)))
 		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "DOOZER_URI="+n.addr, "HOST=127.0.0.1"), env...)
 		return startCommand(t, marker, cmd)
 	}
@@ -48,11 +52,14 @@ func TestDeploymentGuide(t *testing.T) {
 	template := strings.NewReplacer("listen 8000", "listen "+front, "http {", settings).Replace(block("listen 8000"))
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { assert.Equal(t, nil, signalByPidFile(dir+"/nginx.pid", syscall.SIGTERM)) })
-	before, err := n.c.Rev(timed(t))
-	assert.Equal(t, nil, err)
-	servers := []*process{shell("doozer register", "PORT="+newPort()), shell("doozer register", "PORT="+newPort())}
-	_, err = n.c.Wait(timed(t), "/services/web/*", before)
-	assert.Equal(t, nil, err)
+	var servers []*process
+	for range 2 {
+		port := newPort()
+		servers = append(servers, shell("doozer register", "PORT="+port))
+		eventually(t, "the server is listed", func() error {
+			return exec.CommandContext(timed(t), "doozer", "-a", n.addr, "stat", "/services/web/127.0.0.1:"+port).Run()
+		})
+	}
 	shell("doozer template")
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	call := func() error {
@@ -72,7 +79,7 @@ func TestDeploymentGuide(t *testing.T) {
 	assert.Equal(t, nil, err)
 	const nodes = "http://10.0.0.1:8080,http://10.0.0.2:8080"
 	caller := startProgram(t, "python3", []string{"PYTHONPATH=" + library, "no_proxy=*"}, "caller",
-		"-Bc", strings.Replace(block(nodes), nodes, n.web, 1))
+		"-Bc", strings.Replace(block(nodes), nodes+`"`, n.web+`", timeout=300`, 1))
 	awaitCall := func(text string) {
 		called := func() bool { return strings.Contains(caller.Stdout.String(), text) }
 		assert.Equal(t, nil, caller.Await(timed(t), "it prints "+text, called))
@@ -80,14 +87,14 @@ func TestDeploymentGuide(t *testing.T) {
 	awaitCall(" 200")
 
 	var calling sync.WaitGroup
-	var calls atomic.Int64
+	var calls [4]atomic.Int64
 	defer calling.Wait()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	for range 4 {
+	for i := range calls {
 		calling.Go(func() {
 			for ; ctx.Err() == nil; pause(40 * time.Millisecond) {
-				calls.Add(1)
+				calls[i].Add(1)
 				err := call()
 				if err != nil {
 					t.Error(err)
@@ -97,14 +104,46 @@ func TestDeploymentGuide(t *testing.T) {
 		})
 	}
 
+	progress := func() []int64 {
+		counts := []int64{int64(strings.Count(caller.Stdout.String(), "\n"))}
+		for i := range calls {
+			counts = append(counts, calls[i].Load())
+		}
+		return counts
+	}
+
 	for _, old := range servers {
 		port := newPort()
 		shell("doozer register", "PORT="+port)
 		assert.Equal(t, 0, shell("$OLD", "PORT="+port, fmt.Sprint("OLD=", old.Cmd.Process.Pid)).status(t, patience))
-		old.status(t, patience)
+		isDrained := drained(old, progress)
+		limit, cancel := context.WithTimeout(ctx, 5*patience)
+		err := old.Await(limit, "its callers leave", func() bool { return t.Failed() || !caller.Alive() || isDrained() })
+		cancel()
+		assert.Equal(t, nil, err)
+		old.Kill() // the server dies with its doozer
 		awaitCall(port + " 200")
 	}
 	assert.Equal(t, nil, call())
 	assert.T(t, caller.Alive())
-	t.Logf("%d requests through nginx, %d by the mirror", calls.Load(), strings.Count(caller.Stdout.String(), "\n"))
+	t.Logf("requests by the mirror, and by each caller of nginx: %d", progress())
+}
+
+// drained returns a condition: a server has logged no request while each caller has made 60. With
+// three listed servers, the chance of that is below 1e-10. progress counts each caller's requests.
+func drained(server *process, progress func() []int64) func() bool {
+	log, since := server.Stderr.String(), progress()
+	return func() bool {
+		counts := progress()
+		latest := server.Stderr.String()
+		if latest != log {
+			log, since = latest, counts
+		}
+		for i := range counts {
+			if counts[i] < since[i]+60 {
+				return false
+			}
+		}
+		return true
+	}
 }

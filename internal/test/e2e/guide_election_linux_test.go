@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -22,8 +22,24 @@ import (
 
 const electionGuide = "guide-election.md"
 
+// failoverLimit limits each wait. It has room for a lease and a lock-delay of a minute each.
+const failoverLimit = 5 * time.Minute
+
+// patientCheck wraps the pg_isready in $BIN. It waits for a server that is merely slow, or between
+// two runs, and passes a failure on once the test has created the file "hangs".
+const patientCheck = `#!/bin/sh
+while :; do
+	"$BIN/pg_isready" -t 1
+	status=$?
+	if [ $status -le 1 ] || [ -e hangs ]; then exit $status; fi
+	sleep 1
+done`
+
 // TestElectionGuide runs two machines with the guide's commands. The primary is stopped, the next
 // one hangs, and the third is cut off. A client on each machine tries to write all the time.
+//
+// A slow machine must cause no further failover. So each time limit is long, except where the test
+// waits for it to pass.
 func TestElectionGuide(t *testing.T) {
 	testenv.SkipIfShort(t)
 	bins, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
@@ -34,44 +50,57 @@ func TestElectionGuide(t *testing.T) {
 	addr := freeAddr(t)
 	startServing(t, "doozerd", nil, "A", "-l", addr, "-advertise", freeAddr(t)) // no way around the cables
 	c := dial(t, addr)
-	set(t, c, "/ctl/lease", client.Missing, "15s") // a machine may stand still for seconds
+	set(t, c, "/ctl/lease", client.Missing, "1m")
 	a, b := newDatabaseHost(t, "a", filepath.Dir(bins[0]), addr), newDatabaseHost(t, "b", filepath.Dir(bins[0]), addr)
 
-	a.run(guideBlock(t, electionGuide, "initdb"))
+	a.run(strings.Replace(guideBlock(t, electionGuide, "initdb"), "initdb", "initdb --no-sync", 1))
 	a.run(`printf '%s\n' "unix_socket_directories = ''" fsync=off log_min_messages=log >>"$PGDATA/postgresql.conf"`)
-	a.start()
+	const patient = "-lease 1m -grace 1m"
+	a.start(patient)
 	a.awaitOutput(guideBlock(t, electionGuide, "psql"), " f\n")
 	a.run(`psql -c 'create table rows (at numeric default extract(epoch from clock_timestamp()))'`)
 	a.keepWriting()
 	b.keepWriting()
 	failOver := func(from, to *databaseHost, fault func()) {
-		to.start()
 		to.awaitOutput(`psql -c 'select status from pg_stat_wal_receiver'`, "streaming")
 		to.awaitOutput(`echo $(doozer getdir /db/primary | wc -l) candidates`, "2 candidates")
 		from.awaitWrite()
 		fault()
 		to.awaitWrite()
-		from.candidate.status(t, patience)
+		from.candidate.status(t, failoverLimit)
 	}
 
+	b.start(patient)
 	failOver(a, b, func() { a.candidate.Signal(syscall.SIGTERM) })
 	kept := b.run(`psql -c 'select * from rows'`)
 	for _, at := range a.writes() {
 		assert.T(t, strings.Contains(kept, at), "a stop has lost the row", at)
 	}
 
-	failOver(b, a, func() { assert.Equal(t, nil, signalByPidFile(b.dir+"/data/postmaster.pid", syscall.SIGSTOP)) })
+	a.start("") // with the cluster's lease, which can be shortened
+	failOver(b, a, func() {
+		assert.Equal(t, nil, signalByPidFile(b.dir+"/data/postmaster.pid", syscall.SIGSTOP))
+		b.run("touch hangs")
+	})
 	b.candidate.logged(t, "the service is unhealthy")
+	b.run("rm hangs")
 
-	failOver(a, b, func() { a.cut.Store(true) })
+	b.start(patient)
+	failOver(a, b, func() {
+		b.awaitOutput("doozer put /ctl/lease 6s", "")
+		// The next renewal ends the long lease, to which the default -grace had been added.
+		b.awaitOutput(`leases=$(doozer walk '/ctl/link/ctl/sess/*') && ! echo "$leases" | grep 1m10s`, "")
+		a.cut.Store(true)
+	})
 	a.candidate.logged(t, "session lost")
 
 	// The deposed primary does not start, even if the election is vacant.
-	b.candidate.StopWithin(patience)
+	b.candidate.StopWithin(failoverLimit)
 	a.cut.Store(false)
-	a.start()
+	b.awaitOutput("! doozer leader /db/primary", "has no leader")
+	a.start(patient)
 	a.candidate.logged(t, "has no leader")
-	a.run(`! pg_ctl status`)
+	a.awaitOutput("! pg_ctl status", "no server running")
 
 	var rows, terms []string
 	for _, h := range []*databaseHost{a, b} {
@@ -102,6 +131,8 @@ func newDatabaseHost(t *testing.T, name, bin, node string) *databaseHost {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	assert.Equal(t, nil, os.Chmod(dir, 0o777))
 	assert.Equal(t, nil, exec.Command("sh", "-c", `install "$(command -v doozer)" "$0"`, dir).Run())
+	assert.Equal(t, nil, os.WriteFile(dir+"/pg_isready", []byte(patientCheck), 0o755))
+	assert.Equal(t, nil, os.Chmod(dir+"/pg_isready", 0o755)) // whatever the umask is
 
 	addr := freeAddr(t)
 	host, port, err := net.SplitHostPort(addr)
@@ -110,6 +141,7 @@ func newDatabaseHost(t *testing.T, name, bin, node string) *databaseHost {
 	h.env = []string{
 		"PATH=" + dir + ":" + bin + ":/usr/bin:/bin", "HOME=" + dir, "PGDATA=" + dir + "/data", "PGDATABASE=postgres",
 		"PGHOST=" + host, "PGPORT=" + port, "ADDRESS=" + h.to(t, addr), "DOOZER_URI=" + h.to(t, node),
+		"BIN=" + bin, "PGCTLTIMEOUT=300",
 	}
 	// That fails if no server is left.
 	t.Cleanup(func() { _ = h.shell(context.Background(), "pg_ctl stop -m immediate").Run() })
@@ -135,19 +167,25 @@ func (h *databaseHost) run(script string) string {
 	return string(out)
 }
 
+// awaitOutput repeats a script until it succeeds, and prints a text.
 func (h *databaseHost) awaitOutput(script, want string) {
 	h.t.Helper()
-	eventually(h.t, script, func() error {
+	for end := time.Now().Add(failoverLimit); ; pause(time.Second / 2) {
 		out, err := h.shell(timed(h.t), script).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), want) {
-			return fmt.Errorf("%v: %s", err, out)
+		if err == nil && strings.Contains(string(out), want) {
+			return
 		}
-		return nil
-	})
+		assert.T(h.t, time.Now().Before(end), script, err, string(out))
+	}
 }
 
-func (h *databaseHost) start() {
-	h.candidate = startCommand(h.t, h.name, h.shell(h.t.Context(), guideBlock(h.t, electionGuide, "doozer elect")))
+// start runs the guide's script, with further flags for elect.
+func (h *databaseHost) start(flags string) {
+	script := strings.NewReplacer(
+		"doozer elect", "doozer elect -check-timeout 5m "+flags,
+		"pg_basebackup", "pg_basebackup --no-sync",
+	).Replace(guideBlock(h.t, electionGuide, "doozer elect"))
+	h.candidate = startCommand(h.t, h.name, h.shell(h.t.Context(), script))
 }
 
 // keepWriting starts a client that keeps its connection for as long as the server allows.
@@ -166,7 +204,7 @@ func (h *databaseHost) writes() []string {
 func (h *databaseHost) awaitWrite() {
 	h.t.Helper()
 	before := len(h.writes())
-	ctx, cancel := context.WithTimeout(h.t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(h.t.Context(), failoverLimit)
 	defer cancel()
 	wrote := func() bool { return len(h.writes()) > before+2 }
 	assert.Equal(h.t, nil, h.candidate.Await(ctx, "it accepts writes", wrote))

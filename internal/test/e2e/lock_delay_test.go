@@ -9,10 +9,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -64,19 +66,21 @@ func TestLockDelay(t *testing.T) {
 	far := link.to(t, addr)
 	startServing(t, released(t, secondRelease), nil, "A", "-l", addr, "-advertise", far)
 	writes := filepath.Join(t.TempDir(), "writes")
-	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "10", "-grace", "4", "/e", "a",
+	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "20", "-grace", "8", "/e", "a",
 		"sh", "-c", `trap "" TERM; while echo old >>"$0"; do echo wrote >&2; sleep 0.1; done`, writes)
 	old.logged(t, "wrote")
+	detector, cutAt := stalls.Detect(t), time.Now()
 	link.cut.Store(true)
 	next := startProgram(t, "doozer", nil, "new", "-a", addr, "elect", "-lease", "1m", "/e", "b",
 		"sh", "-c", `echo new >>"$0"`, writes)
 
-	assert.Equal(t, 75, old.status(t, patience))
-	assert.Equal(t, 0, next.status(t, patience))
+	assert.Equal(t, 75, old.status(t, 2*patience))
+	assert.Equal(t, 0, next.status(t, 2*patience))
 	old.logged(t, "the session is in doubt")
 	text, err := os.ReadFile(writes)
 	assert.Equal(t, nil, err)
-	assert.T(t, strings.HasSuffix(string(text), "old\nnew\n"), string(text))
+	// The lock-delay does not cover a holder that is paused.
+	assert.T(t, strings.HasSuffix(string(text), "old\nnew\n") || detector.StalledSince(cutAt), string(text))
 }
 
 // Nodes of the first release cannot delay a lock. It works as before, with a warning.

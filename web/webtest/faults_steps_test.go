@@ -239,7 +239,11 @@ func awaitNewSession(tr *trial) error {
 }
 
 func awaitRenewal(tr *trial) error {
-	session, err := tr.file(ctl.Sessions + "/*")
+	link, err := tr.file(ctl.Links + tr.dir + "boss/*") // a slow start can leave further sessions
+	if err != nil {
+		return err
+	}
+	session, err := tr.file(ctl.Sessions + "/" + string(link.Value))
 	if err == nil {
 		_, err = tr.admin.Wait(tr.ctx, session.Path, session.Rev+1)
 	}

@@ -43,8 +43,8 @@ func faultCases() []faultCase {
 			call("next-leader", "none"), silenceNode, rivalLeads, call("poll-leader", "rival")}},
 		{name: "silent node/deposed leader", steps: steps{
 			call("campaign", ""), silenceNode, deleteFile("boss/*"), call("await-loss", "")}},
-		// The first renewal is due before a long poll can show that the node is silent.
-		{name: "silent node/holder renews elsewhere", lease: 18 * time.Second, steps: steps{
+		// A node gets an 18th of the lease to answer a renewal, and a busy machine needs seconds.
+		{name: "silent node/holder renews elsewhere", lease: time.Minute, steps: steps{
 			call("campaign", ""), silenceNode, awaitRenewal, call("held", "true")}},
 
 		{name: "lock/deleted", steps: steps{
@@ -73,7 +73,7 @@ func faultCases() []faultCase {
 		{name: "outage/start", steps: steps{
 			refuseConnections, call("register-background", ""), call("state", "in doubt"), awaitRefused(""),
 			reconnect, awaitFiles("server", "me"), call("await-alive", "")}},
-		{name: "outage/running program", lease: 20 * time.Second, steps: steps{
+		{name: "outage/running program", lease: 40 * time.Second, steps: steps{
 			call("mirror", ""), call("register", ""), noteServer, startClock, call("campaign", ""),
 			call("next-leader", "me"), pauseNode, call("await-loss", ""), resumeNode,
 			awaitFiles("boss/*"), leaseHasPassed, call("held", "false"), call("next-leader", "none"),

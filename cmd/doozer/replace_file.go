@@ -51,7 +51,7 @@ func replaceFile(name string, mode cli.FileMode, text []byte, check func(staged 
 	case err != nil:
 		return err
 	}
-	return syncFolder(dir)
+	return cli.SyncFolder(dir)
 }
 
 // stageFile writes a text to a new file in a folder, and returns its name. The file gets the owner
@@ -74,22 +74,6 @@ func stageFile(dir string, mode fs.FileMode, old fs.FileInfo, text []byte) (name
 		os.Remove(f.Name())
 	}
 	return f.Name(), err
-}
-
-// syncFolder makes new names in a folder durable.
-func syncFolder(dir string) error {
-	f, err := os.Open(dir)
-	if errors.Is(err, fs.ErrPermission) {
-		return nil // it may be written, and not read
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	return nil
 }
 
 // writeInPlace overwrites a file. If that fails, for example because the disk is full, it restores

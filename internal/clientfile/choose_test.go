@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto/secure"
 )
 
 func TestSecretGoesOnlyToItsCluster(t *testing.T) {
@@ -43,4 +45,12 @@ func TestSecretGoesOnlyToItsCluster(t *testing.T) {
 		}
 		assert.Equal(t, []any{c.addr, c.secret, c.addr == ""}, []any{addr, f.Secret, err != nil}, c, err)
 	}
+}
+
+func TestFileNeverTurnsTLSOff(t *testing.T) {
+	f, own := File{Path: "/file"}, secure.Files{CA: "/own"}
+	assert.Equal(t, secure.Files{}, f.TLS(secure.Files{}))
+	assert.Equal(t, own, f.TLS(own))
+	f.CAs = []string{"a CA"}
+	assert.Equal(t, secure.Files{CA: "/file"}, f.TLS(own))
 }

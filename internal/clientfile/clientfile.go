@@ -132,12 +132,12 @@ func (f *File) Text() string {
 // Addr returns the address of the cluster, as a client dials it.
 func (f *File) Addr() string { return strings.Join(f.Nodes, ",") }
 
-// TLS returns the files for a connection to the cluster. Of own, only a client certificate counts.
+// TLS returns the files for a connection to the cluster. The file's CAs replace that of own. A file
+// without any does not turn off the TLS that a program has asked for.
 func (f *File) TLS(own secure.Files) secure.Files {
-	if len(f.CAs) == 0 {
-		return secure.Files{}
+	if len(f.CAs) > 0 {
+		own.CA = f.Path
 	}
-	own.CA = f.Path
 	return own
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
@@ -42,7 +43,7 @@ func (m *Machine) Read(isBackup bool) error {
 
 // Write writes the files of a plan that differ from those on disk, and returns their names.
 func (m *Machine) Write(p *Plan) (changed []string, err error) {
-	err = os.MkdirAll(m.Dir, 0o700)
+	err = cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)))
 	if err != nil {
 		return nil, err
 	}
@@ -69,12 +70,8 @@ func (m *Machine) Write(p *Plan) (changed []string, err error) {
 
 // replaceFile writes a file atomically and durably.
 func replaceFile(path, text string, mode fs.FileMode, group int) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	f, err := os.CreateTemp(dir.Name(), ".join-")
+	dir := filepath.Dir(path)
+	f, err := os.CreateTemp(dir, ".join-")
 	if err != nil {
 		return err
 	}
@@ -85,5 +82,5 @@ func replaceFile(path, text string, mode fs.FileMode, group int) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(f.Name(), path), dir.Sync())
+	return cmp.Or(os.Rename(f.Name(), path), cli.SyncFolder(dir))
 }

@@ -61,6 +61,10 @@ func (m *Machine) PlanNode(c *Cluster, advertise, http string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !m.IsNode() && len(m.valuesIn(m.texts[BackupFile])) > 0 {
+		return nil, fmt.Errorf("%s sets up a backup, which must not get the CA's key: add -backup. "+
+			"For a node in its place, stop the backup, and move that file and its data away", m.Path(BackupFile))
+	}
 	old := m.valuesIn(m.texts[SettingsFile])
 	addr, err := m.chooseAddr(c, advertise, old["advertise"])
 	if err != nil {

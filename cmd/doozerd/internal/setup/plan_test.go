@@ -121,3 +121,18 @@ func TestDamagedClusterFile(t *testing.T) {
 		refuses(t, m, damaged, "", says)
 	}
 }
+
+func TestBackupDoesNotBecomeNode(t *testing.T) {
+	m, text := newMachine(t, "db4"), newText(t)
+	c, err := Parse("file", text, m.Flags)
+	assert.Equal(t, nil, err)
+	p, err := m.PlanBackup(c, "/ctl/backup/db4")
+	assert.Equal(t, nil, err)
+	_, err = m.Write(p)
+	assert.Equal(t, nil, err)
+	refuses(t, m, text, "db4", "sets up a backup")
+
+	assert.Equal(t, nil, os.Remove(m.Path(BackupFile)))
+	_, _, err = join(m, text, "db4")
+	assert.Equal(t, nil, err)
+}

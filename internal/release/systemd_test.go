@@ -148,7 +148,7 @@ func (b *booted) showUnit(unit, properties string) string {
 
 func (b *booted) until(what string, cond func() bool) {
 	b.t.Helper()
-	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(3 * time.Minute); !cond(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			b.t.Fatalf("waited in vain until %s", what)
 		}

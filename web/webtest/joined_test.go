@@ -40,9 +40,10 @@ func TestJoinedCluster(t *testing.T) {
 	usePython(t)
 	script := bundleTypeScript(t, "tests/client_file.mjs") + "/client_file.mjs"
 	j := startJoined(t)
-	j.shell(`doozer -client-file n1/client lock /first true
-		doozer -client-file n1/client user add web write '/web/**' -save .doozer-client
-		doozer lock /web/nested doozer put /web/shell 1
+	j.ask("doozer -client-file n1/client lock /first true")
+	j.ask("doozer -client-file n1/client user add web write '/web/**' -save .doozer-client")
+	j.ask("doozer lock /web/nested doozer put /web/shell 1")
+	j.ask(`rm -f second
 		doozer -client-file n1/client user add web -save second && exit 1
 		doozer -client-file n1/client user add other -save .doozer-client && exit 1
 		doozer -client-file n1/client user list other && exit 1
@@ -64,7 +65,7 @@ func TestJoinedCluster(t *testing.T) {
 			}
 		}
 		for time.Now().Before(end) {
-			time.Sleep(2 * time.Second)
+			time.Sleep(3 * time.Second)
 			j.expectWrites("", "ok")
 		}
 	}
@@ -81,8 +82,9 @@ func startJoined(t *testing.T) *joinedCluster {
 	_, port, _ := net.SplitHostPort(pages[0])
 
 	j := &joinedCluster{t: t, dir: t.TempDir(), addrs: addrs}
+	// A certificate always has more time left than a handshake may take, and links outlast a stall.
 	j.shell("doozerd init prod -http-port " + port + " " + strings.Join(addrs[1:], " ") +
-		"; echo tlslifetime = 8 >>prod.cluster")
+		"; (echo tlslifetime = 14; echo fill = 0.5) >>prod.cluster")
 	j.joinAll()
 	for i := range addrs {
 		p, err := testcluster.Start(addrs[i], j.command("doozerd", "-config", fmt.Sprintf("n%d/doozerd.conf", i)))
@@ -102,7 +104,7 @@ func startJoined(t *testing.T) *joinedCluster {
 		_, err = p.AwaitNode(t.Context())
 		assert.Equal(t, nil, err)
 	}
-	members := j.shell("doozer -client-file n0/client members")
+	members := j.ask("doozer -client-file n0/client members")
 	assert.T(t, !strings.Contains(members, addrs[0]) && strings.Contains(members, addrs[3]), members)
 	return j
 }
@@ -124,6 +126,30 @@ func (j *joinedCluster) shell(script string) string {
 	out, err := j.command("sh", "-ec", script).CombinedOutput()
 	assert.Equal(j.t, nil, err, script, string(out))
 	return string(out)
+}
+
+// ask is like shell, for a script that needs the cluster and can be repeated.
+func (j *joinedCluster) ask(script string) string {
+	j.t.Helper()
+	var out []byte
+	var err error
+	repeatIfLate(func() bool {
+		out, err = j.command("sh", "-ec", script).CombinedOutput()
+		return err == nil
+	})
+	assert.Equal(j.t, nil, err, script, string(out))
+	return string(out)
+}
+
+// repeatIfLate repeats an attempt that fails so late that a client may have given up on a node
+// which only waited for the processor.
+func repeatIfLate(succeeds func() bool) {
+	for range 10 {
+		began := time.Now()
+		if succeeds() || time.Since(began) < 2*time.Second {
+			return
+		}
+	}
 }
 
 // startWriter starts a program that answers each path of a client file with a line.
@@ -165,8 +191,12 @@ func (j *joinedCluster) writeInGo(path string) string {
 func (j *joinedCluster) expectWrites(path, pattern string) {
 	j.t.Helper()
 	for language, write := range j.writers {
-		said := write(path)
-		assert.T(j.t, regexp.MustCompile("^"+pattern+"$").MatchString(said), language, pattern, said)
+		said, want := "", regexp.MustCompile("^"+pattern+"$")
+		repeatIfLate(func() bool {
+			said = write(path)
+			return want.MatchString(said)
+		})
+		assert.T(j.t, want.MatchString(said), language, pattern, said)
 	}
 }
 

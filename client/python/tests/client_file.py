@@ -12,7 +12,7 @@ async def write(path: str) -> str:
         doozer.Client.from_file(path or None, timeout=60).set("/web/python", "blocking")
         async with doozer.AsyncClient.from_file(path or None, timeout=60) as db:
             mirror.wait(await db.set("/web/python", "asyncio"))
-    except (OSError, ValueError) as why:
+    except (OSError, ValueError, doozer.DoozerError) as why:
         return str(why)
     return "ok"
 

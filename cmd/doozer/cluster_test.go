@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -51,8 +52,14 @@ const theProcesses = "processes"
 func nodes(ts *testscript.TestScript, _ bool, names []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+	script, err := os.ReadFile(filepath.Join("testdata", "cluster", ts.Name()+".txtar"))
+	ts.Check(err)
+	if !bytes.Contains(script, []byte("signal ")) {
+		ts.Setenv(steadyNodes, "1")
+	}
+
 	uri := "doozer:?"
-	_, err := testcluster.StartMembers(ctx, len(names), func(i int, flags ...string) (*testcluster.Node, error) {
+	_, err = testcluster.StartMembers(ctx, len(names), func(i int, flags ...string) (*testcluster.Node, error) {
 		n := startNode(ctx, ts, names[i], flags...)
 		uri += "ca=" + n.Addr + "&"
 		return n, nil

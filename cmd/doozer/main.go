@@ -164,7 +164,7 @@ func (inv *invocation) runVerb(words []string) (err error) {
 // clientConfig returns the settings of the client. With -local it stays with the node that it
 // dials.
 func (inv *invocation) clientConfig(wait bool) client.Config {
-	cfg := client.Config{Pinned: inv.local, TLS: inv.tls, Keepalive: client.DefaultKeepalive}.WithEnv(os.Getenv)
+	cfg := client.Config{Pinned: inv.local, TLS: inv.tls, Keepalive: inv.patience.keepalive}.WithEnv(os.Getenv)
 	if !wait {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}

@@ -51,8 +51,15 @@ func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 			*limit = awaitLimit
 		}
 	}
+	if os.Getenv(steadyNodes) != "" {
+		p.keepalive = awaitLimit
+	}
 	return inv
 }
+
+// steadyNodes is a variable that is set in scripts whose nodes never fail. There a silent node is
+// only waiting for the processor, and leaving it would make the outcome of a write unknown.
+const steadyNodes = "STEADY_NODES"
 
 // patientMain is the program doozer of the tests.
 func patientMain() { newPatientInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }

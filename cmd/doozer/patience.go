@@ -2,6 +2,8 @@ package main
 
 import (
 	"time"
+
+	"github.com/ha/doozer/client"
 )
 
 // patience has the short times after which doozer stops waiting, or says that it waits. Users
@@ -10,6 +12,7 @@ type patience struct {
 	closing    time.Duration // to release something in the cluster. If that fails, it expires
 	completion time.Duration // how long a person who pressed the key waits for the cluster
 	node       time.Duration // for a node, or the cluster, to answer status, members and deldir -f
+	keepalive  time.Duration // see client.Config.Keepalive
 
 	// silence is for how long a node that takes writes may hear nothing of a majority. When all is
 	// well it hears all others many times in a second.
@@ -30,6 +33,7 @@ func defaultPatience() patience {
 		closing:     2 * time.Second,
 		completion:  500 * time.Millisecond,
 		node:        2 * time.Second,
+		keepalive:   client.DefaultKeepalive,
 		silence:     time.Second,
 		away:        2 * time.Second,
 		quorum:      time.Second,

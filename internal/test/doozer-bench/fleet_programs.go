@@ -31,7 +31,7 @@ type fleetPart struct {
 }
 
 // startingAtOnce limits the programs of a process that have not read the configuration yet.
-const startingAtOnce = 64
+const startingAtOnce = 32
 
 // fleetReport is the state of some programs.
 type fleetReport struct {
@@ -194,6 +194,7 @@ func runGoProgram(ctx context.Context, addrs []string, file string, tally *fleet
 	c, err := client.Config{
 		Log:         slog.New(rereadCounter{slog.DiscardHandler, tally}),
 		DialContext: tally.dial,
+		Patient:     true, // the other systems' clients repeat their first dial, too
 	}.Dial(ctx, uriOf(addrs))
 	if err != nil {
 		return err

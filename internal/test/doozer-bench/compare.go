@@ -27,6 +27,10 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 		return []step{func(s *system, add record) error { return b.measureWatchers(ctx, s, add) }}
 	case "kill":
 		return []step{func(s *system, add record) error { return s.killNode(ctx, add) }}
+	case mixPart:
+		return []step{b.mixStep(ctx, round)}
+	case burstPart:
+		return []step{b.burstStep(ctx, round)}
 	case "slow":
 		return []step{func(s *system, add record) error {
 			return s.besideSlow(ctx, func(state string, healthy *system) error {

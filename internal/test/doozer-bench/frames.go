@@ -34,7 +34,10 @@ const (
 )
 
 // request is a request for a file, encoded once. Only its tag changes.
-type request struct{ frame, value []byte }
+type request struct {
+	path         string
+	frame, value []byte
+}
 
 // encodeRequests returns a request for each file.
 func encodeRequests(k kind) (all []request) {
@@ -45,7 +48,7 @@ func encodeRequests(k kind) (all []request) {
 		if k == writes {
 			q.Verb, q.Value, q.Rev = proto.Request_SET.Enum(), value, new(int64(client.Clobber))
 		}
-		all = append(all, request{proto.AppendFrame(nil, q), value})
+		all = append(all, request{path, proto.AppendFrame(nil, q), value})
 	}
 	return all
 }

@@ -384,7 +384,7 @@ func deleteRange(n *growthNode, files int) (operation, error) {
 	n.reset = func() error { return n.write(files, numbered("/dir/%07d")) }
 	return func(int) error {
 		deleted := make(chan error, 1)
-		go func() { deleted <- errors.Join(unlessLate(n.deleteDir("/dir")), unlessLate(n.changeOthers(1_000))) }()
+		go func() { deleted <- errors.Join(n.unlessLate(n.deleteDir("/dir")), n.unlessLate(n.changeOthers(1_000))) }()
 		for {
 			begun := time.Now()
 			_, _, err := reader.Get(n.ctx, "/other/0")
@@ -404,8 +404,9 @@ func deleteRange(n *growthNode, files int) (operation, error) {
 
 // unlessLate returns the error of a write, unless the journal has only not saved it in time. A read
 // of the lone node waits for the journal, so the measured time includes that.
-func unlessLate(err error) error {
+func (n *growthNode) unlessLate(err error) error {
 	if errors.Is(err, client.ErrOutcomeUnknown) {
+		n.bench.printResult("growth: a write was not confirmed in time: %v", err)
 		return nil
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -63,12 +64,12 @@ func (l library) request(ctx context.Context, s *share, file int) error {
 		defer cancel()
 	}
 
-	want := s.requests[file].value
-	if s.kind == writes {
-		return l.set(ctx, filePath(file), want)
+	path, want := s.requests[file].path, s.requests[file].value
+	if s.kind == writes || s.kind == mixed && rand.IntN(10) == 0 {
+		return l.set(ctx, path, want)
 	}
 
-	value, err := l.get(ctx, filePath(file))
+	value, err := l.get(ctx, path)
 	if err == nil && !bytes.Equal(value, want) {
 		err = fmt.Errorf("%w: file %d has value %q", errWrong, file, value)
 	}

@@ -21,6 +21,7 @@ type kind string
 const (
 	writes kind = "write"
 	reads  kind = "read"
+	mixed  kind = "mixed request" // a random tenth are writes; only with a client library
 )
 
 // load keeps requests outstanding on a system for some time, and measures the answers.

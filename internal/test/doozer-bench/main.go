@@ -88,13 +88,13 @@ func main() {
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
 	flag.BoolVar(&b.peers, "peers", false, "measure only the tables, or their parts, that have etcd")
 	flag.StringVar(&b.old.doozerd, "against", "",
-		"compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable and sessions")
+		"compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable, mixed and sessions")
 	flag.StringVar(&b.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
 	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` in memory, for the data where disks must not count")
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 0,
 		"how long to count answers at least, for each figure of a round (default 2s; with -against 400ms)")
-	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 1 to 3; with -against 5)")
+	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 1 to 5; with -against 5)")
 	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+)
+
+// The parts of the table with reads and writes at the same time.
+const (
+	mixPart   = "mix"
+	burstPart = "burst"
+)
+
+// Its rows that have goals.
+const (
+	mixRow       = "90 % reads and 10 % writes: requests a second, 64 outstanding"
+	recoveredRow = "the same, relative to before them"
+)
+
+// burstPhase is a time relative to a full load of writes.
+type burstPhase int32
+
+const (
+	beforeBurst burstPhase = iota
+	duringBurst
+	rightAfterBurst
+	afterBurst
+	burstPhases
+)
+
+// quietPhaseTime is the length of each phase without writes.
+const quietPhaseTime = 200 * time.Millisecond
+
+// row returns the beginning of the names of the phase's rows.
+func (p burstPhase) row() string {
+	return "a lone read " + [burstPhases]string{
+		"before a full load of writes", "during the writes", "up to 0.2 s after them", "0.2 to 0.4 s after them",
+	}[p]
+}
+
+func (p burstPhase) medianRow() string { return p.row() + ", median, µs" }
+func (p burstPhase) p99Row() string    { return p.row() + ", p99, µs" }
+
+func mixedGoals() []goal {
+	return []goal{
+		{row: mixRow, to: 2, least: 10},
+		{row: duringBurst.medianRow(), to: 2, most: 1},
+		{row: duringBurst.p99Row(), to: 2, most: 1},
+		{row: recoveredRow, most: 1.25}, // without a read lease, a read takes twice as long or more
+	}
+}
+
+// mixStep measures reads and writes of the same files, by the same clients.
+func (b *bench) mixStep(ctx context.Context, round int) step {
+	return func(s *system, add record) error {
+		got, err := b.measureFastest(ctx, s, mixed, some, round)
+		if err != nil {
+			return err
+		}
+		add(mixRow, got.rate)
+		add("CPU of all servers for such a request, µs", got.cpu)
+
+		got, err = b.measureBriefly(ctx, s, mixed, level{some, busy.conns}, round)
+		add("such requests a second over 48 connections", got.rate)
+		return err
+	}
+}
+
+// burstStep measures lone reads around a full load of writes.
+func (b *bench) burstStep(ctx context.Context, round int) step {
+	return func(s *system, add record) error {
+		got, err := s.readAroundBurst(ctx, load{on: s, kind: writes, level: busy, time: b.round}, round)
+		for p := range burstPhases {
+			add(p.medianRow(), got[p].p50)
+			if p == duringBurst {
+				add(p.p99Row(), got[p].p99)
+			}
+		}
+		add(recoveredRow, got[afterBurst].p50/got[beforeBurst].p50)
+		return err
+	}
+}
+
+// readAroundBurst reads one file at a time before, during and after a load, and returns a sample
+// for each phase. A read belongs to the phase in which it began. All use the same connection,
+// because their time depends on where the kernel puts its ends.
+func (s *system) readAroundBurst(ctx context.Context, burst load, round int) (got [burstPhases]sample, err error) {
+	c, err := s.dial(ctx, s.addrs[round%len(s.addrs)])
+	if err != nil {
+		return got, err
+	}
+	defer c.Close()
+	for p := range got {
+		got[p].took = hdrhistogram.New(1, int64(time.Minute), 2)
+	}
+
+	var phase atomic.Int32
+	reader := &share{load: &load{kind: reads, requests: encodeRequests(reads), patience: answerTime}}
+	g := newGroup(ctx)
+	g.start(func(ctx context.Context) error {
+		for p := burstPhase(phase.Load()); p < burstPhases; p = burstPhase(phase.Load()) {
+			begun := time.Now()
+			if err := (library{c}).request(ctx, reader, reader.nextFile()); err != nil {
+				return err
+			}
+			_ = got[p].took.RecordValue(int64(time.Since(begun))) // no answer takes a minute
+			got[p].answers++
+		}
+		return nil
+	})
+
+	var cpu [burstPhases]time.Duration
+	for p := range burstPhases {
+		begun, before := time.Now(), s.cpuTime()
+		if p == duringBurst {
+			_, err = burst.measure(g.ctx)
+		} else {
+			_ = pauseFor(g.ctx, quietPhaseTime) // the group returns the cause
+		}
+		got[p].span, cpu[p] = time.Since(begun), s.cpuTime()-before
+		phase.Add(1)
+	}
+	err = errors.Join(err, g.wait())
+
+	for p := range got {
+		if got[p].answers == 0 { // an earlier read has outlasted the phase
+			_ = got[p].took.RecordValue(int64(got[p].span))
+		}
+		got[p].setFigures(inMicros(cpu[p]))
+	}
+	return got, err
+}

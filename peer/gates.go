@@ -107,7 +107,8 @@ func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.
 // rights to files outside /ctl does.
 func (n *node) isOrdinary(p *server.Proposal) bool {
 	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) &&
-		store.EachStepIs(p.Mutation, func(path string, rev int64) bool {
+		store.FormatOf(p.Mutation) <= n.st.View().Format() &&
+		store.EachFileStepIs(p.Mutation, func(path string, rev int64) bool {
 			return !ctl.Contains(path) && !n.lost.Has(rev)
 		})
 }

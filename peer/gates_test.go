@@ -23,6 +23,7 @@ func TestOrdinaryWrites(t *testing.T) {
 		assert.Equal(t, nil, err)
 		n := start(t, testConfig(), func(n *node) { n.lost = lineage.LostIn(recovered.View()) }).node
 		until(t, "locks are granted", n.granting.Load)
+		until(t, "the tree has fields", func() bool { return n.st.View().Format() > 0 })
 		set := func(path string, rev int64) store.Step {
 			return store.Step{Kind: store.Set, Path: path, Value: []byte("v"), Rev: rev}
 		}
@@ -34,6 +35,11 @@ func TestOrdinaryWrites(t *testing.T) {
 			ordinary bool
 		}{
 			{name: "set", steps: []store.Step{set("/a", 30)}, ordinary: true},
+			{
+				name:     "set with its time and author",
+				steps:    []store.Step{{Kind: store.Set, Path: "/a", Rev: 30, Fields: []byte("f")}},
+				ordinary: true,
+			},
 			{name: "del", steps: []store.Step{{Kind: store.Del, Path: "/a", Rev: store.Clobber}}, ordinary: true},
 			{
 				name: "transaction",

@@ -147,6 +147,10 @@ func uvarintLen(x int) int { return (bits.Len(uint(x)|1) + 6) / 7 }
 // cutSized splits b into a part that begins with its length as a uvarint, and the rest. ok is false
 // if b does not begin so.
 func cutSized(b []byte) (part, rest []byte, ok bool) {
+	if len(b) > 0 && b[0] < 0x80 && int(b[0]) < len(b) { // most lengths have one byte
+		end := 1 + int(b[0])
+		return b[1:end:end], b[end:], true
+	}
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) || n != uvarintLen(int(size)) {
 		return nil, nil, false
@@ -324,6 +328,12 @@ func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 		}
 		return nil
 	})
+}
+
+// EachFileStepIs is EachStepIs for a mutation of any format that this release knows.
+func EachFileStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
+	format, plain, _ := cutFormat(mutation)
+	return format <= Format && EachStepIs(plain, is)
 }
 
 // eachStep calls check for each step of a mutation, or for its only change, with the value of the

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store/internal/glob"
 )
 
@@ -11,8 +12,19 @@ import (
 // and the globs of the others. The watchers' mutex protects it.
 type watchIndex struct {
 	groups map[string]*watchGroup // by the glob's tokens, which are the path itself if there is no wildcard
-	root   globNode               // the groups with wildcards
+	root   globNode               // the groups with wildcards, except those of ctlRoot
 	search globSearch
+
+	// the groups with wildcards below ctl.Dir. Each node has several, which most changes can skip
+	ctlRoot globNode
+}
+
+// rootFor returns the trie for a glob with these tokens.
+func (x *watchIndex) rootFor(tokens string) *globNode {
+	if ctl.Contains(tokens) {
+		return &x.ctlRoot
+	}
+	return &x.root
 }
 
 // watchGroup is the watches with the same glob.
@@ -40,6 +52,9 @@ func (x *watchIndex) notify(c change) {
 		g.notify(c)
 	}
 	x.search.notifyMatches(&x.root, c)
+	if ctl.Contains(c.path) {
+		x.search.notifyMatches(&x.ctlRoot, c)
+	}
 }
 
 func (x *watchIndex) addWatch(w *Watch) {
@@ -52,7 +67,7 @@ func (x *watchIndex) addWatch(w *Watch) {
 		}
 		x.groups[tokens] = g
 		if g.glob.hasWildcard() {
-			x.root.insertGroup(g, tokens)
+			x.rootFor(tokens).insertGroup(g, tokens)
 		}
 	}
 	w.groupIndex = len(g.watches)
@@ -72,7 +87,7 @@ func (x *watchIndex) removeWatch(w *Watch) {
 	}
 	delete(x.groups, tokens)
 	if g.glob.hasWildcard() {
-		x.root.removeGroup(g, tokens)
+		x.rootFor(tokens).removeGroup(g, tokens)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestIndexModel(t *testing.T) {
 // share a beginning.
 func (m *indexModel) text(alphabet []string, ok func(string) bool) string {
 	for {
-		text := "/"
+		text := []string{"/", "/", "/ctl", "/ctl/"}[m.r.IntN(4)]
 		for range m.r.IntN(8) {
 			text += alphabet[m.r.IntN(len(alphabet))]
 		}
@@ -101,8 +101,10 @@ func (m *indexModel) offer(idx int64) {
 // tokens, and that no node is empty.
 func (m *indexModel) checkTree() {
 	stand := map[*watchGroup]bool{}
-	if m.x.root.group != nil {
-		m.checkBranch(&m.x.root, "", stand)
+	for _, root := range []*globNode{&m.x.root, &m.x.ctlRoot} {
+		if root.group != nil {
+			m.checkBranch(root, "", stand)
+		}
 	}
 	wild := 0
 	for tokens, g := range m.x.groups {

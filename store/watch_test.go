@@ -220,7 +220,7 @@ func TestWatchIndex(t *testing.T) {
 }
 
 func (x *watchIndex) empty() bool {
-	return len(x.groups) == 0 && x.root.group == nil && len(x.root.kids) == 0
+	return len(x.groups) == 0 && x.root.group == nil && len(x.root.kids) == 0 && x.ctlRoot.group == nil
 }
 
 // A quiet watch returns none of the changes that it was notified of. The test checks this from a

@@ -155,6 +155,7 @@ func (m *Machine) sendDueBeats() {
 	}
 
 	m.beats.sentAt, m.beats.early = m.now, false
+	m.countQuietBeat()
 	m.writes = [2]int64{0, max(m.writes[0], m.writes[1]*7/8)}
 	m.beats.shift = 0
 	if m.hasLoad() {

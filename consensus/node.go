@@ -29,6 +29,7 @@ type node struct {
 	judged         pace       // as this node judges it
 	judgedAt       int64      // when it was last judged like that
 	lateJudgements int        // since then, of a higher pace
+	retests        int        // since it became slow: see hasRecovered
 	awaitedBy      int        // how many healthy members say that it is not quick
 	outlying       bool       // a majority of the members says that it is not quick
 	pace           pace       // the highest that any healthy member says

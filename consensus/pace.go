@@ -26,6 +26,9 @@ import (
 // the longest way to a healthy member, if that is more. With Config.PreferReads far members count
 // as quick.
 //
+// A full load of writes can make a healthy member slow. That ends with the load, so then three prompt
+// answers in a row make it quick again: see hasRecovered.
+//
 // Safety does not depend on paces. A read lease ends as any other does, next only grows, and a
 // member forwards writes as a follower does.
 
@@ -48,6 +51,7 @@ type health struct {
 	farthest     int64      // the longest way to a healthy member and back
 	nearest      answerTime // of the last member that this node needs for a majority
 	pausedAt     int64      // when this node was last paused
+	quietBeats   int        // heartbeats in a row with far fewer writes than there were lately
 }
 
 // responseTimes are the latest times from a heartbeat to its answer.
@@ -71,6 +75,14 @@ func (t *responseTimes) usualAndWay() answerTime {
 	n := min(t.count, len(sorted))
 	slices.Sort(sorted[:n])
 	return answerTime{usual: sorted[n/2], way: sorted[0]}
+}
+
+// longestOfLast returns the longest of the last n times. There must be so many.
+func (t *responseTimes) longestOfLast(n int) (longest int64) {
+	for i := t.count - n; i < t.count; i++ {
+		longest = max(longest, t.last[i%len(t.last)])
+	}
+	return longest
 }
 
 // answerTime is how long a member takes to answer.
@@ -125,6 +137,9 @@ func (m *Machine) judgePaces() {
 		case p == far && m.writesMuch():
 			p = awaited
 		}
+		if m.hasRecovered(x, nearest.way+margin) {
+			p, x.judged = quick, quick
+		}
 		x.judgeAs(p, m.now, calmFills*int64(m.cfg.Fill))
 	}
 
@@ -141,6 +156,33 @@ func (m *Machine) judgePaces() {
 			x.slowSince = m.now
 		}
 	}
+}
+
+const (
+	quietPart   = 8 // a load has ended when the writes fall below this part of it
+	promptInRow = 3
+	maxRetests  = 8 // of a slow member: if it is slow by itself, it also answers promptly at times
+)
+
+// countQuietBeat is called with each heartbeat, before the count of writes begins again.
+func (m *Machine) countQuietBeat() {
+	m.health.quietBeats++
+	if m.writes[0] >= m.writes[1]/quietPart {
+		m.health.quietBeats = 0
+	}
+}
+
+// hasRecovered reports whether a load has just ended, and x's latest answers took at most limit.
+// The median of its answers then still describes the load. It is called once for each judgement.
+func (m *Machine) hasRecovered(x *node, limit int64) bool {
+	if x.judged != slow {
+		x.retests = 0
+	}
+	if m.health.quietBeats < promptInRow || x.retests >= maxRetests || !x.times.enough() {
+		return false
+	}
+	x.retests++
+	return x.times.longestOfLast(promptInRow) <= limit
 }
 
 // writesMuch reports whether this node writes more than the pulse of an idle one.

@@ -310,3 +310,48 @@ func TestRefusesAllThatWait(t *testing.T) {
 	assert.Equal(t, []bool{true, true}, []bool{first.ended, last.ended})
 	assert.Equal(t, int64(3), b.refusalSent)
 }
+
+// overload lets a write 4,000 times a second, until it judges b as slow.
+func (c *cluster) overload(t *testing.T, arrival func(from, to ID) int64) {
+	key := uint64(0)
+	c.passApart(time.Second/2, arrival, func() {
+		for range 4 {
+			key++
+			c.propose("a", key)
+		}
+	})
+	assert.Equal(t, slow, c.ms["a"].byID["b"].pace)
+	assert.T(t, !c.mayRead("b"), "a slow member has a read lease")
+}
+
+// A member that was slow only under a load has a read lease from 0.2 s after that on.
+func TestReadLeaseReturnsAfterLoad(t *testing.T) {
+	c := newCluster(t, 4096, "a", "b", "c")
+	atOnce := func(_, _ ID) int64 { return c.now }
+	for range maxRetests + 1 {
+		c.overload(t, c.stutter("b"))
+		c.passApart(200*time.Millisecond, atOnce, func() {})
+		c.passApart(time.Second, atOnce, func() { assert.T(t, c.mayRead("b"), "no read lease at", c.now) })
+	}
+}
+
+// Neither the end of a load nor prompt answers alone make a slow member quick.
+func TestSlowMemberStaysSlowAfterLoad(t *testing.T) {
+	c := newCluster(t, 4096, "a", "b", "c")
+	atOnce := func(_, _ ID) int64 { return c.now }
+	late := func(_, to ID) int64 {
+		if to == "b" {
+			return c.stutter("b")("", to) + 3*ms
+		}
+		return c.now
+	}
+	staysSlow := func() { assert.Equal(t, slow, c.ms["a"].byID["b"].judged) }
+	c.overload(t, c.stutter("b"))
+	c.passApart(time.Second/5, atOnce, func() {
+		c.propose("a", uint64(c.now))
+		staysSlow()
+	})
+
+	c.overload(t, c.stutter("b"))
+	c.passApart(time.Second/2, late, staysSlow)
+}

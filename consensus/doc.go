@@ -125,6 +125,7 @@
 //   - retire.go: how a member ends without a change of the members
 //   - read.go, read_lease.go: linearizable reads, with a question or a read lease, and why they are
 //     correct
+//   - read_unapplied.go: reads that need not wait for the writes of other files
 //   - log.go, catchup.go: how nodes catch up
 //   - machine.go: the exported methods
 //   - node.go, outbox.go, queue.go, info.go: what a machine stores about other nodes, messages to

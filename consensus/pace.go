@@ -26,8 +26,8 @@ import (
 // the longest way to a healthy member, if that is more. With Config.PreferReads far members count
 // as quick.
 //
-// A full load of writes can make a healthy member slow. That ends with the load, so then three prompt
-// answers in a row make it quick again: see hasRecovered.
+// A full load of writes can make a healthy member slow. That ends with the load, so then three
+// prompt answers in a row make it quick again: see hasRecovered.
 //
 // Safety does not depend on paces. A read lease ends as any other does, next only grows, and a
 // member forwards writes as a follower does.

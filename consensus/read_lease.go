@@ -283,6 +283,11 @@ func (m *Machine) ReadUntil() int64 {
 	if m.applied < m.highestVoted {
 		return 0
 	}
+	return m.readLeasesEnd()
+}
+
+// readLeasesEnd returns until when this node has read leases in all configs, or 0.
+func (m *Machine) readLeasesEnd() int64 {
 	until := int64(math.MaxInt64)
 	for i := range m.configs {
 		until = min(until, m.readLeaseIn(&m.configs[i]))

@@ -347,3 +347,13 @@ func (r *timedReader) ReadReady(err error) {
 	r.Reader.ReadReady(err)
 	r.times.Add(time.Duration(r.now()-r.since), 1)
 }
+
+// ReadCurrent answers the reads that need no read point.
+func (r *timedReader) ReadCurrent(files server.CurrentFiles) (done bool) {
+	reader, ok := r.Reader.(server.FileReader)
+	if !ok || !reader.ReadCurrent(files) {
+		return false
+	}
+	r.times.Add(time.Duration(r.now()-r.since), 1)
+	return true
+}

@@ -16,6 +16,10 @@ const (
 // executor. A lone writer has as many as there are members.
 const lowLoadSeqns = 12
 
+// maxQuickFeed is how many bytes of mutations a turn sends to the journal itself under a high load.
+// To wake another goroutine for so few would cost more than to send them.
+const maxQuickFeed = 8 << 10
+
 // loop owns the consensus machine, and is the only writer of the store. The executor runs its turns
 // one after the other. All fields but the node belong to the turn that is running.
 type loop struct {
@@ -39,6 +43,8 @@ type loop struct {
 	survivor survivor
 	fetching bool  // a snapshot is being fetched
 	fetchAt  int64 // no snapshot is fetched before
+
+	unapplied unappliedFiles
 
 	hasWrongClock bool // the log has said so
 }
@@ -67,6 +73,7 @@ func (l *loop) runOnce() {
 	for _, f := range l.batch.calls {
 		f(l)
 	}
+	l.answerCurrentReads()
 	l.clients.propose(l.now, l.batch.proposals, l.machine)
 	l.clients.read(l.now, l.batch.reads, l.machine)
 	if l.now >= l.machine.Due()-int64(tickEarly) {
@@ -82,9 +89,10 @@ func (l *loop) runOnce() {
 
 // endTurn applies what was learned, and sends all that follows from the turn.
 func (l *loop) endTurn() {
-	l.applyEntries()
+	size := l.applyEntries()
+	isQuick := l.exec.lowLoad.Load() || 0 < size && size <= maxQuickFeed
 	l.node.lease.Store(l.machine.ReadUntil()) // before the votes leave
-	l.node.feed.Send(!l.exec.lowLoad.Load())  // first of all: a disk takes longest
+	l.node.feed.Send(!isQuick)                // first of all: a disk takes longest
 	l.machine.Take(&l.out)
 	l.answerClients()
 	l.sendMessages()
@@ -112,12 +120,15 @@ func (l *loop) tick() {
 	}
 }
 
-// applyEntries applies the entries that consensus has learned.
-func (l *loop) applyEntries() {
+// applyEntries applies the entries that consensus has learned, and returns their bytes.
+func (l *loop) applyEntries() (size int) {
 	for {
 		entries, to, ok := l.machine.Entries()
 		if !ok {
-			return
+			return size
+		}
+		for i := range entries {
+			size += len(entries[i].Value)
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)

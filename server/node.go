@@ -51,3 +51,19 @@ type Reader interface {
 	// Flush is called once after a batch of calls of ReadReady.
 	Flush()
 }
+
+// FileReader is a Reader with reads of single files, which the node may answer before it has a read
+// point for the whole tree.
+type FileReader interface {
+	Reader
+	// ReadCurrent answers the reads of current files, and reports whether these were all. Then it
+	// replaces the call of ReadReady. Flush follows in both cases.
+	ReadCurrent(files CurrentFiles) (done bool)
+}
+
+// CurrentFiles says which files of the store's view can be read linearizably.
+type CurrentFiles interface {
+	// IsCurrent reports whether the view has a file at path, of which no node had a newer version
+	// at the call of Node.Read.
+	IsCurrent(path string) bool
+}

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"path"
+	"slices"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -262,15 +263,39 @@ func (b *readBatch) seal() {
 	b.paths = b.paths[:0]
 }
 
-// ReadReady answers the quick reads, and starts jobs for the long ones. Some wait until what they
-// show is durable.
+// ReadCurrent answers the plain GETs of current files. Other reads show more than one file.
+func (b *readBatch) ReadCurrent(files CurrentFiles) (done bool) {
+	current := 0
+	for i := range b.reads {
+		if rd := &b.reads[i]; rd.verb == proto.Request_GET && !rd.full && files.IsCurrent(rd.path) {
+			b.reads[current], *rd = *rd, b.reads[current]
+			current++
+		}
+	}
+
+	b.c.answerReads(b.reads[:current], nil)
+	b.reads = slices.Delete(b.reads, 0, current)
+	if len(b.reads) > 0 {
+		return false
+	}
+	b.recycle()
+	return true
+}
+
+// ReadReady answers the remaining reads.
 func (b *readBatch) ReadReady(err error) {
-	c := b.c
+	b.c.answerReads(b.reads, err)
+	b.recycle()
+}
+
+// answerReads answers the quick reads from the present view, and starts jobs for the long ones.
+// Some wait until what they show is durable.
+func (c *conn) answerReads(reads []read, err error) {
 	v := c.cfg.Store.View()
 	var delayed []read
 	var needed int64
-	for i := range b.reads {
-		rd := &b.reads[i]
+	for i := range reads {
+		rd := &reads[i]
 		if err != nil {
 			c.finish(rd.index, failed(err))
 		} else if rev := c.neededFor(v, rd); rev > 0 {
@@ -283,6 +308,11 @@ func (b *readBatch) ReadReady(err error) {
 	if len(delayed) > 0 {
 		c.delayReads(v, delayed, needed)
 	}
+}
+
+// recycle empties the batch, and keeps it for later reads of its connection.
+func (b *readBatch) recycle() {
+	c := b.c
 	clear(b.reads)
 	b.reads = b.reads[:0]
 	if cap(b.reads) > keepReads || cap(b.paths) > keepPaths {

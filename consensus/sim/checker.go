@@ -274,3 +274,23 @@ func (k *checker) checkRestored(n *node) {
 	}
 	k.checkTree(n, v)
 }
+
+// checkUnapplied checks that a read of one file at n would be current now: if n claims to know the
+// mutations that other nodes have applied ahead of it, none is missing.
+func (k *checker) checkUnapplied(n *node, now int64) {
+	if n.applied >= k.logEnd() {
+		return
+	}
+	var known []uint32
+	claims := n.m.EachUnappliedIs(now, func(v []byte) bool {
+		id := idOf(v)
+		known = append(known, id)
+		return id > 0 && int(id) <= len(k.c.ops) && !k.c.ops[id-1].mut.changesMembers()
+	})
+	for s := n.applied + 1; claims && s <= k.logEnd(); s++ {
+		if id := k.at(s).id; id != 0 && !slices.Contains(known, id) {
+			k.c.fail("stale read: %s would read past #%d at %d, which it does not know", n.id, id, s)
+			return
+		}
+	}
+}

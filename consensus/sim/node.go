@@ -171,6 +171,7 @@ func (c *Cluster) stepInputs(n *node, now int64) {
 	}
 	clear(n.inbox)
 	n.inbox = n.inbox[:0]
+	c.check.checkUnapplied(n, now)
 }
 
 // applyLearned applies what the machine learned, and then takes its answers and messages.

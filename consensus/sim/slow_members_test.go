@@ -296,3 +296,30 @@ func TestPulsesDoNotLeap(t *testing.T) {
 		})
 	}
 }
+
+// TestSlowOnlyUnderLoad: a member that is slow while there are many writes reads from its memory
+// again soon after them.
+func TestSlowOnlyUnderLoad(t *testing.T) {
+	for _, members := range []int{3, 5} {
+		h := newUneven(t, members, nextDoor)
+		n := h.c.nodes[0]
+		readsAtOnce := func() bool {
+			h.c.read(n, nil) // so it requests read leases
+			return n.m.EachUnappliedIs(n.clock(h.c.Now()), func([]byte) bool { return true })
+		}
+
+		h.slow = 0
+		for range 500 {
+			for range 4 {
+				h.c.Write(1, 100, func(int64) {})
+			}
+			readsAtOnce()
+			h.advance(t, time.Millisecond)
+		}
+		assert.T(t, !readsAtOnce(), "a slow member has a read lease", members)
+
+		h.slow = -1
+		h.advance(t, 200*time.Millisecond)
+		assert.T(t, readsAtOnce(), "no read lease after the load", members)
+	}
+}

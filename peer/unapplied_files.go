@@ -1,0 +1,82 @@
+package peer
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
+)
+
+// maxUnappliedSteps limits the work of a turn for unappliedFiles. With more steps under way, all
+// reads wait for them.
+const maxUnappliedSteps = 2048
+
+// unappliedFiles is a Bloom filter, with one hash, of the files that unapplied mutations name.
+// Reads of other files need not wait for these mutations: see consensus/read_unapplied.go.
+//
+// An existing file outside ctl.Dir changes only by a step with its path, or with a range. Files in
+// ctl.Dir also change as a side effect, and they decide about members, rights and the durable mode.
+// So all reads wait for a mutation that names such a file, or a range.
+type unappliedFiles struct {
+	seed  maphash.Seed
+	bits  [maxUnappliedSteps / 4]uint64
+	steps int
+
+	filled   bool // in this turn
+	complete bool // the node has read leases, and the filter has all that the mutations can change
+}
+
+func (u *unappliedFiles) bitOf(path string) (word *uint64, bit uint64) {
+	hash := maphash.String(u.seed, path)
+	return &u.bits[hash/64%uint64(len(u.bits))], 1 << (hash % 64)
+}
+
+// addMutation adds the files of a mutation. It returns false if all reads have to wait for it.
+func (u *unappliedFiles) addMutation(mutation []byte) bool {
+	return store.EachFileStepIs(mutation, func(path string, _ int64) bool {
+		word, bit := u.bitOf(path)
+		*word |= bit
+		u.steps++
+		return u.steps <= maxUnappliedSteps && !ctl.Contains(path)
+	})
+}
+
+// leavesAlone reports whether v has a file at path that the added mutations cannot change.
+func (u *unappliedFiles) leavesAlone(v store.View, path string) bool {
+	word, bit := u.bitOf(path)
+	if *word&bit != 0 || ctl.Contains(path) {
+		return false
+	}
+	_, rev := v.Get(path)
+	return rev > 0
+}
+
+// IsCurrent makes the loop a server.CurrentFiles, for the reads of this turn.
+func (l *loop) IsCurrent(path string) bool {
+	u := &l.unapplied
+	if !u.filled {
+		*u = unappliedFiles{seed: maphash.MakeSeed(), filled: true}
+		u.complete = l.machine.EachUnappliedIs(l.now, u.addMutation)
+	}
+	return u.complete && u.leavesAlone(l.st.View(), path)
+}
+
+// answerCurrentReads answers the reads of this turn that need no read point, and removes the
+// readers without others from the batch.
+func (l *loop) answerCurrentReads() {
+	if len(l.batch.reads) == 0 {
+		return
+	}
+	l.machine.NoteReads(l.now)
+	l.unapplied.filled = false
+	l.batch.reads = slices.DeleteFunc(l.batch.reads, func(r server.Reader) bool {
+		files, ok := r.(server.FileReader)
+		if !ok {
+			return false
+		}
+		l.clients.markForFlush(r)
+		return files.ReadCurrent(l)
+	})
+}

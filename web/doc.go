@@ -23,8 +23,8 @@
 //
 // For /v1: query.go (parameters), view.go (the state of the store that they select), read.go,
 // changes.go, write.go, txn.go and watch.go. A watch is cheap because of detached_stream.go,
-// encoded_changes.go and disk_waits.go. For the limits: conn_limit.go, places.go, list_turns.go
-// and slow_readers.go.
+// encoded_changes.go and disk_waits.go. For the limits: conn_limit.go, admission.go,
+// list_semaphore.go and slow_readers.go.
 //
 // # The stream
 //

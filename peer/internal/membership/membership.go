@@ -8,7 +8,7 @@
 //     guard.go, journal_probe.go)
 //   - the members agree on the size of the tree (registration.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node
-//     that hears no majority looks for its cluster (health.go, by the rules in detectors.go)
+//     that hears no majority looks for its cluster (dead_nodes.go, by the rules in detectors.go)
 //   - while recovery is on, they replace a member that has ended, and never just remove it
 //     (replace.go)
 //   - one member acts for all, and the others stand by (turns.go)

@@ -155,7 +155,7 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 		return nil, nil
 	}
 
-	limited, cancel := context.WithTimeout(ctx, waitPatience)
+	limited, cancel := context.WithTimeout(ctx, vainWaitTimeout)
 	defer cancel()
 	next, err := c.conns.moveForHistory(ctx, from, &cl.request, false)
 	if next != nil || err != nil || cl.info.Does != verbs.Follows {
@@ -168,9 +168,9 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 	return next, err
 }
 
-// waitPatience is how long a WAIT that is too late at its node waits for another node to start. It
-// is enough for one more move after a vain one.
-const waitPatience = vainPause + vainPause/4
+// vainWaitTimeout is how long a WAIT that is too late at its node waits for another node to start.
+// It is enough for one more move after a vain one.
+const vainWaitTimeout = vainPause + vainPause/4
 
 // maxRefusals is the number of nodes that may refuse a request before their refusal is the answer.
 // Lost connections do not count.

@@ -50,7 +50,7 @@ type connManager struct {
 	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
 	wake    chan struct{}           // cap 1: pendingMove was set
 
-	callWaits     chan struct{} // cap 1: a call waits for the successor of current; see awaitTurn
+	callWaits     chan struct{} // cap 1: a call waits for the successor of current; see awaitReconnectJitter
 	failedRounds  atomic.Int32  // of reconnect, since the latest connection
 	needsProgress atomic.Bool   // WatchPrevious was called, which promises regular events
 
@@ -74,7 +74,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
 	cm.dialer = &dialer{
 		cfg: cfg, nodes: cm.nodes,
-		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, patience: cm.dialPatience, roundTime: cm.roundTime,
+		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, slack: cm.dialSlack, roundTime: cm.roundTime,
 	}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
@@ -193,7 +193,7 @@ func (cm *connManager) noteFailure(err error) {
 // nextConn waits for a connection other than old, for a request with a verb.
 func (cm *connManager) nextConn(ctx context.Context, old *conn, verb proto.Request_Verb) (*conn, error) {
 	if verb != proto.Request_WATCH && verb != proto.Request_WAIT {
-		cm.hurry(old)
+		cm.skipJitter(old)
 	}
 	for {
 		cm.mu.Lock()
@@ -316,7 +316,7 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 		defer timer.Stop()
 	}
 
-	cm.awaitTurn(old)
+	cm.awaitReconnectJitter(old)
 	round := short
 	if !cm.nodes.allFailed() {
 		round = 0 // other nodes have not failed

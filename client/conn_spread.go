@@ -15,8 +15,8 @@ const (
 	leaveSpread = 100 * time.Millisecond // the least spread when a node is about to stop
 	maxSpread   = 6 * time.Second        // whatever a node says
 
-	maxDialPatience   = 1500 * time.Millisecond
-	maxOutagePatience = 4 * time.Second // below the default lease, for which nodes wait after an outage
+	maxDialSlack   = 1500 * time.Millisecond
+	maxOutageSlack = 4 * time.Second // below the default lease, for which nodes wait after an outage
 )
 
 // noteSpread notes the spread in a node's answer to PROGRESS.
@@ -27,26 +27,26 @@ func (c *conn) noteSpread(millis int32) {
 // spreadTime returns the spread that the node has named. It is 0 unless the node has many clients.
 func (c *conn) spreadTime() time.Duration { return time.Duration(c.spread.Load()) }
 
-// dialPatience returns how much longer than usual an attempt to connect may take before the client
+// dialSlack returns how much longer than usual an attempt to connect may take before the client
 // tries the next address. While thousands of clients move, all nodes answer late, and a second
 // attempt of each client would double their load.
 //
 // After an outage the clients of all nodes connect together, so they wait longer still.
-func (cm *connManager) dialPatience() time.Duration {
+func (cm *connManager) dialSlack() time.Duration {
 	cn := cm.current.Load()
 	switch {
 	case cn == nil:
 		return 0
 	case cm.failedRounds.Load() > 0:
-		return min(2*cn.spreadTime(), maxOutagePatience)
+		return min(2*cn.spreadTime(), maxOutageSlack)
 	}
-	return min(cn.spreadTime()/2, maxDialPatience)
+	return min(cn.spreadTime()/2, maxDialSlack)
 }
 
 // roundTime returns the time over which a round spreads its attempts. It grows during an outage, so
 // that many clients leave the nodes time to start, and return at a rate that these can serve.
 func (cm *connManager) roundTime() time.Duration {
-	return 3 * backoff(int(cm.failedRounds.Load()), min(cm.dialPatience()/2, cm.cfg.MaxBackoff))
+	return 3 * backoff(int(cm.failedRounds.Load()), min(cm.dialSlack()/2, cm.cfg.MaxBackoff))
 }
 
 // pauseBeforeLeaving returns how long the client stays at a node that is about to stop. The node
@@ -59,9 +59,9 @@ func (c *conn) pauseBeforeLeaving() time.Duration {
 // client finishes such a move even if it is slow, because it would only have to dial again.
 func (c *conn) isCrowdLeaving(m *move) bool { return m != nil && m.urgent && c.spreadTime() > 0 }
 
-// awaitTurn waits for a random part of the spread of a lost connection, or until a call waits for
-// the next one.
-func (cm *connManager) awaitTurn(lost *conn) {
+// awaitReconnectJitter waits for a random part of the spread of a lost connection, or until a call
+// waits for the next one.
+func (cm *connManager) awaitReconnectJitter(lost *conn) {
 	spread := min(lost.spreadTime(), cm.cfg.MaxBackoff)
 	if cm.cfg.GiveUp > 0 {
 		spread = min(spread, cm.cfg.GiveUp/4) // watches must not give up for this pause
@@ -76,8 +76,9 @@ func (cm *connManager) awaitTurn(lost *conn) {
 	}
 }
 
-// hurry ends the pause of awaitTurn after the loss of a connection, also if it has not begun yet.
-func (cm *connManager) hurry(lost *conn) {
+// skipJitter ends the pause of awaitReconnectJitter after the loss of a connection, also if it has
+// not begun yet.
+func (cm *connManager) skipJitter(lost *conn) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
 	if cm.current.Load() == lost {

@@ -134,7 +134,7 @@ type dialer struct {
 	isOurs     func(*conn) bool     // whether a connection may lead to the client's cluster
 	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
 	isInUse    func(string) bool    // whether the client's connection leads to an address
-	patience   func() time.Duration // how much longer than usual a node may take for a handshake
+	slack      func() time.Duration // how much longer than usual a node may take for a handshake
 	roundTime  func() time.Duration // over which attempts that fail are spread
 	stragglers sync.WaitGroup       // attempts that are being closed
 	budget     dialBudget
@@ -152,7 +152,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 // dialOver is dialOne for a link that has begun.
 func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 	addr := l.addr
-	whole, cancel := withAnswerTimeout(ctx, addr, answerTimeout+2*d.patience())
+	whole, cancel := withAnswerTimeout(ctx, addr, answerTimeout+2*d.slack())
 	defer cancel()
 	ctx, cancel = withAnswerTimeout(ctx, addr, answerTimeout) // until the first answer shows that the node runs
 	defer cancel()
@@ -233,7 +233,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	if err := d.askAboutCluster(ctx, a); err != nil {
 		return err
 	}
-	defer time.AfterFunc(quorumWait+d.patience(), cancel).Stop()
+	defer time.AfterFunc(quorumWait+d.slack(), cancel).Stop()
 
 	r := <-proof
 	if errors.Is(r.err, ErrLost) {

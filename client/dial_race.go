@@ -108,7 +108,7 @@ func (r *race) startNext(ctx context.Context) {
 	addr := r.addrs[0]
 	r.addrs = r.addrs[1:]
 	r.running[addr] = time.Now()
-	r.stagger.Reset(max(minStagger, (dialStagger+r.dialer.patience())/time.Duration(len(r.running))))
+	r.stagger.Reset(max(minStagger, (dialStagger+r.dialer.slack())/time.Duration(len(r.running))))
 	l := r.takeLink(ctx, addr)
 	r.latest = l
 	go func() { r.results <- r.dialer.dialOver(ctx, l) }()
@@ -117,12 +117,12 @@ func (r *race) startNext(ctx context.Context) {
 // budgetPause returns how much longer the latest attempt runs before the next one: see dialBudget.
 // After an outage, a client of a large fleet has no budget.
 func (r *race) budgetPause() time.Duration {
-	patience := r.dialer.patience()
-	isHurried := patience <= maxDialPatience && !r.dialer.budget.isSpent(time.Now())
-	if isHurried || r.latest == nil || r.latest.asProbe().state != probeAnswered {
+	slack := r.dialer.slack()
+	mayRedial := slack <= maxDialSlack && !r.dialer.budget.isSpent(time.Now())
+	if mayRedial || r.latest == nil || r.latest.asProbe().state != probeAnswered {
 		return 0
 	}
-	return max(slowStagger, 2*patience) - time.Since(r.latest.begun)
+	return max(slowStagger, 2*slack) - time.Since(r.latest.begun)
 }
 
 // takeAttempt handles the result of an attempt, and reports whether it wins.

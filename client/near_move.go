@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	firstLook = time.Second      // the longest pause before a client at a far node looks for a nearer one
-	lastLook  = 30 * time.Second // that pause doubles up to this
-	pings     = 3                // for one measurement; the quickest counts, since noise only adds time
+	minProbeInterval = time.Second      // the longest pause before a client at a far node looks for a nearer one
+	maxProbeInterval = 30 * time.Second // that pause doubles up to this
+	pings            = 3                // for one measurement; the quickest counts, since noise only adds time
 )
 
 // seekNearerNode looks for a nearer node than that of cn, in the background. The channel receives a
@@ -41,7 +41,7 @@ func (cm *connManager) seekNearerNode(cn *conn) (nearer <-chan *conn, stop func(
 // returns nil when ctx ends, or when the node proves to be near.
 func (cm *connManager) awaitNearerNode(ctx context.Context, cn *conn) *conn {
 	distance := cn.distance
-	for pause := firstLook; ; pause = min(2*pause, lastLook) {
+	for pause := minProbeInterval; ; pause = min(2*pause, maxProbeInterval) {
 		if !sleep(ctx, jitter(pause)+rand.N(cn.spreadTime()+1)) {
 			return nil
 		}

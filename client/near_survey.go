@@ -86,7 +86,7 @@ func (l *link) asProbe() probe {
 func (d *dialer) survey(ctx context.Context, addrs []string) (winner int, links map[string]*link) {
 	links = make(map[string]*link)
 	ended := make(chan struct{}, 1)
-	headStart := min(d.patience(), dialStagger)
+	headStart := min(d.slack(), dialStagger)
 	if headStart > 0 {
 		// When many clients move, a probe is often noticed late. Its round trip tells if it was far.
 		links[addrs[0]] = d.beginLink(ctx, addrs[0], ended)

@@ -143,14 +143,14 @@ func TestClientsSpreadOverEquallyNearNodes(t *testing.T) {
 
 // A client stays at a node that is as near as any. It looks for others only if that node is far.
 func TestClientStaysAtNearNode(t *testing.T) {
-	for trip, mostDials := range map[time.Duration]int{2: 1, 70: 150} {
+	for trip, maxDials := range map[time.Duration]int{2: 1, 70: 150} {
 		withDistances(t, trip, trip, trip-2, func(t *testing.T, w *distantCluster) {
 			c := w.connect()
 			defer c.Close()
 			first := c.conns.current.Load()
 			time.Sleep(10 * time.Minute)
 			assert.T(t, first == c.conns.current.Load())
-			assert.T(t, w.countDials() <= mostDials, w.countDials())
+			assert.T(t, w.countDials() <= maxDials, w.countDials())
 		})
 	}
 }
@@ -163,17 +163,17 @@ func TestClientReturnsToNearNode(t *testing.T) {
 			defer c.Close()
 			w.do("a:1", func(a *fakeMember) { a.refuse = true })
 			w.cut("a:1")
-			time.Sleep(firstLook / 2)
+			time.Sleep(minProbeInterval / 2)
 			assert.Equal(t, "b:1", dialedAddr(c))
 			second := c.conns.current.Load()
 
 			w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 			w.do("a:1", func(a *fakeMember) { a.refuse = false })
-			time.Sleep(3 * lastLook)
+			time.Sleep(3 * maxProbeInterval)
 			assert.T(t, second == c.conns.current.Load())
 
 			w.do("a:1", func(a *fakeMember) { a.answer = nil })
-			time.Sleep(lastLook + time.Second)
+			time.Sleep(maxProbeInterval + time.Second)
 			assert.Equal(t, "a:1", dialedAddr(c))
 		})
 	}
@@ -186,7 +186,7 @@ func TestClientPassesNodeThatIsCutOff(t *testing.T) {
 			w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 			c := w.connect()
 			defer c.Close()
-			time.Sleep(2 * firstLook)
+			time.Sleep(2 * minProbeInterval)
 			assert.Equal(t, "b:1", dialedAddr(c))
 		})
 	}
@@ -201,7 +201,7 @@ func TestClientDelaysMoveToNearNode(t *testing.T) {
 		time.Sleep(time.Second)
 		c.conns.nodes.setAddr("b:1", "b:1")
 		w.do("a:1", func(a *fakeMember) { a.refuse = false })
-		time.Sleep(2 * lastLook)
+		time.Sleep(2 * maxProbeInterval)
 		assert.Equal(t, "b:1", dialedAddr(c))
 
 		w.do("b:1", ignoreVerb(proto.Request_WALK))
@@ -212,11 +212,11 @@ func TestClientDelaysMoveToNearNode(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		c.conns.nodes.setAddr("a:1", "a:1")
-		time.Sleep(2 * lastLook)
+		time.Sleep(2 * maxProbeInterval)
 		assert.Equal(t, "b:1", dialedAddr(c))
 
 		endList()
-		time.Sleep(lastLook + time.Second)
+		time.Sleep(maxProbeInterval + time.Second)
 		assert.Equal(t, "a:1", dialedAddr(c))
 	})
 }
@@ -269,11 +269,11 @@ func TestClientStaysWhileJournalIsRead(t *testing.T) {
 			})
 			ctx, endRead := context.WithCancel(t.Context())
 			go read(ctx, c)
-			time.Sleep(2 * lastLook)
+			time.Sleep(2 * maxProbeInterval)
 			assert.Equal(t, "b:1", dialedAddr(c))
 
 			endRead()
-			time.Sleep(lastLook + time.Second)
+			time.Sleep(maxProbeInterval + time.Second)
 			assert.Equal(t, "a:1", dialedAddr(c))
 		})
 	}
@@ -304,7 +304,7 @@ func TestQuietWatchMovesFromThePresent(t *testing.T) {
 			}
 		})
 		go c.Wait(t.Context(), "/quiet", 1)
-		time.Sleep(2 * lastLook)
+		time.Sleep(2 * maxProbeInterval)
 		w.do("a:1", func(*fakeMember) { assert.Equal(t, int64(51), from) })
 	})
 }

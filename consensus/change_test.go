@@ -12,9 +12,9 @@ import (
 // at random.
 type mail struct {
 	*cluster
-	rnd  *rand.Rand
-	ways [][2]ID
-	wait map[[2]ID][]Message
+	rnd   *rand.Rand
+	links [][2]ID
+	wait  map[[2]ID][]Message
 }
 
 func newMail(c *cluster, seed uint64) *mail {
@@ -22,14 +22,14 @@ func newMail(c *cluster, seed uint64) *mail {
 	for _, a := range c.ids {
 		for _, b := range c.ids {
 			if a != b {
-				m.ways = append(m.ways, [2]ID{a, b})
+				m.links = append(m.links, [2]ID{a, b})
 			}
 		}
 	}
 
 	c.drop = func(from, to ID, msg *Message) bool {
-		way := [2]ID{from, to}
-		m.wait[way] = append(m.wait[way], *msg)
+		link := [2]ID{from, to}
+		m.wait[link] = append(m.wait[link], *msg)
 		return true
 	}
 	return m
@@ -42,19 +42,19 @@ func (m *mail) deliver() {
 	}
 	for {
 		var full [][2]ID
-		for _, way := range m.ways {
-			if len(m.wait[way]) > 0 {
-				full = append(full, way)
+		for _, link := range m.links {
+			if len(m.wait[link]) > 0 {
+				full = append(full, link)
 			}
 		}
 		if len(full) == 0 {
 			return
 		}
-		way := full[m.rnd.IntN(len(full))]
-		msgs := m.wait[way]
-		m.wait[way] = nil
-		m.ms[way[1]].Step(m.now, way[0], msgs)
-		m.drive(way[1])
+		link := full[m.rnd.IntN(len(full))]
+		msgs := m.wait[link]
+		m.wait[link] = nil
+		m.ms[link[1]].Step(m.now, link[0], msgs)
+		m.drive(link[1])
 	}
 }
 

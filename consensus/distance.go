@@ -1,20 +1,20 @@
 package consensus
 
-// A member is distant if the way to its nearest majority and back takes more than 9 ms. Then a
+// A member is distant if the base RTT to its nearest majority is more than 9 ms. Then a
 // round trip costs far more than a few messages, so a distant member sends more of them (see
 // shared_votes.go), and forwards its writes if it is outside the majority of the others (see
 // forward.go). On one machine and across zones no member is distant.
 //
-// On a long line, one lost packet holds up all later ones for more than a round trip. So a distant
+// On a long link, one lost packet holds up all later ones for more than a round trip. So a distant
 // member sends few packets that nobody waits for: half as many heartbeats, still fewer on the busy
-// lines of a far member (see mayOmitBeat), and nothing early to a member that has a nearer majority
+// links of a far member (see mayOmitBeat), and nothing early to a member that has a nearer majority
 // (see isNeededBy). And the member that nominates forwarded writes relays what their sender needs
-// to apply them, so that they depend on one long line only.
+// to apply them, so that they depend on one long link only.
 //
 // Safety does not depend on this file. It only selects among messages that are always correct.
 
-// distantWay is the way from which on a member is distant, as a part of the fill time: 9 ms of 70.
-const distantWay = 8
+// distantRTT is the RTT above which a member is distant, as a part of the fill time: 9 ms of 70.
+const distantRTT = 8
 
 // distance is the part of a Machine that says whether this node is distant, and who writes.
 type distance struct {
@@ -34,27 +34,27 @@ const (
 	fadingBeats   = 32 // the counts of mutations lose this part with each heartbeat
 )
 
-// judgeDistance is called with each heartbeat, if the way to the nearest majority is known. A busy
-// machine can make that way look long for a moment, so a member that was near becomes distant only
+// judgeDistance is called with each heartbeat, if the RTT to the nearest majority is known. A busy
+// machine can make that RTT look high for a moment, so a member that was near becomes distant only
 // after a while.
-func (m *Machine) judgeDistance(way int64) {
+func (m *Machine) judgeDistance(baseRTT int64) {
 	d := &m.distance
-	if !m.isLongWay(way) {
+	if !m.isHighRTT(baseRTT) {
 		d.nearAt = m.now
 	}
 	d.distant = d.nearAt == 0 || m.now-d.nearAt > m.lastingTime()
 }
 
-func (m *Machine) isLongWay(way int64) bool {
-	return way > int64(min(m.cfg.Fill, DefaultFill))/distantWay
+func (m *Machine) isHighRTT(baseRTT int64) bool {
+	return baseRTT > int64(min(m.cfg.Fill, DefaultFill))/distantRTT
 }
 
 // WaitsForNews reports whether the node id should get the driver's news at once, or with the next
 // message. For most nodes that depends on whether they have asked for it. The request of a member
-// at the end of a long way would come too late for the first write after a pause. So it gets news
+// with a high RTT would come too late for the first write after a pause. So it gets news
 // at once, unless it has a nearer majority.
 func (m *Machine) WaitsForNews(id ID, asked bool) bool {
-	if x := m.byID[id]; x != nil && m.isLongWay(x.answers.way) {
+	if x := m.byID[id]; x != nil && m.isHighRTT(x.answers.baseRTT) {
 		return m.isNeededBy(x)
 	}
 	return asked
@@ -68,7 +68,7 @@ func (m *Machine) isNeededBy(x *node) bool { return m.paceBy(x, m.self) == quick
 // one as awaited, which then gets no read lease, and is not needed for one.
 func (m *Machine) mayOmitBeat(x *node) bool {
 	withoutLeases := x.judged == awaited || m.paceBy(x, m.self) == awaited
-	return withoutLeases && m.isLongWay(x.answers.way) &&
+	return withoutLeases && m.isHighRTT(x.answers.baseRTT) &&
 		m.now-x.sentAt < m.busyBeatInterval() && m.now-x.beatAt < omittedBeats*m.busyBeatInterval()
 }
 
@@ -82,7 +82,7 @@ func (m *Machine) chooseRelays() {
 	d.relayTo = d.relayTo[:0]
 	for _, x := range m.currentConfig().nodes {
 		forwards := x.forwardedAt > 0 && m.now-x.forwardedAt < m.lastingTime()
-		if forwards && m.isLongWay(x.answers.way) && m.hasLowLoad() {
+		if forwards && m.isHighRTT(x.answers.baseRTT) && m.hasLowLoad() {
 			d.relayTo = append(d.relayTo, x)
 		}
 	}
@@ -124,7 +124,7 @@ func (d *distance) judgeWriters() {
 
 // isRemote reports whether this node is so far from the others that they should not wait for its
 // entries. If it is the main writer, the few writes of the others lose less by waiting than its own
-// would by the way to another member.
+// would by being forwarded.
 func (m *Machine) isRemote() bool {
 	return m.distance.distant && m.self.outlying && !m.distance.mainWriter && !m.cfg.PreferReads
 }

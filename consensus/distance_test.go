@@ -20,8 +20,8 @@ func newRegions(t *testing.T) (*cluster, func(time.Duration)) {
 	return c, pass
 }
 
-// TestLongWaysOfAMomentAreNoDistance: a member that was near is distant only if its ways stay long.
-func TestLongWaysOfAMomentAreNoDistance(t *testing.T) {
+// TestBriefHighRTTIsNoDistance: a member that was near is distant only if its RTTs stay high.
+func TestBriefHighRTTIsNoDistance(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	c.pass(time.Second)
 	apart := func(from, to ID) int64 {
@@ -31,7 +31,7 @@ func TestLongWaysOfAMomentAreNoDistance(t *testing.T) {
 		return c.now + 10*ms
 	}
 	c.passApart(time.Second, apart, func() {})
-	assert.T(t, c.ms["a"].health.nearest.way >= 20*ms && !c.ms["a"].distance.distant)
+	assert.T(t, c.ms["a"].health.nearest.baseRTT >= 20*ms && !c.ms["a"].distance.distant)
 	c.passApart(2*time.Second, apart, func() {})
 	assert.T(t, c.ms["a"].distance.distant)
 }
@@ -130,7 +130,7 @@ func TestLateAnswersDelayNoRead(t *testing.T) {
 	assert.Equal(t, first, q.point)
 }
 
-// TestOmittedBeats: a message stands in for a heartbeat only on a long line without read leases,
+// TestOmittedBeats: a message stands in for a heartbeat only on a long link without read leases,
 // and only for a while.
 func TestOmittedBeats(t *testing.T) {
 	c, pass := newRegions(t)

@@ -101,8 +101,8 @@ func (m *Machine) fillStalled() {
 func (m *Machine) fillTimeout(s int64) int64 {
 	c := m.configs.at(s)
 	fill, turn := int64(m.cfg.Fill), int64(0)
-	if x := c.owner(s); x.linked && m.isLongWay(x.answers.way) {
-		fill += min(x.answers.way, maxWay*fill)
+	if x := c.owner(s); x.linked && m.isHighRTT(x.answers.baseRTT) {
+		fill += min(x.answers.baseRTT, maxBaseRTT*fill)
 	}
 	if !m.isSuspect(c.owner(s)) {
 		fill = m.answerWait()

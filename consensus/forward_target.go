@@ -30,7 +30,7 @@ func (m *Machine) reviewForwardTarget() {
 }
 
 // bestTarget returns the best member for forwarded mutations, or nil. Of equal ones it returns the
-// first from a place on. A follower measures no ways, so the followers spread over the members.
+// first from a place on. A follower measures no RTTs, so the followers spread over the members.
 func (m *Machine) bestTarget(first int) (best *node) {
 	c := &m.configs[len(m.configs)-1]
 	for i := range c.nodes {
@@ -50,7 +50,7 @@ func (m *Machine) isBetterTarget(x, y *node) bool {
 	if fx, fy := m.fitnessOf(x), m.fitnessOf(y); fx != fy {
 		return fx < fy
 	}
-	return m.distance.distant && x.times.enough() && x.answers.way+x.answers.way/16 < y.answers.way
+	return m.distance.distant && x.times.enough() && x.answers.baseRTT+x.answers.baseRTT/16 < y.answers.baseRTT
 }
 
 // fitnessOf returns the fitness of x. After a refusal x is unfit for a moment, since an immediate
@@ -80,7 +80,7 @@ const deadFills = 5
 // outcome is unknown. Otherwise their clients would wait for seconds, until the link is closed, and
 // so would later writes, which must not overtake them.
 //
-// A silence is not enough, since lost packets cause long ones on a long line. The other members
+// A silence is not enough, since lost packets cause long ones on a long link. The other members
 // must not hear that member either. A node that is not distant waits for the end of the link: there
 // a silence is more often a pause of the process, after which the mutations succeed.
 func (m *Machine) abandonDeadTargets() {

@@ -91,12 +91,12 @@ func TestDistantNodesKeepTheirPace(t *testing.T) {
 		from, to ID
 		msg      Message
 	}
-	for way := range int64(20) {
+	for delay := range int64(20) {
 		c := newCluster(t, 64, "a", "b", "c")
 		var coming []letter
 		beats, settled := 0, c.now+int64(time.Second)
 		c.drop = func(from, to ID, msg *Message) bool {
-			coming = append(coming, letter{c.now + way*ms, from, to, *msg})
+			coming = append(coming, letter{c.now + delay*ms, from, to, *msg})
 			if msg.Kind == Beat && c.now >= settled {
 				beats++
 			}
@@ -110,16 +110,16 @@ func TestDistantNodesKeepTheirPace(t *testing.T) {
 				c.ms[l.to].Step(c.now, l.from, []Message{l.msg})
 			}
 			for _, id := range c.ids {
-				assert.T(t, way > 12 || c.now < settled || c.mayRead(id), way, id)
+				assert.T(t, delay > 12 || c.now < settled || c.mayRead(id), delay, id)
 			}
 		})
 
 		every := DefaultFill / 4
-		if way == 0 {
+		if delay == 0 {
 			every = DefaultFill / 2
 		}
 		most := 6 * int(2*time.Second/every)
-		assert.T(t, beats <= most+most/10, way, beats, most)
+		assert.T(t, beats <= most+most/10, delay, beats, most)
 	}
 }
 

@@ -20,7 +20,7 @@ type MemberInfo struct {
 	Heard   int64 // when its last message arrived; for this node: now
 	Links   int   // members with a two-way link to it, and itself; for a follower: the members that it hears
 	Suspect bool
-	Slow    bool  // it has answered later than its way explains for a while, and the others do not wait for it
+	Slow    bool  // it has answered later than its RTT explains for a while, and the others do not wait for it
 	Answer  int64 // how long it usually takes to answer; 0: unknown
 	Applied int64 // from its latest heartbeat
 }

@@ -26,7 +26,7 @@ type Config struct {
 	Alpha int64         // the size of the window, in seqns; in tests at least 4
 	Fill  time.Duration // how long a seqn in use may stay unlearned, and how long a member may be silent
 	// the length of a read lease, at most Fill; by default 0.75 Fill; negative: no read leases.
-	// Between regions it grows with the way, up to MaxDefaultLease or MaxDistantLease.
+	// Between regions it grows with the RTT, up to MaxDefaultLease or MaxDistantLease.
 	ReadLease time.Duration
 	Timeout   time.Duration // how long a proposal or a read may take
 	Tick      time.Duration // a tick that is later than this means that this node was paused

@@ -97,7 +97,7 @@ func (m *Machine) slotsAhead() int64 {
 	case m.forwards.writesTo == m.self && (m.writesMuch() || m.proposals.queue.len() > 0):
 		return 0
 	}
-	beats := 1 + m.health.nearest.way/m.busyBeatInterval()
+	beats := 1 + m.health.nearest.baseRTT/m.busyBeatInterval()
 	return max(minAhead, 2*n*beats*max(m.writes[0], m.writes[1])) * int64(m.self.awaitedBy)
 }
 

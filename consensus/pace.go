@@ -7,8 +7,8 @@ import (
 
 // A write needs the skips of the owners below it, and the votes of members with a read lease. So
 // one slow or distant member could delay all writes. Therefore each member measures how soon the
-// others answer its heartbeats: usually (the median of 16 answers), and at least, which is the way
-// alone. It compares them with the last member that it needs for a majority, and reports the paces
+// others answer its heartbeats: usually (the median of 16 answers), and at least (the base
+// RTT). It compares them with the last member that it needs for a majority, and reports the paces
 // in later heartbeats. The highest pace counts.
 //
 //   - Far and slow members skip their slots ahead of use, twice as many as others need until the
@@ -23,8 +23,8 @@ import (
 // A slow member measures its own slowness. So its word "slow" counts only if no more members say
 // that of it than of the other one. A member is slow after four measurements in a row, and quick
 // again after 16 times fill without any. Where nodes wait for answers, fill stands for 2.5 times
-// the longest way to a healthy member, if that is more. With Config.PreferReads far members count
-// as quick.
+// the highest base RTT to a healthy member, if that is more. With Config.PreferReads far members
+// count as quick.
 //
 // A full load of writes can make a healthy member slow. That ends with the load, so then three
 // prompt answers in a row make it quick again: see hasRecovered.
@@ -37,9 +37,9 @@ type pace uint8
 
 const (
 	quick   pace = iota // its answers arrive about as soon as those of the nearest majority
-	far                 // its way is longer: it skips its slots ahead of use
+	far                 // its base RTT is higher: it skips its slots ahead of use
 	awaited             // it is far, and a member that writes would wait for its vote: it gets no read lease
-	slow                // it answers later than its way explains: it passes its writes on
+	slow                // it answers later than its RTT explains: it passes its writes on
 )
 
 // health is the part of a Machine with what it knows of the links between the members, and of their
@@ -48,7 +48,7 @@ type health struct {
 	heard        []ID       // the members that this node hears
 	paces        paceSet    // of heard, as this node judges them
 	disconnected bool       // two members that this node hears do not hear each other
-	farthest     int64      // the longest way to a healthy member and back
+	farthest     int64      // the highest base RTT to a healthy member
 	nearest      answerTime // of the last member that this node needs for a majority
 	pausedAt     int64      // when this node was last paused
 	quietBeats   int        // heartbeats in a row with far fewer writes than there were lately
@@ -68,13 +68,13 @@ func (t *responseTimes) add(d int64) {
 // enough reports whether there are enough times to judge by.
 func (t *responseTimes) enough() bool { return t.count >= len(t.last)/2 }
 
-// usualAndWay returns the median, which one long pause does not change, and the least time, which
-// is that of the way alone.
-func (t *responseTimes) usualAndWay() answerTime {
+// usualAndBaseRTT returns the median, which one long pause does not change, and the least time,
+// which is the base RTT.
+func (t *responseTimes) usualAndBaseRTT() answerTime {
 	sorted := t.last
 	n := min(t.count, len(sorted))
 	slices.Sort(sorted[:n])
-	return answerTime{usual: sorted[n/2], way: sorted[0]}
+	return answerTime{usual: sorted[n/2], baseRTT: sorted[0]}
 }
 
 // longestOfLast returns the longest of the last n times. There must be so many.
@@ -86,7 +86,7 @@ func (t *responseTimes) longestOfLast(n int) (longest int64) {
 }
 
 // answerTime is how long a member takes to answer.
-type answerTime struct{ usual, way int64 }
+type answerTime struct{ usual, baseRTT int64 }
 
 // judgePace returns the pace of a member with the times x. nearest has those of the last member
 // that a majority needs, and margin is a difference that does not count.
@@ -95,7 +95,7 @@ func judgePace(x, nearest answerTime, margin int64) pace {
 	switch {
 	case x.usual <= limit:
 		return quick
-	case x.way <= limit, x.usual-x.way > 2*(nearest.usual-nearest.way)+2*margin:
+	case x.baseRTT <= limit, x.usual-x.baseRTT > 2*(nearest.usual-nearest.baseRTT)+2*margin:
 		return slow
 	}
 	return far
@@ -104,8 +104,8 @@ func judgePace(x, nearest answerTime, margin int64) pace {
 // paceMargin is how much later an answer may come, as a part of the fill time: 2 ms of 70.
 const paceMargin = 32
 
-// maxWay limits the ways by which this node's patience follows, in fill times.
-const maxWay = 8
+// maxBaseRTT limits the RTT with which this node's timeouts grow, in fill times.
+const maxBaseRTT = 8
 
 // calmFills is the time, in fill times, after which a member that answers more quickly gets a
 // better pace.
@@ -116,7 +116,7 @@ func (m *Machine) judgePaces() {
 	nearest, ok := m.nearestMajority(m.currentConfig())
 	m.health.nearest = nearest
 	if ok {
-		m.judgeDistance(nearest.way)
+		m.judgeDistance(nearest.baseRTT)
 	}
 	margin := int64(min(m.cfg.Fill, DefaultFill)) / paceMargin
 	m.health.farthest = 0
@@ -125,7 +125,7 @@ func (m *Machine) judgePaces() {
 			continue
 		}
 		if m.isMember(x) && m.hearsFrom(x) {
-			m.health.farthest = max(m.health.farthest, min(x.answers.way, maxWay*int64(m.cfg.Fill)))
+			m.health.farthest = max(m.health.farthest, min(x.answers.baseRTT, maxBaseRTT*int64(m.cfg.Fill)))
 		}
 		p := quick
 		if ok && x.times.enough() && m.isMember(x) {
@@ -137,7 +137,7 @@ func (m *Machine) judgePaces() {
 		case p == far && m.writesMuch():
 			p = awaited
 		}
-		if m.hasRecovered(x, nearest.way+margin) {
+		if m.hasRecovered(x, nearest.baseRTT+margin) {
 			p, x.judged = quick, quick
 		}
 		x.judgeAs(p, m.now, calmFills*int64(m.cfg.Fill))

@@ -10,7 +10,7 @@ import (
 
 func TestJudgePace(t *testing.T) {
 	const margin = 2
-	near, zone := answerTime{usual: 3, way: 1}, answerTime{usual: 30, way: 30}
+	near, zone := answerTime{usual: 3, baseRTT: 1}, answerTime{usual: 30, baseRTT: 30}
 	for _, tt := range []struct {
 		x, nearest answerTime
 		exp        pace
@@ -37,8 +37,8 @@ func TestOnePauseChangesNoResponseTime(t *testing.T) {
 		if i == 20 {
 			times.add(5000)
 		}
-		usual := times.usualAndWay()
-		assert.T(t, i < 3 || usual == answerTime{usual: 11, way: 10}, i, usual)
+		usual := times.usualAndBaseRTT()
+		assert.T(t, i < 3 || usual == answerTime{usual: 11, baseRTT: 10}, i, usual)
 	}
 }
 

@@ -45,7 +45,7 @@ const ClockError = 0.1
 //
 // The argument needs no particular L, and no agreement on it. Each grant carries its own L, h
 // counts no more than that, and g never shortens a hold (TestReadLeaseOutlastsAShorterOne). So L
-// may follow the measured way between the two, may change with each grant, and may be shorter at a
+// may follow the measured RTT between the two, may change with each grant, and may be shorter at a
 // released node. A wrong measurement costs only time, and so does an omitted heartbeat: a read
 // lease that is not renewed just ends.
 //
@@ -145,21 +145,21 @@ func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 // recovery has to wait until a silent member has stopped reading. Released nodes wait for 500 ms,
 // and for longer only if they prefer reads. So neither limit may grow.
 const (
-	MaxDefaultLease = 400 * time.Millisecond // enough for a way of 320 ms there and back
+	MaxDefaultLease = 400 * time.Millisecond // enough for an RTT of 320 ms
 	MaxDistantLease = 600 * time.Millisecond // with Config.PreferReads
 )
 
 // readLeaseLength returns the length of the read leases between this node and x. Between regions, a
 // read lease has to arrive, and then to count until the next one arrives.
 func (m *Machine) readLeaseLength(x *node) time.Duration {
-	if !m.distance.distant && !m.isLongWay(x.answers.way) {
+	if !m.distance.distant && !m.isHighRTT(x.answers.baseRTT) {
 		return m.cfg.ReadLease
 	}
 	limit := MaxDefaultLease
 	if m.cfg.PreferReads {
 		limit = MaxDistantLease
 	}
-	return max(m.cfg.ReadLease, min(limit, m.cfg.ReadLease+time.Duration(x.answers.way)/2*3))
+	return max(m.cfg.ReadLease, min(limit, m.cfg.ReadLease+time.Duration(x.answers.baseRTT)/2*3))
 }
 
 // isInReach reports whether x is near enough for a read lease, which has to arrive before it ends.
@@ -171,7 +171,7 @@ func (m *Machine) isInReach(x *node) bool {
 	if x.judged > quick || x.outlying || x.times.count < len(x.times.last) && !m.cfg.PreferReads {
 		length = m.cfg.ReadLease
 	}
-	return x.answers.way < scaleDuration(length, 1-ClockError)
+	return x.answers.baseRTT < scaleDuration(length, 1-ClockError)
 }
 
 func scaleDuration(d time.Duration, by float64) int64 { return int64(float64(d) * by) }
@@ -209,7 +209,7 @@ func (m *Machine) onGrant(x *node, msg *Message) {
 	}
 	if m.now != m.health.pausedAt {
 		x.times.add(m.now - msg.Num)
-		x.answers = x.times.usualAndWay()
+		x.answers = x.times.usualAndBaseRTT()
 	}
 	until := msg.Num + scaleDuration(min(time.Duration(msg.Round), m.readLeaseLength(x)), 1-ClockError)
 	if until <= max(msg.Num, x.granted.until) {

@@ -119,7 +119,7 @@ func TestReadLeaseIsAsLongAsTheGrantorSays(t *testing.T) {
 	assert.T(t, !c.mayRead("c"))
 }
 
-// TestReadLeaseOutlastsAShorterOne: when the way to a holder becomes shorter, so do its new read
+// TestReadLeaseOutlastsAShorterOne: when the RTT to a holder becomes shorter, so do its new read
 // leases. It may still count an earlier, long one. So the hold must last.
 func TestReadLeaseOutlastsAShorterOne(t *testing.T) {
 	c, _ := newRegions(t)
@@ -129,12 +129,12 @@ func TestReadLeaseOutlastsAShorterOne(t *testing.T) {
 	long := b.held.until
 	assert.T(t, long-a.now > int64(DefaultFill), long-a.now)
 
-	b.answers.way = 0
+	b.answers.baseRTT = 0
 	a.onReadLeaseRequest(b, 2)
 	assert.Equal(t, long, b.held.until)
 }
 
-// TestReadLeasesEndBeforeARecovery: however long the way is, and whatever a grantor says, a member
+// TestReadLeasesEndBeforeARecovery: however high the RTT is, and whatever a grantor says, a member
 // counts a read lease for no longer than a released node waits before it recovers the cluster.
 func TestReadLeasesEndBeforeARecovery(t *testing.T) {
 	for preferReads, waits := range map[bool]time.Duration{false: 500 * time.Millisecond, true: 750 * time.Millisecond} {
@@ -142,8 +142,8 @@ func TestReadLeasesEndBeforeARecovery(t *testing.T) {
 		a := c.ms["a"]
 		a.cfg.PreferReads = preferReads
 		b := a.byID["b"]
-		b.answers.way = int64(time.Minute)
-		a.health.pausedAt = a.now // the next answer does not change the way
+		b.answers.baseRTT = int64(time.Minute)
+		a.health.pausedAt = a.now // the next answer does not change the RTT
 		a.onGrant(b, &Message{Kind: Grant, Num: a.now, Round: int64(time.Hour)})
 
 		longest := scaleDuration(time.Duration(b.granted.until-a.now), 1/(1-ClockError))

@@ -13,8 +13,8 @@ const lockName = "lock"
 // How long and how often to try a locked folder. Locked holds the lock for a moment, so the first
 // attempt may fail.
 const (
-	lockPatience = 200 * time.Millisecond
-	lockPause    = 10 * time.Millisecond
+	lockTimeout = 200 * time.Millisecond
+	lockPause   = 10 * time.Millisecond
 )
 
 // lockDir locks a folder until Unlock, or until the process ends. Error: ErrLocked.
@@ -29,7 +29,7 @@ func (d Disk) lockFile(dir, name string) (fsenv.Lock, error) {
 			return nil, fmt.Errorf("%s: %w", lock.Path(), err)
 		case ok:
 			return lock, nil
-		case time.Since(begun) >= lockPatience:
+		case time.Since(begun) >= lockTimeout:
 			return nil, fmt.Errorf("%s: %w", dir, ErrLocked)
 		}
 	}

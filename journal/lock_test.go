@@ -30,7 +30,7 @@ func TestOpenWhileAsked(t *testing.T) {
 		lock := flock.New(filepath.Join(dir, lockName))
 		ok, err := lock.TryRLock()
 		assert.T(t, ok && err == nil, err)
-		time.AfterFunc(lockPatience/2, func() { lock.Unlock() })
+		time.AfterFunc(lockTimeout/2, func() { lock.Unlock() })
 		assert.Equal(t, nil, open(t, dir, Config{}).Close())
 	})
 }

@@ -20,15 +20,15 @@ type quotaGuard struct {
 	pending map[string]int64 // by the file of the quota: what admitted writes will add once they are applied
 }
 
-// mostOpen is more than all writes that can be open at a time add, including transactions of many
-// small files. Of these, store.ExtraCost counts the steps above store.MaxSteps. While there is room
-// for it twice, no quota is checked. When that ends, all writes that were admitted without a check
-// still fit.
-const mostOpen = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
+// maxOpenWeight is more than all writes that can be open at a time add, including transactions of
+// many small files. Of these, store.ExtraCost counts the steps above store.MaxSteps. While there is
+// room for it twice, no quota is checked. When that ends, all writes that were admitted without a
+// check still fit.
+const maxOpenWeight = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
 
 // admitWrite returns what a mutation adds, for release, or a *store.QuotaError.
 func (a *quotaGuard) admitWrite(mutation []byte) ([]store.Charge, error) {
-	if !a.st.Bounded(2 * mostOpen) {
+	if !a.st.Bounded(2 * maxOpenWeight) {
 		return nil, nil
 	}
 	charges := a.st.Charges(mutation)

@@ -16,25 +16,26 @@ type hold struct {
 	after atomic.Int64 // 0: there is no journal
 
 	// Only for the writer.
-	largest room
+	largest headroom
 	rev     int64 // of the latest Apply that has raised largest
 }
 
-// room is by how much the history may exceed its limits to keep the changes above a revision.
-type room struct {
+// headroom is by how much the history may exceed its limits to keep the changes above a revision.
+type headroom struct {
 	after  int64
 	events int
 	bytes  int64
 }
 
-// roomFor notes an Apply that has made the history now of the one before, and returns the room.
-func (o *hold) roomFor(before, now *history) room {
+// headroomFor notes an Apply that has made the history now of the one before, and returns the
+// headroom.
+func (o *hold) headroomFor(before, now *history) headroom {
 	after := o.after.Load()
 	if after == 0 {
-		return room{}
+		return headroom{}
 	}
 	if o.rev <= max(after, before.floor) {
-		o.largest = room{}
+		o.largest = headroom{}
 	}
 	events, bytes := now.events-before.events, now.bytes-before.bytes
 	if events > o.largest.events || bytes > o.largest.bytes {
@@ -44,9 +45,9 @@ func (o *hold) roomFor(before, now *history) room {
 	return o.largest
 }
 
-// keepsOldest reports whether the room lets a history that exceeds its limits keep its oldest
+// keepsOldest reports whether the headroom lets a history that exceeds its limits keep its oldest
 // change.
-func (r room) keepsOldest(h *history, limits Config) bool {
+func (r headroom) keepsOldest(h *history, limits Config) bool {
 	return h.events-r.events <= limits.History && h.bytes-r.bytes <= limits.HistoryBytes &&
 		h.slot(h.first).cur.seqn > r.after
 }

@@ -124,7 +124,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 		panic(fmt.Sprintf("store: revision %d applied after %d", to, applied))
 	}
 
-	w.room = s.hold.roomFor(&old.hist, &w.hist)
+	w.headroom = s.hold.headroomFor(&old.hist, &w.hist)
 	w.trimHistory(old.hist.next)
 	w.hist.renewals.trim(s.cfg, old.hist.renewals.next())
 	st := &state{tree: w.tree, hist: w.hist, applied: to, rev: rev}

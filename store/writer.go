@@ -8,12 +8,12 @@ import (
 
 // writer builds the next state. Only the goroutine of Apply uses it.
 type writer struct {
-	tree tree
-	hist history
-	ids  *pathIDs
-	cfg  Config
-	room room   // of the history, beyond the limits in cfg
-	link []byte // the path that deleteLink has looked for last; its memory is used again
+	tree     tree
+	hist     history
+	ids      *pathIDs
+	cfg      Config
+	headroom headroom // of the history, beyond the limits in cfg
+	link     []byte   // the path that deleteLink has looked for last; its memory is used again
 }
 
 // applyMutation applies a decoded mutation as revision seqn, and returns its result. A failure is
@@ -143,7 +143,7 @@ func (w *writer) putVersion(path string, v *version) {
 // trimHistory drops the oldest changes until the limits are met. It drops no slot from keep on.
 func (w *writer) trimHistory(keep int64) {
 	h := &w.hist
-	for h.first < keep && (h.events > w.cfg.History || h.bytes > w.cfg.HistoryBytes) && !w.room.keepsOldest(h, w.cfg) {
+	for h.first < keep && (h.events > w.cfg.History || h.bytes > w.cfg.HistoryBytes) && !w.headroom.keepsOldest(h, w.cfg) {
 		h.dropOldest()
 	}
 	h.dropOldGaps()

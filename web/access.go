@@ -38,19 +38,19 @@ func (rq *request) route() error {
 		rq.countRequest()
 		return errHost
 	case path == "/livez":
-		rq.limits.BeginLook(rq.place)
+		rq.limits.BeginMonitoring(rq.place)
 		rq.countRequest()
 		return rq.serveLive()
 	case path == "/readyz" && !rq.isVerbose():
-		rq.limits.BeginLook(rq.place)
+		rq.limits.BeginMonitoring(rq.place)
 		rq.countRequest()
 		return rq.serveReady()
 	}
 
-	if err := rq.admit(); err != nil {
+	if err := rq.authenticate(); err != nil {
 		return err
 	}
-	if err := rq.takePlace(); err != nil { // only now: a stranger gets none
+	if err := rq.admit(); err != nil { // only now: a stranger gets none
 		return err
 	}
 	admitted := rq.r.WithContext(context.WithValue(rq.ctx, admittedKey{}, rq))
@@ -65,10 +65,11 @@ func (rq *request) isForOwnHost() bool {
 	return rq.hosts.Allows(rq.r.Host) || rq.cfg.Keys != nil && rq.cfg.Keys.Names((&url.URL{Host: rq.r.Host}).Hostname())
 }
 
-// admit finds out who the sender is. It returns an error unless the sender has shown a certificate,
-// where one is required, and may read some files. That holds for the whole page, including the
-// empty frame, so that a browser asks for the secret once, and sends it with every later request.
-func (rq *request) admit() error {
+// authenticate finds out who the sender is. It returns an error unless the sender has shown a
+// certificate, where one is required, and may read some files. That holds for the whole page,
+// including the empty frame, so that a browser asks for the secret once, and sends it with every
+// later request.
+func (rq *request) authenticate() error {
 	defer rq.countRequest()
 	if rq.cfg.Keys != nil && rq.cfg.ClientKeys {
 		if err := rq.cfg.Keys.Client(rq.r.TLS); err != nil {

@@ -18,8 +18,9 @@ func (rq *request) newPlace() *api.Request {
 	return place
 }
 
-// isLook reports whether a request looks at the node: a health check, the metrics, or the page.
-func isLook(r *http.Request) bool {
+// isMonitoring reports whether a request monitors the node: a health check, the metrics, or the
+// page.
+func isMonitoring(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/v1/health", "/v1/cluster", "/v1/stats", "/v1/clients":
 		return true
@@ -29,10 +30,10 @@ func isLook(r *http.Request) bool {
 	return !isAPI(r)
 }
 
-// takePlace gives a place to a request that will be served.
-func (rq *request) takePlace() error {
-	if isLook(rq.r) {
-		rq.limits.BeginLook(rq.place)
+// admit gives a place to a request that will be served.
+func (rq *request) admit() error {
+	if isMonitoring(rq.r) {
+		rq.limits.BeginMonitoring(rq.place)
 		return nil
 	}
 	return rq.noteRefusal(rq.limits.BeginRequest(rq.place))

@@ -12,9 +12,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxLook is how many changes are examined for one answer, whether they match or not: some 10 ms of
+// maxScan is how many changes are examined for one answer, whether they match or not: some 10 ms of
 // work.
-const maxLook = 50_000
+const maxScan = 50_000
 
 // changed is a part of the log, as JSON.
 type changed struct {
@@ -39,7 +39,7 @@ func (rq *request) serveChanges() error {
 	if ofClients {
 		log = trimClientsLog(now, glob, except, clientsLog(v, glob, except, before, limit))
 	} else {
-		log = api.TrimLog(now, glob, except, v.Log(glob, except, before, limit, maxLook))
+		log = api.TrimLog(now, glob, except, v.Log(glob, except, before, limit, maxScan))
 	}
 
 	answer := changed{Rev: v.Applied(), Changes: make([]file, len(log.Events)), Next: log.Next, Floor: log.First}
@@ -78,13 +78,13 @@ func newChange(ev store.Event) file {
 	return f
 }
 
-// lookAtOnce is how many changes clientsLog holds in memory before it filters them.
-const lookAtOnce = 1000
+// scanBatch is how many changes clientsLog holds in memory before it filters them.
+const scanBatch = 1000
 
-// clientsLog is sight.View.Log for the files of clients. It examines up to maxLook changes.
+// clientsLog is sight.View.Log for the files of clients. It examines up to maxScan changes.
 func clientsLog(v sight.View, g, except store.Glob, before int64, limit int) (log store.Log) {
-	for range maxLook / lookAtOnce {
-		part := v.Log(g, except, before, lookAtOnce, lookAtOnce)
+	for range maxScan / scanBatch {
+		part := v.Log(g, except, before, scanBatch, scanBatch)
 		log.First, log.Next, before = part.First, part.Next, part.Next
 		for _, ev := range part.Events {
 			if n := len(log.Events); n >= limit && ev.Seqn != log.Events[n-1].Seqn {

@@ -15,7 +15,7 @@ import (
 func TestChangesOfClients(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/first", "")
-	for i := range maxLook + 500 {
+	for i := range maxScan + 500 {
 		w.set(fmt.Sprint("/ctl/sess/", i%1000), "1")
 	}
 	w.set("/second", "")

@@ -119,7 +119,7 @@ func (st *detachedStream) write(p []byte) (err error) {
 	buf := st.server.buffers.take()
 	defer st.server.buffers.give(buf)
 	*buf = append(strconv.AppendInt((*buf)[:0], int64(len(p)), 16), "\r\n"...)
-	if len(p) <= mostCopied {
+	if len(p) <= maxCopied {
 		*buf = append(append(*buf, p...), "\r\n"...)
 		return st.send(*buf)
 	}

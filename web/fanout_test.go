@@ -106,7 +106,7 @@ func TestWatchOverEachProtocol(t *testing.T) {
 func TestWatchOfClientThatPauses(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	s, url := start(t, Config{Store: w.Store})
-	next, value, revs := watch(t, url, ""), strings.Repeat("x", mostCopied/2), 0
+	next, value, revs := watch(t, url, ""), strings.Repeat("x", maxCopied/2), 0
 	waitUntil(t, "a write waits", func() bool {
 		for range 100 {
 			revs = int(w.set("/a", value))

@@ -14,17 +14,18 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A list waits while all turns of its user are taken, until an answer is built or a turn is over.
-func TestListsTakeTurns(t *testing.T) {
+// A list waits while all permits of its user are taken, until an answer is built or a permit is
+// over.
+func TestListSemaphore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
 		w.set("/a", "1")
 		s, err := New(Config{Store: w.Store})
 		assert.Equal(t, nil, err)
 		takeAll := func() (last *request) {
-			for range turnsOfUser {
+			for range permitsPerUser {
 				last = &request{Server: s, w: httptest.NewRecorder(), ctx: t.Context(), who: rights.AsNobody()}
-				assert.Equal(t, nil, last.awaitTurn())
+				assert.Equal(t, nil, last.acquireList())
 			}
 			return last
 		}
@@ -38,20 +39,20 @@ func TestListsTakeTurns(t *testing.T) {
 		for _, path := range []string{"walk", "changes", "files/"} {
 			takeAll()
 			assert.Equal(t, time.Duration(0), timeOf("files/a"))
-			assert.Equal(t, longestTurn, timeOf(path), path)
+			assert.Equal(t, maxPermitTime, timeOf(path), path)
 		}
 
 		last := takeAll()
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		synctest.Wait()
-		assert.T(t, s.turns.take(gone, "") == nil)
-		s.turns.take(gone, "other")()
+		assert.T(t, s.permits.take(gone, "") == nil)
+		s.permits.take(gone, "other")()
 		io.WriteString(last.w, "the answer")
 		assert.Equal(t, time.Duration(0), timeOf("walk"))
 
-		time.Sleep(longestTurn)
+		time.Sleep(maxPermitTime)
 		synctest.Wait()
-		assert.Equal(t, 0, len(s.turns.byUser))
+		assert.Equal(t, 0, len(s.permits.byUser))
 	})
 }

@@ -109,7 +109,7 @@ func boolMetric(b bool) float64 {
 	return 0
 }
 
-func mostBytes(bound int64) float64 {
+func limitGauge(bound int64) float64 {
 	if bound == store.NoBound {
 		return math.Inf(1)
 	}

@@ -62,7 +62,7 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "stored_bytes", "Size of the tree: values, paths, and 150 bytes for each file and directory.",
 		sizes.Bytes)
 	gauge(to, "stored_max_bytes", "Limit on the size of the tree (-max-bytes, or the disks); +Inf without a limit.",
-		mostBytes(s.cfg.Store.Limit()))
+		limitGauge(s.cfg.Store.Limit()))
 	gauge(to, "history_changes", "Changes in the history.", sizes.Changes)
 	gauge(to, "history_max_changes", "Limit on the changes in the history (-hist).", sizes.MaxChanges)
 	gauge(to, "history_bytes", "Memory that the history takes in addition to the tree.", sizes.HistoryBytes)
@@ -72,7 +72,7 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 	for _, q := range s.cfg.Store.Quotas() {
 		gauge(to, "quota_used_bytes", "Size of everything below a directory with a quota.", q.Used, "dir", q.Dir)
 		gauge(to, "quota_max_bytes", "Quota of the directory; +Inf if its file does not hold a size.",
-			mostBytes(q.Max), "dir", q.Dir)
+			limitGauge(q.Max), "dir", q.Dir)
 	}
 }
 

@@ -76,7 +76,7 @@ type entry struct {
 
 // getDir sends the entries of a directory that follow the name after.
 func (rq *request) getDir(v sight.View, path, after string, limit int) error {
-	if err := rq.awaitTurn(); err != nil {
+	if err := rq.acquireList(); err != nil {
 		return err
 	}
 	names, err := v.EntriesAfter(path, after)

@@ -18,7 +18,7 @@ type request struct {
 	w   http.ResponseWriter
 	r   *http.Request
 	ctx context.Context // of r
-	who *rights.Login   // the sender: see admit
+	who *rights.Login   // the sender: see authenticate
 
 	place *api.Request // what it holds of the limits: see route
 

@@ -97,9 +97,9 @@ func (rq *request) sendParts(ctx context.Context, conn *http.ResponseController,
 // chunk is the size in bytes at which a buffer is written out.
 const chunk = 64 << 10
 
-// mostCopied is the size in bytes up to which data is copied, to save a write. A copy stays in
+// maxCopied is the size in bytes up to which data is copied, to save a write. A copy stays in
 // memory while its client reads slowly.
-const mostCopied = 16 << 10
+const maxCopied = 16 << 10
 
 // bufferPool lends buffers to streams while they write. A nil one allocates them.
 type bufferPool struct{ free sync.Pool }
@@ -148,7 +148,7 @@ func (f *frames) addChange(kind string, id watchPosition, data []byte) {
 	f.borrow()
 	f.buf = append(append(append(f.buf, "event: "...), kind...), "\nid: "...)
 	f.buf = append(id.appendTo(f.buf), "\ndata: "...)
-	if len(data) <= mostCopied {
+	if len(data) <= maxCopied {
 		f.buf = append(f.buf, data...)
 	} else if f.flush() == nil {
 		f.err = f.write(data)

@@ -85,7 +85,7 @@ func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64)
 		now := s.rq.cfg.Store.View()
 		g, err := store.CompileGlob(glob)
 		for before := upTo + 1; before > from && err == nil; {
-			log := s.rq.visible(now).Log(g, store.Glob{}, before, lookAtOnce, lookAtOnce)
+			log := s.rq.visible(now).Log(g, store.Glob{}, before, scanBatch, scanBatch)
 			log = api.TrimLog(now, g, store.Glob{}, log)
 			for _, ev := range log.Events {
 				if ev.Seqn < from || !yield(undo.Event{Path: ev.Path, Rev: ev.Seqn, Fields: ev.Fields}, nil) {

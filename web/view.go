@@ -34,7 +34,7 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 	if err != nil {
 		return v, err
 	}
-	return v, rq.awaitTurn()
+	return v, rq.acquireList()
 }
 
 // selectView returns the store as the sender sees it, in the state that the parameters request: at

@@ -21,7 +21,7 @@ import (
 // given revision on, or from now on.
 func (rq *request) serveWatch() error {
 	q := rq.parseQuery("glob", "rev", "page")
-	q.flag("page") // isLook has used it; this refuses a wrong value
+	q.flag("page") // isMonitoring has used it; this refuses a wrong value
 	glob, rev := q.glob(), q.number("rev")
 	if q.err != nil {
 		return q.err

@@ -102,8 +102,8 @@ type Server struct {
 	patterns []string // of mux, so that a test can compare them with the documentation
 	http     *http.Server
 
-	turns listTurns
-	plans listTurns // of undo
+	permits listSemaphore
+	plans   listSemaphore // of undo
 
 	// What all streams share.
 	buffers   bufferPool

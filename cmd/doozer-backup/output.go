@@ -42,8 +42,8 @@ func (e *env) printItem(object any, line string, values ...[]byte) error {
 	return err
 }
 
-// patience is how long something takes before a bar tells how far it is.
-const patience = 500 * time.Millisecond
+// progressDelay is how long something takes before a bar tells how far it is.
+const progressDelay = 500 * time.Millisecond
 
 // progressBar shows the progress of long work on a terminal. All goroutines can use it.
 type progressBar struct {
@@ -76,7 +76,7 @@ func (p *progressBar) add(n int64) {
 	case p.errs == nil:
 	case p.bar != nil:
 		p.bar.Add64(n)
-	case time.Since(p.begun) >= patience:
+	case time.Since(p.begun) >= progressDelay:
 		p.bar = progressbar.NewOptions64(p.total, progressbar.OptionSetWriter(p.errs),
 			progressbar.OptionSetDescription(p.what),
 			progressbar.OptionSetWidth(30), progressbar.OptionThrottle(100*time.Millisecond),

@@ -23,7 +23,7 @@ func TestProgress(t *testing.T) {
 		e := &env{out: bufio.NewWriter(&out), errs: &errs, tty: true}
 		bar := e.startProgress("reading", 1000)
 		bar.add(100)
-		time.Sleep(patience - time.Nanosecond)
+		time.Sleep(progressDelay - time.Nanosecond)
 		bar.add(100)
 		assert.Equal(t, "", errs.String())
 		time.Sleep(time.Nanosecond)

@@ -49,17 +49,17 @@ type benchmark struct {
 }
 
 const (
-	mostOps     = 1_000_000
-	mostAtATime = 1024
-	filesBench  = 256 // that are written, again and again
+	maxOps         = 1_000_000
+	maxConcurrency = 1024
+	filesBench     = 256 // that are written, again and again
 )
 
 func (b *benchmark) run(ctx context.Context, inv *invocation, _ []string) (err error) {
 	switch {
-	case b.n < 1 || b.n > mostOps:
-		return cli.Usagef("-count: 1 to %d operations", mostOps)
-	case b.clients < 1 || b.clients > mostAtATime:
-		return cli.Usagef("-c: 1 to %d at a time", mostAtATime)
+	case b.n < 1 || b.n > maxOps:
+		return cli.Usagef("-count: 1 to %d operations", maxOps)
+	case b.clients < 1 || b.clients > maxConcurrency:
+		return cli.Usagef("-c: 1 to %d at a time", maxConcurrency)
 	case b.size < 0 || b.size > store.LargestValue:
 		return cli.Usagef("-size: 0 to %d bytes", store.LargestValue)
 	}

@@ -115,7 +115,7 @@ func byteRateText(rate float64) string {
 // withBusiest lets a verdict name the client that dominates the load, if the cluster tells it.
 func (inv *invocation) withBusiest(ctx context.Context, f health.Facts) health.Facts {
 	f.Busiest = func() string {
-		ctx, cancel := context.WithTimeout(ctx, 2*inv.patience.node)
+		ctx, cancel := context.WithTimeout(ctx, 2*inv.timeouts.node)
 		defer cancel()
 		list, err := inv.client.Clients(ctx)
 		if err != nil {

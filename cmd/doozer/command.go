@@ -176,7 +176,7 @@ func (h *heldCommand) runCommand() error {
 // release closes the session or registration. err is the error of the command. The result is the
 // error of the verb.
 func (h *heldCommand) release(err error, giveUp func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.patience.closing)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.timeouts.closing)
 	defer cancel()
 	lost, isLost := context.Cause(h.life).(exitError)
 	if isLost && h.session != nil && h.session.State() == client.SessionInDoubt {

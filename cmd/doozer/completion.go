@@ -130,8 +130,8 @@ func (v *verb) cliCompleter(inv *invocation) cli.Completer {
 	}
 }
 
-// mostPaths bounds how many names are looked at to tell directories from files.
-const mostPaths = 200
+// maxPaths bounds how many names are looked at to tell directories from files.
+const maxPaths = 200
 
 // treePath returns the paths that begin with word, up to the next slash. Directories end with one.
 func treePath(c *completing, word string) (list []string) {
@@ -143,7 +143,7 @@ func treePath(c *completing, word string) (list []string) {
 	dir := word[:strings.LastIndex(word, "/")+1]
 	c.askCluster(func(ctx context.Context, cl *client.Client) {
 		for name, err := range cl.Getdir(ctx, parentDir(dir), client.Local()) {
-			if err != nil || len(list) == mostPaths {
+			if err != nil || len(list) == maxPaths {
 				break
 			}
 			if path := dir + name; strings.HasPrefix(path, word) {
@@ -164,7 +164,7 @@ func treePath(c *completing, word string) (list []string) {
 // askCluster calls ask if a node answers, with a context that ends after the time that a person
 // waits.
 func (c *completing) askCluster(ask func(context.Context, *client.Client)) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.inv.patience.completion)
+	ctx, cancel := context.WithTimeout(context.Background(), c.inv.timeouts.completion)
 	defer cancel()
 	if c.inv.chooseCluster() != nil {
 		return
@@ -179,7 +179,7 @@ func (c *completing) askCluster(ask func(context.Context, *client.Client)) {
 func (c *completing) completeSlot() (list []string) {
 	c.askCluster(func(ctx context.Context, cl *client.Client) {
 		for f, err := range cl.Walk(ctx, ctl.Slots+"/*", client.Local()) {
-			if err != nil || len(list) >= mostPaths {
+			if err != nil || len(list) >= maxPaths {
 				break
 			}
 			list = append(list, strings.TrimPrefix(f.Path, ctl.Slots+"/"))

@@ -67,7 +67,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	defer r.mu.Unlock()
 	switch {
 	case rec.Message == "connection lost" && r.away == nil:
-		r.away = time.AfterFunc(r.inv.patience.away, r.reportAway)
+		r.away = time.AfterFunc(r.inv.timeouts.away, r.reportAway)
 	case rec.Message == "connected" && r.away != nil:
 		r.away.Stop()
 		if r.reported {
@@ -182,15 +182,15 @@ func (inv *invocation) lacksQuorum(ctx context.Context, patient bool) bool {
 	case patient:
 		inv.report("no quorum yet; waiting")
 	default:
-		wait.Sleep(ctx, inv.patience.quorumLimit-inv.patience.quorum)
+		wait.Sleep(ctx, inv.timeouts.quorumLimit-inv.timeouts.quorum)
 	}
 	return true
 }
 
 // hasQuorum waits for a moment, and then reports whether the cluster answers a read.
 func (inv *invocation) hasQuorum(ctx context.Context) bool {
-	wait.Sleep(ctx, inv.patience.quorum/2)
-	ctx, cancel := context.WithTimeout(ctx, inv.patience.quorum/2)
+	wait.Sleep(ctx, inv.timeouts.quorum/2)
+	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.quorum/2)
 	defer cancel()
 	_, err := inv.client.Rev(ctx)
 	return err == nil
@@ -210,7 +210,7 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 	}
 
 	future := fmt.Sprintf("revision %d is in the future (the latest is %d)", *inv.rev, latest)
-	timer := time.AfterFunc(inv.patience.future, func() {
+	timer := time.AfterFunc(inv.timeouts.future, func() {
 		inv.report("%s; waiting for it, and -t limits that", future)
 	})
 	defer timer.Stop()

@@ -147,10 +147,10 @@ func (inv *invocation) readConcerned(ctx context.Context, changed []*rights.User
 	return all, nil
 }
 
-// mostOrderWarnings limits the warnings about one change, and mostNamesShown the names in each.
+// maxOrderWarnings limits the warnings about one change, and maxNamesShown the names in each.
 const (
-	mostOrderWarnings = 20
-	mostNamesShown    = 5
+	maxOrderWarnings = 20
+	maxNamesShown    = 5
 )
 
 // orderWarnings returns the effects of changed users and groups, each with the users that it
@@ -171,9 +171,9 @@ func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
 	}
 
 	for effect, names := range concerned {
-		shown := strings.Join(names[:min(len(names), mostNamesShown)], ", ")
-		if len(names) > mostNamesShown {
-			shown += fmt.Sprintf(" and %d more", len(names)-mostNamesShown)
+		shown := strings.Join(names[:min(len(names), maxNamesShown)], ", ")
+		if len(names) > maxNamesShown {
+			shown += fmt.Sprintf(" and %d more", len(names)-maxNamesShown)
 		}
 		warnings = append(warnings, shown+" "+effect)
 	}
@@ -206,10 +206,10 @@ func (c *userChange) saveAndWarn(ctx context.Context, changed ...*rights.User) e
 }
 
 func (c *userChange) reportOrder(warnings []string) {
-	for _, warning := range warnings[:min(len(warnings), mostOrderWarnings)] {
+	for _, warning := range warnings[:min(len(warnings), maxOrderWarnings)] {
 		c.inv.report("warning: %s", warning)
 	}
-	if more := len(warnings) - mostOrderWarnings; more > 0 {
+	if more := len(warnings) - maxOrderWarnings; more > 0 {
 		c.inv.report("warning: and %d more of this kind", more)
 	}
 	if len(warnings) > 0 {

@@ -65,8 +65,8 @@ func (s *healthFlags) awaitCommand() {
 }
 
 const (
-	checkOutput  = 300                    // bytes at the end of a command's output that can appear in the reason
-	pipePatience = 100 * time.Millisecond // for the output, after the command has ended
+	checkOutput = 300                    // bytes at the end of a command's output that can appear in the reason
+	pipeTimeout = 100 * time.Millisecond // for the output, after the command has ended
 )
 
 // runCheck runs the command of -check once. It kills all processes in the command's group when ctx
@@ -77,7 +77,7 @@ func (s *healthFlags) runCheck(ctx context.Context) error {
 	cmd := s.inv.newCommand(ctx, []string{"sh", "-c", s.command}, nil)
 	output := &lastBytes{limit: checkOutput}
 	cmd.Stdout, cmd.Stderr = output, output
-	cmd.WaitDelay = pipePatience // a process that was left behind can keep the output open
+	cmd.WaitDelay = pipeTimeout // a process that was left behind can keep the output open
 
 	err := s.inv.runner.RunCheck(cmd)
 	var ended *exec.ExitError

@@ -146,7 +146,7 @@ func (h *heldCommand) runLocked(
 	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
 	err = h.whileHeld(l, func() error { return run(h) })
 	if l.Err() == nil { // otherwise it is lost
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.patience.closing)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.timeouts.closing)
 		defer cancel()
 		_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
 	}

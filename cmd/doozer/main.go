@@ -29,7 +29,7 @@ type invocation struct {
 	terminal bool            // stdout is one
 	errs     io.Writer       // safe for concurrent use: timers write notes to it
 	life     context.Context // ends by a signal, but not by -t
-	patience patience
+	timeouts timeouts
 	runner   *child.Runner // runs commands, and handles signals
 
 	// dial connects to nodes; nil: by the machine's network. Tests in virtual time have their own.
@@ -78,7 +78,7 @@ func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 		errs:     stderr,
 		life:     context.Background(),
 		format:   inText,
-		patience: defaultPatience(),
+		timeouts: defaultTimeouts(),
 		runner:   child.NewRunner(),
 	}
 }
@@ -164,7 +164,7 @@ func (inv *invocation) runVerb(words []string) (err error) {
 // clientConfig returns the settings of the client. With -local it stays with the node that it
 // dials.
 func (inv *invocation) clientConfig(wait bool) client.Config {
-	cfg := client.Config{Pinned: inv.local, TLS: inv.tls, Keepalive: inv.patience.keepalive}.WithEnv(os.Getenv)
+	cfg := client.Config{Pinned: inv.local, TLS: inv.tls, Keepalive: inv.timeouts.keepalive}.WithEnv(os.Getenv)
 	if !wait {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}

@@ -36,12 +36,12 @@ func run(args []string, in io.Reader, stdout, stderr io.Writer) int {
 	return status
 }
 
-// newPatientInvocation returns a doozer that a stall of the machine does not disturb: each time of
-// its patience is awaitLimit. A script that waits for one of these times to pass names it in the
+// newPatientInvocation returns a doozer that a stall of the machine does not disturb: each of
+// its timeouts is awaitLimit. A script that waits for one of these times to pass names it in the
 // variable IMPATIENT, as in "env IMPATIENT=away,quorum", and gets the time that users get.
 func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 	inv := newInvocation(in, stdout, stderr)
-	p := &inv.patience
+	p := &inv.timeouts
 	impatient := strings.Split(os.Getenv("IMPATIENT"), ",")
 	for name, limit := range map[string]*time.Duration{
 		"closing": &p.closing, "completion": &p.completion, "node": &p.node, "silence": &p.silence,

@@ -79,7 +79,7 @@ func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string)
 	}
 
 	ch.inv = inv
-	ch.cluster, err = inv.surveyNodes(ctx, inv.patience.node)
+	ch.cluster, err = inv.surveyNodes(ctx, inv.timeouts.node)
 	switch {
 	case err != nil:
 		return err
@@ -121,12 +121,12 @@ func (cl *cluster) findSlot(word string) *slot {
 }
 
 const (
-	// mostMembers is how many the cluster takes: of more, none count.
-	mostMembers = 16
+	// maxMembers is how many the cluster takes: of more, none count.
+	maxMembers = 16
 	// inForce is for how long a change of members may take to come into force.
 	inForce = 10 * time.Second
-	// journalsLook is the time between two looks at journals that change.
-	journalsLook = 20 * time.Millisecond
+	// journalsPollInterval is the time between two looks at journals that change.
+	journalsPollInterval = 20 * time.Millisecond
 )
 
 // memberChange is a change of the cluster's members.
@@ -252,9 +252,9 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 	if err := ch.checkNewSlot(args[0]); err != nil {
 		return err
 	}
-	if len(ch.slots) >= mostMembers && !ch.force {
+	if len(ch.slots) >= maxMembers && !ch.force {
 		return fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members",
-			errRefused, len(ch.slots), mostMembers)
+			errRefused, len(ch.slots), maxMembers)
 	}
 
 	rev, err := ch.inv.client.Set(ctx, path, client.Missing, nil)
@@ -337,7 +337,7 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 				return nil
 			}
 		}
-		if err != nil || !wait.Sleep(ctx, journalsLook) {
+		if err != nil || !wait.Sleep(ctx, journalsPollInterval) {
 			return fmt.Errorf("the change is made, but the earlier journals count until the others work "+
 				"(doozer status): %w", cmp.Or(err, ctx.Err()))
 		}

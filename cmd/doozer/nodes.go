@@ -62,14 +62,14 @@ type slot struct {
 // within the time fresh, it reads the tree of one node, which can be old.
 func (inv *invocation) surveyNodes(ctx context.Context, fresh time.Duration) (*cluster, error) {
 	c, cl := inv.client, &cluster{}
-	asking, cancel := context.WithTimeout(ctx, inv.patience.node)
+	asking, cancel := context.WithTimeout(ctx, inv.timeouts.node)
 	defer cancel()
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
 		cl.rev, cl.quorum = c.Rev(asking)
 		if cl.quorum != nil && asking.Err() != nil {
-			cl.quorum = fmt.Errorf("no answer within %v: %w", inv.patience.node, client.ErrNoQuorum)
+			cl.quorum = fmt.Errorf("no answer within %v: %w", inv.timeouts.node, client.ErrNoQuorum)
 		}
 	}()
 
@@ -189,7 +189,7 @@ const portLingers = 500 * time.Millisecond
 
 // askNodes asks all nodes for their status at the same time.
 func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
-	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
+	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range cl.nodes {
@@ -201,7 +201,7 @@ func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
 			var system syscall.Errno
 			switch {
 			case err != nil && ctx.Err() != nil:
-				n.Error = fmt.Sprintf("no answer within %v", inv.patience.node)
+				n.Error = fmt.Sprintf("no answer within %v", inv.timeouts.node)
 			case errors.As(err, &system):
 				n.Error = system.Error() // the address stands beside it
 			case err != nil:
@@ -258,7 +258,7 @@ func (n *node) askStatus(ctx context.Context, inv *invocation) error {
 	}
 	n.Says, n.Answers = says, true
 	n.Applied, n.Version = says.Applied, says.Version
-	n.Writable = says.Writable && hearsMajority(says, inv.patience.silence)
+	n.Writable = says.Writable && hearsMajority(says, inv.timeouts.silence)
 	return nil
 }
 

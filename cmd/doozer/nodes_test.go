@@ -104,7 +104,7 @@ func TestNodeKilledInHandshake(t *testing.T) {
 
 	n := &node{ID: strings.Repeat("A", 16), Addr: l.Addr().String()}
 	inv := new(invocation)
-	inv.tls, inv.patience.node = securetest.New(t, "ca").Client(t), time.Minute
+	inv.tls, inv.timeouts.node = securetest.New(t, "ca").Client(t), time.Minute
 	(&cluster{nodes: []*node{n}}).askNodes(t.Context(), inv)
 	assert.Equal(t, syscall.ECONNREFUSED.Error(), n.Error)
 }

@@ -134,7 +134,7 @@ func (s *service) runListed(inv *invocation, r *client.Registration) error {
 	defer h.end(nil)
 	running, ended := context.WithCancel(context.Background())
 	unlist := sync.OnceValue(func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), inv.patience.closing+s.drain)
+		ctx, cancel := context.WithTimeout(context.Background(), inv.timeouts.closing+s.drain)
 		defer cancel()
 		return r.Close(ctx)
 	})
@@ -167,7 +167,7 @@ func (s *service) runListed(inv *invocation, r *client.Registration) error {
 
 // awaitRegistered waits for the first registration, and prints a note if that takes long.
 func (inv *invocation) awaitRegistered(ctx context.Context, r *client.Registration) (ok bool) {
-	soon, cancel := context.WithTimeout(ctx, inv.patience.away)
+	soon, cancel := context.WithTimeout(ctx, inv.timeouts.away)
 	defer cancel()
 	state, err := r.AwaitChange(soon, client.SessionInDoubt)
 	if !errors.Is(err, context.DeadlineExceeded) {

@@ -66,7 +66,7 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 	if err := inv.connect(ctx, false); err != nil {
 		return inv.explainOutage(ctx, err)
 	}
-	cl, err := inv.surveyNodes(ctx, inv.patience.node/8)
+	cl, err := inv.surveyNodes(ctx, inv.timeouts.node/8)
 	if err != nil {
 		return inv.explainOutage(ctx, err)
 	}

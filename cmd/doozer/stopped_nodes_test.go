@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// These tests run in virtual time. There a node that runs always answers within doozer's patience.
+// These tests run in virtual time. There a node that runs always answers within doozer's timeouts.
 
 // virtualCluster has three members and a spare, in this order. The first is at virtualAddr.
 type virtualCluster struct {
@@ -110,7 +110,7 @@ func TestStatusWithOneDeadAndOneStopped(t *testing.T) {
 		c.checkQuorum(t, 2)
 
 		c.processes[2].SetPaused(true)
-		time.Sleep(2 * defaultPatience().silence)
+		time.Sleep(2 * defaultTimeouts().silence)
 		out, o := c.run("status")
 		assert.Equal(t, 127, o.Status)
 		assertMatches(t, o.Stderr, `\Adoozer: down: .* hears no majority`,

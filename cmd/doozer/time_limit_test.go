@@ -30,7 +30,7 @@ type outcome struct {
 	Took   time.Duration // rounded, because round trips take a little time
 }
 
-// runInNetwork runs doozer with the patience that users get. Its standard input never ends.
+// runInNetwork runs doozer with the timeouts that users get. Its standard input never ends.
 func runInNetwork(network *memnet.Network, args ...string) outcome {
 	_, o := outputInNetwork(network, args...)
 	return o

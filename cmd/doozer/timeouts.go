@@ -6,9 +6,9 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// patience has the short times after which doozer stops waiting, or says that it waits. Users
+// timeouts has the short times after which doozer stops waiting, or says that it waits. Users
 // cannot change them. They are variables so that tests do not depend on a quick machine.
-type patience struct {
+type timeouts struct {
 	closing    time.Duration // to release something in the cluster. If that fails, it expires
 	completion time.Duration // how long a person who pressed the key waits for the cluster
 	node       time.Duration // for a node, or the cluster, to answer status, members and deldir -f
@@ -28,8 +28,8 @@ type patience struct {
 	quorumLimit time.Duration
 }
 
-func defaultPatience() patience {
-	return patience{
+func defaultTimeouts() timeouts {
+	return timeouts{
 		closing:     2 * time.Second,
 		completion:  500 * time.Millisecond,
 		node:        2 * time.Second,

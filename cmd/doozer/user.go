@@ -112,7 +112,7 @@ func completeUser(c *completing, args []string, word string) []string {
 func userOrGroup(c *completing, _ string) (list []string) {
 	c.askCluster(func(ctx context.Context, cl *client.Client) {
 		for name, err := range cl.Getdir(ctx, ctl.Users, client.Local()) {
-			if err != nil || len(list) == mostPaths {
+			if err != nil || len(list) == maxPaths {
 				break
 			}
 			list = append(list, name)

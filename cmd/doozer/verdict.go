@@ -49,7 +49,7 @@ func (inv *invocation) connectedStatus(ctx context.Context, cl *cluster) *proto.
 	if countAlive(cl.nodes) > 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
+	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
 	defer cancel()
 	st, err := inv.client.Status(ctx)
 	if err != nil {
@@ -128,7 +128,7 @@ func (inv *invocation) factsOfOutage(ctx context.Context) (f health.Facts) {
 	if err != nil {
 		return f
 	}
-	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
+	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
 	defer cancel()
 
 	var asking sync.WaitGroup

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	joinWait     = 2 * time.Minute        // for a service that needs no further machine
-	joinLook     = 200 * time.Millisecond // between two looks at it
-	joinProbe    = 2 * time.Second        // for a connection or an answer
-	joinJournals = 10 * time.Second       // for the first reports of the journals
+	joinWait         = 2 * time.Minute        // for a service that needs no further machine
+	joinPollInterval = 200 * time.Millisecond // between two looks at it
+	joinProbe        = 2 * time.Second        // for a connection or an answer
+	joinJournals     = 10 * time.Second       // for the first reports of the journals
 )
 
 // systemctl runs that program, and returns its output.
@@ -95,7 +95,7 @@ func (v *joinVerb) awaitJournals(ctx context.Context) {
 		return
 	}
 	for addr := range strings.SplitSeq(addrs, ",") {
-		for hasJournalProblem(ctx, cfg, addr) && wait.Sleep(ctx, joinLook) {
+		for hasJournalProblem(ctx, cfg, addr) && wait.Sleep(ctx, joinPollInterval) {
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (v *joinVerb) awaitBackup(ctx context.Context) error {
 
 // awaitService prints the first result that is not "". It returns an error if the service fails.
 func (v *joinVerb) awaitService(ctx context.Context, unit string, result func(isActive bool) string) error {
-	for end := time.Now().Add(joinWait); wait.Sleep(ctx, joinLook); {
+	for end := time.Now().Add(joinWait); wait.Sleep(ctx, joinPollInterval); {
 		state, err := systemctl(ctx, "show", "--property=SubState,Job", unit)
 		if err != nil {
 			return err

@@ -21,8 +21,8 @@ import (
 // A node that was killed has its ports until the system has ended all of its threads and freed its
 // memory. That takes longer than starting the next node.
 const (
-	portsWait = 2 * time.Second
-	portsLook = 10 * time.Millisecond // between two attempts
+	portsWait         = 2 * time.Second
+	bindRetryInterval = 10 * time.Millisecond // between two attempts
 )
 
 // awaitPorts waits for up to portsWait until no other process uses the addresses in the options.
@@ -43,7 +43,7 @@ func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 			log.Debug("waiting for the process that has this address to end", "addr", addr)
 		}
 		for isTaken(addr) && ctx.Err() == nil {
-			wait.Sleep(ctx, portsLook)
+			wait.Sleep(ctx, bindRetryInterval)
 		}
 	}
 }

@@ -35,9 +35,9 @@ var (
 	errUnsaved  = errors.New("the journal cannot be written")
 )
 
-// unsavedPatience is how long a restore goes on while its journal fails. An ordinary node waits for
+// unsavedTimeout is how long a restore goes on while its journal fails. An ordinary node waits for
 // a repair, but a command has to end.
-const unsavedPatience = 5 * time.Second
+const unsavedTimeout = 5 * time.Second
 
 // restoreJournal writes the tree of a snapshot, or of a backup's folder, to the empty journal of a
 // node that does not run.
@@ -136,19 +136,19 @@ func becomeOwnerOf(dir string) error {
 
 // endWhenSaved ends the node when its journal has its tree.
 func (d *daemon) endWhenSaved(ctx context.Context, node statusSource) {
-	for wait.Sleep(ctx, readyLook) {
+	for wait.Sleep(ctx, readyPollInterval) {
 		if s, err := node.Status(ctx); err == nil && status.WhyUnsaved(s.Recovery) == "" {
 			d.end(errRestored)
 		}
 	}
 }
 
-// endIfUnsaved ends the node when its journal has failed for unsavedPatience.
+// endIfUnsaved ends the node when its journal has failed for unsavedTimeout.
 func (d *daemon) endIfUnsaved(ctx context.Context) {
-	for worked := time.Now(); wait.Sleep(ctx, readyLook); {
+	for worked := time.Now(); wait.Sleep(ctx, readyPollInterval); {
 		if why := d.journal.WriteFailure(); why == "" {
 			worked = time.Now()
-		} else if time.Since(worked) >= unsavedPatience {
+		} else if time.Since(worked) >= unsavedTimeout {
 			d.end(fmt.Errorf("%w: %s", errUnsaved, why))
 		}
 	}

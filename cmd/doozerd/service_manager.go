@@ -46,8 +46,8 @@ func (m *serviceManager) reportStop(ctx context.Context, drain time.Duration) {
 	m.sendState(notify.ExtendTimeout(drain + stopMargin))
 }
 
-// readyLook is the time between two looks at a node that is not ready yet.
-const readyLook = 100 * time.Millisecond
+// readyPollInterval is the time between two looks at a node that is not ready yet.
+const readyPollInterval = 100 * time.Millisecond
 
 // reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up
 // to date, and its journal has saved something. It is alive while its loop runs, not while this
@@ -59,7 +59,7 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource, tr
 	}
 
 	current, ready, reported := false, false, ""
-	for pause := min(every, readyLook); ctx.Err() == nil; wait.Sleep(ctx, pause) {
+	for pause := min(every, readyPollInterval); ctx.Err() == nil; wait.Sleep(ctx, pause) {
 		current = current || node.Sync(ctx) == nil
 		asking, cancel := context.WithTimeout(ctx, every)
 		now, err := node.Status(asking) // which comes from its loop

@@ -90,7 +90,7 @@ func TestDeathsBetweenRegions(t *testing.T) {
 }
 
 // TestLostPacketsFailNoWrite: a far member keeps its forwarded writes while lost packets hold up
-// its line to the member that nominates them.
+// its link to the member that nominates them.
 func TestLostPacketsFailNoWrite(t *testing.T) {
 	h := newJournaledSites(t, 1, continents)
 	h.loss, h.jitter = 0.002, 2*ms
@@ -99,9 +99,9 @@ func TestLostPacketsFailNoWrite(t *testing.T) {
 	h.means(t)
 }
 
-// TestHeldUpLines: after a lost packet nobody fills slots, and the far member keeps forwarding. If
+// TestHeldUpLinks: after a lost packet nobody fills slots, and the far member keeps forwarding. If
 // the packet was between that member and the one that does not nominate for it, no write waits.
-func TestHeldUpLines(t *testing.T) {
+func TestHeldUpLinks(t *testing.T) {
 	for _, tt := range []struct {
 		from, to      int
 		span, longest int64 // of the silence and of a write, in milliseconds
@@ -128,9 +128,9 @@ func TestHeldUpLines(t *testing.T) {
 	}
 }
 
-// TestFewPacketsOnLongLines: a far member sends a heartbeat each fill/2, and fewer while all write.
+// TestFewPacketsOnLongLinks: a far member sends a heartbeat each fill/2, and fewer while all write.
 // It shares no vote with members that have a nearer majority.
-func TestFewPacketsOnLongLines(t *testing.T) {
+func TestFewPacketsOnLongLinks(t *testing.T) {
 	h := newJournaledSites(t, 1, threeRegions)
 	beatsInASecond := func() int {
 		clear(h.sent)
@@ -228,7 +228,7 @@ func (h *journaledSites) Send(from, to int, msgs []consensus.Message) int64 {
 	return h.arrives[path]
 }
 
-// holdUp lets nothing arrive on a line for a time, as after a lost packet.
+// holdUp lets nothing arrive on a link for a time, as after a lost packet.
 func (h *journaledSites) holdUp(from, to int, d int64) { h.arrives[[2]int{from, to}] = h.c.Now() + d }
 
 func (h *journaledSites) write(site int) {

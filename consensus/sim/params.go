@@ -280,7 +280,7 @@ var (
 )
 
 // drawRegions puts the nodes of some schedules into regions, whose distances shrink with the fill
-// time. These schedules are longer, and often have steady lines, so that the members find out which
+// time. These schedules are longer, and often have steady links, so that the members find out which
 // of them are far, and act on that during the faults.
 func (p *Params) drawRegions(r *rand.Rand) {
 	if p.Sluggish || p.Members < 3 || !chance(r, 0.12) {

@@ -50,8 +50,8 @@ type LimitsConfig struct {
 	// For HTTP alone, in addition to the above.
 	Requests int // requests in progress
 	Waits    int // of these, the ones that wait
-	Spare    int // connections that no request of a program can take. Half of them are for looks
-	Pages    int // of these looks, open pages
+	Spare    int // connections that no request of a program can take. Half of them are for monitors
+	Pages    int // of these monitors, open pages
 }
 
 // Limits decides which connections, clients and watches a node accepts, over TCP and HTTP together.

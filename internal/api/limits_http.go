@@ -21,9 +21,9 @@ const (
 	// beyond the limit for clients are taken from the brief ones.
 	waiting
 
-	// look is for a health check, the metrics or a part of the page, and page for its stream. No
-	// request of a program can take these, so a full node can still be looked at.
-	look
+	// monitor is for a health check, the metrics or a part of the page, and page for its stream. No
+	// request of a program can take these, so a full node can still be monitored.
+	monitor
 	page
 
 	places // how many kinds there are
@@ -53,28 +53,28 @@ func (l *Limits) BeginRequest(r *Request) error {
 	return nil
 }
 
-// BeginLook is BeginRequest for a health check, the metrics or a part of the page. It refuses none.
-// If all their places are taken, the connection stays pending, as the newest one.
-func (l *Limits) BeginLook(r *Request) {
+// BeginMonitoring is BeginRequest for a health check, the metrics or a part of the page. It refuses
+// none. If all their places are taken, the connection stays pending, as the newest one.
+func (l *Limits) BeginMonitoring(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.looks() < l.most.Spare/2 {
-		l.move(r, look)
+	if l.monitors() < l.most.Spare/2 {
+		l.move(r, monitor)
 	} else {
 		l.move(r, none)
 	}
 }
 
-// BeginWait lets a request wait, or send a stream. It does nothing for one that may already. A look
-// gets a place for pages if there is one. After an error, whose text has the cause for the log, the
-// request keeps the place that it had.
+// BeginWait lets a request wait, or send a stream. It does nothing for one that may already. A
+// monitor gets a place for pages if there is one. After an error, whose text has the cause for the
+// log, the request keeps the place that it had.
 func (l *Limits) BeginWait(r *Request) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case r.place == waiting || r.place == page:
 		return nil
-	case r.place == look && l.held[page] < l.most.Pages:
+	case r.place == monitor && l.held[page] < l.most.Pages:
 		l.move(r, page)
 		return nil
 	}
@@ -106,7 +106,7 @@ func (l *Limits) EndRequest(r *Request) {
 
 func (l *Limits) httpClients() int { return l.held[waiting] + max(0, l.held[brief]-l.most.Requests) }
 
-func (l *Limits) looks() int { return l.held[look] + l.held[page] }
+func (l *Limits) monitors() int { return l.held[monitor] + l.held[page] }
 
 // requestRoom returns how many more requests of programs may be in progress.
 func (l *Limits) requestRoom() int {

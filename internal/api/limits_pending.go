@@ -67,7 +67,7 @@ func (l *Limits) free() int { return max(0, l.most.Clients-l.clients()) }
 func (l *Limits) borrowed(port Port) int {
 	own := l.most.Strangers
 	if port == HTTP {
-		own = l.most.Spare - l.looks() + max(0, l.requestRoom()-l.free())
+		own = l.most.Spare - l.monitors() + max(0, l.requestRoom()-l.free())
 	}
 	return max(0, l.pending[port].Size()-own)
 }

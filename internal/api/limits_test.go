@@ -119,10 +119,10 @@ func TestHTTPKeepsItsPlaces(t *testing.T) {
 	assert.Equal(t, 6-2, l.fillBrief(hostA))
 
 	var page, second Request
-	l.BeginLook(&page)
+	l.BeginMonitoring(&page)
 	assert.Equal(t, nil, l.BeginWait(&page))
-	l.BeginLook(&second)
-	assert.Equal(t, look, second.place, "pages leave room for the metrics")
+	l.BeginMonitoring(&second)
+	assert.Equal(t, monitor, second.place, "pages leave room for the metrics")
 	assert.Equal(t, http.StatusServiceUnavailable, ProblemOf(l.BeginWait(&second)).Status)
 }
 
@@ -213,7 +213,7 @@ func TestConnectionsStayWithinTheirFiles(t *testing.T) {
 			case c.place != none:
 				_ = l.BeginWait(&c.Request)
 			case random.IntN(4) == 0:
-				l.BeginLook(&c.Request)
+				l.BeginMonitoring(&c.Request)
 			default:
 				_ = l.BeginRequest(&c.Request)
 			}

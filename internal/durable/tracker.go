@@ -189,14 +189,14 @@ func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
 	return t.LastChange(rev)
 }
 
-// maxLook is how many changes LastChange examines.
-const maxLook = 256
+// maxScan is how many changes LastChange examines.
+const maxScan = 256
 
 // LastChange returns the revision of the latest change up to rev that is not of a status file. The
 // journals save such changes at once. They save others later, among them their own reports. If
 // there are too many changes of status files, the result is higher.
 func (t *Tracker) LastChange(rev int64) int64 {
-	return t.store.View().LastChangeOf(rev, maxLook, func(path string) bool { return !ctl.IsStatusPath(path) })
+	return t.store.View().LastChangeOf(rev, maxScan, func(path string) bool { return !ctl.IsStatusPath(path) })
 }
 
 // Await returns when revision rev is durable, or with the cause of the context's end.

@@ -129,11 +129,11 @@ func TestLastChange(t *testing.T) {
 	assert.Equal(t, first, c.LastChange(c.store.View().Applied()))
 	assert.Equal(t, first+1, c.NeededRev(first+1, false))
 	assert.Equal(t, first, c.NeededRev(first+1, true))
-	for range 2 * maxLook {
+	for range 2 * maxScan {
 		c.save(0)
 	}
 	last := c.store.View().Applied()
-	assert.Equal(t, last-maxLook, c.LastChange(last)) // it looked no further
+	assert.Equal(t, last-maxScan, c.LastChange(last)) // it looked no further
 }
 
 // After the setting, and with a history that begins late, the state is shown only when it has all

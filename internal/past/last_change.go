@@ -120,14 +120,14 @@ func (s subtree) count(ctx context.Context, p Part) (files int, last int64) {
 	return files, last
 }
 
-// lookAtOnce is how many changes of the history are examined between two looks at the context.
-const lookAtOnce = 4096
+// scanBatch is how many changes of the history are examined between two looks at the context.
+const scanBatch = 4096
 
 // lastInHistory returns the latest change after a revision that the history of a view has, or 0.
 func (s subtree) lastInHistory(ctx context.Context, v store.View, after int64) (last int64) {
 	for _, g := range s.globs {
 		for before := v.Applied() + 1; before > max(after, last)+1 && ctx.Err() == nil; {
-			log := sight.New(ctx, v, s.who).Log(g, store.Glob{}, before, 1, lookAtOnce)
+			log := sight.New(ctx, v, s.who).Log(g, store.Glob{}, before, 1, scanBatch)
 			if len(log.Events) > 0 {
 				last = max(last, log.Events[0].Seqn)
 			}

@@ -120,7 +120,7 @@ func (s *logSearch) searchHistory(ctx context.Context) error {
 			break
 		}
 		began := time.Now()
-		log := s.view.Log(allFiles, store.Glob{}, s.after+1, lookAtOnce, lookAtOnce)
+		log := s.view.Log(allFiles, store.Glob{}, s.after+1, scanBatch, scanBatch)
 		for _, ev := range log.Events {
 			e, ok := selects(ev, time.Time{})
 			if ok {

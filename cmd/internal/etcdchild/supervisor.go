@@ -26,9 +26,9 @@ type Supervisor struct {
 
 // Times are counted in ticks of ReportEvery. So a pause of the whole machine does not count.
 const (
-	patientTicks = 10 // a child that starts or is silent for longer has a problem
-	hungTicks    = 30 // a child that is silent for longer is replaced
-	steadyAge    = 60 // a child of this age has ended a crash loop
+	graceTicks = 10 // a child that starts or is silent for longer has a problem
+	hungTicks  = 30 // a child that is silent for longer is replaced
+	steadyAge  = 60 // a child of this age has ended a crash loop
 )
 
 // crashLoop is the number of crashes from which a child has a problem although it serves. Otherwise
@@ -124,9 +124,9 @@ func (s *Supervisor) Status() *proto.EtcdStatus {
 	defer s.mu.Unlock()
 	st := &proto.EtcdStatus{URL: s.report.URL, Version: s.report.Version, Restarts: s.restarts}
 	switch {
-	case s.silence > patientTicks:
+	case s.silence > graceTicks:
 		st.Problem = errHung.Error()
-	case st.URL == "" && s.age > patientTicks, s.report.CutOff:
+	case st.URL == "" && s.age > graceTicks, s.report.CutOff:
 		st.Problem = ProgramName + " gets no answers from the cluster"
 	case st.URL == "":
 		st.Problem = s.lastEnd
@@ -142,7 +142,7 @@ func (s *Supervisor) Status() *proto.EtcdStatus {
 func (s *Supervisor) Load() load.Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.silence > patientTicks {
+	if s.silence > graceTicks {
 		return load.Report{}
 	}
 	return s.report.Load

@@ -107,7 +107,7 @@ func TestChildWithoutClusterHasProblem(t *testing.T) {
 	const problem = "doozer-etcd gets no answers from the cluster"
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := supervise(t, reports(Report{}, time.Hour))
-		assert.Equal(t, proto.EtcdStatus{}, s.after(patientTicks))
+		assert.Equal(t, proto.EtcdStatus{}, s.after(graceTicks))
 		assert.Equal(t, proto.EtcdStatus{Problem: problem}, s.after(100))
 
 		s, _ = supervise(t, reports(Report{URL: "http://a:1", CutOff: true}, time.Hour))
@@ -123,7 +123,7 @@ func TestSilentChildIsReplaced(t *testing.T) {
 			return errors.New("signal: killed")
 		}
 		s, log := supervise(t, hangs, reports(serving, time.Hour))
-		assert.Equal(t, "", s.after(patientTicks).Problem)
+		assert.Equal(t, "", s.after(graceTicks).Problem)
 		assert.Equal(t, "doozer-etcd does not answer", s.after(1).Problem)
 		assert.Equal(t, proto.EtcdStatus{Serves: true, URL: "http://a:1", Version: "v1", Restarts: 1},
 			s.after(hungTicks))

@@ -32,8 +32,8 @@ func ExtendTimeout(d time.Duration) string {
 	return "EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(d.Microseconds(), 10)
 }
 
-// patience limits the time to deliver a message.
-const patience = time.Second
+// sendTimeout limits the time to deliver a message.
+const sendTimeout = time.Second
 
 // Tell sends a message to the manager. Without a manager it does nothing.
 func Tell(state string) error {
@@ -42,13 +42,13 @@ func Tell(state string) error {
 		return nil
 	}
 
-	conn, err := net.DialTimeout("unixgram", path, patience)
+	conn, err := net.DialTimeout("unixgram", path, sendTimeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 
-	if err := conn.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
 		return err
 	}
 	_, err = conn.Write([]byte(state))

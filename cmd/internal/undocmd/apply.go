@@ -44,7 +44,7 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 		if a.isPush && len(a.changed) > 0 && !part[0].Was.Exists() {
 			return refusalf(client.ErrRevMismatch,
 				"no further file is deleted, since these have changed meanwhile, or a file is in their way: %s",
-				listText(a.changed, mostListed))
+				listText(a.changed, maxListed))
 		}
 		if err := a.apply(calls, slices.Clone(part)); err != nil {
 			if ctx.Err() != nil {
@@ -84,7 +84,7 @@ func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
 			refused = part[stepOf[step]].Path
 		}
 		before := len(part)
-		if part, err = a.lookAgain(ctx, part, refused, err, tries >= attempts/2); err != nil {
+		if part, err = a.replan(ctx, part, refused, err, tries >= attempts/2); err != nil {
 			return err
 		}
 		if len(part) == 0 {
@@ -119,10 +119,10 @@ func (a *applier) commit(ctx context.Context, part []undo.Change) (rev int64, st
 	return rev, stepOf, err
 }
 
-// lookAgain reads the files of a transaction that has failed because of one of them, and returns
+// replan reads the files of a transaction that has failed because of one of them, and returns
 // the changes that are still to be made. A file that was only written again with its value has not
 // changed, unless that happens so often that the caller gives it up.
-func (a *applier) lookAgain(
+func (a *applier) replan(
 	ctx context.Context,
 	part []undo.Change,
 	refused string,

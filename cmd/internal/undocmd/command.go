@@ -268,7 +268,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 		err = cmd.applyInParts(ctx, a, parts, len(p.Changes), format)
 	}
 	if len(a.changed) > 0 {
-		cmd.report("left as they are, since they have changed meanwhile: %s", listText(a.changed, mostListed))
+		cmd.report("left as they are, since they have changed meanwhile: %s", listText(a.changed, maxListed))
 	}
 	if err != nil {
 		return 0, cmd.explainStop(err, a, &p, goals)
@@ -442,10 +442,10 @@ func (cmd *Command) reportLeftOut(p *undo.Plan) {
 		cmd.report("left alone, as they belong to sessions: %s", listText(p.Sessions, 3))
 	}
 	if len(p.Blocked) > 0 {
-		cmd.report("left out, as files of sessions are in their way: %s", listText(p.Blocked, mostListed))
+		cmd.report("left out, as files of sessions are in their way: %s", listText(p.Blocked, maxListed))
 	}
 	if len(p.ReadOnly) > 0 {
-		cmd.report("left out, as this user may not write them: %s", listText(p.ReadOnly, mostListed))
+		cmd.report("left out, as this user may not write them: %s", listText(p.ReadOnly, maxListed))
 	}
 }
 

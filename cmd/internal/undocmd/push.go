@@ -177,7 +177,7 @@ func (cmd *Command) checkSince(ctx context.Context, since int64, g *undo.Goal, c
 	cmd.reportAuthors(ctx, "would replace", []*undo.Goal{then}, conflicts)
 	cmd.report("make the same changes in the source, or overwrite them with -unchanged-since %d", g.Now)
 	return refusalf(client.ErrRevMismatch, "changed since revision %d: %s",
-		since, listText(pathsOf(conflicts), mostListed))
+		since, listText(pathsOf(conflicts), maxListed))
 }
 
 // findDeleted stands in for the state of a revision that no node keeps. It returns the missing files
@@ -240,7 +240,7 @@ func (cmd *Command) checkPushed(ctx context.Context, push *Push, g *undo.Goal, a
 	changed := append(pathsOf(left.Changes), left.Blocked...)
 	if len(changed) > 0 {
 		return refusalf(client.ErrRevMismatch, "these have changed meanwhile, and stay: %s",
-			listText(changed, mostListed))
+			listText(changed, maxListed))
 	}
 	return nil
 }

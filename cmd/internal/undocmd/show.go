@@ -26,9 +26,9 @@ func TimeText(t, now time.Time) string {
 
 // How much of a plan is shown, since nobody reads thousands of differences before a question.
 const (
-	mostDiffs  = store.MostSteps // beyond it, only some are shown, and the numbers for each directory
-	someDiffs  = 10
-	mostListed = 20 // directories, or files that were left out
+	maxDiffs  = store.MostSteps // beyond it, only some are shown, and the numbers for each directory
+	someDiffs = 10
+	maxListed = 20 // directories, or files that were left out
 )
 
 // printDiffs prints how each file differs.
@@ -44,7 +44,7 @@ func printDiffs(w io.Writer, changes []undo.Change) error {
 // printOverview prints the differences, or a summary if they are too many.
 // created is the phrase for files that are missing now.
 func printOverview(w io.Writer, changes []undo.Change, created string) {
-	if len(changes) <= mostDiffs {
+	if len(changes) <= maxDiffs {
 		printDiffs(w, changes)
 		return
 	}
@@ -71,12 +71,12 @@ func printOverview(w io.Writer, changes []undo.Change, created string) {
 	dirs := slices.Sorted(maps.Keys(byDir))
 	total := func(dir string) int { return byDir[dir].created + byDir[dir].changed + byDir[dir].deleted }
 	slices.SortStableFunc(dirs, func(a, b string) int { return total(b) - total(a) })
-	for _, dir := range dirs[:min(len(dirs), mostListed)] {
+	for _, dir := range dirs[:min(len(dirs), maxListed)] {
 		n := byDir[dir]
 		fmt.Fprintf(w, "    %s: %d %s, %d change, %d are deleted\n", dir, n.created, created, n.changed, n.deleted)
 	}
-	if len(dirs) > mostListed {
-		fmt.Fprintf(w, "    and %s\n", cli.Plural(len(dirs)-mostListed, "other directory", "other directories"))
+	if len(dirs) > maxListed {
+		fmt.Fprintf(w, "    and %s\n", cli.Plural(len(dirs)-maxListed, "other directory", "other directories"))
 	}
 }
 

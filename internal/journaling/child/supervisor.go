@@ -120,8 +120,8 @@ func (s *Supervisor) keepChild() {
 	}
 }
 
-// programLook is the time between two searches for a program that is missing.
-const programLook = time.Second
+// programPollInterval is the time between two searches for a program that is missing.
+const programPollInterval = time.Second
 
 // awaitProgram returns the path of the program when that is installed, or false when the node has
 // ended. The node does not wait for it: a tool that runs by itself may write the journal.
@@ -137,7 +137,7 @@ func (s *Supervisor) awaitProgram() (path string, found bool) {
 			logged = true
 		}
 		s.settle()
-		if !wait.Sleep(s.ending, programLook) {
+		if !wait.Sleep(s.ending, programPollInterval) {
 			return "", false
 		}
 	}

@@ -34,8 +34,8 @@ type parent struct {
 
 // The times of a child.
 const (
-	turnLook  = 20 * time.Millisecond // between two attempts to get its turn
-	turnCheck = 50 * time.Millisecond // between two checks whether another tool wants the journal
+	lockPollInterval = 20 * time.Millisecond // between two attempts to get its turn
+	turnCheck        = 50 * time.Millisecond // between two checks whether another tool wants the journal
 )
 
 // RunChild writes the journal of the node that has started this process, until that node has ended.
@@ -74,7 +74,7 @@ func (p *parent) takeTurn(ctx context.Context, d journal.Disk, dir string) (rele
 		default:
 			return p.turn.End, nil
 		}
-		if !wait.Sleep(ctx, turnLook) {
+		if !wait.Sleep(ctx, lockPollInterval) {
 			return nil, ctx.Err()
 		}
 	}

@@ -11,10 +11,10 @@ import (
 
 // How nodes are killed.
 const (
-	killConns    = 16 // that write, and as many that read; each waits for one answer at a time
-	killBefore   = time.Second
-	killAfter    = 4 * time.Second        // longer than an election of etcd
-	killPatience = 200 * time.Millisecond // for an answer; what a dead leader has received is answered late or never
+	killConns   = 16 // that write, and as many that read; each waits for one answer at a time
+	killBefore  = time.Second
+	killAfter   = 4 * time.Second        // longer than an election of etcd
+	killTimeout = 200 * time.Millisecond // for an answer; what a dead leader has received is answered late or never
 )
 
 // killPauseGoal is the longest pause after a kill that is good enough, in milliseconds.
@@ -41,7 +41,7 @@ func (s *system) killNode(ctx context.Context, add record) error {
 		clients.start(func(ctx context.Context) (err error) {
 			*got, err = load{
 				on: others, kind: k, level: level{killConns, killConns},
-				time: killBefore + killAfter, traced: true, patience: killPatience,
+				time: killBefore + killAfter, traced: true, patience: killTimeout,
 			}.measure(ctx)
 			return err
 		})

@@ -21,11 +21,11 @@ const (
 
 const (
 	politeEvery       = 10 * time.Millisecond // between the starts of two polite writes
-	politePatience    = 5 * time.Second       // after which a polite write has failed
+	politeTimeout     = 5 * time.Second       // after which a polite write has failed
 	neighbourSessions = 100
 	neighbourTime     = 5 * time.Minute // limits a part, for one system and round
 	fewestDeleted     = 100_000
-	mostDeleted       = 400_000
+	maxDeleted        = 400_000
 )
 
 // The rows that have goals.
@@ -143,7 +143,7 @@ func (n *neighbourhood) writePolitely(ctx context.Context, careless func() error
 	var times []timing
 	for {
 		writes.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, politePatience)
+			ctx, cancel := context.WithTimeout(ctx, politeTimeout)
 			defer cancel()
 			begun := time.Now()
 			err := n.polite.set(ctx, "/polite", fileValue(0))
@@ -188,7 +188,7 @@ func (n *neighbourhood) measureDeletions(ctx context.Context) error {
 		return err
 	}
 	perFile := make(map[int]float64)
-	for count := fewestDeleted; count <= mostDeleted; count *= 2 {
+	for count := fewestDeleted; count <= maxDeleted; count *= 2 {
 		pause, err := n.measureDeletion(ctx, careless, count)
 		if err != nil {
 			return fmt.Errorf("%d files: %w", count, err)
@@ -196,7 +196,7 @@ func (n *neighbourhood) measureDeletions(ctx context.Context) error {
 		n.add(humanize.Comma(int64(count))+" files deleted at once: pause of polite writes, ms", pause.Seconds()*1e3)
 		perFile[count] = pause.Seconds() / float64(count)
 	}
-	n.add(pauseGrowthRow, perFile[mostDeleted]/perFile[fewestDeleted])
+	n.add(pauseGrowthRow, perFile[maxDeleted]/perFile[fewestDeleted])
 	return nil
 }
 

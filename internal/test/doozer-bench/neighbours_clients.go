@@ -85,7 +85,7 @@ const carelessCommand = "careless"
 const (
 	largeAtOnce = 64
 	largeBytes  = 1_000_000
-	mostLarge   = 1500 // writes; etcd's default quota is 2 GiB
+	maxLarge    = 1500 // writes; etcd's default quota is 2 GiB
 )
 
 // carelessLoad is large writes on one connection, which also has a session.
@@ -147,7 +147,7 @@ func runCareless(arg string) error {
 	begun := time.Now()
 	for i := range largeAtOnce {
 		writers.Go(func() {
-			for time.Since(begun) < l.Time && sent.Add(1) <= mostLarge {
+			for time.Since(begun) < l.Time && sent.Add(1) <= maxLarge {
 				err := c.set(ctx, fmt.Sprint("/careless/", i), value)
 				if err != nil {
 					failed.Add(1)

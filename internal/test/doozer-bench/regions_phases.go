@@ -22,13 +22,13 @@ const (
 
 // The lengths of the phases.
 const (
-	regionWarm     = 2 * time.Second // before each load counts
-	regionSpan     = 8 * time.Second
-	badLineSpan    = 30 * time.Second // a percentile needs more requests than a mean
-	regionPatience = 8 * time.Second  // a request that takes longer has failed
-	loneWrites     = 15               // at each site
-	lockPasses     = 5                // to each site
-	deadTime       = 4 * time.Second  // longer than an election of etcd
+	regionWarm    = 2 * time.Second // before each load counts
+	regionSpan    = 8 * time.Second
+	badLineSpan   = 30 * time.Second // a percentile needs more requests than a mean
+	regionTimeout = 8 * time.Second  // a request that takes longer has failed
+	loneWrites    = 15               // at each site
+	lockPasses    = 5                // to each site
+	deadTime      = 4 * time.Second  // longer than an election of etcd
 )
 
 // numberedValue returns a value of the usual size that is a number.
@@ -70,7 +70,7 @@ func (s *spread) measureLoneWrites(ctx context.Context) error {
 
 	for _, n := range rand.Perm(len(begun)) {
 		site := n % s.sites()
-		once, cancel := context.WithTimeout(ctx, regionPatience)
+		once, cancel := context.WithTimeout(ctx, regionTimeout)
 		begun[n].Store(new(time.Now()))
 		err := s.clients[site].set(once, loneDir+"/file", numberedValue(int64(n)))
 		s.addTiming(loneWriteRow, site, time.Since(*begun[n].Load()), s.limit(site, site))
@@ -167,7 +167,7 @@ func (s *spread) measureBadLine(ctx context.Context) error {
 func (s *spread) runStreams(ctx context.Context, span time.Duration, streams []stream) error {
 	from, requests := time.Now().Add(regionWarm), newGroup(ctx)
 	send := func(ctx context.Context, st stream) error {
-		ctx, cancel := context.WithTimeout(ctx, regionPatience)
+		ctx, cancel := context.WithTimeout(ctx, regionTimeout)
 		defer cancel()
 		begun := time.Now()
 		switch err := st.request(ctx); {

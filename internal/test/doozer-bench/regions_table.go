@@ -88,7 +88,7 @@ func (s *spread) addFigures(add record) {
 // meanOf returns the mean of some timings. Without any, no request has been answered in time.
 func meanOf(timings []timing) (mean timing) {
 	if len(timings) == 0 {
-		return timing{took: regionPatience}
+		return timing{took: regionTimeout}
 	}
 	for _, t := range timings {
 		mean.took, mean.limit = mean.took+t.took, mean.limit+t.limit
@@ -114,7 +114,7 @@ func percentileOf(bySite [][]timing, percent int) time.Duration {
 		times = append(times, t.took)
 	}
 	if len(times) == 0 {
-		return regionPatience
+		return regionTimeout
 	}
 	slices.Sort(times)
 	return times[(len(times)*percent+99)/100-1]

@@ -143,7 +143,7 @@ func TestMeansAndPercentiles(t *testing.T) {
 	assert.Equal(t, 300*ms, meanOfSites(bySite).took)
 	assert.Equal(t, 198*ms, percentileOf(bySite, 99))
 	assert.Equal(t, 500*ms, percentileOf(bySite, 100))
-	assert.Equal(t, regionPatience, meanOfSites(nil).took)
+	assert.Equal(t, regionTimeout, meanOfSites(nil).took)
 }
 
 func TestBusyMachineIsNamed(t *testing.T) {

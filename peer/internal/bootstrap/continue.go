@@ -123,7 +123,7 @@ func (s *seeker) continueCluster(
 	next *recovery.RecoveredCluster,
 	round []seedReply,
 ) (*snapshot.State, error) {
-	wait := patience(next, round)
+	wait := offerTimeout(next, round)
 	if wait > 0 { // a member that did not answer may still read under the read lease of one that has ended
 		wait = max(wait, s.cfg.ReadersEnd)
 	}

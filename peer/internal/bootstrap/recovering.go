@@ -141,9 +141,9 @@ const (
 	waitForOffer = 10 * time.Second       // of nodes that still read their journals
 )
 
-// patience returns how long to wait for further offers, from the first round on after which the
+// offerTimeout returns how long to wait for further offers, from the first round on after which the
 // node could continue.
-func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
+func offerTimeout(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 	for _, w := range now {
 		if w.Answered && w.Offer != nil && w.Offer.State == nil {
 			return waitForOffer

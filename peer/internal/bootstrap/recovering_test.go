@@ -141,15 +141,15 @@ func TestDecideRecovery(t *testing.T) {
 }
 
 // A founder waits for offers that may be newer, and not for members that are gone.
-func TestPatience(t *testing.T) {
+func TestOfferTimeout(t *testing.T) {
 	some := &recovery.RecoveredCluster{Members: map[string]string{"A": "A1", "B": ""}}
 	all := &recovery.RecoveredCluster{Members: map[string]string{"A": "A1", "B": "B1"}}
 	a := answerOf("A", proto.Stage_NONE, recovery.State{})
 	reads := answerOf("B", proto.Stage_TAKING, recovery.State{})
 	reads.Offer = new(proto.Offer)
-	assert.Equal(t, waitForStart, patience(some, []seedReply{a}))
-	assert.Equal(t, waitForOffer, patience(some, []seedReply{a, reads}))
-	assert.T(t, patience(all, []seedReply{a}) == 0)
+	assert.Equal(t, waitForStart, offerTimeout(some, []seedReply{a}))
+	assert.Equal(t, waitForOffer, offerTimeout(some, []seedReply{a, reads}))
+	assert.T(t, offerTimeout(all, []seedReply{a}) == 0)
 }
 
 // A restored cluster descends from the first one of the lost cluster, and recovery is off until its

@@ -43,8 +43,8 @@ type period struct {
 
 const unknownEnd = math.MaxInt64
 
-// mostPast is how many earlier leases the history has at most.
-const mostPast = 16
+// maxPast is how many earlier leases the history has at most.
+const maxPast = 16
 
 // Read returns the history in a tree.
 //
@@ -86,7 +86,7 @@ func (h *History) setPast(all []period) {
 		}
 	}
 	slices.Reverse(h.past)
-	for len(h.past) > mostPast { // a session may live longer than it has to
+	for len(h.past) > maxPast { // a session may live longer than it has to
 		h.past[1].lease = h.past[0].lease
 		h.past = h.past[1:]
 	}

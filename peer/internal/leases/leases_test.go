@@ -138,7 +138,7 @@ func TestManyChanges(t *testing.T) {
 	for i := range 100 {
 		c.change((time.Hour - time.Duration(i)*time.Second).String(), false)
 		h := Read(c.st.View())
-		assert.T(t, len(h.past) <= mostPast, len(h.past))
+		assert.T(t, len(h.past) <= maxPast, len(h.past))
 		for rev := range c.leases {
 			assert.T(t, h.At(int64(rev)) >= c.since(int64(rev)), i, rev)
 		}

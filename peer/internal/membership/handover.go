@@ -152,7 +152,7 @@ func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) han
 	switch announced := o.leaving[d.self] > 0; {
 	case o.recoverable && has:
 		return d.chooseEnd(o, others)
-	case o.recoverable && len(others) == 0 && o.now-max(d.begun, d.heard) >= int64(sparePatience):
+	case o.recoverable && len(others) == 0 && o.now-max(d.begun, d.heard) >= int64(spareTimeout):
 		return handoverStep{do: endAlone}
 	case announced && o.plan.changing && d.hasTimeForChange(o):
 		return handoverStep{why: whyGroups}
@@ -181,7 +181,7 @@ func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) hand
 		}
 	}
 
-	awaitsLink := o.plan.registered && waited < sparePatience // the spare may have only just started
+	awaitsLink := o.plan.registered && waited < spareTimeout // the spare may have only just started
 	needsSpare := rest <= members/2 && (o.plan.hasSpare || awaitsLink)
 	switch {
 	case (needsSpare || o.plan.changing) && o.leaving[d.self] > 0 && d.hasTimeForChange(o):
@@ -224,7 +224,7 @@ func (d *departure) chooseChange(o *observation) handoverStep {
 		s.do = endChange
 	case p.change.spare != "" && (p.joint || !p.changing && waited >= min(spareDelay, d.drain/8)):
 		s.do = promoteSpare
-	case p.unused && p.change.slot.ID == "" && waited >= min(sparePatience, d.drain/4):
+	case p.unused && p.change.slot.ID == "" && waited >= min(spareTimeout, d.drain/4):
 		s.do = endChange
 	}
 	return s

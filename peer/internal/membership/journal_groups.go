@@ -59,7 +59,7 @@ func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step,
 	}
 
 	s.Stale = c.Now-k.groups.since > int64(groupsStale)
-	s.Served = s.Serving &&
+	s.OldLocksExpired = s.Serving &&
 		(recovery.HasAllLocks(c.View) ||
 			k.groups.served > 0 && c.Now-k.groups.served > int64(leases.Read(c.View).Longest()))
 	me := recovery.Candidate{

@@ -18,9 +18,9 @@ import (
 
 // The times of a node that leaves.
 const (
-	leaveLook      = 5 * time.Millisecond   // between two checks of the cluster
-	leaveMoment    = 100 * time.Millisecond // a shorter wait is not worth a line in the log
-	unregisterTime = 3 * time.Second        // the members may have ended meanwhile
+	leavePollInterval = 5 * time.Millisecond   // between two checks of the cluster
+	leaveMoment       = 100 * time.Millisecond // a shorter wait is not worth a line in the log
+	unregisterTime    = 3 * time.Second        // the members may have ended meanwhile
 )
 
 // errLastCopy ends a departure in which no other node took over the data.
@@ -105,12 +105,12 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 		case keepWaiting, promoteSpare, endChange:
 			k.changeGroups(ctx, c, o, next.do)
 			waits.note(o.now, next.why)
-			wait.ForChange(ctx, k.Changed, leaveLook)
+			wait.ForChange(ctx, k.Changed, leavePollInterval)
 		default:
 			if err := k.takeLeaveStep(ctx, c.View, o, next); err != nil {
 				waits.note(o.now, "no majority of the members answers")
 				k.Log.Debug("leaving: trying again", "err", err)
-				wait.ForChange(ctx, k.Changed, leaveLook)
+				wait.ForChange(ctx, k.Changed, leavePollInterval)
 			}
 		}
 		k.Copies.Allow()
@@ -159,7 +159,7 @@ func (k *Keeper) observe(ctx context.Context) (*observation, *Cluster, bool) {
 // changeGroups carries out an action if it is about the journal groups. The next observation shows
 // the result.
 func (k *Keeper) changeGroups(ctx context.Context, c *Cluster, o *observation, do handoverAction) {
-	ctx, cancel := context.WithTimeout(ctx, sparePatience)
+	ctx, cancel := context.WithTimeout(ctx, spareTimeout)
 	defer cancel()
 	var err error
 	switch do {
@@ -213,7 +213,7 @@ func (k *Keeper) unregisterSelf(ctx context.Context) {
 		}
 		if err := k.writeSteps(ctx, steps); err != nil {
 			k.Log.Debug("not unregistered yet", "err", err)
-			wait.Sleep(ctx, leaveLook)
+			wait.Sleep(ctx, leavePollInterval)
 		}
 	}
 }

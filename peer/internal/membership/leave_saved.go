@@ -88,7 +88,7 @@ func (k *Keeper) awaitSaved(ctx context.Context) (rev int64, saved bool) {
 func (k *Keeper) awaitCluster(ctx context.Context, holds func(*Cluster) bool) {
 	for {
 		c, ok := k.Node.Cluster(ctx)
-		if !ok || holds(&c) || !wait.ForChange(ctx, k.Changed, leaveLook) {
+		if !ok || holds(&c) || !wait.ForChange(ctx, k.Changed, leavePollInterval) {
 			return
 		}
 	}

@@ -24,9 +24,9 @@ const (
 	// other members confirm that they stay, or the spares announce that they stop, too.
 	spareDelay = 500 * time.Millisecond
 
-	// sparePatience is how long a node that stops waits for a silent spare, for silent members, and
+	// spareTimeout is how long a node that stops waits for a silent spare, for silent members, and
 	// for a change of the groups that it cannot continue itself.
-	sparePatience = 2 * time.Second
+	spareTimeout = 2 * time.Second
 )
 
 // spareChange gives a slot to a spare.
@@ -95,7 +95,7 @@ func endOfChange(c *Cluster) recovery.Step {
 // stayingSpares returns the spares with journals that were heard lately, and do not leave.
 func stayingSpares(c *Cluster) []consensus.MemberInfo {
 	return slices.DeleteFunc(slices.Clone(c.Followers), func(f consensus.MemberInfo) bool {
-		return !isSpare(c.View, f.ID) || f.Suspect && c.Now-f.Heard > int64(sparePatience)
+		return !isSpare(c.View, f.ID) || f.Suspect && c.Now-f.Heard > int64(spareTimeout)
 	})
 }
 

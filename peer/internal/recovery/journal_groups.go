@@ -32,22 +32,22 @@ import (
 
 // Status is what a tree says about the members and their journals.
 type Status struct {
-	Groups   []JournalGroup // none while recovery is off
-	OnDisk   bool           // a majority of the first group has the latest change of the groups on disk
-	Began    bool           // a majority of each group has a tree of this cluster on disk
-	Recorded bool           // the cluster has its founding record
-	Kept     bool           // a majority of each group has the founding record on disk
-	Serving  bool           // the cluster serves clients, and may change its members
-	Served   bool           // it has served them for longer than the lease of a session, or has all locks
-	Grants   bool           // new ephemeral files may be created
-	Members  []string       // the journal of each node that has a slot; "": it has none
-	Spares   []string       // the journal of each other registered node
-	Heard    []string       // those of Members whose nodes are in touch with a majority
-	Slots    int            // their number
-	Free     int            // the slots that a node can take
-	Surplus  []string       // the journal in each slot that a recovery has made; "": it is free
-	Settled  bool           // the nodes in the slots are the members in force
-	Stale    bool           // the groups have not changed for long
+	Groups          []JournalGroup // none while recovery is off
+	OnDisk          bool           // a majority of the first group has the latest change of the groups on disk
+	TreeDurable     bool           // a majority of each group has a tree of this cluster on disk
+	Recorded        bool           // the cluster has its founding record
+	RecordDurable   bool           // a majority of each group has the founding record on disk
+	Serving         bool           // the cluster serves clients, and may change its members
+	OldLocksExpired bool           // it has served them for longer than the lease of a session, or has all locks
+	Grants          bool           // new ephemeral files may be created
+	Members         []string       // the journal of each node that has a slot; "": it has none
+	Spares          []string       // the journal of each other registered node
+	Heard           []string       // those of Members whose nodes are in touch with a majority
+	Slots           int            // their number
+	Free            int            // the slots that a node can take
+	Surplus         []string       // the journal in each slot that a recovery has made; "": it is free
+	Settled         bool           // the nodes in the slots are the members in force
+	Stale           bool           // the groups have not changed for long
 }
 
 // Candidate is the node that asks for its next step.
@@ -110,7 +110,7 @@ func NextStep(s *Status, c *Candidate) Step {
 		return s.turnOn(c)
 	case !s.Serving:
 		return s.beginToServe(c)
-	case c.Member && s.Served && !s.Grants:
+	case c.Member && s.OldLocksExpired && !s.Grants:
 		return Step{Do: Grant}
 	case c.Member && len(s.Surplus) > 0:
 		return s.deleteSurplus()
@@ -139,9 +139,9 @@ func GroupsBefore(registered []string) (groups []JournalGroup) {
 // beginToServe is the next step of a recovered cluster that does not serve clients yet.
 func (s *Status) beginToServe(c *Candidate) Step {
 	switch {
-	case !s.Recorded && !s.Began:
+	case !s.Recorded && !s.TreeDurable:
 		return Step{Do: Wait, Why: continues + s.notOnDisk("its tree")}
-	case s.Recorded && !s.Kept:
+	case s.Recorded && !s.RecordDurable:
 		return Step{Do: Wait, Why: continues + s.notOnDisk("its mark")}
 	case !c.Member:
 		return Step{Do: Wait, Why: continues + "does not serve clients yet"}

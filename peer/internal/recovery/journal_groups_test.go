@@ -53,14 +53,14 @@ func TestNextStep(t *testing.T) {
 		},
 		{
 			"a successor is on disk",
-			with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began = false, true }),
+			with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.TreeDurable = false, true }),
 			member,
 			WriteRecord,
 			"",
 		},
 		{
 			"its mark is not on disk",
-			with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Recorded = false, true, true }),
+			with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.TreeDurable, s.Recorded = false, true, true }),
 			member,
 			Wait,
 			"",
@@ -68,7 +68,7 @@ func TestNextStep(t *testing.T) {
 		{
 			"its mark is on disk",
 			with(on("A B C", "A B C"), func(s *Status) {
-				s.Serving, s.Began, s.Recorded, s.Kept = false, true, true, true
+				s.Serving, s.TreeDurable, s.Recorded, s.RecordDurable = false, true, true, true
 			}),
 			member,
 			Serve,
@@ -76,21 +76,21 @@ func TestNextStep(t *testing.T) {
 		},
 		{
 			"a successor takes no member",
-			with(on("A B C", "A B"), func(s *Status) { s.Serving, s.Began, s.Free = false, true, 1 }),
+			with(on("A B C", "A B"), func(s *Status) { s.Serving, s.TreeDurable, s.Free = false, true, 1 }),
 			returned,
 			Wait,
 			"",
 		},
 		{
 			"it has served for a lease",
-			with(on("A B C", "A B C"), func(s *Status) { s.Served = true }),
+			with(on("A B C", "A B C"), func(s *Status) { s.OldLocksExpired = true }),
 			member,
 			Grant,
 			"",
 		},
 		{
 			"it grants locks",
-			with(on("A B C", "A B C"), func(s *Status) { s.Served, s.Grants = true, true }),
+			with(on("A B C", "A B C"), func(s *Status) { s.OldLocksExpired, s.Grants = true, true }),
 			member,
 			Nothing,
 			"",

@@ -28,9 +28,9 @@ func (w *simWorld) statusOf(n *simNode) *recovery.Status {
 		}
 	}
 	s.OnDisk = s.OnDisk || w.eagerGroup
-	s.Kept = s.Kept || w.early
+	s.RecordDurable = s.RecordDurable || w.early
 	_, rev = v.Get(ctl.Begun)
-	s.Served = w.Now-n.tree.of.timeOf(rev) > simLease
+	s.OldLocksExpired = w.Now-n.tree.of.timeOf(rev) > simLease
 	return &s
 }
 

@@ -265,12 +265,12 @@ func StatusOf(v store.View) Status {
 
 	_, first := v.Get(ctl.ID) // the revision with which this cluster began
 	return Status{
-		Groups:   groups,
-		OnDisk:   durableIn(v, groups[:1]) >= rev,
-		Began:    durableIn(v, groups) >= max(first, 1),
-		Recorded: IsRecorded(v),
-		Kept:     MayServe(v),
-		Serving:  IsServing(v),
-		Grants:   MayGrant(v),
+		Groups:        groups,
+		OnDisk:        durableIn(v, groups[:1]) >= rev,
+		TreeDurable:   durableIn(v, groups) >= max(first, 1),
+		Recorded:      IsRecorded(v),
+		RecordDurable: MayServe(v),
+		Serving:       IsServing(v),
+		Grants:        MayGrant(v),
 	}
 }

@@ -15,7 +15,7 @@ import (
 // times are by the clock of an expirer.
 type renewable interface {
 	// readAll reads everything from the tree, and applyEvents the changes since then.
-	readAll(seen look, files store.Glob)
+	readAll(seen sample, files store.Glob)
 	applyEvents(events []store.Event, now int64)
 
 	isEmpty() bool
@@ -23,16 +23,16 @@ type renewable interface {
 
 	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and
 	// reports whether there may be more.
-	expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error)
+	expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error)
 
 	// pace returns the time between two checks, and how much of it the clock counts at most.
 	pace() (pause, most time.Duration)
 }
 
-// look is a state of the tree, and a time that is not before it. A file that is in v for the first
-// time was written by then. With an earlier time, the file would seem older than it is, and end too
-// early.
-type look struct {
+// sample is a state of the tree, and a time that is not before it. A file that is in v for the
+// first time was written by then. With an earlier time, the file would seem older than it is, and
+// end too early.
+type sample struct {
 	v   store.View
 	now int64 // by the clock of an expirer
 }
@@ -50,8 +50,8 @@ type expirer struct {
 	watch *store.Watch // of these files
 	clock membership.AwakeClock
 
-	grace  *grace // shared with all
-	looked int64  // the time of the latest look, by Keeper.Now
+	grace     *grace // shared with all
+	sampledAt int64  // the time of the latest sample, by Keeper.Now
 }
 
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends
@@ -94,12 +94,12 @@ func (e *expirer) readAll() (err error) {
 		return err
 	}
 	e.watch.SetRenewalMode(store.AllRenewals) // a session ends by the revision of its last one
-	e.all.readAll(e.look(), g)
+	e.all.readAll(e.sample(), g)
 	return nil
 }
 
-// look reads the tree, and then the clock: on a busy machine much time may pass in between.
-func (e *expirer) look() look {
+// sample reads the tree, and then the clock: on a busy machine much time may pass in between.
+func (e *expirer) sample() sample {
 	v := e.Store.View()
 	pause, most := e.all.pace()
 	at := e.Now()
@@ -107,20 +107,20 @@ func (e *expirer) look() look {
 	if e.all.isEmpty() {
 		*e.grace = grace{} // no check was due, and no client has to return
 	} else {
-		e.grace.noteCheck(e.clock.Now, at-e.looked-int64(pause), int64(api.Lease(v)))
+		e.grace.noteCheck(e.clock.Now, at-e.sampledAt-int64(pause), int64(api.Lease(v)))
 	}
-	e.looked = at
-	return look{v, e.clock.Now}
+	e.sampledAt = at
+	return sample{v, e.clock.Now}
 }
 
-// catchUp reads the changes of the files. It returns a look that is not older than these.
-func (e *expirer) catchUp() (look, error) {
+// catchUp reads the changes of the files. It returns a sample that is not older than these.
+func (e *expirer) catchUp() (sample, error) {
 	for {
 		events, err := e.watch.Next(nil, maxEnding)
 		if errors.Is(err, store.ErrTooLate) {
 			err = e.readAll()
 		}
-		seen := e.look()
+		seen := e.sample()
 		if err != nil || len(events) == 0 {
 			return seen, err
 		}

@@ -218,11 +218,11 @@ func TestNobodyLooksForNoSessions(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			st, err := store.New(store.Config{})
 			assert.Equal(t, nil, err)
-			looks := 0
+			checks := 0
 			ctx, stop := context.WithTimeout(t.Context(), time.Hour)
 			defer stop()
-			keep(&Keeper{Store: st, Now: func() int64 { looks++; return 1 }}, ctx)
-			assert.T(t, looks <= 1, name, looks) // one at the beginning
+			keep(&Keeper{Store: st, Now: func() int64 { checks++; return 1 }}, ctx)
+			assert.T(t, checks <= 1, name, checks) // one at the beginning
 		})
 	}
 }

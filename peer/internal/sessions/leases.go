@@ -135,7 +135,7 @@ func checkPause(st *store.Store) time.Duration {
 }
 
 // readAll reads all sessions. The times of sessions that were not renewed since the last time stay.
-func (s liveSessions) readAll(seen look, sessions store.Glob) {
+func (s liveSessions) readAll(seen sample, sessions store.Glob) {
 	var found []renewal
 	seen.v.Walk(sessions, func(path string, _ []byte, rev int64) bool {
 		if name := strings.TrimPrefix(path, ctl.Sessions+"/"); !hasOwnLease(seen.v, name) {
@@ -171,7 +171,7 @@ func hasOwnLease(v store.View, session string) bool {
 
 // expireLot ends sessions that were not renewed for their lease, and longer if this node stands by.
 // A session that was renewed after all is not deleted, because its file has another revision.
-func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
+func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
 	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) }
 	over := s.takeExpired(seen.now, present, at.Delay(present)+s.grace.extraTime(seen.now, present), leaseAt, maxEnding)
@@ -199,15 +199,15 @@ func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen lo
 // looks whether this member has to.
 const tidyRetry = time.Second
 
-// changeLooks is for how many looks a history that is ahead of the lease stays: for longer than a
+// changeChecks is for how many checks a history that is ahead of the lease stays: for longer than a
 // change takes.
-const changeLooks = 15
+const changeChecks = 15
 
 // TidyLeases keeps the history of the leases right, and short, until ctx ends: see leases.Tidy. The
 // first healthy member does so. The others stand by, because that member can be of an older
 // release.
 func (k *Keeper) TidyLeases(ctx context.Context) {
-	waited := int64(0) // the looks in which another member had to write it
+	waited := int64(0) // the checks in which another member had to write it
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease+"*", func() time.Duration {
 		v := k.Store.View()
 		h := leases.Read(v)
@@ -224,7 +224,7 @@ func (k *Keeper) TidyLeases(ctx context.Context) {
 
 		most := int64(0)
 		if h.IsAhead() {
-			most = changeLooks
+			most = changeChecks
 		}
 		if at, ok := k.Node.Turn(ctx); !ok || most+at.Before > waited {
 			waited++

@@ -15,23 +15,23 @@ import (
 
 // A file can have a lifetime instead of a session: its link says how long it lives after it was
 // last written. Each member looks at such a file several times in its lifetime, and counts from the
-// look that found a new revision. So a plain write renews the file, and no write costs more for
+// check that found a new revision. So a plain write renews the file, and no write costs more for
 // this. served_time.go adds the time from before a restart.
 
-// looksPerLife is how often a member looks at a file in its lifetime. The file is deleted late by
+// checksPerLife is how often a member looks at a file in its lifetime. The file is deleted late by
 // such a part at most.
-const looksPerLife = 16
+const checksPerLife = 16
 
-// lookPause is the time between two checks while there are files with a lifetime.
-const lookPause = 100 * time.Millisecond
+// checkInterval is the time between two checks while there are files with a lifetime.
+const checkInterval = 100 * time.Millisecond
 
 // limitedFile is a file with a lifetime. All times are by the clock of an expirer.
 type limitedFile struct {
 	path     string
 	lifetime int64
-	rev      int64 // of the file or its link, whichever is higher, at the latest look
-	seen     int64 // the first look at that revision
-	next     int64 // the time of the next look
+	rev      int64 // of the file or its link, whichever is higher, at the latest check
+	seen     int64 // the first check of that revision
+	next     int64 // the time of the next check
 	index    int   // in fileTable.queue
 }
 
@@ -45,9 +45,9 @@ func (f *limitedFile) isOver(now, rev, age, grace int64) bool {
 		f.rev, f.seen = rev, now
 	}
 	left := f.lifetime + grace - max(now-f.seen, age) // the time of the end could overflow
-	f.next = now + f.lifetime/looksPerLife
+	f.next = now + f.lifetime/checksPerLife
 	if left > 0 {
-		f.next = now + min(f.lifetime/looksPerLife, left)
+		f.next = now + min(f.lifetime/checksPerLife, left)
 	}
 	return left <= 0
 }
@@ -56,13 +56,13 @@ func (f *limitedFile) isOver(now, rev, age, grace int64) bool {
 // them.
 type fileTable struct {
 	files   map[string]*limitedFile
-	queue   lookQueue
+	queue   expiryQueue
 	renewed int64 // all files were renewed then, at the latest
 }
 
 func newFileTable() *fileTable { return &fileTable{files: make(map[string]*limitedFile)} }
 
-// add adds a file, or notes that its lifetime was written again. The next look is due at once.
+// add adds a file, or notes that its lifetime was written again. The next check is due at once.
 func (t *fileTable) add(path string, lifetime, now int64) {
 	f := t.files[path]
 	if f == nil {
@@ -97,25 +97,25 @@ func (t *fileTable) reschedule(f *limitedFile) { heap.Fix(&t.queue, f.index) }
 // renewAll renews all files.
 func (t *fileTable) renewAll(now int64) { t.renewed = now }
 
-// lookQueue is a heap.Interface. The file whose next look is due first is the first element.
-type lookQueue []*limitedFile
+// expiryQueue is a heap.Interface. The file whose next check is due first is the first element.
+type expiryQueue []*limitedFile
 
-func (q lookQueue) Len() int           { return len(q) }
-func (q lookQueue) Less(i, j int) bool { return q[i].next < q[j].next }
-func (q lookQueue) Swap(i, j int) {
+func (q expiryQueue) Len() int           { return len(q) }
+func (q expiryQueue) Less(i, j int) bool { return q[i].next < q[j].next }
+func (q expiryQueue) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
 	q[i].index, q[j].index = i, j
 }
 
 // Push appends a *limitedFile.
-func (q *lookQueue) Push(x any) {
+func (q *expiryQueue) Push(x any) {
 	f := x.(*limitedFile)
 	f.index = len(*q)
 	*q = append(*q, f)
 }
 
 // Pop removes the last element.
-func (q *lookQueue) Pop() any {
+func (q *expiryQueue) Pop() any {
 	last := len(*q) - 1
 	f := (*q)[last]
 	(*q)[last] = nil // for the garbage collector
@@ -146,7 +146,7 @@ func (k *Keeper) ExpireFiles(ctx context.Context) {
 
 func (s limitedFiles) isEmpty() bool { return len(s.files) == 0 }
 
-func (s limitedFiles) pace() (pause, most time.Duration) { return lookPause, 5 * lookPause }
+func (s limitedFiles) pace() (pause, most time.Duration) { return checkInterval, 5 * checkInterval }
 
 // renewAll is called while this member is not healthy. From then on, only the time that is written
 // down counts for the age of a file.
@@ -156,7 +156,7 @@ func (s limitedFiles) renewAll(now int64) {
 }
 
 // readAll reads all links. This member counts the age of each file from 0 again.
-func (s limitedFiles) readAll(seen look, links store.Glob) {
+func (s limitedFiles) readAll(seen sample, links store.Glob) {
 	*s.fileTable = *newFileTable()
 	seen.v.Walk(links, func(link string, text []byte, _ int64) bool {
 		s.noteLink(link, string(text), seen.now)
@@ -184,14 +184,14 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 // expireLot looks at up to maxEnding files, and deletes those whose lifetime is over. A file that
 // was written meanwhile stays, because it has another revision. It reports whether there may be
 // more.
-func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
+func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	v, now := seen.v, seen.now
 	standby := at.Delay(int64(api.Lease(v)))
 	s.served.count(seen)
 	var due []deletion
-	looks := 0
-	for f := s.nextDue(now); f != nil && looks < maxEnding; f = s.nextDue(now) {
-		looks++
+	checks := 0
+	for f := s.nextDue(now); f != nil && checks < maxEnding; f = s.nextDue(now) {
+		checks++
 		_, rev := v.Get(f.path)
 		_, linkRev := v.Get(ctl.Links + f.path)
 		written := max(rev, linkRev)
@@ -215,8 +215,8 @@ func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen lo
 			err = errors.Join(err, result)
 		}
 	}
-	if looks < maxEnding {
+	if checks < maxEnding {
 		s.writeCheckpoint(ctx, at, v)
 	}
-	return looks == maxEnding, err
+	return checks == maxEnding, err
 }

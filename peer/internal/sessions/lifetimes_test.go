@@ -16,7 +16,7 @@ import (
 )
 
 // A file with a lifetime is deleted when its last write is one lifetime ago, or at most
-// 1/looksPerLife of a lifetime later. Any write renews it. A file without a link stays.
+// 1/checksPerLife of a lifetime later. Any write renews it. A file without a link stays.
 func TestLifetimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newTree(t)
@@ -51,7 +51,7 @@ func TestLifetimes(t *testing.T) {
 					expired++
 					continue
 				}
-				assert.T(t, age <= life+life/looksPerLife+time.Second, path, age, life)
+				assert.T(t, age <= life+life/checksPerLife+time.Second, path, age, life)
 				if i < 2500 && r.IntN(200) == 0 {
 					l.put(t, path, "again")
 					last[path] = time.Now()
@@ -165,14 +165,14 @@ func TestWritesWithLifetimeTakeNoRoom(t *testing.T) {
 // Without files with a lifetime no check runs.
 func TestNoLifetimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, looks := newTree(t), 0
+		l, checks := newTree(t), 0
 		l.put(t, "/ctl/link/a", "session")
 		k := l.keeper(0)
-		k.Now = func() int64 { looks++; return 1 }
+		k.Now = func() int64 { checks++; return 1 }
 		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
 		defer stop()
 		k.ExpireFiles(ctx)
-		assert.T(t, looks <= 1, looks)
+		assert.T(t, checks <= 1, checks)
 	})
 }
 

@@ -26,8 +26,8 @@ const (
 // servedTime is the time in which the cluster has served, as one member knows it.
 type servedTime struct {
 	counted time.Duration // in which this member was healthy, since its start
-	last    int64         // the latest look, by the clock of the expirer
-	healthy bool          // at that look
+	last    int64         // the latest sample, by the clock of the expirer
+	healthy bool          // at that sample
 
 	list served.Checkpoints
 	rev  int64         // of the file with list
@@ -36,9 +36,9 @@ type servedTime struct {
 	shortest time.Duration // no file has a shorter lifetime; 0: there is no file
 }
 
-// count adds the time up to a look at which this member is healthy, and reads the checkpoints if
+// count adds the time up to a sample at which this member is healthy, and reads the checkpoints if
 // they have changed.
-func (t *servedTime) count(seen look) {
+func (t *servedTime) count(seen sample) {
 	if t.healthy {
 		t.counted += time.Duration(seen.now - t.last)
 	}
@@ -89,7 +89,7 @@ func (t *servedTime) isDue(at membership.Turn) bool {
 }
 
 // nextCheckpoints returns the checkpoints with one for the revision rev, which is that of the
-// latest look, and without those that no file needs. It also updates shortest.
+// latest sample, and without those that no file needs. It also updates shortest.
 func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Checkpoints {
 	list := t.list.Add(rev, t.counted-t.seen)
 	shortest := make([]time.Duration, len(list))
@@ -103,7 +103,7 @@ func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Che
 	return list.Thin(shortest)
 }
 
-// writeCheckpoint writes a checkpoint if one is due. Each file has to have had its first look.
+// writeCheckpoint writes a checkpoint if one is due. Each file has to have had its first sample.
 func (s limitedFiles) writeCheckpoint(ctx context.Context, at membership.Turn, v store.View) {
 	t := s.served
 	if !t.isDue(at) || !recovery.IsOn(v) {

@@ -27,16 +27,16 @@ import (
 // readDump reads a JSON array, a long answer of etcd, a dump of ZooKeeper, or else one JSON object a
 // line. The text is in UTF-8.
 func (c *Contents) readDump(in io.Reader, name string) error {
-	text := bufio.NewReaderSize(in, mostLog)
-	begin, _ := text.Peek(mostLog)
-	c.HasText = c.HasText || len(begin) == mostLog || len(bytes.TrimSpace(begin)) > 0
+	text := bufio.NewReaderSize(in, maxLog)
+	begin, _ := text.Peek(maxLog)
+	c.HasText = c.HasText || len(begin) == maxLog || len(bytes.TrimSpace(begin)) > 0
 	if bytes.Contains(begin, []byte(`[1,0,{"progname":"SnapshotFormatter`)) {
 		return fmt.Errorf("%s: %w", name, errDumpWithoutValues)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
 		return c.readArray(text, name)
 	}
-	if longEtcdAnswer.Match(begin) && len(begin) == mostLog {
+	if longEtcdAnswer.Match(begin) && len(begin) == maxLog {
 		return c.readEtcdAnswer(text, name)
 	}
 

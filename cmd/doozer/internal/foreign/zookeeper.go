@@ -98,8 +98,8 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 // before it.
 const dumpHeading = "ZNode Details (count="
 
-// mostLog is more than that log has.
-const mostLog = 64 << 10
+// maxLog is more than that log has.
+const maxLog = 64 << 10
 
 // errDumpWithoutValues is the error of a dump without -d, or with -json.
 const errDumpWithoutValues = validate.Error("the dump has no values: zkSnapShotToolkit.sh prints them with -d")

@@ -47,12 +47,12 @@ func Glob(glob string) (store.Glob, error) {
 	return g, nil
 }
 
-// mostProblems is the number of errors that are printed.
-const mostProblems = 10
+// maxProblems is the number of errors that are printed.
+const maxProblems = 10
 
 // Problems collects the errors of several files. The first one decides the exit status.
 type Problems struct {
-	first error // with the texts of those that follow it, up to mostProblems
+	first error // with the texts of those that follow it, up to maxProblems
 	count int
 }
 
@@ -64,15 +64,15 @@ func (p *Problems) Add(err error) {
 	p.count++
 	if p.count == 1 {
 		p.first = err
-	} else if p.count <= mostProblems {
+	} else if p.count <= maxProblems {
 		p.first = fmt.Errorf("%w; %v", p.first, err)
 	}
 }
 
 // Err returns all problems as one error, or nil.
 func (p *Problems) Err() error {
-	if p.count > mostProblems {
-		return fmt.Errorf("%w; and %d more", p.first, p.count-mostProblems)
+	if p.count > maxProblems {
+		return fmt.Errorf("%w; and %d more", p.first, p.count-maxProblems)
 	}
 	return p.first
 }

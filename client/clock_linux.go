@@ -48,8 +48,18 @@ func readClock(id uintptr) time.Duration {
 
 // age returns the time since m.
 func (m moment) age() time.Duration {
-	now := now()
-	return now.at.Sub(m.at) + now.slept - m.slept
+	at := time.Now()
+	return m.addSleep(at.Sub(m.at), at.Round(0).Sub(m.at.Round(0)), readClock)
+}
+
+// addSleep returns the time since m, given that time by Go's monotonic clock and by the wall clock.
+// The kernel adds each sleep to the wall clock, too. So the system calls of timeSlept are needed
+// only if the two differ, to tell a sleep from a clock that was set.
+func (m moment) addSleep(awake, wall time.Duration, read func(clock uintptr) time.Duration) time.Duration {
+	if (wall - awake).Abs() <= maxSleepError {
+		return awake
+	}
+	return awake + timeSlept(read) - m.slept
 }
 
 // before reports whether m is the earlier one of two moments.

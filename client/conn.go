@@ -60,6 +60,8 @@ type conn struct {
 	cutOff    atomic.Bool  // the node did not reach a majority when it was asked last
 	renewed   atomic.Bool  // it has renewed a session since the last tick of connHealth
 
+	progressDue atomic.Bool // see queueDueProgress
+
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
 	secret        string                // the latest secret that the node accepted; "": none
@@ -347,8 +349,13 @@ func (c *conn) drain() bool {
 // answer.
 func (c *conn) postRequest(q *request, s sink) {
 	c.mu.Lock()
+	c.queueRequestLocked(q, s)
+	c.unlockAndFlush()
+}
+
+// queueRequestLocked is postRequest without the flush.
+func (c *conn) queueRequestLocked(q *request, s sink) {
 	if c.sendError() != nil {
-		c.mu.Unlock()
 		return
 	}
 	q.tag = c.nextTag()
@@ -357,5 +364,4 @@ func (c *conn) postRequest(q *request, s sink) {
 	}
 	// An error means that the connection ended, which readAnswers handles.
 	_ = c.frames.Queue(&q.msg)
-	c.unlockAndFlush()
 }

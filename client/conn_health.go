@@ -53,7 +53,8 @@ type connHealth struct {
 // longer: see extraTicks.
 //
 // The renewal of a session proves that the node lives and reaches a majority. It replaces the check
-// of the majority, and at a node with many clients also the sign of life.
+// of the majority, and at a node with many clients also the sign of life. There it takes the
+// question for the progress along, so the node wakes up once for both.
 func (h *connHealth) tick() {
 	h.ticks++
 	h.silent++
@@ -88,7 +89,10 @@ func (h *connHealth) tick() {
 		h.quorumAsked.Store(true)
 		h.conn.postRequest(&newCall(proto.Request_REV).request, h)
 	}
-	if crowded && checks || !crowded && !checks && h.ticks%perPeriod == 0 {
+	switch {
+	case crowded && checks && proven:
+		h.conn.progressDue.Store(true)
+	case crowded && checks || !crowded && !checks && h.ticks%perPeriod == 0:
 		h.conn.askProgress()
 	}
 }
@@ -139,6 +143,18 @@ func (c *conn) askProgress() bool {
 		c.postRequest(&newCall(proto.Request_PROGRESS).request, p)
 	}
 	return p != nil
+}
+
+// queueDueProgress lets a progressQuery that is due leave with the next request.
+func (c *conn) queueDueProgress() {
+	if !c.progressDue.Swap(false) {
+		return
+	}
+	if p := c.newProgressQuery(); p != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.queueRequestLocked(&newCall(proto.Request_PROGRESS).request, p)
+	}
 }
 
 // newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if

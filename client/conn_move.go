@@ -170,7 +170,7 @@ func (cm *connManager) endMoveLocked(made bool) {
 // findBetterNode connects to a better node than that of cn, or returns nil.
 func (cm *connManager) findBetterNode(ctx context.Context, cn *conn, m *move) *conn {
 	limit := moveTimeout
-	if cn.isCrowdLeaving(m) {
+	if cn.spreadTime() > 0 { // the other nodes are busy, too, and a second attempt would add to that
 		limit = answerTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

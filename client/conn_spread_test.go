@@ -265,30 +265,8 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 func TestCrowdHedgesOnlySuddenSilence(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, "a:1", "b:1")
-			w.do("a:1", namesSpread(3000))
-			cfg := w.config()
-			cfg.Persistent = true
-			var delay atomic.Int64
-			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-				nc, err := w.dial(ctx, network, addr)
-				return lateConn{nc, &delay}, err
-			}
-			c := w.client(cfg, "a:1")
-			defer c.Close()
-			time.Sleep(stableAfter)
-			c.conns.nodes.setAddr("b:1", "b:1")
-			w.do("a:1", func(a *fakeMember) {
-				spread := a.answer
-				a.answer = func(q *proto.Request) []*proto.Response {
-					if q.GetVerb() == proto.Request_REV && !q.GetLocal() { // the answers that follow would end the session
-						return []*proto.Response{}
-					}
-					return spread(q)
-				}
-			})
-			s, err := c.NewSession(t.Context())
-			assert.Equal(t, nil, err)
+			w, s, delay := sessionInCrowd(t, true)
+			defer s.client.Close()
 
 			const lease = proto.DefaultLease
 			time.Sleep(renewAfter(lease) - time.Millisecond)
@@ -303,6 +281,50 @@ func TestCrowdHedgesOnlySuddenSilence(t *testing.T) {
 			assert.Equal(t, nil, s.Err())
 		})
 	}
+}
+
+// In a large fleet, a session that survives a doubt is renewed less often while answers are late.
+func TestCrowdRenewsLessUnderLoad(t *testing.T) {
+	for persistent, want := range map[bool]int{false: 30, true: 25} {
+		synctest.Test(t, func(t *testing.T) {
+			w, s, delay := sessionInCrowd(t, persistent)
+			defer s.client.Close()
+			delay.Store(int64(400 * time.Millisecond))
+			before := w.got("a:1", proto.Request_TXN)
+			time.Sleep(61 * time.Second)
+			got := w.got("a:1", proto.Request_TXN) - before
+			assert.T(t, got <= want && got >= want-2, "renewals:", got, "persistent:", persistent)
+			assert.Equal(t, SessionAlive, s.State())
+		})
+	}
+}
+
+// sessionInCrowd returns a session at a node with many clients, and the delay of its answers.
+func sessionInCrowd(t *testing.T, persistent bool) (*fakeCluster, *Session, *atomic.Int64) {
+	w := newWorld(t, "a:1", "b:1")
+	w.do("a:1", namesSpread(3000))
+	cfg := w.config()
+	cfg.Persistent = persistent
+	var delay atomic.Int64
+	cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		nc, err := w.dial(ctx, network, addr)
+		return lateConn{nc, &delay}, err
+	}
+	c := w.client(cfg, "a:1")
+	time.Sleep(stableAfter)
+	c.conns.nodes.setAddr("b:1", "b:1")
+	w.do("a:1", func(a *fakeMember) {
+		spread := a.answer
+		a.answer = func(q *proto.Request) []*proto.Response {
+			if q.GetVerb() == proto.Request_REV && !q.GetLocal() { // the answers that follow would end the session
+				return []*proto.Response{}
+			}
+			return spread(q)
+		}
+	})
+	s, err := c.NewSession(t.Context())
+	assert.Equal(t, nil, err)
+	return w, s, &delay
 }
 
 // lateConn delays what it reads.

@@ -98,11 +98,14 @@ func (s *Session) guardAge() {
 	}
 }
 
-// keepRenewing renews the session after each third of its lease.
+// keepRenewing renews the session after each third of its lease. A patient session adds the
+// time that its latest renewal took, up to half a lease in all. So a fleet renews less often while
+// it overloads the nodes.
 func (s *Session) keepRenewing() {
+	var extra time.Duration
 	for round := 0; ; {
 		a := s.age()
-		if next := a.until(renewAfter); next > 0 {
+		if next := a.until(renewAfter) + extra; next > 0 {
 			round = 0
 			if !sleep(s.ctx, next) {
 				return
@@ -115,7 +118,12 @@ func (s *Session) keepRenewing() {
 		round++
 		begun := now()
 		err := s.renew(s.ctx, s.client.askRenewal)
-		s.wasSlow.Store(begun.age() > a.lease/12)
+		took := begun.age()
+		s.wasSlow.Store(took > a.lease/12)
+		extra = 0
+		if err == nil && s.isPatient() {
+			extra = min(took, s.age().lease/6)
+		}
 		if s.State() == SessionInDoubt && s.isShutOut(err) {
 			s.stop(ErrSessionLost)
 		}
@@ -125,15 +133,18 @@ func (s *Session) keepRenewing() {
 	}
 }
 
+// isPatient reports whether the session's node has many clients, and a doubt would cost nothing.
+func (s *Session) isPatient() bool {
+	return s.client.conns.current.Load().spreadTime() > 0 && s.survivesDoubt()
+}
+
 // hedgeRenewal renews the session on other connections until that has succeeded, or is too late.
-// At a node with many clients, a session that a doubt costs nothing makes one long attempt, and
-// only if the silence is sudden. After a slow renewal the cause is load, which the handshakes of a
-// whole fleet would keep up without end.
+// A patient session makes one long attempt, and only if the silence is sudden. After a slow renewal
+// the cause is load, which the handshakes of a whole fleet would keep up without end.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
-	spread := l.current.Load().spreadTime()
-	patient := spread > 0 && s.survivesDoubt()
-	crowded := patient || spread >= time.Second
+	patient := s.isPatient()
+	crowded := patient || l.current.Load().spreadTime() >= time.Second
 	if patient && s.wasSlow.Load() || crowded && !s.awaitTurnToHedge() {
 		return
 	}
@@ -194,6 +205,7 @@ type askFunc func(ctx context.Context, cl *call) reply
 // askRenewal is askNodes for the calls of renew. It tells connHealth about a renewal.
 func (c *Client) askRenewal(ctx context.Context, cl *call) reply {
 	cn := c.conns.current.Load()
+	cn.queueDueProgress()
 	r := c.askNodes(ctx, cl)
 	if r.err == nil && cl.verb == proto.Request_TXN {
 		cn.renewed.Store(true) // if another node has answered, cn is no longer checked

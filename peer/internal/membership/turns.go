@@ -14,6 +14,7 @@ type Turn struct {
 	First   bool  // it has the lowest id of all members
 	Before  int64 // how many healthy members come before it
 	Healthy int   // how many members are healthy
+	HasSlow bool  // a member is slow, so its clients wait
 }
 
 // TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has
@@ -22,6 +23,7 @@ func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
 	at.First = true
 	for _, m := range info.Members {
 		at.First = at.First && m.ID >= self
+		at.HasSlow = at.HasSlow || m.Slow
 		if m.Links >= info.Quorum {
 			at.Healthy++
 		}

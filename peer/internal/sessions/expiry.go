@@ -142,7 +142,7 @@ func (e *expirer) expireAll(ctx context.Context) error {
 			e.grace.noteOutage(seen.now)
 			return nil
 		}
-		e.grace.noteMembers(seen.now, at.Healthy)
+		e.grace.noteMembers(seen.now, at)
 		if more, err = e.all.expireLot(ctx, at, seen); err != nil {
 			return err
 		}

@@ -1,9 +1,16 @@
 package sessions
 
-import "time"
+import (
+	"time"
+
+	"github.com/ha/doozer/peer/internal/membership"
+)
 
 // maxGrace is how long trouble can delay the end of a session, and how long it counts.
 const maxGrace = int64(45 * time.Second)
+
+// fullCredit stands for a whole lease. Sessions have different leases, so waits are kept as parts.
+const fullCredit = 6000
 
 // graceLimit returns maxGrace, or less for a short lease.
 func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace) }
@@ -13,15 +20,18 @@ func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace
 //
 //   - In an outage no client could renew here: the member has started, was paused, or has lost
 //     quorum. No session ends until a lease has passed in which no overdue session returned.
-//   - Under strain some clients are late: a member has left or joined, or this one is overloaded.
-//     That alone delays nothing, and an overdue session that returns delays the others by only a
-//     sixth of a lease. So a failover takes its usual time, unless clients keep returning.
+//   - Under strain some clients are late: a member has left or joined, or one is overloaded.
+//     That alone delays nothing, and each overdue session that returns delays the others by only
+//     a sixth of a lease. So a failover takes its usual time, unless many clients return late. The
+//     delays add up to at most a lease from the latest return, since the last of a crowd come
+//     with long gaps.
 //
 // All times are by the clock of an expirer.
 type grace struct {
 	outage, strain moment
 	afterOutage    moment // the outage, or the latest return that has extended the wait after it
 	returned       moment // the latest return of an overdue session
+	credit         int64  // the wait from then on under strain, in parts of fullCredit
 	healthy        int    // members, at the latest check
 }
 
@@ -47,17 +57,18 @@ func (g *grace) noteCheck(now, late, lease int64) {
 	switch {
 	case late > lease/4:
 		g.noteOutage(now)
-	case late > lease/24:
+	case late > lease/60:
 		g.strain.set(now)
 	}
 }
 
-// noteMembers notes the number of healthy members.
-func (g *grace) noteMembers(now int64, healthy int) {
-	if g.healthy != 0 && g.healthy != healthy {
+// noteMembers notes the state of the members. One that stands by always assumes strain: it finds a
+// session expired only if the members before it are overloaded, or allow for trouble that they see.
+func (g *grace) noteMembers(now int64, at membership.Turn) {
+	if g.healthy != 0 && g.healthy != at.Healthy || at.HasSlow || at.Before > 0 {
 		g.strain.set(now)
 	}
-	g.healthy = healthy
+	g.healthy = at.Healthy
 }
 
 // noteRenewal notes the renewal of a session whose previous one was at the time before. The session
@@ -67,6 +78,8 @@ func (g *grace) noteRenewal(now, before, lease int64) {
 	if !isOverdue {
 		return
 	}
+	used := min(now-g.returned.at, lease) / max(lease/fullCredit, 1)
+	g.credit = min(max(g.credit-used, 0)+fullCredit/6, fullCredit)
 	g.returned.set(now)
 	if g.afterOutage.isWithin(lease, now) {
 		g.afterOutage.set(now)
@@ -78,7 +91,7 @@ func (g *grace) noteRenewal(now, before, lease int64) {
 func (g *grace) extraTime(now, lease int64) int64 {
 	limit := graceLimit(lease)
 	if g.outage.isWithin(limit, now) && g.afterOutage.isWithin(lease, now) ||
-		g.strain.isWithin(limit, now) && g.returned.isWithin(lease/6, now) {
+		g.strain.isWithin(limit, now) && g.returned.isWithin(lease/fullCredit*g.credit, now) {
 		return limit
 	}
 	return 0

@@ -14,16 +14,19 @@ import (
 	"github.com/ha/doozer/peer/internal/membership"
 )
 
-// troubledMember is the first of three members.
+// troubledMember is one of three members.
 type troubledMember struct {
 	member
-	failed atomic.Int64 // members
-	slept  atomic.Int64 // the sum of its pauses
+	failed  atomic.Int64 // members
+	slept   atomic.Int64 // the sum of its pauses
+	before  atomic.Int64 // healthy members
+	hasSlow atomic.Bool
 }
 
 func (m *troubledMember) Turn(context.Context) (membership.Turn, bool) {
 	healthy := 3 - int(m.failed.Load())
-	return membership.Turn{First: true, Healthy: healthy}, healthy >= 2
+	before := m.before.Load()
+	return membership.Turn{First: before == 0, Before: before, Healthy: healthy, HasSlow: m.hasSlow.Load()}, healthy >= 2
 }
 
 // graceCase is a program that dies at the time 0, with a lease of 6 s.
@@ -40,6 +43,8 @@ func TestGrace(t *testing.T) {
 	const s = time.Second
 	healthy := func(*troubledMember, time.Duration) {}
 	failover := func(m *troubledMember, _ time.Duration) { m.failed.Store(1) }
+	standsBy := func(m *troubledMember, _ time.Duration) { m.before.Store(1) }
+	slowPeer := func(m *troubledMember, _ time.Duration) { m.hasSlow.Store(true) }
 	pause := func(d time.Duration) func(*troubledMember, time.Duration) {
 		return func(m *troubledMember, at time.Duration) {
 			if at == 2*s {
@@ -55,16 +60,21 @@ func TestGrace(t *testing.T) {
 	}
 
 	for name, c := range map[string]graceCase{
-		"healthy, late clients":       {healthy, 21, s / 2, 6 * s},
-		"failover":                    {failover, 0, 0, 6 * s},
-		"failover, a late client":     {failover, 1, 0, 6 * s},
-		"failover, many late clients": {failover, 21, s / 2, 16 * s},
-		"overload":                    {pause(s / 3), 21, s / 2, 16 * s},
-		"pause":                       {pause(10 * s), 0, 0, 8 * s},
-		"pause, late clients":         {pause(10 * s), 3, 5 * s, 21 * s},
-		"no quorum, late clients":     {noQuorum, 3, 5 * s, 21 * s},
-		"start, late clients":         {nil, 3, 5 * s, 21 * s},
-		"late clients without end":    {pause(10 * s), 100, 5 * s, 47 * s},
+		"healthy, late clients":        {healthy, 21, s / 2, 6 * s},
+		"failover":                     {failover, 0, 0, 6 * s},
+		"failover, a late client":      {failover, 1, 0, 6 * s},
+		"failover, many late clients":  {failover, 21, s / 2, 21 * s},
+		"overload":                     {pause(s / 3), 21, s / 2, 21 * s},
+		"failover, three late clients": {failover, 3, 0, 8 * s},
+		"slow member":                  {slowPeer, 0, 0, 6 * s},
+		"slow member, late clients":    {slowPeer, 21, s / 2, 21 * s},
+		"stands by":                    {standsBy, 0, 0, 7*s + s/2},
+		"stands by, late clients":      {standsBy, 21, s / 2, 21 * s},
+		"pause":                        {pause(10 * s), 0, 0, 8 * s},
+		"pause, late clients":          {pause(10 * s), 3, 5 * s, 21 * s},
+		"no quorum, late clients":      {noQuorum, 3, 5 * s, 21 * s},
+		"start, late clients":          {nil, 3, 5 * s, 21 * s},
+		"late clients without end":     {pause(10 * s), 100, 5 * s, 47 * s},
 	} {
 		for _, ownLease := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, "/own lease=", ownLease), func(t *testing.T) {

@@ -228,7 +228,7 @@ func (s *Step) append(b []byte) []byte {
 // decodeTxn decodes the part of a transaction of that format after its form. It copies each record,
 // so that one that is kept does not keep the others in memory.
 func decodeTxn(b []byte, format int) ([]op, error) {
-	var steps []op
+	steps := make([]op, 0, 4) // enough for the most frequent transaction, the renewal of a session
 	values, names := 0, 0
 	for len(b) > 0 {
 		step, rest, ok := cutSized(b)

@@ -42,8 +42,10 @@ type fleetReport struct {
 	InDoubt int // sessions
 }
 
-// reportPeriod is the time between two reports.
-const reportPeriod = 200 * time.Millisecond
+const (
+	reportPeriod = 200 * time.Millisecond // between two reports
+	doubtPeriod  = time.Second            // between two counts of the sessions in doubt
+)
 
 // lastReport returns the last complete report in the output of a process.
 func lastReport(output string) fleetReport {
@@ -57,6 +59,10 @@ func lastReport(output string) fleetReport {
 type fleetTally struct {
 	programs int
 	started  chan struct{} // receives a value when a program has its first configuration
+
+	// Only for the one caller of nextReport.
+	inDoubt int
+	counted time.Time
 
 	mu      sync.Mutex
 	report  fleetReport
@@ -127,16 +133,21 @@ func (t *fleetTally) addSession(isInDoubt func() bool) {
 	t.doubts = append(t.doubts, isInDoubt)
 }
 
-// nextReport returns the present state.
+// nextReport returns the present state. It counts the sessions in doubt only after each
+// doubtPeriod, because that would otherwise be a tenth of the programs' work.
 func (t *fleetTally) nextReport() fleetReport {
 	t.mu.Lock()
 	r, doubts := t.report, t.doubts
 	t.mu.Unlock()
-	for _, isInDoubt := range doubts {
-		if isInDoubt() {
-			r.InDoubt++
+	if time.Since(t.counted) >= doubtPeriod {
+		t.inDoubt, t.counted = 0, time.Now()
+		for _, isInDoubt := range doubts {
+			if isInDoubt() {
+				t.inDoubt++
+			}
 		}
 	}
+	r.InDoubt = t.inDoubt
 	return r
 }
 

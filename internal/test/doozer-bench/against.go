@@ -19,7 +19,7 @@ type comparison struct {
 // runAgainst compares the selected parts. Long parts run only when they are named.
 func (b *bench) runAgainst(ctx context.Context) (err error) {
 	b.round, b.rounds = cmp.Or(b.round, 400*time.Millisecond), cmp.Or(b.rounds, 5)
-	c := comparison{b, &table{columns: []string{"new to old", "a second", "rate", "p50", "p99", "CPU"}, spread: true}}
+	c := comparison{b, &table{columns: []string{"new to old", "per second", "rate", "p50", "p99", "CPU"}, spread: true}}
 	if len(b.only.selected("set", "get", "slow")) > 0 {
 		err = c.compareInMemory(ctx)
 	}

@@ -35,7 +35,7 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 		return []step{func(s *system, add record) error {
 			return s.besideSlow(ctx, func(state string, healthy *system) error {
 				got, err := b.measureFastest(ctx, healthy, writes, many, round)
-				add("writes a second at one node"+state, got.rate)
+				add("writes per second at one node"+state, got.rate)
 				return err
 			})
 		}}
@@ -46,12 +46,12 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 		steps = append(steps, func(s *system, add record) error {
 			got, err := b.measureFastest(ctx, s, k, outstanding, round)
 			if outstanding == 1 {
-				add(fmt.Sprintf("a lone %s, median, µs", k), got.p50)
-				add(fmt.Sprintf("a lone %s, p99, µs", k), got.p99)
+				add(fmt.Sprintf("a sequential %s, median, µs", k), got.p50)
+				add(fmt.Sprintf("a sequential %s, p99, µs", k), got.p99)
 				return err
 			}
-			add(fmt.Sprintf("%ss a second, %d outstanding", k, outstanding), got.rate)
-			add(fmt.Sprintf("CPU of all servers for a %s, %d outstanding, µs", k, outstanding), got.cpu)
+			add(fmt.Sprintf("%ss per second, %d concurrent", k, outstanding), got.rate)
+			add(fmt.Sprintf("CPU of all servers for a %s, %d concurrent, µs", k, outstanding), got.cpu)
 			return err
 		})
 	}

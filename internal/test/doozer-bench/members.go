@@ -8,7 +8,7 @@ import (
 // measureMembers compares writes to three nodes with those to larger clusters, and with those while
 // many sessions are renewed.
 func (b *bench) measureMembers(ctx context.Context, t *table) error {
-	t.columns = append(t.columns, "writes a second", "of 3 members")
+	t.columns = append(t.columns, "writes per second", "of 3 members")
 	usual, err := startSystems(ctx, b.disk, b.settled(3))
 	if err != nil {
 		return err

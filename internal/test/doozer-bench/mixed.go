@@ -17,7 +17,7 @@ const (
 
 // Its rows that have goals.
 const (
-	mixRow       = "90 % reads and 10 % writes: requests a second, 64 outstanding"
+	mixRow       = "90 % reads and 10 % writes: requests per second, 64 concurrent"
 	recoveredRow = "the same, relative to before them"
 )
 
@@ -37,7 +37,7 @@ const quietPhaseTime = 200 * time.Millisecond
 
 // row returns the beginning of the names of the phase's rows.
 func (p burstPhase) row() string {
-	return "a lone read " + [burstPhases]string{
+	return "a sequential read " + [burstPhases]string{
 		"before a full load of writes", "during the writes", "up to 0.2 s after them", "0.2 to 0.4 s after them",
 	}[p]
 }
@@ -65,7 +65,7 @@ func (b *bench) mixStep(ctx context.Context, round int) step {
 		add("CPU of all servers for such a request, µs", got.cpu)
 
 		got, err = b.measureBriefly(ctx, s, mixed, level{some, busy.conns}, round)
-		add("such requests a second over 48 connections", got.rate)
+		add("such requests per second over 48 connections", got.rate)
 		return err
 	}
 }

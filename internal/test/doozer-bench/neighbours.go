@@ -174,7 +174,7 @@ func (n *neighbourhood) measureLargeWrites(ctx context.Context) error {
 	}
 	n.add(politeP99Row, percentileOf(times, 99).Seconds()*1e3)
 	n.add("the same, median, ms", percentileOf(times, 50).Seconds()*1e3)
-	n.add("writes of 1 MB a second", report.Rate)
+	n.add("writes of 1 MB per second", report.Rate)
 	n.lost.writes.Add(report.Failed)
 	if !report.KeptSession {
 		n.lost.sessions.Add(1)

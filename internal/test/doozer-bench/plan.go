@@ -25,10 +25,10 @@ type section struct {
 
 // Rows that have goals.
 const (
-	someWritesRow      = "writes a second, 64 outstanding"
-	manyWritesRow      = "writes a second, 256 outstanding"
-	someReadsRow       = "reads a second, 64 outstanding"
-	loneWriteMicrosRow = "a lone write, median, µs"
+	someWritesRow      = "writes per second, 64 concurrent"
+	manyWritesRow      = "writes per second, 256 concurrent"
+	someReadsRow       = "reads per second, 64 concurrent"
+	loneWriteMicrosRow = "a sequential write, median, µs"
 )
 
 // plan returns all sections. Nodes have journals and are in the durable mode, and etcd has its
@@ -71,7 +71,7 @@ func (b *bench) plan() []section {
 			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, 1, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
 		{"restart1gb", nil, true, 1, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
-		{"requests", requests, false, 1, "outstanding requests", b.measureRequests, nil},
+		{"requests", requests, false, 1, "concurrent requests", b.measureRequests, nil},
 		{"members", []string{"sessions", "sizes"}, false, 1, "a cluster", b.measureMembers, []goal{
 			{row: "of 5 members", to: 2, least: 0.7},
 			{row: "of 7 members", to: 2, least: 0.5},

@@ -129,9 +129,9 @@ func (s *spread) measure(ctx context.Context) (err error) {
 		run  func(context.Context) error
 	}{
 		{"start", s.startAll},
-		{"lone writes", s.measureLoneWrites},
+		{"sequential writes", s.measureLoneWrites},
 		{"loads", s.measureLoads},
-		{"a bad line", s.measureBadLine},
+		{"a lossy link", s.measureBadLine},
 		{"deaths", s.measureDeaths},
 		{"locks", s.measureLocks}, // late, because the renewals of sessions are writes
 		{"near nodes", s.measureNearness},

@@ -8,7 +8,7 @@ import (
 
 // The rows of the means.
 const (
-	loneWriteRow      = "a lone write, ms"
+	loneWriteRow      = "a sequential write, ms"
 	allWriteRow       = "a write, while all sites write, ms"
 	mixedWriteRow     = "a write, while all sites read and write, ms"
 	idleReadRow       = "a read, no writes, ms"
@@ -25,10 +25,10 @@ const (
 	firstDeathRow   = "longest pause when the first site dies, ms"
 	otherDeathRow   = "longest pause when another site dies, ms"
 	returnRow       = "longest pause when a site returns, ms"
-	badLineWriteRow = "on a bad line: a write, p99, ms"
-	badLineReadRow  = "on a bad line: a read, p99, ms"
-	badLineFailsRow = "on a bad line: requests that fail"
-	failsRow        = "on a good line: requests that fail"
+	badLineWriteRow = "on a lossy link: a write, p99, ms"
+	badLineReadRow  = "on a lossy link: a read, p99, ms"
+	badLineFailsRow = "on a lossy link: requests that fail"
+	failsRow        = "on a healthy link: requests that fail"
 )
 
 func nearRow(language string) string { return language + " clients that use the node at their site, %" }

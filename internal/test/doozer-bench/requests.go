@@ -40,13 +40,13 @@ func (b *bench) measureRequests(ctx context.Context, t *table) error {
 	}
 	defer all.kill()
 
-	t.columns = append(t.columns, "echoes a second", "median, µs")
+	t.columns = append(t.columns, "echoes per second", "median, µs")
 	parts := b.only.selected("set", "get")
 	for _, part := range parts {
 		if part == "get" { // writes wait for disks, and the echo does not
 			t.goals = append(t.goals, goal{row: busy.String(), column: len(t.columns), to: 1, least: 0.8})
 		}
-		t.columns = append(t.columns, fmt.Sprintf("%ss a second", kindOfPart[part]), "median, µs", "p99, µs")
+		t.columns = append(t.columns, fmt.Sprintf("%ss per second", kindOfPart[part]), "median, µs", "p99, µs")
 	}
 
 	for round := range b.rounds {

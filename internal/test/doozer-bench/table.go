@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
 )
@@ -124,7 +123,7 @@ type goal struct {
 // better, and of all else less.
 func (t *table) aheadInEachRow() (goals []goal) {
 	for _, row := range t.rows {
-		if strings.Contains(row, " a second") {
+		if strings.Contains(row, " per second") {
 			goals = append(goals, goal{row: row, to: 2, least: 1})
 		} else {
 			goals = append(goals, goal{row: row, to: 2, most: 1})
@@ -182,8 +181,12 @@ func (b *bench) publishTable(name string, t *table) error {
 			b.withSnapshots, b.sustained)
 	}
 
-	command := strings.Join(append([]string{"./bin/doozer-bench"}, os.Args[1:]...), " ")
-	text := fmt.Sprintf("%s\nTable `%s` of `%s`. %s. %s\n", t, name, command, rounds, b.describeSetting())
+	text := fmt.Sprintf("%s\nTable `%s`. %s.", t, name, rounds)
+	page, _ := os.ReadFile(b.out) // without a page, each table names its setting
+	if !strings.Contains(string(page), "<!-- "+settingMarker+" -->\n\n"+b.describeSetting()) {
+		text += " " + b.describeSetting()
+	}
+	text += "\n"
 	b.printResult("%s\n%s", text, t.checkGoals())
 	if b.out == "" {
 		return nil
@@ -212,10 +215,13 @@ func pageWith(path, name, text string) (string, error) {
 	return before + begin + text + end + after, err
 }
 
-// describeSetting names the versions, the machine and the day.
+// settingMarker marks where a page names the versions and the machine. A table repeats them only if
+// its own differ.
+const settingMarker = "setting"
+
+// describeSetting names the versions and the machine.
 func (b *bench) describeSetting() string {
-	return fmt.Sprintf("Doozer %s, etcd %s, %s, %s.",
-		b.version, etcdVersion, describeMachine(), time.Now().UTC().Format(time.DateOnly))
+	return fmt.Sprintf("Doozer %s, etcd %s, %s.", b.version, etcdVersion, describeMachine())
 }
 
 // describeMachine describes the machine, as far as figures depend on it.

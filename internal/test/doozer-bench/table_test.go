@@ -109,3 +109,16 @@ func TestHeadline(t *testing.T) {
 	want := "| etcd " + etcdVersion + " |\n|---|---:|---:|\n| " + someWritesRow + " | 1 | 2 |\n\nDoozer v9.8.7, etcd 3."
 	assert.T(t, strings.Contains(string(page), want), string(page))
 }
+
+func TestSettingIsNamedOnce(t *testing.T) {
+	b := &bench{out: filepath.Join(t.TempDir(), "page"), stdout: new(strings.Builder), version: "v1"}
+	empty := "<!-- setting --><!-- end of setting --><!-- a --><!-- end of a -->"
+	assert.Equal(t, nil, os.WriteFile(b.out, []byte(empty), 0o644))
+	assert.Equal(t, nil, replaceInPage(b.out, settingMarker, b.describeSetting()))
+	for _, b.version = range []string{"v1", "v2"} {
+		assert.Equal(t, nil, b.publishTable("a", &table{columns: []string{"of", "kB"}}))
+		page, err := os.ReadFile(b.out)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 1, strings.Count(string(page), b.describeSetting()), string(page))
+	}
+}

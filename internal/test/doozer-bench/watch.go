@@ -15,7 +15,7 @@ const (
 	watchers     = 1000
 	watchWriters = 64
 	watchDir     = "/watched"
-	watchRow     = "changes a second to 1,000 watchers"
+	watchRow     = "changes per second to 1,000 watchers"
 )
 
 // fanout sends the changes of some writers to many watchers. A writer writes again when all

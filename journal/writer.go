@@ -223,7 +223,7 @@ func (j *Journal) saveMark() {
 // warnOfMark logs an error of the durable mark, if any. The journal works without the mark.
 func (j *Journal) warnOfMark(err error) {
 	if err != nil {
-		j.cfg.Log.Warn("cannot note what is durable", "err", err)
+		j.cfg.Log.Warn("cannot record the durable revision", "err", err)
 	}
 }
 
@@ -371,7 +371,7 @@ func (j *Journal) abandonSegment() {
 		err = j.file.Truncate(j.size)
 	}
 	if err != nil {
-		j.cfg.Log.Warn("cannot take back what was not written to its end; it does no harm", "path", j.path, "err", err)
+		j.cfg.Log.Warn("cannot truncate a partial write; this is harmless", "path", j.path, "err", err)
 	}
 	j.closeSegment()
 }

@@ -128,7 +128,7 @@ func (a *applier) changeUsers(names []string, apply func()) {
 		return a.st.View()
 	})
 	for _, err := range invalid {
-		a.log.Warn("some users can do nothing", "err", err)
+		a.log.Warn("some users have no permissions", "err", err)
 	}
 }
 

@@ -48,11 +48,12 @@ func (l *loop) logWrongClock() {
 	switch ahead := l.me.Clock.Ahead().Round(time.Millisecond); {
 	case !l.hasWrongClock && ahead.Abs() > wrongClock:
 		l.hasWrongClock = true
-		l.cfg.Log.Warn("the clock of this machine differs from those of the members: changes get the members' time",
+		l.cfg.Log.Warn(
+			"clock skew: this machine differs from the median of the members' clocks, which changes use instead",
 			"ahead", ahead)
 	case l.hasWrongClock && ahead.Abs() < rightClock:
 		l.hasWrongClock = false
-		l.cfg.Log.Info("the clock of this machine agrees with those of the members again")
+		l.cfg.Log.Info("the clock skew of this machine has ended")
 	}
 }
 

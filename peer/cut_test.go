@@ -78,7 +78,7 @@ func TestCutLinkRemovesNobody(t *testing.T) {
 			assert.Equal(t, rev, now)
 		}
 		for _, r := range nodes {
-			assert.Equal(t, 0, r.logs.count("removed a silent member"))
+			assert.Equal(t, 0, r.logs.count("removed an unreachable member"))
 		}
 	})
 }

@@ -123,7 +123,7 @@ func TestStopTogetherWithJournals(t *testing.T) {
 		for _, r := range nodes {
 			_, rev := r.Store.View().Get("/last")
 			last = max(last, rev)
-			assert.Equal(t, 0, r.logs.count("ends before a majority"), r.ID)
+			assert.Equal(t, 0, r.logs.count("exits before a quorum"), r.ID)
 			kept += r.logs.count("keeps its slot")
 		}
 

@@ -362,7 +362,7 @@ func maxSilence(cfg *Config) time.Duration { return max(minSilence, silenceFill*
 func (l *loop) keepAlive(k *link) {
 	silence := int64(maxSilence(l.cfg))
 	if l.now-k.lastHeard > silence {
-		l.node.links.Info("closing a silent link", "node", k.id, "addr", k.addr)
+		l.node.links.Info("closing an unresponsive link", "node", k.id, "addr", k.addr)
 		k.conn.Close() // its reader reports the end
 		k.lastHeard = l.now
 	} else if l.now-k.lastSent > silence/4 {

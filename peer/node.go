@@ -176,7 +176,7 @@ func (l *loop) openPollers() {
 		return
 	}
 	if err := l.pollers[0].Ring(l.exec.tick); err != nil {
-		l.cfg.Log.Warn("no alarm, ticks are the runtime's", "err", err)
+		l.cfg.Log.Warn("no timerfd; using the runtime's timers", "err", err)
 		return
 	}
 	l.setTick = l.pollers[0].Alarm

@@ -129,7 +129,7 @@ func (cfg *Config) limitConns(srv *server.Config) {
 	srv.MaxBulk, srv.MaxUnread = cfg.MaxBuffers, cfg.MaxBuffers
 	srv.MaxHostClients, srv.MaxAllStreams = cfg.MaxHostClients, cfg.MaxWatches
 	if srv.MaxClients < cfg.MaxClients {
-		cfg.Log.Warn("takes fewer clients than it is told to, since it may open no more files: raise that limit (ulimit -n, LimitNOFILE=)",
+		cfg.Log.Warn("the limit on open files allows fewer clients than configured: raise it (ulimit -n, LimitNOFILE=)",
 			"clients", srv.MaxClients, "not", cfg.MaxClients, "files", files)
 	}
 }

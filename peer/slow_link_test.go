@@ -96,6 +96,6 @@ func attachByASlowLink(t *testing.T) {
 	last := write()
 	assert.T(t, last > 0)
 	until(t, "the new node to have all", func() bool { return second.Store.View().Applied() >= last })
-	assert.Equal(t, 0, first.logs.count("not taken to its end"))
+	assert.Equal(t, 0, first.logs.count("transfer was aborted"))
 	assert.Equal(t, 0, second.logs.count("fell behind"))
 }

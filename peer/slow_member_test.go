@@ -57,6 +57,6 @@ func slowMemberShows(t *testing.T) {
 	writeFor(15 * time.Second)
 	assert.T(t, !slices.ContainsFunc(nodes, func(r *running) bool { return len(slowMembers(t, r)) > 0 }))
 	for _, r := range quick {
-		assert.Equal(t, 1, r.logs.count("a slow member is quick again"), r.Started.Addr)
+		assert.Equal(t, 1, r.logs.count("a slow member has recovered"), r.Started.Addr)
 	}
 }

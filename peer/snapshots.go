@@ -42,7 +42,7 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 	begun := time.Now()
 	learned := func(after int64) (*proto.Learned, error) { return n.learnedFor(hello, after) }
 	if err := snapshot.Send(conn, handshake.Version(hello), m, learned, n.copies); err != nil {
-		n.links.Info("a snapshot was not taken to its end", "by", conn.RemoteAddr(), "err", err)
+		n.links.Info("a snapshot transfer was aborted", "by", conn.RemoteAddr(), "err", err)
 		return
 	}
 	if !m.IsWhole() {
@@ -102,7 +102,7 @@ func (l *loop) wantSnapshot(from consensus.ID) {
 
 	l.fetching = true
 	applied := l.st.View().Applied()
-	l.cfg.Log.Info("fell behind what others keep, fetching a snapshot", "from", addr, "applied", applied)
+	l.cfg.Log.Info("fell behind the others' history, fetching a snapshot", "from", addr, "applied", applied)
 	l.node.life.spawn(func() {
 		s, err := snapshot.Fetch(l.life.ctx, addr, l.me, applied, nil, func(t *snapshot.Tree) (*store.Store, error) {
 			return l.st.Successor(t.Applied, t.Rev, t.Files())
@@ -166,15 +166,16 @@ func (n *node) reattach(ctx context.Context) {
 		s, err := n.fetchNewer(ctx, addr)
 		switch {
 		case err == nil:
-			n.cfg.Log.Warn("attaching anew", "to", addr, "applied", n.st.View().Applied(), "rev", s.Consensus.Applied)
+			n.cfg.Log.Warn("rejoining the cluster",
+				"to", addr, "applied", n.st.View().Applied(), "rev", s.Consensus.Applied)
 			n.inbox.call(func(l *loop) { l.continueFrom(s, nil) })
 			return
 		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree),
 			errors.Is(err, handshake.ErrOtherCluster), errors.Is(err, snapshot.ErrMalformed):
-			n.remoteErrors.Warn("cannot attach anew", "to", addr, "err", err)
+			n.remoteErrors.Warn("cannot rejoin the cluster", "to", addr, "err", err)
 			n.contacts.note(addr, false) // a recovered cluster may be at no address of a member
 		default:
-			n.cfg.Log.Debug("cannot attach anew", "to", addr, "err", err)
+			n.cfg.Log.Debug("cannot rejoin the cluster", "to", addr, "err", err)
 		}
 	}
 }

@@ -216,6 +216,6 @@ func TestWrongSecretIsNoted(t *testing.T) {
 	c.expect("flags 3")
 	assert.Equal(t, int64(1), h.srv.cfg.Counts.OldSecrets.Load())
 	line = <-lines
-	assert.T(t, strings.Contains(line, "secret that is being replaced[client 127.0.0.1:") &&
+	assert.T(t, strings.Contains(line, "secret that is being rotated[client 127.0.0.1:") &&
 		!strings.Contains(line, "before"), line)
 }

@@ -42,8 +42,9 @@ func (c *conn) readEnded(err error) {
 }
 
 // noHTTP is the answer to a request by HTTP, such as that of a browser or a load balancer.
-const noHTTP = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
-	"This port is for clients of Doozer and for other nodes. HTTP is at the address of the web page (doozerd -http), by default port 8080.\n"
+const noHTTP = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port is for " +
+	"clients of Doozer and for other nodes. HTTP is at the address of the web UI (doozerd -http), by default port " +
+	"8080.\n"
 
 // answerOutstanding waits for the responses to a client that sends nothing more. Streams, which may
 // last without limit, end afterwards.

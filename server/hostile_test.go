@@ -57,7 +57,7 @@ func TestHTTPIsAnswered(t *testing.T) {
 	text, err := io.ReadAll(resp.Body)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, http.StatusBadRequest, resp.StatusCode)
-	assert.T(t, strings.Contains(string(text), "HTTP is at the address of the web page"), string(text))
+	assert.T(t, strings.Contains(string(text), "HTTP is at the address of the web UI"), string(text))
 }
 
 func TestGoodRequestsBeforeABadFrameAreServed(t *testing.T) {

@@ -123,7 +123,7 @@ func (c *conn) serveAccess(i int32) error {
 	}
 	if c.cfg.Secrets.IsOld(c.call.Value) {
 		c.cfg.Counts.OldSecrets.Add(1)
-		c.cfg.Warn("a client presented a secret that is being replaced", "client", c.pc.RemoteAddr())
+		c.cfg.Warn("a client presented a secret that is being rotated", "client", c.pc.RemoteAddr())
 	}
 	c.setClient(who)
 	c.finish(i, &reply{flags: valid | done})

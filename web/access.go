@@ -86,7 +86,7 @@ func (rq *request) authenticate() error {
 	}
 	if _, password, _ := rq.r.BasicAuth(); rq.cfg.Secrets.IsOld([]byte(password)) {
 		rq.cfg.Counts.OldSecrets.Add(1)
-		rq.cfg.Warn("a client presented a secret that is being replaced", "client", rq.r.RemoteAddr, "by", "HTTP")
+		rq.cfg.Warn("a client presented a secret that is being rotated", "client", rq.r.RemoteAddr, "by", "HTTP")
 	}
 	return nil
 }

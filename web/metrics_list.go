@@ -44,9 +44,10 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 
 	used := s.limits.Usage()
 	gauge(to, "page_connections", "HTTP connections.", s.conns.count())
-	gauge(to, "page_connections_max", "Limit on HTTP connections, if TCP clients take no places.", used.MaxHTTPConns)
-	gauge(to, "page_streams", "Open web pages and watches over HTTP.", used.HTTPStreams)
-	gauge(to, "page_streams_max", "Limit on open web pages and watches over HTTP, if TCP clients take no places.",
+	gauge(to, "page_connections_max", "Limit on HTTP connections while there are no TCP clients.", used.MaxHTTPConns)
+	gauge(to, "page_streams", "Open streams of the web UI, and watches over HTTP.", used.HTTPStreams)
+	gauge(to, "page_streams_max",
+		"Limit on streams of the web UI and watches over HTTP while there are no TCP clients.",
 		used.MaxHTTPStreams)
 }
 
@@ -67,7 +68,7 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "history_max_changes", "Limit on the changes in the history (-hist).", sizes.MaxChanges)
 	gauge(to, "history_bytes", "Memory that the history takes in addition to the tree.", sizes.HistoryBytes)
 	gauge(to, "history_max_bytes", "Limit on the memory of the history (-histbytes).", sizes.MaxHistoryBytes)
-	gauge(to, "watches", "Open watches, including those of the web page and the node itself.", sizes.Watches)
+	gauge(to, "watches", "Open watches, including those of the web UI and the node itself.", sizes.Watches)
 
 	for _, q := range s.cfg.Store.Quotas() {
 		gauge(to, "quota_used_bytes", "Size of everything below a directory with a quota.", q.Used, "dir", q.Dir)
@@ -90,14 +91,14 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 	gauge(to, "slots", "Slots for members.", len(slots))
 	gauge(to, "slots_free", "Slots without a member.", free)
 
-	gauge(to, "member", "1 if this node is a member.", boolMetric(st.Member))
-	gauge(to, "writable", "1 if this node proposes writes itself, 0 if it passes them on to a member.",
+	gauge(to, "member", "1 if this node is a voting member.", boolMetric(st.Member))
+	gauge(to, "writable", "1 if this node proposes writes itself, 0 if it forwards them to a member.",
 		boolMetric(st.Writable))
 	gauge(to, "members", "Members of the cluster.", len(st.Members))
-	gauge(to, "members_heard", "Members that this node hears, including itself.", membersHeard(st))
-	gauge(to, "quorum_members", "Members that make a majority.", st.Quorum)
+	gauge(to, "members_heard", "Members that are reachable from this node, including itself.", membersHeard(st))
+	gauge(to, "quorum_members", "Members needed for a quorum.", st.Quorum)
 	gauge(to, "lease_seconds",
-		"Time for which this node can still read without asking other members; +Inf if it is the only one.",
+		"Time left on this node's read lease; +Inf if it is the only member.",
 		secondsOr(st.LeaseMS, math.Inf(1)))
 
 	for _, m := range st.Members {
@@ -108,16 +109,17 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 			"Revisions that a member is behind the most advanced one, by its latest report.",
 			newestRev(st)-m.Applied, labels...)
 		gauge(to, "member_silent_seconds",
-			"Time since this node last heard a member, or since it started if it never did.",
+			"Time since this node's last message from a member, or since its start if there was none.",
 			secondsOr(m.HeardMS, time.Since(s.began).Seconds()), labels...)
 		gauge(to, "member_suspect",
-			"1 for a member that this node treats as failed: silent, unable to hear others, or far behind.",
+			"1 for a member that this node treats as failed: unreachable, partitioned, or far behind.",
 			boolMetric(m.Suspect), labels...)
 		gauge(to, "member_slow",
 			"1 for a member that answers later than its distance explains. Writes do not wait for it, but its own clients do.",
 			boolMetric(m.Slow), labels...)
 		gauge(to, "member_answer_seconds",
-			"Time that a member usually takes to answer this node; 0 for the node itself, and at a follower, which does not measure it.",
+			"Typical round-trip time from this node to a member; 0 for the node itself, and at a follower, which "+
+				"does not measure it.",
 			float64(m.AnswerUS)/1e6, labels...)
 	}
 }
@@ -130,12 +132,13 @@ func recoveryMetrics(to metrics, r *proto.RecoveryStatus) {
 	}
 
 	gauge(to, "recovery_on",
-		"1 if the cluster recovers its tree by itself after a majority of its members has lost it.", boolMetric(r.On))
+		"1 if the cluster is persistent: it recovers from its journals after a majority of its members has crashed.",
+		boolMetric(r.On))
 	gauge(to, "durable_revision",
-		"Revision up to which a majority of the members' journals has the tree on disk; 0 while recovery is off.",
+		"Revision up to which a quorum of the members' journals has the tree on disk; 0 without journals.",
 		r.Durable)
 	gauge(to, "durable_behind_seconds",
-		"Age of the oldest change that no majority of these journals has on disk; 0 if there is none.",
+		"Age of the oldest change that a quorum of the journals does not have on disk; 0 if there is none.",
 		float64(r.BehindMS)/1000)
 	gauge(to, "recovered_timestamp_seconds",
 		"Time of the latest recovery, in seconds since 1970; 0 if there was none.", recoveredAt)
@@ -152,16 +155,16 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 		"Wrong secrets from clients, including HTTP passwords, and from nodes. HTTP requests without the certificate that clients need count, too.",
 		c.WrongSecrets.Load())
 	counter(to, "old_secrets_total",
-		"Old secrets from clients while a secret is replaced: these clients need the new one.", c.OldSecrets.Load())
+		"Logins with an old secret during a rotation: these clients need the new one.", c.OldSecrets.Load())
 	counter(to, "watch_events_total", "Changes sent to clients' watches.", c.Events.Load())
-	counter(to, "snapshots_sent_total", "Copies of the whole tree sent to other nodes.", c.Snapshots.Load())
+	counter(to, "snapshots_sent_total", "Snapshots of the whole tree sent to other nodes.", c.Snapshots.Load())
 	counter(to, "messages_dropped_total", "Messages to other nodes dropped because the connection was too slow.",
 		c.Dropped.Load())
 	histogram(to, "write_duration_seconds",
-		"Time from the arrival of a write at this node to its answer, also over HTTP, including the node's own writes; 0 with a single member.",
+		"Write latency at this node, over TCP and HTTP, including the node's own writes; 0 with a single member.",
 		c.Writes.Load())
 	histogram(to, "read_duration_seconds",
-		"Time from the arrival of a linearizable read to its answer, also over HTTP, measured for one in eight batches of reads.",
+		"Latency of linearizable reads, over TCP and HTTP, sampled for one in eight batches.",
 		c.Reads.Load())
 
 	for verb, info := range verbs.Protocol().All() {
@@ -214,7 +217,8 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 	counter(to, "http_received_bytes_total", "Bytes in the bodies of HTTP requests.", http.Received)
 	counter(to, "http_sent_bytes_total", "Bytes in the bodies of HTTP responses, including watches.", http.Sent)
 	for port, n := range map[string]int64{load.TCP: c.TCP.Totals().Refusals, load.HTTP: http.Refusals} {
-		counter(to, "refusals_total", "Failed logins, and requests beyond rights, quotas or limits.", n, "port", port)
+		counter(to, "refusals_total",
+			"Failed logins, and requests denied by permissions, quotas or limits.", n, "port", port)
 	}
 }
 

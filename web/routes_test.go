@@ -115,7 +115,7 @@ func TestWrongSecretsAreNoted(t *testing.T) {
 
 	assert.Equal(t, int64(1), s.cfg.Counts.WrongSecrets.Load())
 	assert.Equal(t, int64(1), s.cfg.Counts.OldSecrets.Load())
-	for _, what := range []string{"a wrong secret", "a secret that is being replaced"} {
+	for _, what := range []string{"a wrong secret", "a secret that is being rotated"} {
 		assert.Equal(t, 1, strings.Count(log.String(), `msg="a client presented `+what+`" client=10.0.0.9:999`),
 			log.String())
 	}

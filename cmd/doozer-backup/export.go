@@ -19,22 +19,19 @@ func exportVerb() verb {
 		name: "export", args: "-d DIR|SNAP [glob]", most: -1,
 		brief:   "print files as JSON",
 		journal: true, moment: true,
-		help: `Prints an object a line for each file that matches the glob, or for every file.
-It has "path", "rev", and "value", or "base64" if the value is not UTF-8, and
-"time" and "by" if it is known when and by whom the file was changed. A file
-with a lifetime has the "event" "set for 10m0s", or how long it is. The order is
-that of "doozer walk".
+		help: `Prints each file that matches the glob, or every file, as one JSON object per
+line, for "doozer import".
 
     $ doozer-backup export -d /var/lib/doozer '/config/**'
     {"path":"/config/db/host","rev":21,"value":"localhost"}
 
-- If the glob begins with a directory, files that belong to sessions, such as
-  registered servers, are there, too. They have "session".
-- Exit status 65: the snapshot is damaged. Everything that can be read is
-  printed.
+- Fields: "path", "rev", and "value", or "base64" if it is not UTF-8; "time" and
+  "by" if known. A TTL appears in "event", as in "set for 10m0s".
+- A glob that begins with a directory includes session files, with "session".
+- Exit status 65: the snapshot is damaged. Everything readable is printed.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			withCtl := fs.Bool("ctl", false, "include /ctl, and files that belong to sessions, such as held locks")
+			withCtl := fs.Bool("ctl", false, "include /ctl, and session files such as locks")
 			return func(ctx context.Context, e *env, args []string) error { return e.exportFiles(ctx, args, *withCtl) }
 		},
 	}

@@ -20,21 +20,16 @@ func importVerb() verb {
 		name: "import", args: "-d DIR|-from SNAP",
 		brief:   "write files into a running cluster",
 		journal: true, moment: true,
-		help: `Writes the files of a snapshot, or of a journal, into a cluster, except for
-those under /ctl. Prints a line for each conflict, and how many files were
-written.
+		help: `Writes the files of a snapshot or journal, except /ctl, into a running cluster.
 
     $ doozer-backup import -from prod.snap -glob '/config/**' -to /old
     812 written, 0 there already, 0 conflicts, 0 failed
 
-- A file that exists with another value is a conflict. It is kept, unless -force
-  is given. Files that exist with the same value are fine, so an interrupted
-  import can be repeated.
-- If a path would be too long, nothing is written.
-- A file with a lifetime lives for that time again.
-- Exit status 0: the cluster has all files. 5: there were conflicts. 65: a part
-  of the snapshot is damaged, and everything else is written. If writes failed,
-  it is that of the first one.
+- A file with another value is a conflict, and is kept without -force. An
+  interrupted import can be repeated.
+- If a path would be too long, nothing is written. TTLs start again.
+- Exit status 5: there were conflicts. 65: the snapshot is damaged, and its
+  readable part was written. Otherwise that of the first failed write.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var im importer

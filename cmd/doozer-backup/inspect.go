@@ -24,8 +24,7 @@ func showVerb() verb {
 		name: "show", args: "-d DIR|SNAP [glob]", most: -1,
 		brief:   "print the names and sizes of files",
 		journal: true, moment: true, json: true, values: true,
-		help: `Prints "<path> <rev> <len>" for each file that matches the glob, or for every
-file of the snapshot SNAP, or of the journal in DIR.
+		help: `Prints "<path> <rev> <len>" for each file that matches the glob, or for all.
 
     $ doozer-backup show -d /var/lib/doozer -at 2h '/config/**'
     /config/db/host 21 9
@@ -66,16 +65,13 @@ func diffVerb() verb {
 		name: "diff", args: "-d DIR REV1 REV2 [glob]", most: -1,
 		brief:   "compare the files of two revisions",
 		journal: true, json: true, values: true,
-		help: `Prints a line for each file that differs and matches the glob: + if it is new, -
-if it was deleted, ~ if it was written. Then come its path, its two revisions,
-and its two lengths. They are 0 where the file does not exist.
+		help: `Prints each file that differs: + if new, - if deleted, ~ if written, then the
+path, both revisions and both lengths. These are 0 for a missing file.
 
     $ doozer-backup diff -d /var/lib/doozer 49000 49541
     ~ /config/db/host 21 49102 9 8
     - /config/db/port 22 0 4 0
     + /who 0 49541 0 11
-
-- -values prints the old value and the new value, if they exist.
 `,
 		run: diffRevisions,
 	}
@@ -154,28 +150,24 @@ func (e *env) printDifference(d journal.Difference) error {
 func logVerb() verb {
 	return verb{
 		name: "log", args: "-d DIR [glob]", most: -1,
-		brief:   "print the changes, one after the other",
+		brief:   "print the change history",
 		journal: true, json: true, values: true,
-		help: `Prints each change to a file that matches the glob, or to any file: its
-revision, its time, "set" or "del", the path, and the length of the new value.
+		help: `Prints each change: revision, time, "set" or "del", path, and the new length.
 
     $ doozer-backup log -d /var/lib/doozer -from 49000 '/config/**'
     49102 2026-10-01T12:00:00Z set /config/db/host 8
     49105 2026-10-01T12:00:03Z del /config/db/port 0
 
-- The time is that of the change, or of its arrival if it has none. -by adds the
-  exact time at which a client asked for the change, and the author: a user, an
-  address, or both. They are "-" for changes by nodes, and if they are unknown.
-  -o json has them as "asked" and "by".
-- A path without wildcards includes the files below it. The filters are those of
-  "doozer log".
-- Missing or damaged changes are reported on standard error, between the others.
-- Exit status 65: there were some. Changes that are known to be missing do not
-  count, nor does an incomplete end, which may still be written.
+- A path includes the files below it.
+- A change without a time shows its arrival. -by adds the exact request time and
+  the author, or "-" for nodes and if unknown. In JSON they are "asked" and
+  "by".
+- Exit status 65: changes are missing or damaged, and standard error names them.
+  Recorded gaps and an incomplete end do not count.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var l changeLog
-			fs.BoolVar(&l.by, "by", false, "print when and by whom each change was made, too")
+			fs.BoolVar(&l.by, "by", false, "also print each change's request time and author")
 			cli.AddLogFlags(fs, &l.filter)
 			return l.printLog
 		},

@@ -17,18 +17,17 @@ func listVerb() verb {
 		name: "list", args: "-d DIR",
 		brief:   "print the files of a journal",
 		journal: true, json: true,
-		help: `Prints a line for each file. A snapshot has a revision. A segment has all
-changes between two revisions. Then come the time of the last one (- if it is
-unknown), the size in bytes, and the name.
+		help: `Prints each snapshot and segment of a journal: its revisions, the time of the
+last one (- if unknown), its size in bytes, and its name.
 
     $ doozer-backup list -d /var/lib/doozer
     snapshot  20      2026-10-01T12:00:00Z  512  0000000000000020.snap
     segment   20..80  2026-10-01T18:30:00Z  921  00000001-0000000000000020.seg
     gap       80..95  -                     -    -
 
-- The line of an "id" has the id of a journal from which a node recovers.
-- A gap is a line for missing changes, if the journal says that they are
-  missing. "doozer-backup verify" finds damage.
+- "gap" is a recorded range of missing changes. "doozer-backup verify" finds
+  damage.
+- "id" identifies a node's journal.
 `,
 		run: listJournal,
 	}

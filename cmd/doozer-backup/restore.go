@@ -19,12 +19,11 @@ import (
 func restoreVerb() verb {
 	return verb{
 		name: "restore", args: "-d DIR -o SNAP",
-		brief:   "make a snapshot that begins a new cluster",
+		brief:   "extract a snapshot, at any point in time",
 		journal: true, moment: true,
-		help: `Writes the tree of the journal in DIR to the file SNAP (- is standard output),
-with its users, groups, quotas and /ctl/lease, and without nodes and sessions.
-"doozerd -restore-journal" writes SNAP, or DIR itself, to the journal of a node,
-which then begins a new cluster. A node without a journal takes "-restore SNAP".
+		help: `Extracts a snapshot from a backup, for an off-site copy or a point-in-time
+restore. "doozerd -restore-journal" bootstraps a new cluster from it. For the
+latest state, give that command DIR itself.
 
     $ doozer-backup restore -d /var/lib/doozer -o prod.snap
     revision 49541 of 2026-10-01T12:00:00Z: 812 files, 9034 bytes
@@ -32,17 +31,16 @@ which then begins a new cluster. A node without a journal takes "-restore SNAP".
     left out: members, sessions and their locks, the mode of writes
     next: doozerd -restore-journal prod.snap, with the node's -config or flags
 
-- The new cluster begins above every revision that the old one can have used.
-  Each file gets a new revision, so clients with an old one cannot overwrite
-  changes that they have not seen.
-- Damage is an error, unless older files replace the damaged one. -salvage takes
-  the newest readable version of each file, and prints what is missing.
+- The new cluster starts above every revision that the old one can have used.
+  Each file gets a new revision, so writes with a stale one fail.
+- Damage is an error, unless older files make up for it. -salvage takes the
+  newest readable version of each file, and prints what is missing.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var to destination
 			to.addFlags(fs)
 			var src restoreSource
-			fs.BoolVar(&src.salvage, "salvage", false, "restore damaged files as far as they are readable")
+			fs.BoolVar(&src.salvage, "salvage", false, "restore the readable part of a damaged backup")
 			fs.StringVar(&src.from, "from", "",
 				"take the files of the snapshot in `FILE`; DIR, if given, only says which revisions are used")
 			return func(ctx context.Context, e *env, _ []string) error { return e.restoreTree(ctx, src, &to) }
@@ -98,7 +96,7 @@ func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destinatio
 		h.Rev, showTime(recordTime(h.ChangeTime())), cli.Plural(count, "file", "files"), size)
 	e.reportSettings(t)
 	if at.IsZero() {
-		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above",
+		e.warn("the time of the cluster's last known revision, %d, is unknown: the new cluster starts far above it",
 			h.Last)
 	} else if h.Last > h.Rev {
 		e.printMessage("the cluster got to revision %d, at %s", h.Last, showTime(at))

@@ -72,7 +72,7 @@ func (e *env) reportLosses(s *journal.Salvaged, err error) (*journal.Tree, error
 	}
 	if len(s.Losses) > 0 {
 		e.warn("the tree is incomplete: at these places files can be missing, outdated, or back after their " +
-			"deletion. That includes users, rights and locks. Check them before programs use the cluster")
+			"deletion. That includes users, permissions and locks. Check them before programs use the cluster")
 	}
 	return s.Tree, nil
 }

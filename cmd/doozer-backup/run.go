@@ -50,43 +50,41 @@ const reportDir = ctl.Backups + "/"
 
 func runVerb() verb {
 	return verb{
-		name: "run", args: "-d DIR", brief: "follow a cluster, and save every change",
-		help: `Writes a snapshot of the cluster to the journal in DIR, and then every change.
-It runs until it is interrupted.
+		name: "run", args: "-d DIR", brief: "back up a cluster continuously",
+		help: `Writes a snapshot of the cluster to DIR, and then every change, until it is
+interrupted. "doozer-backup help disk" explains retention and disk faults.
 
     $ doozer-backup run -d /var/lib/doozer -report /ctl/backup/a
 
-- If its node is lost, it continues at another one. It writes a new snapshot
-  when no node has the next changes.
-- Two can follow one cluster, each with a folder of its own.
-- "doozerd -data-dir DIR" runs this with -member, to recover its tree from DIR.
-  Run your own for other flags: it takes over. Such a journal has snapshots more
-  often (-snapshot-size 16MB). It keeps a day (-keep-age), at most 2 GB and a
-  quarter of its disk (-keep-size), and less if the disk is nearly full.
-- "doozer-backup help disk" says what is kept, and what faults of the disk cost.
-- If /etc/fstab has a disk for DIR that is not mounted, a new journal waits.
+- It fails over to another node, and takes a new snapshot if no node has the
+  next changes.
+- Each backup needs its own directory. A new one waits until the disk that
+  /etc/fstab lists for DIR is mounted.
+- doozerd runs this with -member to write its data directory. To use other
+  flags, run your own, which takes over. -member defaults to -snapshot-size
+  16MB, and keeps a day, but at most 2 GB and a quarter of the disk, or less if
+  that is nearly full.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			cfg := runConfig{segment: journal.DefaultSegmentBytes, snapshotBytes: 1 << 30, snapshotAge: 24 * time.Hour}
 			cfg.keep.Age = 30 * 24 * time.Hour
-			fs.StringVar(&cfg.dir, "d", "", "the journal is in the folder `DIR`")
+			fs.StringVar(&cfg.dir, "d", "", "the journal's directory, `DIR`")
 			cfg.target.addFlags(fs)
-			fs.BoolVar(&cfg.member, "member", false, "write the journal from which the node at -a recovers")
-			fs.Var(&cfg.every, "fsync", "`when` to sync: after each batch, or once in a time, as in 100ms")
+			fs.BoolVar(&cfg.member, "member", false, "write the data directory of the node at -a")
+			fs.Var(&cfg.every, "fsync", "`when` to fsync: after each batch, or at an interval such as 100ms")
 			fs.Var(&cfg.segment, "segment", "begin a new segment after this `size`")
 			fs.Var(&cfg.snapshotBytes, "snapshot-size", "write a snapshot after changes of this `size`")
 			fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
-			fs.Var((*duration)(&cfg.keep.Age), "keep-age", "keep what is needed to go back this `time`; 0: everything")
-			fs.Var(&cfg.keepRevs, "keep-revs", "keep what is needed to go back `N` revisions; 0: everything")
+			fs.Var((*duration)(&cfg.keep.Age), "keep-age", "retain history for this `time`; 0: unlimited")
+			fs.Var(&cfg.keepRevs, "keep-revs", "retain `N` revisions; 0: unlimited")
 			fs.Var((*quantity.Size)(&cfg.keep.Bytes), "keep-size",
-				"keep files of this `size` at most, as in 10GB; 0: everything")
-			fs.Var(&cfg.mode, "mode",
-				"the `mode` of new files in DIR, as in 640 (default: 600, since values can be secret)")
+				"retain at most this `size`, as in 10GB; 0: unlimited")
+			fs.Var(&cfg.mode, "mode", "the `mode` of new files, as in 640 (default: 600)")
 			fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
 			fs.StringVar(&cfg.report, "report", "",
-				"write the revision that is on disk to this `path`, below "+reportDir)
-			fs.StringVar(&cfg.node, "node", "", "as -member; -d, -a and TLS are as in this settings `file` of doozerd")
-			fs.StringVar(&cfg.childLog, "child", "", "only doozerd sets this, to the level and the `format` of its log")
+				"report the saved revision to this `path`, below "+reportDir)
+			fs.StringVar(&cfg.node, "node", "", "like -member, with -d, -a and TLS from this doozerd settings `file`")
+			fs.StringVar(&cfg.childLog, "child", "", "internal: doozerd's log level and `format`")
 			return func(ctx context.Context, e *env, args []string) error {
 				if cfg.node != "" {
 					if recovers, err := cfg.followNodeOf(cfg.node, settings.Given(fs)); err != nil {

@@ -18,24 +18,22 @@ import (
 
 func snapshotVerb() verb {
 	return verb{
-		name: "snapshot", args: "-o SNAP", brief: "save the whole tree as it is now",
-		help: `Writes the whole tree of a cluster to a file, as of one revision. "doozerd
--restore" begins a new cluster with it, and the other verbs read it.
+		name: "snapshot", args: "-o SNAP", brief: "save a snapshot of the whole tree",
+		help: `Writes the whole tree, at one revision, to a file. "doozerd -restore-journal"
+bootstraps a new cluster from it.
 
     $ doozer-backup snapshot -o tree.snap
     $ doozer-backup snapshot -local -a 'doozer:?ca=host2&ca=host3' -o tree.snap
 
-- -local saves what one node has, even if a majority of the cluster is gone for
-  good. Of several addresses it takes the node with the highest revision. It
-  refuses nodes of different clusters. The last acknowledged writes can be
-  missing.
+- -local reads the listed node with the highest revision, and refuses nodes of
+  different clusters. The latest acknowledged writes can be missing.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var from target
 			var to destination
 			from.addFlags(fs)
 			to.addFlags(fs)
-			local := fs.Bool("local", false, "save what one node has, without a majority")
+			local := fs.Bool("local", false, "save one node's state, without quorum")
 			return from.withCluster(func(ctx context.Context, e *env, _ []string) error { return e.saveCluster(ctx, &from, &to, *local) })
 		},
 	}
@@ -132,7 +130,7 @@ func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string
 			": give addresses of one")
 	}
 	for _, err := range failures {
-		e.warn("passed over: %v", err)
+		e.warn("skipped: %v", err)
 	}
 	return best.Client, nil
 }

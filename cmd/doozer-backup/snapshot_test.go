@@ -47,7 +47,7 @@ func TestSnapshotLocal(t *testing.T) {
 		{
 			[]string{behind, gone, ahead},
 			0,
-			"^doozer-backup: passed over: .*" + gone + ".*\nrevision 5 of cluster c, OURS, by way of " + ahead +
+			"^doozer-backup: skipped: .*" + gone + ".*\nrevision 5 of cluster c, OURS, by way of " + ahead +
 				": 3 files\n$",
 		},
 		{[]string{ahead, behind}, 0, "^revision 5 of cluster c, OURS, by way of " + ahead},

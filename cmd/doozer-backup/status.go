@@ -22,17 +22,16 @@ func statusVerb() verb {
 	return verb{
 		name: "status", args: "-d DIR", brief: "print the state of doozer-backup run",
 		journal: true, json: true,
-		help: `Prints the revision up to which everything is on disk, how far that is behind
-the cluster, how far back the files reach, and when they were last verified.
+		help: `Prints the revision on disk, the lag behind the cluster, the oldest restorable
+revision, and the last verification.
 
     $ doozer-backup status -d /var/lib/doozer
 
-- Exit status 65: the tool does not run, something fails, or it has been behind
-  for longer than -max-lag.
+- Exit status 65: the backup is not running, is failing, or exceeds -max-lag.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			maxLag := duration(time.Minute)
-			fs.Var(&maxLag, "max-lag", "the longest `time` to be behind the cluster")
+			fs.Var(&maxLag, "max-lag", "the `time` that the backup may lag")
 			return func(_ context.Context, e *env, _ []string) error {
 				h, err := readStatus(e.dir)
 				if err != nil {

@@ -22,32 +22,24 @@ import (
 func undoVerb() verb {
 	return verb{
 		name: "undo", args: "-d DIR|-from SNAP <path>...", most: -1,
-		brief:   "bring a running cluster back in time",
+		brief:   "roll back a running cluster",
 		journal: true, moment: true,
-		help: `Brings files or directories of a running cluster back to what they were at a
-time of a backup, or in a snapshot. The path can be /, or a glob. Shows the
-difference, asks whether to write it, and prints the revision of the result.
+		help: `Rolls files of a running cluster back to a time in a backup, or to a snapshot.
+The rules and exit statuses are those of "doozer undo": see
+"doozer help doc/commands/doozer.md#doozer-undo".
 
     $ doozer-backup undo -d /var/lib/doozer-backup -at "2026-10-01 14:00" /
     $ doozer-backup undo -from prod.snap /config
 
-- Files that did not exist then are deleted. Files of sessions are left alone.
-- Up to 512 files, of 2 MiB together, are one transaction. If one has changed
-  since the question, nothing is written.
-- More take several transactions, and undo says so first. It leaves files that
-  change meanwhile, and prints the command that continues after an interruption.
-- Without a terminal, -f is necessary.
-- Files that the backup's user may not read are not in it. undo refuses if it
-  lacks a file that the cluster has had since then: name only what it has.
-- Exit status 0: all files are as they were. 1: you have not said yes. 5: files
-  have changed meanwhile, or a session's file is in their way. 22: there is no
-  such path. 65: the snapshot is damaged, and nothing was written.
+- A backup lacks files that its user may not read. undo refuses paths with such
+  files, rather than delete them.
+- Exit status 65: the snapshot is damaged, and nothing was written.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var u undoer
 			u.target.addFlags(fs)
 			u.Options.AddFlags(fs)
-			fs.StringVar(&u.from, "from", "", "bring back the files of the snapshot `SNAP`")
+			fs.StringVar(&u.from, "from", "", "roll back to the snapshot `SNAP`")
 			fs.BoolVar(&u.force, "f", false, "do not ask")
 			fs.BoolVar(&u.foreign, "foreign", false, "accept files that were saved from another cluster")
 			return u.withCluster(u.run)

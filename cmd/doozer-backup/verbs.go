@@ -14,14 +14,14 @@ import (
 func (e *env) program(ctx context.Context) *cli.Program {
 	return &cli.Program{
 		Name:  "doozer-backup",
-		Brief: "keep the data of a Doozer cluster on disk, and get it back",
-		Usage: "<verb> [flags] [arguments]",
+		Brief: "back up and restore a Doozer cluster",
+		Usage: "<subcommand> [flags] [arguments]",
 		About: about,
 		Groups: []cli.Group{
-			{Title: "Save", Verbs: e.bindVerbs(ctx, runVerb(), statusVerb(), snapshotVerb())},
+			{Title: "Back up", Verbs: e.bindVerbs(ctx, runVerb(), statusVerb(), snapshotVerb())},
 			{Title: "Restore", Verbs: e.bindVerbs(ctx, undoVerb(), restoreVerb(), importVerb(), exportVerb())},
 			{
-				Title: "Look into a journal",
+				Title: "Inspect",
 				Verbs: e.bindVerbs(ctx, listVerb(), showVerb(), diffVerb(), logVerb(), verifyVerb()),
 			},
 		},
@@ -79,7 +79,7 @@ func (e *env) bindVerbs(ctx context.Context, verbs ...verb) (bound []*cli.Verb) 
 // addFlags adds the flags that several verbs have in common.
 func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 	if v.journal {
-		fs.StringVar(&e.dir, "d", "", "the journal is in the folder `DIR`")
+		fs.StringVar(&e.dir, "d", "", "the journal's directory, `DIR`")
 	}
 	if v.moment {
 		fs.Func("rev", "read the files of revision `N` (default: the latest)", cli.RevInto(&e.rev))
@@ -88,11 +88,11 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 			return err
 		}
 		fs.Func("at", "read the files of time `T`: "+quantity.PastForms, readTime)
-		fs.Func("time", "the same as -at `T`", readTime)
+		fs.Func("time", "alias of -at `T`", readTime)
 	}
 
 	if v.json {
-		fs.Func("o", "the `format`: text; or json, an object a line", func(format string) error {
+		fs.Func("o", "the `format`: text, or json with one object per line", func(format string) error {
 			if format != "text" && format != "json" {
 				return errors.New("neither text nor json")
 			}
@@ -101,46 +101,46 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 		})
 	}
 	if v.values {
-		fs.BoolVar(&e.values, "values", false, "print the values, too, each with a line feed")
+		fs.BoolVar(&e.values, "values", false, "also print the values")
 	}
 }
 
-const about = `The nodes of a Doozer cluster keep all data in memory. "doozer-backup run"
-follows a cluster, and writes every change to a journal. This is a folder with
-snapshots, and the changes since each of them. The other verbs read a journal.
-From any of its revisions they make the snapshot that a new cluster begins with.
+const about = `A backup, like a node's data directory, is a journal: snapshots, and a log of
+the changes since each. Any revision in it can be restored. "doozerd join
+-backup" installs a backup as a service.
 
-Follow a cluster, and see how well that works:
+Back up a cluster, and check the backup:
 
     doozer-backup run -a 10.0.0.1 -d /var/lib/doozer-backup
     doozer-backup status -d /var/lib/doozer-backup
 
-Bring a running cluster back to an earlier time:
+Roll back a running cluster (point-in-time recovery):
 
     doozer-backup undo -a 10.0.0.1 -d /var/lib/doozer-backup -at 3d /
 
-After all nodes have died, begin a new cluster with the saved data:
+After the loss of all nodes, restore on one new machine before any node starts.
+The steps are in "doozer help doc/recover.md#all-machines-are-lost".
 
-    doozer-backup restore -d /var/lib/doozer-backup -o saved.snapshot
-    doozerd -data-dir data -restore-journal saved.snapshot
-    doozerd -data-dir data
+    doozerd -config /etc/doozer/doozerd.conf \
+        -restore-journal /var/lib/doozer-backup
 `
 
-const aboutDisk = `To show a revision, a journal needs an older snapshot and all changes since.
+const aboutDisk = `Restoring a revision needs an older snapshot and all changes since.
 
-- "run" makes snapshots from its own files. That costs the cluster nothing, and
-  takes as much memory as the tree.
-- Old files are deleted as soon as one of the -keep flags allows it. The newest
-  snapshot and the changes after it always stay. Age counts only while "run" is
-  running, so a wrong clock deletes nothing.
-- If the disk is full, it tries again every second. Up to 64 MiB of changes wait
-  in memory, and the rest in the history of the cluster.
-- After a crash or a failed sync it asks the cluster for the missing changes. If
-  the history no longer has them, it continues with a new snapshot.
-- Damage costs the revisions up to the next snapshot. An older snapshot and the
-  changes since replace a damaged one. "verify" finds damage. So does "run", in
-  the background, and repairs the newest tree with a snapshot of the cluster.
-- A folder belongs to one cluster, also after a restore. "run" refuses others.
+- "run" builds snapshots from its own files. That puts no load on the cluster,
+  and takes as much memory as the tree.
+- Old files are pruned once any -keep flag allows it. The newest snapshot and
+  later changes always stay. Age counts only while "run" runs, so a wrong clock
+  deletes nothing.
+- On a full disk it retries every second, and buffers up to 64 MiB. Further
+  changes wait in the cluster's history.
+- After a crash or a failed fsync it fetches the missing changes, or a new
+  snapshot if the history no longer has them.
+- Damage loses the revisions up to the next snapshot. An older snapshot and its
+  changes replace a damaged one. "run" verifies in the background, and repairs
+  the newest tree from the cluster.
+- A directory belongs to one cluster, also after a restore. "run" refuses
+  others.
 `
 
 // helpTopics returns the topics of the help besides verbs and flags.
@@ -148,10 +148,10 @@ func helpTopics() []cli.Topic {
 	return []cli.Topic{
 		{Name: "disk", Title: "The disk", Text: aboutDisk},
 		cli.ExitStatus(map[int]string{
-			exitDamage:  "something is damaged or missing, or does not work",
+			exitDamage:  "something is damaged, missing or failing",
 			exitMissing: "the journal does not have it",
-			exitLocked:  "another process writes to the folder",
-		}, "The errors of a node have the same statuses as with doozer (doozer help exit).\n"),
+			exitLocked:  "another process writes to the directory",
+		}, "A node's errors have the statuses of doozer (doozer help exit).\n"),
 		cli.Environment("To write to the cluster, undo, import and run -report need DOOZER_RWSECRET.\n"),
 	}
 }

@@ -17,18 +17,17 @@ func verifyVerb() verb {
 		name: "verify", args: "-d DIR|SNAP...", most: -1,
 		brief:   "check a journal or snapshots",
 		journal: true,
-		help: `Reads all of the journal in DIR, or of the snapshots, and prints what is damaged
-or missing. In a journal it also compares each snapshot with the one before it
-and the changes since.
+		help: `Reads a whole journal, or snapshots, and prints what is damaged or missing. In a
+journal it also checks each snapshot against the previous one and its changes.
 
     $ doozer-backup verify -d /var/lib/doozer
     note: changes after revision 812, up to 17200, are missing
     2 segments, 2 snapshots, 73400320 bytes: 0 damaged or missing, 1 note
 
-- Lines that begin with "note" are harmless. The changes are known to be
-  missing, or are in another file, or may still be written.
-- Exit status 65: there are other lines. If "doozer-backup run" writes to DIR,
-  it then checks its files at once, and repairs the newest tree.
+- A "note" is harmless: the changes are a recorded gap, are in another file, or
+  may still be written.
+- Exit status 65: damage was found. A running backup then repairs its newest
+  tree.
 `,
 		run: func(ctx context.Context, e *env, args []string) error {
 			if e.dir == "" {

@@ -224,7 +224,7 @@ func (f serverFiles) config(log *slog.Logger) (func() *tls.Config, error) {
 		if cfg, err := f.load(); err == nil {
 			valid.Store(cfg)
 		} else {
-			log.Warn("the files for TLS cannot be used, going on with what they had before", "err", err)
+			log.Warn("cannot reload the TLS files; keeping the previous ones", "err", err)
 		}
 		return valid.Load()
 	}, nil

@@ -34,18 +34,18 @@ func (opt *options) importFlagSet() *flag.FlagSet {
 
 // addImportFlags adds the flags that only an import has.
 func (opt *options) addImportFlags(fs *flag.FlagSet) {
-	fs.StringVar(&opt.etcd.endpoints, "endpoints", "", "copy the etcd at these `URLs`, separated by commas")
-	fs.StringVar(&opt.etcd.tls.TrustedCAFile, "cacert", "", "the authority of etcd's certificate, as a PEM `file`")
-	fs.StringVar(&opt.etcd.tls.CertFile, "cert", "", "the certificate for etcd, as a PEM `file`")
-	fs.StringVar(&opt.etcd.tls.KeyFile, "key", "", "the `file` with the key of -cert")
+	fs.StringVar(&opt.etcd.endpoints, "endpoints", "", "etcd's comma-separated `URLs`")
+	fs.StringVar(&opt.etcd.tls.TrustedCAFile, "cacert", "", "etcd's CA certificate, a PEM `file`")
+	fs.StringVar(&opt.etcd.tls.CertFile, "cert", "", "the client certificate for etcd, a PEM `file`")
+	fs.StringVar(&opt.etcd.tls.KeyFile, "key", "", "the key `file` of -cert")
 	fs.StringVar(&opt.etcd.user, "user", "",
-		"the `name` of a user of etcd who can read all keys. Its password is in "+passwordVariable)
+		"the `name` of an etcd user who can read all keys. The password is in "+passwordVariable)
 	fs.StringVar(&opt.snapshot, "snapshot", "", "copy the `file` that \"etcdctl snapshot save\" wrote")
 	fs.BoolVar(&opt.unhashed, "skip-hash-check", false,
 		"accept a snapshot without a hash: the file \"db\" of a stopped member")
 	fs.BoolVar(&opt.dryRun, "dry-run", false, "write nothing, and print what would change")
-	fs.BoolVar(&opt.replace, "replace", false, "replace the keys that are there already")
-	fs.BoolVar(&opt.finish, "finish", false, "end when both sides are equal, and let clients write")
+	fs.BoolVar(&opt.replace, "replace", false, "replace existing keys")
+	fs.BoolVar(&opt.finish, "finish", false, "exit when both sides are equal, and allow writes")
 }
 
 // parseImport reads and checks the command line of an import.
@@ -231,12 +231,11 @@ func importTopic() cli.Topic {
 	return cli.Topic{Name: importVerb, Title: "Import", Text: text, Items: cli.FlagItems(fs)}
 }
 
-const aboutImport = `Copies all keys of an etcd, and then follows its changes until a signal:
+const aboutImport = `Copies all keys of an etcd, and follows its changes until interrupted:
 
     doozer-etcd import -endpoints http://10.0.0.5:2379 -a 10.0.0.1
 
-Meanwhile, doozer-etcd refuses the writes of clients. When no program writes to
-etcd any more, -finish compares both sides, and lets clients write. Each import
-that is started again continues. The steps are explained at
+Meanwhile doozer-etcd refuses writes. Once nothing writes to etcd, -finish
+compares both sides and allows them. A restarted import resumes. See
 "doozer help doc/etcd-move.md".
 `

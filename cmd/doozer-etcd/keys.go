@@ -162,7 +162,7 @@ const pathVerb = "path"
 func (opt *options) pathFlagSet() *flag.FlagSet {
 	fs := newFlagSet("doozer-etcd " + pathVerb)
 	opt.addDirFlag(fs)
-	fs.BoolVar(&opt.prefix, "prefix", false, "print the glob for all keys that begin with this text")
+	fs.BoolVar(&opt.prefix, "prefix", false, "print the glob for all keys with this prefix")
 	return fs
 }
 
@@ -191,8 +191,7 @@ func printPath(args []string, stdout io.Writer) error {
 	return err
 }
 
-const aboutPath = `Prints the file in which the cluster keeps a key, for "doozer get",
-or the glob for all keys with a prefix, for the rules of users:
+const aboutPath = `Prints a key's path for "doozer get", or a prefix's glob for permissions:
 
     doozer user add web write "$(doozer-etcd path -prefix /app/web/)"
 `

@@ -133,18 +133,18 @@ func newFlagSet(name string) *flag.FlagSet {
 // addDirFlag adds the flag that says where the keys are.
 func (opt *options) addDirFlag(fs *flag.FlagSet) {
 	fs.StringVar(&opt.dir, "dir", "/etcd",
-		"the `directory` with the files of the keys. Programs with different directories have different keys")
+		"the `directory` in the tree that holds the keys. Each is a separate keyspace")
 }
 
 // addClusterFlags adds the flags of all programs that write keys.
 func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.cluster, "a", cli.ClusterAddr(),
-		"the `address` of a node of the cluster (default: DOOZER_URI, or else 127.0.0.1:8046)")
+		"the `address` of a node (default: DOOZER_URI, or else 127.0.0.1:8046)")
 	fs.Lookup("a").DefValue = "" // it may have a secret in it
 	opt.tls.Flags(fs)
 	opt.addDirFlag(fs)
 	fs.BoolVar(&opt.durable, "durable", false,
-		"answer writes when they are on disk at a majority of the members, as etcd does. The members need journals")
+		"acknowledge writes only when a quorum has them on disk, even in fast mode")
 }
 
 func (opt *options) flagSet() *flag.FlagSet {
@@ -152,31 +152,26 @@ func (opt *options) flagSet() *flag.FlagSet {
 	opt.addClusterFlags(fs)
 	fs.StringVar(&opt.listen, "l", "127.0.0.1:2379", "serve etcd's clients at this `address`")
 	fs.StringVar(&opt.advertise, "advertise", "",
-		"the `URLs` of all doozer-etcd of the cluster, separated by commas, for clients that ask for the members (default: the address of -l)")
-	fs.StringVar(&opt.server.cert, "cert-file", "",
-		"use TLS for etcd's clients, with the certificate in this PEM `file` (default: no TLS)")
-	fs.StringVar(&opt.server.key, "key-file", "", "the `file` with the key of -cert-file")
-	fs.StringVar(&opt.server.ca, "trusted-ca-file", "",
-		"require certificates from clients, signed by the authority in this `file`")
-	fs.BoolVar(&opt.usersOnly, "users-only", false,
-		"refuse clients that do not log in as a user of the cluster. Otherwise they have the rights of this program")
-	fs.StringVar(&opt.metrics, "metrics", "",
-		"also serve /metrics and /health at this `address`, for monitoring (default: only at -l)")
+		"the comma-separated `URLs` of all doozer-etcd instances, for the member list (default: the address of -l)")
+	fs.StringVar(&opt.server.cert, "cert-file", "", "serve TLS with the certificate in this PEM `file`")
+	fs.StringVar(&opt.server.key, "key-file", "", "the key `file` of -cert-file")
+	fs.StringVar(&opt.server.ca, "trusted-ca-file", "", "require client certificates from the CA in this `file` (mTLS)")
+	fs.BoolVar(&opt.usersOnly, "users-only", false, "refuse clients that do not log in as a user of the cluster")
+	fs.StringVar(&opt.metrics, "metrics", "", "also serve /metrics and /health at this `address`")
 	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", defaultProgressEvery,
-		"how often quiet watches report their progress, if clients ask for that. Kubernetes needs 5s")
+		"the interval of progress notifications for idle watches. Kubernetes needs 5s")
 	fs.IntVar(&opt.maxOps, "max-txn-ops", maxOps, fmt.Sprintf(
-		"the highest `number` of operations in a transaction. One that writes can have %d steps in the cluster at most",
+		"the maximum `number` of operations per transaction. One that writes is also limited to %d Doozer steps",
 		client.MostSteps))
 	fs.IntVar(&opt.limits.clients, "max-clients", defaultMaxClients,
-		"the highest `number` of clients' connections, and at most three quarters of ulimit -n")
+		"the maximum `number` of connections, up to three quarters of ulimit -n")
 	fs.IntVar(&opt.limits.hostClients, "max-clients-host", 0,
-		"the highest `number` of these from one address (default: no limit)")
+		"the maximum `number` of connections per address (default: no limit)")
 	fs.Lookup("max-clients-host").DefValue = ""
-	fs.IntVar(&opt.limits.watches, "max-watches", defaultMaxWatches, "the highest `number` of watches")
-	fs.StringVar(&opt.unitFile, "check-secrets", "",
-		"only check that systemd would read each line of this `file` of secrets. The service does that before it starts")
+	fs.IntVar(&opt.limits.watches, "max-watches", defaultMaxWatches, "the maximum `number` of watches")
+	fs.StringVar(&opt.unitFile, "check-secrets", "", "check that systemd can parse this secrets `file`, and exit")
 	fs.BoolVar(&opt.version, "v", false, "print the version")
-	fs.BoolVar(&opt.version, "version", false, "the same as -v")
+	fs.BoolVar(&opt.version, "version", false, "alias of -v")
 	return fs
 }
 
@@ -293,7 +288,7 @@ func program() *cli.Program {
 
 	return &cli.Program{
 		Name:  "doozer-etcd",
-		Brief: "offer etcd's API in front of a Doozer cluster",
+		Brief: "serve etcd's API from a Doozer cluster",
 		Usage: "[flags]",
 		About: about,
 		Topics: []cli.Topic{
@@ -310,14 +305,12 @@ func program() *cli.Program {
 	}
 }
 
-const about = `Programs that use etcd can use a Doozer cluster instead. Usually each node runs
-doozer-etcd: see doozerd -etcd. You can also run it yourself, on any machine and
-as often as you like. It has no data of its own.
+const about = `A stateless proxy that serves etcd's v3 API, over gRPC and JSON. Usually each
+node runs it: see doozerd -etcd. You can also run any number of your own:
 
     doozer-etcd -a 10.0.0.1 -l 127.0.0.1:2379
     etcdctl --endpoints 127.0.0.1:2379 put /message hello
 
-It serves version 3 of the API, by gRPC and as JSON by HTTP. Clients that log in as
-a user of the cluster have its rights. All others that reach the port have those of
-the secret with which doozer-etcd was started.
+Clients that log in have their user's permissions. Without -users-only, all
+others have those of the secret with which doozer-etcd was started.
 `

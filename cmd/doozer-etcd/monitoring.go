@@ -55,7 +55,7 @@ func (s *server) newMetrics() *metrics {
 		func(c load.Counts) int64 { return c.Requests })
 	counter("received_bytes_total", "Bytes received from clients.", func(c load.Counts) int64 { return c.Received })
 	counter("sent_bytes_total", "Bytes sent to clients.", func(c load.Counts) int64 { return c.Sent })
-	counter("refusals_total", "Failed logins, and requests beyond rights, quotas or limits.",
+	counter("refusals_total", "Failed logins, and requests denied by permissions, quotas or limits.",
 		func(c load.Counts) int64 { return c.Refusals })
 
 	ofCluster := func(name, help string, ask func(context.Context) (int64, error)) {
@@ -70,9 +70,9 @@ func (s *server) newMetrics() *metrics {
 		Handler: promhttp.HandlerFor(prometheus.Gatherers{registry, own}, promhttp.HandlerOpts{}),
 		own:     own,
 		calls: add.NewCounterVec(prometheus.CounterOpts{Name: "calls_total",
-			Help: "Calls that have ended, by method and code of gRPC."}, []string{"method", "code"}),
+			Help: "Completed calls, by gRPC method and code."}, []string{"method", "code"}),
 		durations: add.NewHistogramVec(prometheus.HistogramOpts{Name: "call_duration_seconds",
-			Help: "Time to answer a call, without streams.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18)},
+			Help: "Latency of unary calls.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18)},
 			[]string{"method"}),
 		conns: add.NewGauge(prometheus.GaugeOpts{Name: "connections", Help: "Connections of clients by gRPC."}),
 	}

@@ -33,7 +33,7 @@ func TestStartBeforeCluster(t *testing.T) {
 
 	waits := false
 	for in := bufio.NewScanner(lines); in.Scan(); {
-		if strings.Contains(in.Text(), "no node of the cluster answers yet") && strings.Contains(in.Text(), "refused") {
+		if strings.Contains(in.Text(), "the cluster is not reachable yet") && strings.Contains(in.Text(), "refused") {
 			waits = true
 			stop()
 		}

@@ -52,7 +52,7 @@ func serve(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 	return serveAndTell(ctx, opt, log, func(*server) {
 		if err := notify.Tell(notify.Ready); err != nil {
-			log.Warn("the service manager cannot be told that the program serves", "err", err)
+			log.Warn("cannot notify the service manager", "err", err)
 		}
 	})
 }
@@ -306,7 +306,7 @@ func (s *server) connect(ctx context.Context) error {
 	s.keys = &keyStore{client: c, dir: keyDir(s.opt.dir)}
 	err = s.keys.open(ctx)
 	for ctx.Err() == nil && isTemporary(err) && !errors.Is(err, client.ErrPermission) {
-		s.notice("the cluster has no majority yet", err)
+		s.notice("the cluster has no quorum yet", err)
 		wait.Sleep(ctx, noticeAfter)
 		err = s.keys.open(ctx)
 	}
@@ -325,6 +325,6 @@ func (s *server) dial(ctx context.Context) (*client.Client, error) {
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 			return c, err
 		}
-		s.notice("no node of the cluster answers yet", err)
+		s.notice("the cluster is not reachable yet", err)
 	}
 }

@@ -21,22 +21,19 @@ import (
 
 var benchVerb = verb{
 	name: "bench", cleansUpOnSignal: true, formats: "json", durable: true,
-	brief: "measure how fast the cluster is",
-	help: `Writes and then reads files below a new directory, /bench-<random>, over one
-connection. Prints how many operations there were in a second, and how long they
-took.
+	brief: "measure throughput and latency",
+	help: `Writes and then reads files below /bench-<random>, over one connection, and
+prints throughput and latency percentiles. It deletes the files afterwards, even
+if interrupted.
 
     $ doozer bench -count 20000
     SET  20000 in 1.71s  11695/s  50% 1.27ms  90% 1.83ms  99% 3.1ms  max 9.8ms
     GET  20000 in 261ms  76628/s  50% 187µs  90% 301µs  99% 890µs  max 3.2ms
-
-- The figures include this machine and its network.
-- The files are deleted at the end, also after an interruption.
 `,
 	setup: func(fs *flag.FlagSet) action {
 		b := benchmark{n: 10_000, clients: 16, size: 100}
-		fs.Var((*quantity.Int)(&b.n), "count", "operations of each kind, a `number` from 1 to 1000000")
-		fs.Var((*quantity.Int)(&b.clients), "c", "operations at a time, a `number` from 1 to 1024")
+		fs.Var((*quantity.Int)(&b.n), "count", "the `number` of writes, and of reads, up to 1000000")
+		fs.Var((*quantity.Int)(&b.clients), "c", "the `number` of concurrent operations, up to 1024")
 		fs.Var((*quantity.Int)(&b.size), "size", "the size of a value, in `bytes`")
 		return b.run
 	},

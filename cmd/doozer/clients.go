@@ -20,24 +20,23 @@ import (
 var clientsVerb = verb{
 	name: "clients", formats: "json",
 	brief: "list the busiest clients of the cluster",
-	help: `Prints a line for each user at each address, the busiest first. It covers all
-nodes, and TCP, HTTP and etcd's port. Only administrators may ask.
+	help: `Lists each user and address by load: requests, plus one per 1,000 bytes. It
+covers TCP, HTTP and etcd's port on all nodes. For administrators only.
 
     $ doozer clients
     USER  ADDRESS         REQ/S  IN/S   OUT/S  WATCHES  SESSIONS  REFUSED/S  ...
     cron  10.0.0.7:51234  2140   64kB   31MB   0        0         0
     web   10.0.0.5        12     410B   2.1kB  40       8         0.2
 
-- Rates are averages of the last 5 to 10 seconds. IN is what the nodes receive.
-- The load of a client is its requests, plus one for each 1,000 bytes.
-- USER is "-" for clients with a secret of the cluster, or with none.
-- ADDRESS has a port if one connection causes most of the line's load. On that
-  machine, "ss -tnp sport = :51234" names the process.
-- REFUSED: failed logins, and requests beyond rights, quotas or limits.
-- CONNS, PORTS and NODES follow: the connections, and where they arrive.
-- "(others)" sums up the less busy clients if there are more than 250.
-- A node that does not answer within 2 s is named on standard error. The list
-  lacks its clients, and the exit status is still 0.
+- Rates average the last 5 to 10 seconds. IN is what the nodes receive.
+- USER is "-" for clients with a cluster secret, or none.
+- ADDRESS has a port if one connection causes most of the load. On that machine,
+  "ss -tnp sport = :51234" names the process.
+- REFUSED: failed logins, and requests denied by permissions, quotas or limits.
+- CONNS, PORTS, NODES: the connections, and where they arrive.
+- Beyond 250 clients, "(others)" sums up the rest.
+- A node that is unreachable for 2 s is named on standard error and skipped. The
+  exit status stays 0.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var l clientList

@@ -188,7 +188,7 @@ func (h *heldCommand) release(err error, giveUp func(context.Context) error) err
 	}
 
 	if closeErr != nil {
-		h.inv.report("what was held is released when its time is up: %s", cli.OneLine(closeErr))
+		h.inv.report("the session's locks and files are released when its lease expires: %s", cli.OneLine(closeErr))
 	}
 	if errors.Is(err, context.Canceled) {
 		return h.inv.orInterrupted(err)

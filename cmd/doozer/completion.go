@@ -13,17 +13,16 @@ import (
 
 var completionVerb = verb{
 	name: "completion", args: "bash|zsh|fish", min: 1, max: 1, connects: true,
-	brief: "print a script for the shell",
-	help: `Prints a script that completes verbs, flags and paths.
+	brief: "print a shell completion script",
+	help: `Prints a script that completes subcommands, flags and paths.
 
     $ doozer completion bash >/etc/bash_completion.d/doozer
     $ doozer completion zsh >"${fpath[1]}/_doozer"
     $ doozer completion fish >~/.config/fish/completions/doozer.fish
 
-- Paths are those of the cluster of -a or DOOZER_URI, if it answers within half
-  a second.
-- The package bash-completion reads the folder in the example. Without it, put
-  "source <(doozer completion bash)" into ~/.bashrc.
+- Paths come from the cluster, if it answers within 500 ms.
+- Without the package bash-completion, put "source <(doozer completion bash)"
+  into ~/.bashrc.
 `,
 	run:      printCompletion,
 	complete: byPosition(oneOf("bash", "zsh", "fish")),

@@ -26,7 +26,7 @@ func (inv *invocation) connect(ctx context.Context, patient bool) error {
 		inv.report("%s; waiting", cli.OneLine(err))
 		cfg.Patient = true
 		if c, err = dialCluster(ctx, cfg, inv.addr); err == nil {
-			inv.report("the cluster is there")
+			inv.report("the cluster is reachable")
 		}
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 
 	switch moved := rec.Message == "another cluster answers"; {
 	case moved && r.inv.verb.survivesOutage:
-		r.inv.report("%s; going on with the files of the other cluster", attribute(rec, "why"))
+		r.inv.report("%s; continuing with the files of the other cluster", attribute(rec, "why"))
 	case moved && !r.inv.verb.waits: // a verb that waits for changes ends, since it may miss one
 		r.inv.report("%s", attribute(rec, "why"))
 	case rec.Message == "a service cannot be registered":
@@ -105,11 +105,11 @@ func (r *reachLog) reportAway() {
 	defer r.mu.Unlock()
 	meanwhile := "waiting"
 	if r.inv.verb.survivesOutage {
-		meanwhile = "going on without it"
+		meanwhile = "continuing without it"
 	}
 	if r.away != nil {
 		r.reported = true
-		r.inv.report("the cluster is out of reach; %s", meanwhile)
+		r.inv.report("the cluster is unreachable; %s", meanwhile)
 	}
 }
 

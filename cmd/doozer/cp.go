@@ -11,19 +11,15 @@ var cpVerb = verb{
 	name: "cp", args: "<from> <to>", min: 2, max: 2,
 	atRev: true, cleansUpOnSignal: true, formats: "json", durable: true,
 	force: "overwrite existing files",
-	brief: "copy a file, or all below a directory",
-	help: `Copies a file to the path <to>, or all files below a directory to below <to>.
-Prints how many files were written. With -at or -r it copies an old state.
+	brief: "copy a file or directory",
+	help: `Copies a file or directory to <to>. With -at or -r it copies a past state.
 
-    $ doozer cp /config /config-old
-    3 files written, 0 there already, 0 skipped
     $ doozer cp -at "yesterday 14:00" /config /config-yesterday
     3 files written, 0 there already, 0 skipped
 
-- Existing files and failed writes are treated as by import.
-- A copy of the root leaves out /ctl.
-- Copies have the lifetimes of the files. In a copy of a directory, files of a
-  session that lives, such as registered servers, belong to it, too.
+- Existing files and failed writes are handled as in "doozer import".
+- Copies keep their TTLs. In a directory, they also keep their live sessions. A
+  copy of the root omits /ctl.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var p bulkWrite

@@ -14,19 +14,19 @@ var electVerb = verb{
 	name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, hasSession: true,
 	brief: "run a command while being the leader",
 	help: `Joins an election, and runs the command while this process is the leader. Others
-can read the value, usually an address, with "doozer leader".
+read the value, usually an address, with "doozer leader". Everything else works
+as in "doozer lock".
 
     $ doozer elect /db/leader 10.0.0.1:5432 sh -c './lead $DOOZER_LOCK_TOKEN'
 
-With a health check, as in register, the process is a candidate only while the
-check succeeds. An unhealthy leader ends its command, and then resigns. If only
-the command starts what is checked, add -check-start:
+With a health check, only a healthy process is a candidate. An unhealthy leader
+stops its command and resigns, which causes a failover. If the command itself
+starts the checked service, add -check-start:
 
     $ doozer elect -check-tcp 10.0.0.1:80 -check-start 30 /web 10.0.0.1 ./server
 
-- Exit status 75: the leadership was lost, or the leader was unhealthy. With -n,
+- Exit status 75: leadership was lost, or the leader was unhealthy. With -n,
   also an unhealthy candidate.
-- The election needs a directory of its own. Everything else is as with lock.
 - For PostgreSQL, see "doozer help doc/guide-election.md".
 `,
 	setup: func(fs *flag.FlagSet) action {

@@ -24,37 +24,30 @@ import (
 var execVerb = verb{
 	name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, survivesOutage: true,
 	brief: "run a command with files as environment",
-	help: `Runs a command with the files below the directory as variables: the file
-<dir>/db/host is DB_HOST. When one of them changes, the command is asked to end,
-and runs again.
+	help: `Runs a command with a directory's files as environment variables, and restarts
+it when they change. <dir>/db/host becomes DB_HOST.
 
     $ doozer exec /config sh -c 'echo $DB_HOST; sleep 1000'
     localhost
     10.0.0.7
 
-- /, . and - in a path become _. The line end after a value is removed.
-- When the command ends by itself, doozer ends, too.
-- The command keeps its environment while the cluster is out of reach, and while
-  the files are no valid one: a value has a zero byte, two files have the same
-  variable, a value or all together are too large, or there are no files.
-  Standard error says which. At the start this is an error. No files are allowed
-  with -empty; otherwise the directory may be wrong.
-- -check runs with each new environment while the command still has the old one.
-  If it fails, the files count as invalid until they change again.
-- With -spread each restart waits for a random time, so that the instances of a
-  service do not stop together. It then takes the latest valid files. Choose a
-  time much longer than a restart.
-- Files that would be PATH, LD_*, DYLD_* or DOOZER_* are left out, with a
-  message: they could change which program runs. Other variables can influence
-  the command too, so protect the directory from writes.
+- /, . and - in a path become _. A value's trailing newline is removed.
+- doozer exits when the command does.
+- The command keeps its environment while the cluster is unreachable or the
+  files are invalid: a zero byte, a duplicate variable, too much data, no files,
+  or a failed -check. At startup, invalid files are an error.
+- -spread staggers the restarts of many instances. Choose a time much longer
+  than a restart.
+- PATH, LD_*, DYLD_* and DOOZER_* are never set from files. Other variables can
+  also influence the command, so restrict writes to the directory.
 ` + savedHelp + `- See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
 		x := execution{checkTimeout: time.Minute}
-		fs.StringVar(&x.check, "check", "", "a shell `command` that fails if its environment is wrong")
+		fs.StringVar(&x.check, "check", "", "a shell `command` that validates each new environment first")
 		fs.Var(limitFlag(&x.checkTimeout), "check-timeout", "-check fails after this `time`")
 		fs.Var(limitFlag(&x.spread), "spread", "delay each restart at random, by up to this `time`")
-		fs.BoolVar(&x.source.once, "once", false, "do not run the command again")
+		fs.BoolVar(&x.source.once, "once", false, "never restart the command")
 		fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
 		x.source.addSavedFlags(fs)
 		return x.run

@@ -23,25 +23,22 @@ var exportVerb = verb{
 	name: "export", args: "<path> <dir|file.jsonl|->", min: 2, max: 2,
 	atRev: true, atNode: true, cleansUpOnSignal: true,
 	force: "overwrite existing files",
-	brief: "write files of the tree into a folder",
-	help: `Writes the file, or all files below the directory, into a folder, and prints how
-many. To a name that ends in .jsonl, or to standard output (-), it writes JSON
-objects, one a line. They have "path", "rev", and "value", or "base64" if the
-value is not UTF-8. A file with a lifetime has the "event" "set for 10m0s", and
-one that belongs to a session, such as a registered server, has "session".
+	brief: "save to a local directory, or as JSON",
+	help: `Saves a file or directory to a local directory. To a .jsonl file or standard
+output (-), it writes one JSON object per line.
 
     $ doozer export /config conf.d
     3 files at revision 24
     $ doozer export /config/db -
     {"path":"/host","rev":21,"value":"localhost"}
 
-- Paths are written as if <path> were the root, so import with the same <path>
-  restores the files. "doozer-backup export" prints the same lines as an export
-  of /.
-- /ctl is left out unless <path> is in it. An export of / and a folder leave out
-  files that belong to sessions.
-- Without -f the target must not exist, or be an empty folder. A file named . or
-  .. is an error, since no folder can have it. Nothing is written then.
+- Fields: "path", "rev", and "value", or "base64" if it is not UTF-8. A TTL
+  appears in "event", as in "set for 10m0s". Session files have "session".
+- Paths are relative to <path>, so import with the same <path> restores them.
+- /ctl is omitted unless <path> is in it. An export of /, or to a directory,
+  omits session files.
+- Without -f the target must be new or an empty directory. A file named "." or
+  ".." cannot be saved in a directory, and nothing is written then.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var mode cli.FileMode
@@ -77,7 +74,7 @@ func (inv *invocation) exportFiles(ctx context.Context, from, to string, mode cl
 		}
 	}
 	if folder && limited > 0 {
-		inv.report("a folder does not keep the lifetime of %s: a .jsonl file does", filesText(limited))
+		inv.report("a directory does not keep the TTL of %s: a .jsonl file does", filesText(limited))
 	}
 
 	if t.single {

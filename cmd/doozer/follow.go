@@ -27,10 +27,8 @@ type fileSource struct {
 // roomPause is the time between two attempts to get a watch at nodes that are full.
 const roomPause = time.Second
 
-const savedHelp = `- With -saved, doozer keeps a private copy of the last valid files. It starts
-  with that copy if the cluster has invalid ones, or gives none within
-  -saved-wait, and prints how old it is. It deletes the copy when a node refuses
-  the user. See "doozer help doc/mirrors.md#a-saved-copy".
+const savedHelp = `- -saved keeps the last valid files, to start from if the cluster is unreachable
+  or has invalid ones: see "doozer help doc/mirrors.md#a-saved-copy".
 `
 
 // addSavedFlags adds the flags for a saved copy.
@@ -108,7 +106,7 @@ func (inv *invocation) reportSavedCopy(rec slog.Record) {
 	case "a mirror starts with its saved copy":
 		inv.report("starting with the saved copy, which is %s old: %s", attribute(rec, "age"), attribute(rec, "err"))
 	case "a mirror has left its saved copy":
-		inv.report("the cluster is there, and the files are current")
+		inv.report("the cluster is reachable, and the files are current")
 	case "a mirror waits for room":
 		inv.report("%s; waiting", attribute(rec, "err"))
 	case "no saved copy can be used":

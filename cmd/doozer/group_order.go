@@ -115,8 +115,8 @@ func orderEffects(before, after userSet, name string) (effects []string) {
 		}
 	}
 	if !complete {
-		effects = append(effects, `may have other rights than expected: the globs of the groups overlap in too `+
-			`many ways to compare them all ("doozer can" examines a path)`)
+		effects = append(effects, "may have other permissions than expected: the globs of the groups overlap in too "+
+			"many ways to compare them all (\"doozer can\" examines a path)")
 	}
 	return effects
 }

@@ -29,10 +29,10 @@ func (s *healthFlags) addFlags(fs *flag.FlagSet, healthy, unhealthy string) {
 	fs.StringVar(&s.tcp, "check-tcp", "",
 		healthy+" only while this `address`, host:port, accepts connections")
 	fs.StringVar(&s.command, "check", "", healthy+" only while this `command` succeeds")
-	fs.Var(limitFlag(&s.check.Interval), "check-interval", "the `time` between two checks")
-	fs.Var(limitFlag(&s.check.Timeout), "check-timeout", "the `time` after which a check has failed")
+	fs.Var(limitFlag(&s.check.Interval), "check-interval", "the `time` between checks")
+	fs.Var(limitFlag(&s.check.Timeout), "check-timeout", "a check fails after this `time`")
 	fs.IntVar(&s.check.Failures, "check-failures", client.DefaultCheckFailures,
-		unhealthy+" after this `number` of failed checks in a row")
+		unhealthy+" after this `number` of consecutive failures")
 }
 
 // chooseCheck sets the function of the check that the flags describe, if there is one.

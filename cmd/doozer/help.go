@@ -4,32 +4,28 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-const about = `Doozer keeps a small amount of important data for many machines, as a tree of
-files, on a cluster of a few nodes. doozer is its client for the shell. Every
-change has a number, its revision, and a write can depend on the revision of a
-file.
+const about = `Doozer is a distributed key-value store for configuration, locks and service
+discovery. Keys are paths, and are called files. Every change has a number, its
+revision, and a write can depend on a file's revision (compare-and-set).
 `
 
-const aboutFlags = `The address can have the secret, as in "doozer:?ca=10.0.0.1&sk=<secret>".
-Otherwise it is that of a named client file, of DOOZER_USER, DOOZER_RWSECRET or
-DOOZER_ROSECRET, or of a default client file.
-"doozer:?cn=<name>" is a cluster by its name. DOOZER_BOOT_URI has the address of
-another cluster then, which knows where this one is.
+const aboutFlags = `The secret comes from the first of: the address, as in
+"doozer:?ca=10.0.0.1&sk=<secret>"; a named client file; DOOZER_USER;
+DOOZER_RWSECRET; DOOZER_ROSECRET; a default client file.
 
-Verbs that read several files read them all at one revision.
+Subcommands that read several files read them at one revision.
 
-If its node is lost, doozer continues at another node of the cluster. It gives
-up when it has found none for 5 s, and with -local at once. These verbs wait
-instead, and say so on standard error: watch, wait, wait-durable, register,
-session; lock and elect without -n; template and exec without -once; leader with
--follow. -t limits that.
+If its node is lost, doozer fails over to another. It gives up after 5 s, or
+with -local at once. These subcommands wait instead, up to -t: watch, wait,
+wait-durable, register, session; lock and elect without -n; template and exec
+without -once; leader with -follow.
 `
 
 // helpTopics returns what doozer explains besides its verbs and flags.
 func helpTopics() []cli.Topic {
 	return []cli.Topic{
 		cli.ExitStatus(map[int]string{
-			1:              "no: the user may not (can), or you have not agreed (deldir)",
+			1:              "no: permission is missing (can), or you declined (deldir, undo)",
 			3:              "no node accepts writes here",
 			4:              "that revision is no longer kept",
 			5:              "revision mismatch: a file is newer, or exists already",
@@ -42,7 +38,7 @@ func helpTopics() []cli.Topic {
 			exitLost:       "the session was lost, or the lock, leadership or registration",
 			exitLocked:     "another process has the lock, or is the leader",
 			exitNotDurable: "the write was applied, but is not known to be on disk (-durable)",
-			exitLate:       "the time limit passed, usually that of -t",
+			exitLate:       "timeout, usually that of -t",
 			exitNoRun:      "the command could not be run",
 			exitOther:      "no quorum, permission denied, or another error; or no such command",
 		}, aboutExits),
@@ -65,40 +61,33 @@ func helpTopics() []cli.Topic {
 			cli.Item{Name: "DOOZER_CLIENT_FILE", Text: "as -client-file"},
 			cli.Item{
 				Name: "DOOZER_BOOT_URI",
-				Text: "the cluster that knows where the one in DOOZER_URI is, if that is a name",
+				Text: "the name service, a cluster that resolves \"doozer:?cn=<name>\"",
 			},
-			cli.Item{Name: "NO_COLOR", Text: "with any value: print no colours"}),
+			cli.Item{Name: "NO_COLOR", Text: "any value disables colours"}),
 	}
 }
 
-const aboutExits = `- To tell the causes of 127 apart, look for "no quorum" or "permission denied"
-  in the message.
-- After 74, 124, 130, or "outcome unknown", a write may have happened or not.
-- After a signal doozer cleans up, and ends by the same signal. A shell shows
-  128 plus its number, as in 143 for SIGTERM, and systemd sees a clean stop.
-- If a command was run, its exit status is passed on, or 128 plus the number of
-  the signal that ended it.
+const aboutExits = `- With 127, look for "no quorum" or "permission denied" in the message.
+- After 74, 124, 130 or "outcome unknown", a write may or may not have happened.
+- After a signal doozer cleans up, and exits by that signal. A shell shows 128
+  plus its number, and systemd sees a clean stop.
+- A command's exit status is passed on, or 128 plus the signal that killed it.
 `
 
-const aboutCommands = `This holds for the commands of lock, elect, session, register and exec:
+const aboutCommands = `For the commands of lock, elect, session, register and exec:
 
-- -t limits the time until the command runs, but not the command.
-- The exit status is that of the command, and doozer prints no message of its
-  own.
-- To end the command, doozer sends SIGTERM, or -stop-signal, to its process
-  group, and kills the group after -grace. Processes that are left when the
-  command ends by itself continue, without the lock.
-- Signals that doozer receives go to the command, as with sudo: it can reload
-  after SIGHUP, or finish its work after SIGQUIT. SIGINT and SIGTERM also end
-  the processes that it has started.
-- In a systemd unit, set KillMode=mixed. Otherwise the command gets SIGTERM
+- -t limits the wait before the command runs, not the command.
+- doozer exits with the command's status.
+- To stop the command, doozer sends -stop-signal to its process group, and
+  SIGKILL after -grace. If the command exits by itself, its children keep
+  running, without the lock.
+- doozer forwards signals, as sudo does. SIGINT and SIGTERM also reach the
+  command's children. Under systemd set KillMode=mixed, or SIGTERM arrives
   twice.
-- If doozer is killed (SIGKILL), so is the command on Linux, but not the
-  processes that it has started. On other systems it continues.
-- While doozer alone is stopped (SIGSTOP), the command continues, after a while
-  without the lock. The fencing token protects against that.
-- On a terminal the command is in the foreground, and Ctrl-C goes to it. Ctrl-Z
-  stops both, and the command continues only if the lock is still held. (On
-  systems other than Linux, Ctrl-Z stops the command alone.) A pager for
-  doozer's output cannot read the keyboard meanwhile.
+- SIGKILL to doozer kills the command only on Linux, and never its children.
+- After SIGSTOP to doozer alone, the command outlives the lock. The fencing
+  token protects against that.
+- On a terminal the command has the foreground and gets Ctrl-C, so a pager
+  cannot read the keyboard. On Linux, Ctrl-Z stops both, and the command resumes
+  only if the lock is still held. Elsewhere it stops the command alone.
 `

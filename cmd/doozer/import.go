@@ -27,46 +27,41 @@ var importVerb = verb{
 	name: "import", args: "<dir|file.jsonl|-> <path>", min: 2, max: 2,
 	cleansUpOnSignal: true, formats: "json", durable: true,
 	force: "overwrite existing files",
-	brief: "write a folder's files into the tree",
-	help: `Writes the files of a folder below <path>, and prints how many. It also reads
-JSON objects, one a line, from a file or from standard input (-), as export and
-"doozer-backup export" print them. They have "path", which is taken as below
-<path>, and "value" or "base64", and can have "ttl", a lifetime as in 10m. The
-output of "consul kv export", "etcdctl get -w json" and ZooKeeper's
-"zkSnapShotToolkit.sh -d" is read, too, and the nodes of a running ZooKeeper, as
-zookeeper://10.0.0.5:2181 or zookeeper://10.0.0.5:2181/app. For keys that have
-no equal, see "doozer help doc/moving.md".
+	brief: "load a local directory, or JSON",
+	help: `Writes the files of a source below <path>. The source is one of:
+
+- a local directory
+- a file, or - for standard input, with one JSON object per line, as export
+  prints: "path", "value" or "base64", and optionally "ttl", as in 10m
+- the output of "consul kv export", "etcdctl get -w json" or
+  "zkSnapShotToolkit.sh -d": see "doozer help doc/moving.md"
+- a running ZooKeeper, as in zookeeper://10.0.0.5:2181/app
 
     $ doozer import conf.d /config
     3 files written, 0 there already, 0 skipped
 
-- If any path, value or line is wrong, or a file exists with another value,
-  nothing is written. Up to ten errors are printed.
-- Files that exist with the same value are fine, so an interrupted import can be
-  repeated. -f overwrites other values, and -n keeps them. Without -f no write
-  of another client is overwritten, even if it comes during the import.
-- Up to 512 files, of 2 MiB together, are written by one transaction: all or
-  none. A larger import stops at the first error, and lists which files were
-  written and which were not. The exit status is that of this error.
-- Files of sessions that do not live in this cluster are left out, and so are
-  .git, .hg, .svn, .bzr and .jj in a folder.
-- With -f, a file loses a lifetime that the source does not have.
-- A .json file that does not parse gets a warning with the line.
-- A symbolic link in the folder is an error, since it can lead out of the
-  folder. The folder itself can be named by a link.
+- Nothing is written if the input is invalid, or if a file exists with another
+  value and neither -f nor -n is given. An interrupted import can be repeated.
+- Without -f, not even a concurrent write is overwritten. With -f, a file loses
+  a TTL that the source lacks.
+- Up to 512 files and 2 MiB are one transaction. A larger import stops at the
+  first error, exits with its status, and lists what was written.
+- Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj. A
+  symbolic link inside the directory is an error. An invalid .json file gets a
+  warning.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 
-With -delete, -unchanged-since or -dry-run, the import is a push. It shows the
-difference as undo does, and prints the revision of the result, for the next
--unchanged-since. See "doozer help doc/guide-configuration.md".
+-delete, -unchanged-since or -dry-run make it a push, which shows a diff, and
+prints the revision for the next -unchanged-since. See
+"doozer help doc/guide-configuration.md".
 
     $ doozer import -delete -strict -unchanged-since 17 conf.d /config
     24
 
-- Files of sessions stay. One "doozer undo <path>" takes the push back.
-- If it takes several transactions, it says so first, and deletes last.
-- Exit status 5: a file has changed since that revision, or meanwhile. 65: the
-  source is empty, or -strict has found an error.
+- Session files stay. One "doozer undo <path>" reverts the push.
+- A push of several transactions says so first, and deletes last.
+- Exit status 5: a file has changed since that revision. 65: the source is
+  empty, or -strict found an error.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var im importer

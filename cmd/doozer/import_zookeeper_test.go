@@ -134,7 +134,7 @@ func TestImportFromZooKeeper(t *testing.T) {
 		assert.Equal(t, test.out, out.String())
 		left, caveat, _ := strings.Cut(errs.String(), "doozer: a running ZooKeeper does not show")
 		assert.Equal(t, test.errs, left)
-		assert.T(t, strings.Contains(caveat, "time to live"), errs.String())
+		assert.T(t, strings.Contains(caveat, "TTL"), errs.String())
 	}
 }
 

@@ -21,27 +21,22 @@ import (
 var lockVerb = verb{
 	name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, hasSession: true,
 	brief: "run a command while holding a lock",
-	help: `Waits for the lock, and runs the command while holding it. The command finds a
-fencing token in DOOZER_LOCK_TOKEN. It is higher than the token of every earlier
-holder: what the lock protects should refuse a token that is lower than one it
-has seen. DOOZER_LOCK_FILE is the file that holds the lock, and the token is its
-revision, so a write can depend on it:
+	help: `Waits for the lock, and runs the command while holding it. DOOZER_LOCK_TOKEN is
+a fencing token, higher than any earlier holder's: the protected resource should
+reject lower ones. It is the revision of DOOZER_LOCK_FILE, so a write can depend
+on it:
 
     $ doozer lock /locks/db sh -c 'doozer txn \
         "check $DOOZER_LOCK_FILE $DOOZER_LOCK_TOKEN" "set /db/state -1 up"'
     17
 
-- The lock needs a directory of its own. Each process that waits has a file
-  there, and the oldest file holds the lock. "doozer walk '<path>/*'" shows them
-  with the names of their sessions.
-- Exit status 75: the lock was lost, with its session or because its file was
-  deleted. The command is asked to end then, and killed after -grace.
-- If the holder dies or is cut off, the next process gets the lock after the
-  holder's lease plus its -grace, so the commands do not overlap. A released
-  lock is passed on at once. See "doozer help doc/sessions.md#lock-delay".
-- A process that waits keeps its place during an outage of the cluster.
-- With -n, exit status 76: another process has the lock. 127: there has been no
-  quorum for some seconds.
+- The lock needs its own directory. Each waiter has a file there, and the oldest
+  holds the lock. Waiters keep their places during an outage.
+- A released lock passes on at once. If the holder dies or is partitioned, it
+  passes on after the holder's lease plus -grace, so commands do not overlap.
+  See "doozer help doc/sessions.md#lock-delay".
+- Exit status 75: the lock was lost, and the command was stopped. With -n, 76:
+  another process has the lock; 127: no quorum.
 - See also "doozer help commands".
 `,
 	setup: setupLocking,
@@ -200,17 +195,15 @@ func campaign(
 
 var leaderVerb = verb{
 	name: "leader", args: "<path>", min: 1, max: 1, cleansUpOnSignal: true, connects: true, formats: "json, raw",
-	brief: "print who won an election",
-	help: `Prints "<token> <value>" of the leader that "doozer elect" made at this path.
+	brief: "print an election's leader",
+	help: `Prints "<token> <value>" of the leader from "doozer elect".
 
     $ doozer leader /db/leader
     27 10.0.0.1:5432
 
-- -follow prints each new leader, and "0" when there is none, until it is
-  interrupted.
-- -o raw prints the value alone. Otherwise a value with a line feed or another
-  control character is quoted.
-- A file that belongs to no session is not a candidate.
+- -follow prints "0" while there is no leader.
+- Values with control characters are quoted. -o raw prints the bare value.
+- A file without a session is not a candidate.
 - Exit status 22: there is no leader.
 `,
 	setup: func(fs *flag.FlagSet) action {
@@ -292,20 +285,17 @@ func (inv *invocation) printLeader(l client.Leader) error {
 
 var locksVerb = verb{
 	name: "locks", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
-	brief: "list locks, and who holds them",
-	help: `Lists the locks and elections whose paths match the glob, or all of them: the
-fencing token, how many others wait, whose session holds the lock, and how long
-ago it asked for it.
+	brief: "list locks and their holders",
+	help: `Lists the locks and elections that match the glob, or all that you may read.
 
     $ doozer locks
     PATH       TOKEN  WAITING  SINCE  SESSION                     HOLDER
     /locks/db  27     2        1m3s   7NWSOX2WJ4UJQLMYLVKT3TBUHQ  job[311]@web7
 
-- SINCE is "-" if the cluster does not know the time.
-- A user with rules sees the locks in directories that it may read.
-- To take a lock from a holder that is stuck, end its session:
-  "doozer del /ctl/sess/<session> -1". All files of the session are deleted.
-- -o json prints the whole queue, the holder first.
+- SINCE: how long ago the holder requested the lock, or "-" if unknown.
+- To break a lock, end the holder's session, which deletes all its files:
+  "doozer del /ctl/sess/<session> -1".
+- -o json prints the whole queue, holder first.
 `,
 	run: printLocks,
 }

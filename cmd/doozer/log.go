@@ -18,9 +18,9 @@ import (
 
 var logVerb = verb{
 	name: "log", args: "[path or glob]", max: 1, atNode: true, formats: "json",
-	brief: "print who has changed which files, and when",
-	help: `Prints past changes, the newest first: the revision, the time, "set" or "del",
-the path, the length of the new value, and the author. It prints no values.
+	brief: "audit who changed which files, and when",
+	help: `Prints past changes, newest first: revision, time, "set" or "del", path, new
+length, and author.
 
     $ doozer log -since 2h /config
     49105 2026-10-01T12:00:03Z del /config/db/port 0 ann@10.0.3.7
@@ -28,14 +28,12 @@ the path, the length of the new value, and the author. It prints no values.
     $ doozer log -user ann -limit 10
 
 - A path includes the files below it. You see only files that you may read now.
-- The author is "-" for changes by nodes, and an address for a client that is no
-  user.
-- Below /ctl, it prints users, quotas, slots and settings. For the reports of
-  nodes and sessions, name a path that begins with /ctl.
-- It searches the history of a node, and then its journal, which usually goes
-  back a day. Standard error says where they begin. For older changes, use
-  "doozer-backup log", which has the same filters.
-- Exit status 4: the node lacks changes in between. Another node may have them.
+- The author is "-" for nodes, and an address for a client without a user.
+- Of /ctl it prints only users, quotas, slots and settings, unless you name a
+  path there.
+- It reaches as far back as the node's journal, and says how far on standard
+  error. For older changes, use "doozer-backup log".
+- Exit status 4: this node's history has a gap. Try another node.
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var l changeLog

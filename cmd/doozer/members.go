@@ -19,20 +19,18 @@ import (
 
 var membersVerb = verb{
 	name: "members", args: "[add|remove|replace ...]", max: 3, formats: "json",
-	brief: "list the members, or change them",
-	help: `Lists the slots under /ctl/cal, and the members in them. Changes are in effect
-when the command ends:
+	brief: "list or change the voting members",
+	help: `Lists the voting members and their slots, or changes them, and waits until the
+change is in effect:
 
   members add <slot>
-      create a free slot. If a node has none, wait until it has taken this one
+      create a slot, and wait until a spare node, if any, has taken it
   members remove <slot|id>
-      delete a slot, its member's vote, and its journal from those that count.
-      Then the node can be stopped. With journals, a node that is only stopped
-      keeps its slot
+      remove a member and its journal from the quorum. Then stop the node.
+      A node with a data directory that is only stopped keeps its slot
   members replace <slot|id> [id]
-      give the slot of a member, dead or alive, to a node without a slot: the
-      one with the second id, or the one that has applied most. This is one
-      change, so the number of members stays the same
+      atomically give a dead or live member's slot to a spare node: the
+      one with the second id, or the most up-to-date one
 
     $ doozer members replace TODGJ74JPKBC2L4S
     slot 0: 6MSKHYCO3WEZ2U3L in place of TODGJ74JPKBC2L4S, at revision 49332
@@ -40,14 +38,12 @@ when the command ends:
     SLOT  ID                ADDR            WRITES  ANSWERS
     0     6MSKHYCO3WEZ2U3L  127.0.0.1:8047  yes     yes
 
-- ANSWERS: "yes (slow: 9ms)" stands for a member that answers much later than
-  the others.
-- Exit status 73: the change was refused, since fewer than a majority of the
-  members would be alive after it. -force makes it anyway.
+- "yes (slow: 9ms)" marks a member that answers much later than the others.
+- Exit status 73: refused, because the cluster would lose quorum.
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var ch memberChange
-		fs.BoolVar(&ch.force, "force", false, "change it even if the cluster loses its quorum")
+		fs.BoolVar(&ch.force, "force", false, "proceed even if the cluster loses quorum")
 		return ch.run
 	},
 	complete: completeMembers,

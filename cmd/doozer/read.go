@@ -15,7 +15,7 @@ import (
 var getVerb = verb{
 	name: "get", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json, raw",
 	brief: "print a file",
-	help: `Prints "<rev> <len>", a line feed, the value and a line feed.
+	help: `Prints a line "<rev> <len>", then the value and a newline.
 
     $ doozer get /message
     17 13
@@ -24,9 +24,9 @@ var getVerb = verb{
     9 5
     hello
 
-- -o raw prints the value alone. -o json prints an object with "path", "rev" and
-  "value", or "base64" if the value is not UTF-8.
-- Exit status 22: there is no such file. 21: it is a directory.
+- -o raw prints the bare value. -o json prints "path", "rev" and "value", or
+  "base64" if it is not UTF-8.
+- Exit status 22: no such file. 21: it is a directory.
 `,
 	run: printOneFile,
 }
@@ -52,11 +52,10 @@ var statVerb = verb{
     $ doozer stat /ctl
     d 3
 
-- If the file has a lifetime, a line on standard error says how much is left.
-- With -o json, a file also has the revision that created it, and how often it
-  was written since, if the cluster knows them. A lifetime is in "lifetime_ms"
-  and "time_left_ms".
-- Exit status 22: there is no such file or directory.
+- The remaining TTL goes to standard error.
+- -o json adds the creation revision and write count, if known, and the TTL as
+  "lifetime_ms" and "time_left_ms".
+- Exit status 22: no such path.
 `,
 	run: statPath,
 }
@@ -113,18 +112,16 @@ func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64
 var findVerb = verb{
 	name: "find", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
 	brief: "print the paths of files",
-	help: `Prints the path of each file that matches the glob, or of every file, one a
-line.
+	help: `Prints the path of each file that matches the glob, or of every file, sorted
+bytewise within each directory.
 
     $ doozer find '/config/**'
     /config/db/host
     /config/db/port
 
-- In a glob, ? matches a character of a name, * any number of them, and ** any
-  number across names.
-- On a terminal, the cluster's own files below /ctl are left out if there is no
-  glob. '/**' matches them, too.
-- Files are printed directory by directory, sorted by the bytes of their names.
+- In a glob, ? matches one character of a name, * any number, and ** also
+  matches slashes.
+- On a terminal, /ctl is omitted unless you give a glob.
 `,
 	run: findFiles,
 }
@@ -140,8 +137,8 @@ func (inv *invocation) printFound(f client.File) error {
 var walkVerb = verb{
 	name: "walk", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json, raw",
 	brief: "print files",
-	help: `Prints "<path> <rev> <len>", a line feed, the value and a line feed for each
-file that matches the glob, or for every file.
+	help: `Prints a line "<path> <rev> <len>", then the value and a newline, for each file
+that "doozer find" lists.
 
     $ doozer walk '/config/db/*'
     /config/db/host 21 9
@@ -149,9 +146,8 @@ file that matches the glob, or for every file.
     /config/db/port 22 4
     5432
 
-- On a terminal, files below /ctl are left out if there is no glob.
-- -o json prints the objects of get, one a line. -o raw prints the values, one
-  after the other.
+- -o json prints one object per line, as get does. -o raw concatenates the
+  values.
 `,
 	run: printFiles,
 }
@@ -200,9 +196,8 @@ func (inv *invocation) reportHidden(files int, all string) error {
 
 var treeVerb = verb{
 	name: "tree", args: "[path]", max: 1, atRev: true, atNode: true, formats: "json",
-	brief: "draw a directory and all below it",
-	help: `Draws the files and directories below the path, or below the root, as tree(1)
-does.
+	brief: "draw a directory tree",
+	help: `Draws everything below the path, or below the root.
 
     $ doozer tree /config
     /config
@@ -211,9 +206,7 @@ does.
     │   └── port
     └── title
 
-    1 directory, 3 files
-
-- On a terminal, /ctl is left out unless you name a path, such as /.
+- On a terminal, /ctl is omitted unless you give a path.
 - -o json prints the files as find does.
 `,
 	run: drawTree,
@@ -279,14 +272,13 @@ func (inv *invocation) drawDirectory(dir, indent string, files []client.File) (d
 var getdirVerb = verb{
 	name: "getdir", args: "<dir>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
 	brief: "print the names in a directory",
-	help: `Prints the names of the files and directories in a directory, one a line, sorted
-by their bytes.
+	help: `Prints the names in a directory, sorted bytewise.
 
     $ doozer getdir /config/db
     host
     port
 
-- Exit status 22: there is no such directory. 20: it is a file.
+- Exit status 22: no such directory. 20: it is a file.
 `,
 	run: listDirectory,
 }

@@ -23,40 +23,32 @@ var registerVerb = verb{
 	runs: true, survivesOutage: true, hasSession: true,
 	brief: "register a service while it runs",
 	help: `Keeps the value, usually an address, in the file while the command runs. The
-file is deleted when the command ends, or when doozer or its machine dies.
+file is deleted when the command exits, or doozer or its machine dies.
 
     $ doozer register /services/web/a 10.0.0.1:80 ./server
-    $ doozer watch '/services/web/*'
 
-With a health check, the file exists only while the service works. It appears
-after the first check that succeeds, disappears after some that fail in a row,
-and appears again after the next success. Meanwhile the file
-/ctl/unhealthy/<path> says why.
+With a health check, the file exists only while the service is healthy.
+Otherwise /ctl/unhealthy/<path> says why.
 
     $ doozer register -check-http http://10.0.0.1:80/health \
         /services/web/a 10.0.0.1:80 ./server
-    $ doozer get /ctl/unhealthy/services/web/a
-    49340 58
-    GET http://10.0.0.1:80/health: 503 Service Unavailable
 
-- -check-http: the service answers with a status 2xx. Redirects are failures.
-- -check: a command that ends with status 0, for example 'pg_isready -q'. The
-  shell runs it. All processes that it leaves behind are killed.
-- After SIGTERM, SIGINT or -stop-signal, doozer deletes the file, waits for
-  -drain, and only then signals the command. So no caller meets a closed port:
-  see "doozer help doc/guide-deployment.md".
-- The file stays during an outage of the cluster. A new command waits for the
-  cluster, unless -start-anyway is given. If the cluster then refuses the
-  registration, the command is asked to end.
-- If the session is lost, the command continues. The file is written again as
-  soon as a node can be reached.
-- Exit status 75: another process has registered the same path. The command is
-  asked to end then.
+- -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
+  its leftover processes are killed.
+- Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
+  file, waits for -drain, and then signals the command. See
+  "doozer help doc/guide-deployment.md".
+- The file survives an outage of the cluster. If the session is lost, the
+  command keeps running, and is registered again.
+- A new command waits for the cluster, except with -start-anyway. It is stopped
+  if its registration is refused.
+- Exit status 75: another process registered the path, and the command was
+  stopped.
 - See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var s service
-		s.health.addFlags(fs, "list the service", "remove the service from the list")
+		s.health.addFlags(fs, "list the service", "unlist the service")
 		fs.Func("drain", "wait this `time` between unlisting the service and stopping the command", s.setDrain)
 		fs.BoolVar(&s.startAnyway, "start-anyway", false,
 			"start the command at once, and register it as soon as the cluster serves")

@@ -21,23 +21,22 @@ var sessionVerb = verb{
 	name: "session", args: "<command...>", runs: true, hasSession: true,
 	force: "overwrite existing files",
 	brief: "hold a session while a command runs",
-	help: `Creates a session, writes the files of -set, and runs the command. The session
-ends with the command, or when doozer or its machine dies. Its files are deleted
-then.
+	help: `Creates a session, writes the ephemeral files of -set, and runs the command.
+They are deleted when the command exits, or doozer or its machine dies.
 
     $ doozer session -persistent -set /services/web/a=10.0.0.1:80 ./server
 
-- DOOZER_SESSION tells the command the session's name, for "doozer eset".
-- Exit status 75: the session was lost. The command is asked to end then.
-- Without -persistent, doozer gives the session up after 0.8 of a lease without
-  a renewal. So the command is asked to end before the files are deleted.
-- With -persistent, the command and the files survive an outage of the cluster.
-  But a machine that is cut off runs the command after its files are deleted.
+- DOOZER_SESSION has the session's name, for "doozer eset".
+- After 80% of a lease without renewal, doozer signals the command to stop,
+  before the files are deleted.
+- With -persistent, both survive an outage of the cluster. But on a partitioned
+  machine the command outlives its files.
+- Exit status 75: the session was lost, and the command was stopped.
 - See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var files []string
-		fs.Func("set", "write a file that belongs to the session, `path=value`; can be repeated",
+		fs.Func("set", "write a session file, `path=value`; repeatable",
 			func(file string) error {
 				files = append(files, file)
 				return nil
@@ -84,15 +83,13 @@ func (inv *invocation) runInSession(ctx context.Context, files []string) error {
 var sessionsVerb = verb{
 	name: "sessions", atRev: true, atNode: true, formats: "json",
 	brief: "list sessions, with their files",
-	help: `Lists the sessions, what they say about themselves, how many files belong to
-each, and when it ends if nobody renews it.
+	help: `Lists the sessions. -o json adds the paths of their files.
 
     $ doozer sessions
     SESSION                     FILES  ENDS  LABEL
     7NWSOX2WJ4UJQLMYLVKT3TBUHQ  2      4s    job[311]@web7
 
-- ENDS compares the clocks of two machines, and can be wrong by as much.
-- -o json prints the paths of the files.
+- ENDS: when the session expires unless renewed. Clock skew affects this figure.
 `,
 	run: printSessions,
 }
@@ -217,15 +214,14 @@ func (l *sessionSet) has(ctx context.Context, name string) (bool, error) {
 
 var esetVerb = verb{
 	name: "eset", args: "<path> <rev> <session>", min: 3, max: 3, compares: true, formats: "json", durable: true,
-	brief: "write a file that belongs to a session",
-	help: `Writes standard input to the file as set does, and prints the new revision. The
-file is deleted when the session ends, for whatever reason.
+	brief: "write an ephemeral file",
+	help: `Like "doozer set", but the file is deleted when the session ends. See "doozer
+session".
 
     $ hostname | doozer eset /services/web/a 0 $DOOZER_SESSION
     27
 
-- "doozer session" holds a session while a command runs.
-- Exit status 22: there is no such session.
+- Exit status 22: no such session.
 `,
 	run: setSessionFile,
 }
@@ -248,15 +244,13 @@ func setSessionFile(ctx context.Context, inv *invocation, args []string) error {
 var checkinVerb = verb{
 	name: "checkin", args: "<session> <rev>", min: 2, max: 2, compares: true,
 	brief: "create a session, or renew it",
-	help: `With 0, creates the session. With -1, or with the revision of its file
-/ctl/sess/<session>, renews it, and ends after half of the session lease, when
-it is time to renew it again. Prints nothing.
+	help: `With 0, creates the session. With -1, or the revision of /ctl/sess/<session>,
+renews it, and exits after half a lease. "doozer session" is simpler.
 
     $ doozer checkin me 0 && while doozer checkin me -1; do :; done
 
-- "doozer session" is simpler.
-- Exit status 5: with 0, the session exists already; otherwise it has ended, or
-  was renewed after <rev>.
+- Exit status 5: with 0, the session exists; otherwise it has ended, or was
+  renewed after <rev>.
 `,
 	run:      renewSession,
 	complete: byPosition(),

@@ -17,47 +17,31 @@ import (
 
 var statusVerb = verb{
 	name: "status", formats: "json", connects: true,
-	brief: "print the state of each node",
-	help: `Asks all nodes at once, for 2 s at most, and prints a line for each. The next
-lines say how much is stored, and how much can be: in all (doozerd -max-bytes),
-and below each directory that has a quota in /ctl/quota. The last ones say
-whether the cluster recovers by itself (doozerd -data-dir), what is on disk, and
-which journals are late.
+	brief: "print the health of the cluster",
+	help: `Asks all nodes, for up to 2 s, and prints a line for each. Then it reports
+storage, quotas, journals, and any free slots, slow members or full nodes.
 
     $ doozer status
-    ID        ADDR    ROLE      APPLIED  LAG  WRITES  LEASE  VERSION  ANSWERS
-    TODGJ7..  a:8046  member    49321    0    yes     yes    v0.1.0   yes
-    6MSKHY..  b:8046  follower  49321    0    no      no     v0.1.0   yes
+    well: 3 members work, and the cluster survives the loss of 1 member; ...
 
-    revision 49321; 1 member, 1 of them answering; 0 sessions
-    the store has 1.2 MB of 1.0 GB
-    /config has 310 kB of 10 MB
-    recovery is off
+    ADDR    ID        ROLE    APPLIED  LAG  WRITES  LEASE  VERSION  ANSWERS
+    a:8046  TODGJ7..  member  49321    0    yes     yes    v1.2.0   yes
+    ...
 
-- On a terminal the first line says whether the cluster is well, at risk or
-  down, why, and what to do. Each further fault has a line, too. ADDR then comes
-  before ID. In a pipe, and with -o json, faults go to standard error.
-- If all nodes wait for their cluster, it prints their reasons. If reads need a
-  secret, that takes one of the cluster: a waiting node knows no users.
-- APPLIED: the last revision that the node has applied, or, if it does not
-  answer, that it last wrote to the tree, if any. LAG: how far that is behind
-  the highest one.
-- A line such as "1 slot is free" says that a member is missing.
-- A line such as "slot 2 has no node that answers" names a slot whose journal
-  still counts for the majority.
-- A line such as "slow: b:8046, which answers in 9ms" names members that answer
-  much later than the others. Their own clients wait longer.
-- A line such as "full: b:8046 has refused 12 clients or watches" names a node
-  that has reached -max-clients, -max-clients-host or -max-watches in the last
-  five minutes. Its log says which.
-- A line such as "etcd's port at b:8046 serves http://b:2379" is for a node with
-  doozerd -etcd. If the port does not work, the line says why.
-- WRITES: the node accepts writes, since it hears from a majority.
-- LEASE: the node can answer reads from memory, without asking others. A member
-  that is more than 20 ms from the others can say "no" until clients read there.
-- -o json has everything that a node reports ("says").
-- Exit status 127: there is no quorum, or a majority does not answer. The list
-  comes from one node then, and can be old.
+- On a terminal, the first lines say "well" (healthy), "at risk" (degraded) or
+  "down", with each cause and its fix. In a pipe or with -o json, faults go to
+  standard error, and ID is the first column.
+- If all nodes wait for their cluster, it prints why. Waiting nodes know no
+  users, so use a cluster secret.
+- ROLE: a member votes. A follower is a non-voting replica.
+- APPLIED: the node's last known revision. LAG: its distance to the highest.
+- WRITES: the node has quorum, and accepts writes.
+- LEASE: the node has a read lease, and answers reads locally. A member more
+  than 20 ms from the others can say "no" until clients read there.
+- "recovery is on" means that the cluster is persistent.
+- -o json has each node's full report in "says".
+- Exit status 127: no quorum, or a majority is unreachable. The list can be
+  stale.
 `,
 	run: showStatus,
 }
@@ -289,9 +273,8 @@ func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFi
 
 var revVerb = verb{
 	name: "rev", atNode: true, formats: "json",
-	brief: "print the present revision",
-	help: `Prints the revision of the last change; with -local, of the last one that this
-node has.
+	brief: "print the current revision",
+	help: `Prints the revision of the latest change.
 
     $ doozer rev
     24
@@ -308,8 +291,7 @@ node has.
 var selfVerb = verb{
 	name: "self", formats: "json",
 	brief: "print the id of the node that answers",
-	help: `Prints the id of the node that doozer is connected to. The node's files are in
-/ctl/node/<id>.
+	help: `Prints the id of the connected node, whose files are in /ctl/node/<id>.
 
     $ doozer -a 127.0.0.1:8047 self
     TODGJ74JPKBC2L4S
@@ -327,14 +309,12 @@ var nopVerb = verb{
 	name:    "nop",
 	durable: true,
 	brief:   "test whether the cluster accepts writes",
-	help: `Sends a change that changes nothing through a round of agreement. Prints
-nothing, and succeeds if the cluster accepts writes.
+	help: `Sends a no-op through consensus, and succeeds if the cluster accepts writes.
 
     $ doozer -t 2 nop && echo alive
     alive
 
-- With -durable it waits until all earlier writes, of any client, are on disk at
-  a majority of the members.
+- -durable waits until a quorum has all earlier writes, of any client, on disk.
 `,
 	run: func(ctx context.Context, inv *invocation, _ []string) error {
 		if !inv.durable {

@@ -113,7 +113,7 @@ func TestStatusWithOneDeadAndOneStopped(t *testing.T) {
 		time.Sleep(2 * defaultTimeouts().silence)
 		out, o := c.run("status")
 		assert.Equal(t, 127, o.Status)
-		assertMatches(t, o.Stderr, `\Adoozer: down: .* hears no majority`,
+		assertMatches(t, o.Stderr, `\Adoozer: down: .* has lost quorum`,
 			`^doozer: 1 of 3 members answer: no answer within 2s: no quorum\n\z`)
 		assertMatches(t, out, oneAnswers,
 			`^`+c.ids[0]+` +\S+ +member +\d+ +\d+ +no +no .* yes$`,

@@ -19,12 +19,12 @@ import (
 var templateVerb = verb{
 	name: "template", args: "<template> <file>", min: 2, max: 2,
 	cleansUpOnSignal: true, connects: true, survivesOutage: true,
-	brief: "render a file again at each change",
+	brief: "render a template on each change",
 	help:  templateHelp,
 	setup: func(fs *flag.FlagSet) action {
 		r := &rendering{}
-		fs.BoolVar(&r.source.once, "once", false, "render once, and end")
-		fs.StringVar(&r.check, "check", "", "a shell `command` that fails if DOOZER_FILE is wrong")
+		fs.BoolVar(&r.source.once, "once", false, "render once, and exit")
+		fs.StringVar(&r.check, "check", "", "a shell `command` that validates DOOZER_FILE")
 		fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
 		fs.StringVar(&r.glob, "glob", "",
 			"the files that the template may use, a `glob` (default: all outside of /ctl)")
@@ -35,8 +35,8 @@ var templateVerb = verb{
 	complete: byPosition(localFile, localFile),
 }
 
-const templateHelp = `Renders a Go text/template to a file, and again after each change to the files
-that it reads, until it is interrupted. These functions read the tree:
+const templateHelp = `Renders a Go text/template to a file, and again whenever a file that it reads
+changes. Functions:
 
   getv "/a"          the value of a file; getv "/a" "x": "x" if it is not there
   get "/a"           the file: .Path .Value .Rev
@@ -63,24 +63,16 @@ For example:
     {{end}}}
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
-- All values are from one revision. So a template that reads several files waits
-  for changes in the lowest directory that contains all of them, or with -glob
-  for those that the glob matches. A file outside of -glob is an error, even if
-  it exists.
-- To print a null of JSON is an error. {{or .port 80}} gives it a default.
-- If the text has changed, a new file with the same mode replaces the old one as
-  a whole. Before that -check can refuse the new file, which is DOOZER_FILE.
-  After that -reload runs.
-- Errors are printed. After the next such change a failed step is repeated, even
-  if the text is the same. With -once an error ends doozer, with the exit status
-  of the command. A new run does not repeat a failed -reload if the file is in
-  place.
-- If a server reads the file as another user, use -mode 644, or 640 if both are
-  in one group.
-- A file that is a mount of its own, as in a container, or lies in a read-only
-  folder, is written in place.
-- The file cannot be a pipe, a device or the template itself.
-` + savedHelp + `  -saved needs -glob, which says what the copy has.
+- All values are from one revision. doozer watches -glob, or else the common
+  parent of the files read. Reading outside -glob is an error.
+- Printing a JSON null is an error. {{or .port 80}} gives it a default.
+- When the text changes, -check runs, the file is replaced atomically, and
+  -reload runs. A bind mount, or a file in a read-only directory, is written in
+  place. It cannot be a pipe, a device or the template.
+- A failed step is retried at the next change. With -once, doozer exits with the
+  step's status. A new run does not repeat a failed -reload.
+- If another user reads the file, set -mode 644 or 640.
+` + savedHelp + `  It needs -glob.
 `
 
 // rendering renders a template to a file, and again after each change.

@@ -21,19 +21,17 @@ import (
 
 var txnVerb = verb{
 	name: "txn", args: "[step...]", max: -1, formats: "json", durable: true,
-	brief: "make several changes at one revision",
-	help: `Makes all changes at one revision, or none, and prints the revision. Each
-argument is a step. Without arguments each line of standard input is a step,
-except for empty lines and those that begin with #.
+	brief: "make several changes atomically",
+	help: `Applies all steps at one revision, or none, and prints the revision. Each
+argument is a step, or else each line of standard input, except blank lines and
+# comments.
 
-  check <path> <rev>        the file must have exactly this revision; 0: it must
-                            not exist; -1: it must exist
-  set <path> <rev> <value>  write a file, as set does; the value is the rest,
-                            after one space, and can be empty
+  check <path> <rev>        require exactly this revision; 0: the file must not
+                            exist; -1: it must exist
+  set <path> <rev> <value>  write the rest of the step, after one space
   set-persistent <path> <rev> <value>
-                            the same; the session or the lifetime of the file no
-                            longer deletes it
-  del <path> <rev>          delete a file, as del does
+                            the same, and remove the file's TTL or session
+  del <path> <rev>          delete a file
 
     $ doozer txn 'set /db/master 21 10.0.0.2' 'del /old -1'
     25
@@ -43,15 +41,13 @@ except for empty lines and those that begin with #.
     .
     26
 
-- A step can be a JSON object with "op", "path", "rev", and to write a file
-  "value" or "base64".
-- As objects, there are more steps:
+- A step can be a JSON object, with "value" or "base64". These exist only as
+  JSON:
   {"op":"compare","path":"/a","of":"writes","is":"<=","rev":9}
   {"op":"compare-range","path":"/dir","of":"files","is":"=","rev":2}
   {"op":"del-range","path":"/dir","rev":-1}
 - All steps see the tree as it was before. Each path can be changed once.
-- There can be 512 steps, with 2 MiB of values in all.
-- An error names its step.
+- The limits are 512 steps and 2 MiB of values.
 `,
 	run:      commitTxn,
 	complete: byPosition(),

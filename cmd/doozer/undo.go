@@ -19,12 +19,12 @@ import (
 var undoVerb = verb{
 	name: "undo", args: "<path>...", min: 1, max: -1, atRev: true, durable: true, formats: "json",
 	cleansUpOnSignal: true,
-	rev:              "bring back the state of this `revision`",
+	rev:              "roll back to this `revision`",
 	force:            "do not ask",
-	brief:            "bring files back to what they were",
-	help: `Brings each file or directory back to what it was before its last change, or at
-the time of -at, while the cluster runs. With -at, the path can be /. Shows the
-difference, asks whether to write it, and prints the revision of the result.
+	brief:            "roll back files",
+	help: `Rolls back the last change of each file, directory or glob. With -at it returns
+to that time (point-in-time recovery), and the path can be /. Shows a diff,
+asks, and prints the new revision. Without a terminal it needs -f.
 
     $ doozer undo /config/title
     --- /config/title, revision 24
@@ -37,20 +37,18 @@ difference, asks whether to write it, and prints the revision of the result.
     25
     $ doozer undo -at "yesterday 14:00" -users -quotas /
 
-- Files that did not exist then are deleted. Files of sessions are left alone.
-- A path can be a glob, such as the one that "doozer-etcd path -prefix" prints.
-- A whole deldir, import, cp or undo is one change. A write of the same value is
+- Files that did not exist then are deleted. Session files are left alone.
+- A whole deldir, import, cp or undo is one change. Rewriting the same value is
   none.
-- Up to 512 files, of 2 MiB together, are one transaction. If one has changed
-  since the question, nothing is written.
-- More take several transactions, and undo says so first. It leaves files that
-  change meanwhile, and prints the command that continues after an interruption.
-- Without a terminal, -f is necessary.
-- Below /ctl, only /ctl/user and /ctl/quota can be brought back.
+- Up to 512 files and 2 MiB are one transaction. If one has changed since the
+  prompt, nothing is written.
+- A larger undo says so first, skips files that change meanwhile, and prints the
+  command that resumes it.
+- Of /ctl, only /ctl/user and /ctl/quota can be rolled back.
 - For a time before the journal, use "doozer-backup undo".
-- Exit status 0: all files are as they were. 1: you have not said yes. 4: no
-  node knows that time any more. 5: files have changed meanwhile, or a session's
-  file is in their way. 22: there is no such path. 127: you may not write some.
+- Exit status 1: you declined. 4: that time is no longer kept. 5: files changed
+  meanwhile, or a session file is in the way. 22: no such path. 127: permission
+  denied for some.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var options undocmd.Options

@@ -17,66 +17,59 @@ import (
 
 var userVerb = verb{
 	name: "user", args: "[<change> <name> ...]", max: -1, formats: "json", durable: true,
-	brief: "list users and groups, or change one",
-	help: `Lists the users, or changes one of them. This needs DOOZER_RWSECRET, or a user
-who is an administrator. A change is in force at once, for open connections too:
+	brief: "manage users, groups and permissions",
+	help: `Manages users and their access rules (ACLs). It needs an administrator or
+DOOZER_RWSECRET. Changes apply at once, also to open connections:
 
   user add <name> [<group>]... [<right> <glob>]...
-      create a user with these rules, and print its name and secret, this once
+      create a user, and print its name and secret, only this once
   user rule <name> [<right> <glob>]
-      add a rule, and print all rules. The last one that matches a path decides
+      add or move a rule, and print all. The last matching rule wins
   user rule <name> remove <glob>
-      remove the rule with this glob
+      remove a rule
   user secret <name>
-      add a second secret, and print it. The first one is still valid
+      add a second secret, and print it
   user secret <name> remove [id]
       remove that secret, or the older one
   user remove <name>
       remove the user, and end its watches
   user list [name]
-      list the users and groups, or only this user, or this group and its users
+      list all users and groups, or one
   user join <group> <name>..., user leave <group> <name>...
-      add users to a group, or remove them from it
+      add users to a group, or remove them
 
-A right is read, write, which includes read, or none. Without a rule a user sees
-no file. Quote globs, so that the shell leaves them alone:
+<right> is a permission: read, write (which includes read) or none. The default
+is none. Quote globs. -save writes a client file, which is all that a program
+needs:
 
-    $ umask 077
-    $ doozer user add deploy read '/app/**' write '/app/web/**' >deploy.secret
+    $ doozer user add deploy read '/app/**' write '/app/web/**' -save deploy
     $ doozer user rule deploy none '/app/web/keys/**'
     1  read /app/**
     2  write /app/web/**
     3  none /app/web/keys/**
-    $ DOOZER_USER_FILE=deploy.secret doozer get /app/web/port
+    $ DOOZER_CLIENT_FILE=deploy doozer get /app/web/port
 
-A group is a list of rules for many users. Its name begins with @. The changes
-add, rule, list and remove take it in place of a user's name:
+A group (role) shares rules among users. Its name begins with @, and works with
+add, rule, list and remove:
 
     $ doozer user add @web read '/web/**'
-    1  read /web/**
-    $ doozer user add web1 @web write '/web/1/**' >web1.secret
+    $ doozer user add web1 @web write '/web/1/**' -save web1
 
-- The rules of groups come before those of the user, which can thus be
-  exceptions. If a group is missing, its users can do nothing.
-- Groups count in the order in which the user has joined them: the last one with
-  a rule for a path decides. A change warns if a group then takes away a right
-  of an earlier one, or lifts its none. "user join -at 1" puts a group first.
-- To change the place of a rule, add it again: as the last one, or at -at.
-- To change a secret without a gap: "user secret", give the new one to all
-  programs, "user secret <name> remove".
-- With -save, a program needs only that one file, in DOOZER_CLIENT_FILE.
-- "doozer can" says which rule decides about a file.
+- Groups apply in the order joined, and the user's own rules last. A change
+  warns if one group overrides another. "user join -at 1" puts a group first.
+- If a group is missing, its users can do nothing.
+- To rotate a secret, add a second one, deploy it, and remove the older one.
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var c userChange
-		fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
+		fs.BoolVar(&c.admin, "admin", false, "with add: grant all permissions")
 		fs.IntVar(&c.place, "at", 0, "with rule and join: the `place` of the rule or group, from 1 (default: the last)")
 		fs.StringVar(&c.secretFile, "secret", "",
-			"with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
+			"with add and secret: read the secret from this `file`, or - for standard input (default: random)")
 		fs.StringVar(&c.saveTo, "save", "",
 			"with add and secret: write a new client `file` with the addresses, the CA and the secret; -: print it")
 		fs.StringVar(&c.urls, "urls", "",
-			"with -save: the `URLs` of the nodes' web pages, for Python and TypeScript (default: those in doozer's own client file)")
+			"with -save: the nodes' HTTP `URLs`, for Python and TypeScript (default: from doozer's own client file)")
 		return c.run
 	},
 	complete: completeUser,
@@ -148,7 +141,7 @@ func checkUserName(name string) error {
 func parseUser(name string, text []byte, rev int64) (*rights.User, error) {
 	u, err := rights.Parse(name, text)
 	if err != nil {
-		return nil, validate.Errorf("%s: %v. Until the file is corrected or deleted, the %s has no rights",
+		return nil, validate.Errorf("%s: %v. Until the file is corrected or deleted, the %s has no permissions",
 			rights.FilePath(name), err, kindOfUser(name))
 	}
 	u.Rev = rev
@@ -302,10 +295,9 @@ func (inv *invocation) readGroup(ctx context.Context, name string) ([]*rights.Us
 
 var canVerb = verb{
 	name: "can", args: "<user> <right> <path>", min: 3, max: 3, formats: "json",
-	brief: "tell whether a user may use a file",
-	help: `Says whether a user may read or write a file, and which of its rules decides:
-the last one that matches the path. It can be a rule of a group. The file need
-not exist.
+	brief: "check a user's permission",
+	help: `Says whether a user may read or write a path, and which rule decides. The file
+need not exist.
 
     $ doozer can deploy write /app/web/port
     yes: rule 2 is "write /app/web/**"

@@ -40,15 +40,15 @@ func (inv *invocation) program() *cli.Program {
 	p := &cli.Program{
 		Name:  "doozer",
 		Brief: "read, write and watch the files of a Doozer cluster",
-		Usage: "[-a <address>] [flags] <verb> [arguments]",
+		Usage: "[-a <address>] [flags] <subcommand> [arguments]",
 		About: about,
 		Groups: []cli.Group{
 			inv.bindVerbs("Files", getVerb, putVerb, setVerb, addVerb, delVerb, touchVerb, statVerb, findVerb, walkVerb,
 				treeVerb, getdirVerb, deldirVerb, undoVerb, cpVerb, importVerb, exportVerb),
-			inv.bindVerbs("Together", txnVerb, lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
+			inv.bindVerbs("Coordination", txnVerb, lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
 				sessionsVerb, esetVerb, checkinVerb),
 			inv.bindVerbs("Changes", watchVerb, logVerb, waitVerb, waitDurableVerb, templateVerb, execVerb),
-			inv.bindVerbs("The cluster, and doozer itself", statusVerb, clientsVerb, membersVerb, userVerb, canVerb,
+			inv.bindVerbs("Administration", statusVerb, clientsVerb, membersVerb, userVerb, canVerb,
 				revVerb, selfVerb, nopVerb, benchVerb, completionVerb),
 		},
 		Flags:  cli.NewFlags(),
@@ -137,55 +137,52 @@ func (inv *invocation) bindVerbs(title string, verbs ...verb) cli.Group {
 func (inv *invocation) globalFlags(fs *flag.FlagSet) {
 	inv.addr = cli.ClusterAddr()
 	fs.Var(wordFlag{set: inv.setAddr}, "a",
-		"the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
-			"doozer takes one that answers (default: DOOZER_URI, the client file, or else "+cli.DefaultAddr+")")
+		"the `address` of a node, or several with commas: host:port, or host for port 8046 (default: DOOZER_URI, the "+
+			"client file, or else "+cli.DefaultAddr+")")
 	inv.file.AddFlag(fs)
 	inv.tls.Flags(fs)
 	fs.Var(limitFlag(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
 	fs.Var(choiceFlag(&inv.color, "auto", "auto", "always", "never"), "color",
-		"`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
+		"`when` to print colours: always, never or auto")
 }
 
 // addFlags adds the flags that several verbs have in common.
 func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	switch {
 	case v.atRev && v.waits:
-		fs.Func("r", "begin with the changes of this `revision` (default: the next change)", inv.setRev)
+		fs.Func("r", "start at this `revision` (default: the next change)", inv.setRev)
 	case v.atRev:
-		fs.Func("r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"),
+		fs.Func("r", cmp.Or(v.rev, "read at this `revision`, waiting for it if necessary"),
 			inv.setRev)
-		fs.Var(wordFlag{set: inv.setTime}, "at", "read the files of this `time`: "+quantity.PastForms)
+		fs.Var(wordFlag{set: inv.setTime}, "at", "read at this `time`: "+quantity.PastForms)
 	}
 	if v.atNode {
-		fs.BoolVar(&inv.local, "local", false,
-			"read what this node has, even without a majority. The latest writes can be missing")
+		fs.BoolVar(&inv.local, "local", false, "read this node's state, even without quorum. It can be stale")
 	}
 	if v.durable {
-		fs.BoolVar(&inv.durable, "durable", false,
-			"end when the write is on disk at a majority of the members. They need journals (doozerd -data-dir)")
+		fs.BoolVar(&inv.durable, "durable", false, "wait until a quorum has the write on disk, even in fast mode")
 	}
 
 	if v.formats != "" {
 		formats := strings.Split(inText+", "+v.formats, ", ")
 		fs.Var(choiceFlag(&inv.format, "", formats...), "o",
-			"the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
+			"the `format`: text; json, one object per line; or raw, values only")
 	}
 	if v.force != "" {
 		fs.BoolVar(&inv.force, "f", false, v.force)
 	}
 	if v.expires {
 		fs.Var(limitFlag(&inv.lifetime), "ttl",
-			"delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
+			"the TTL: delete the file after this `time` without a write, as in 90 or 10m")
 	}
 
 	if v.runs {
-		fs.Var(limitFlag(&inv.runner.Grace), "grace", "kill the command this `time` after it was asked to end")
-		fs.Var(signalFlag(&inv.runner.StopSignal), "stop-signal",
-			"the `signal` that asks the command to end, as in INT")
+		fs.Var(limitFlag(&inv.runner.Grace), "grace", "kill the command this `time` after -stop-signal")
+		fs.Var(signalFlag(&inv.runner.StopSignal), "stop-signal", "the `signal` that stops the command, as in INT")
 	}
 	if v.hasSession {
 		fs.Func("lease",
-			"how long the session lives after its last renewal: a `time` from 1 s to a day, in place of /ctl/lease",
+			"the session's TTL, a `time` from 1 s to a day, in place of /ctl/lease",
 			inv.setLease)
 	}
 }

@@ -24,22 +24,18 @@ const firstReportLimit = 10 * time.Second
 
 var waitDurableVerb = verb{
 	name: "wait-durable", args: "<rev> [glob]", min: 1, max: 2, waits: true, formats: "json",
-	brief: "wait until a change is on disk",
-	help: `Waits until a backup has revision <rev>, and all before it, on disk. Prints the
-file in which the backup reports that, and the revision that it reports.
+	brief: "wait until a backup has a change",
+	help: `Waits until a backup has everything up to <rev> on disk. Prints the backup's
+report file, and the revision in it.
 
     $ doozer wait-durable $(echo v | doozer set /precious -1)
     /ctl/backup/a 30585600016392
 
-- "doozer-backup run -report" writes these files. The glob selects some of them;
-  without it all count, ` + durableFiles + `.
-- It also waits for a backup that has died. -t limits that.
-- If no backup has reported, it waits for the first report: 10 seconds, or for
-  the time of -t. A backup that was just started needs a moment.
-- Exit status 22: no backup reports anything.
-- After a recovery or a restore, a revision of an earlier cluster counts as
-  durable if it was kept. Exit status 4: it was lost, or no record reaches back
-  so far.
+- "doozer-backup run -report" writes these files. The glob selects among them,
+  and defaults to ` + durableFiles + `.
+- It also waits for a dead backup, up to -t.
+- Exit status 22: no backup has reported within 10 s, or -t. 4: a recovery or
+  restore lost the revision, or no record reaches back that far.
 `,
 	run:      waitDurable,
 	complete: byPosition(oneOf(), treePath),

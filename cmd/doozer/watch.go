@@ -22,9 +22,8 @@ var watchVerb = verb{
 	waits:            true,
 	formats:          "json, raw",
 	brief:            "print changes as they happen",
-	help: `Prints each change to a file that matches the glob (doozer help find), or to any
-file: "<path> <rev> <set|del> <len>", a line feed, the new value and a line
-feed.
+	help: `Prints each change to a file that matches the glob, or to any file: a line
+"<path> <rev> <set|del> <len>", then the new value and a newline.
 
     $ doozer watch '/config/**'
     /config/db/host 23 set 8
@@ -33,21 +32,17 @@ feed.
 
     $ doozer watch /config/title -exec sh -c 'cat >title.txt'
 
-- -o json prints the objects of get, with "event", which is "set" or "del".
-  "time" says when a client asked for the change, and "by" names that client.
-- On a terminal, changes below /ctl are left out if there is no glob.
-- It ends when it is interrupted, after -t, or when its output is closed.
-- Exit status 4: changes may have been missed. No node has the history that is
-  needed, or another cluster has taken the place of this one.
-- A watch of your own files, such as '/config/**', continues after a recovery
-  that has lost nothing. One without a glob includes /ctl, and ends at each.
-- -exec <command...> comes last, after a glob. It runs the command for each
-  change, one after the other, instead of printing it. Standard input is the new
-  value, and DOOZER_PATH, DOOZER_REV and DOOZER_EVENT describe the change. A
-  command that fails ends the watch, with its exit status.
-- -batch runs the command once for all changes that have arrived meanwhile.
-  Standard input has them in the form of -o json. DOOZER_REV is the revision of
-  the last one, and DOOZER_EVENT is "batch".
+- -o json adds "event", "time" and "by" (the author) to the fields of get.
+- It runs until interrupted, until -t, or until its output is closed.
+- It survives a lossless recovery, unless it includes /ctl. Without a glob it
+  does, though a terminal hides those changes.
+- -exec <command...> comes last, and runs for each change in turn. It gets the
+  value on standard input, and DOOZER_PATH, DOOZER_REV and DOOZER_EVENT. If it
+  fails, doozer exits with its status.
+- With -batch, the command gets all pending changes as JSON. DOOZER_REV is the
+  last revision, and DOOZER_EVENT is "batch".
+- Exit status 4: changes may have been missed, because the history is gone, or
+  the cluster was replaced.
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var w watching
@@ -187,14 +182,12 @@ var waitVerb = verb{
 	waits:   true,
 	formats: "json, raw",
 	brief:   "print the next change",
-	help: `Waits for a change to a file that matches the glob, or to any file, and prints
-it as watch does.
+	help: `Like "doozer watch", but exits after one change. With -r, that can be a past
+one.
 
     $ doozer wait -r 18 /leader
     /leader 18 set 5
     node1
-
-- With -r, the change may have happened already.
 `,
 	run: waitForChange,
 }

@@ -15,19 +15,16 @@ import (
 var putVerb = verb{
 	name: "put", args: "<path> <value>", min: 2, max: 2, formats: "json", durable: true, expires: true,
 	brief: "write a value to a file",
-	help: `Writes the value to the file, whatever its revision, and prints the new one. No
-line feed is added. If the value is -, it is standard input.
+	help: `Writes the value unconditionally, and prints the new revision. The value - means
+standard input. For compare-and-set, use "doozer set".
 
     $ doozer put /config/db/host 10.0.0.7
     19
 
-- Missing directories are created.
-- Without -ttl, a file keeps the lifetime that it has, which begins again.
-  "doozer stat" shows it. The step set-persistent of "doozer txn" removes it.
-- Before a value that begins with a dash, write --, as in "put /flags -- -v".
-  Directly after --, a single dash is a value, too.
-- Two programs that use put can overwrite each other's changes. "doozer set"
-  writes only if nobody has changed the file since you read it.
+- Missing directories are created. No newline is added.
+- Without -ttl, an existing TTL starts again. set-persistent in "doozer txn"
+  removes it.
+- Write -- before a value that is or begins with a dash: "put /flags -- -v".
 `,
 	run: func(ctx context.Context, inv *invocation, args []string) error {
 		if args[1] == "-" && !inv.plainDash {
@@ -47,18 +44,15 @@ var setVerb = verb{
 	formats:  "json",
 	durable:  true,
 	expires:  true,
-	brief:    "write a file, from standard input",
+	brief:    "compare-and-set, from standard input",
 	help: `Writes standard input to the file if its revision is at most <rev>, and prints
-the new revision. With 0 the file must not exist; with -1 any revision will do.
-"doozer put" takes the value as an argument.
+the new revision. With 0 the file must not exist; -1 matches any revision.
+Directories and TTLs work as in "doozer put".
 
     $ echo "hello, world" | doozer set /message 0
     17
 
-- Missing directories are created.
-- Without -ttl, a file keeps the lifetime that it has, which begins again.
-  "doozer stat" shows it. The step set-persistent of "doozer txn" removes it.
-- Exit status 5: the file is newer than <rev>, or exists though <rev> is 0.
+- Exit status 5: the file is newer than <rev>.
 `,
 	run: func(ctx context.Context, inv *invocation, args []string) error {
 		return inv.setFromStdin(ctx, args[0], *inv.rev)
@@ -68,13 +62,12 @@ the new revision. With 0 the file must not exist; with -1 any revision will do.
 var addVerb = verb{
 	name: "add", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
 	brief: "create a file, from standard input",
-	help: `Writes standard input to a new file, as "doozer set <path> 0" does, and prints
-its revision.
+	help: `Creates a file from standard input, like "doozer set <path> 0".
 
     $ hostname | doozer add /leader
     18
 
-- Exit status 5: the file exists already.
+- Exit status 5: the file exists.
 `,
 	run: func(ctx context.Context, inv *invocation, args []string) error {
 		return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing))
@@ -84,14 +77,12 @@ its revision.
 var delVerb = verb{
 	name: "del", args: "<path> <rev>", min: 2, max: 2, compares: true, durable: true,
 	brief: "delete a file",
-	help: `Deletes the file if its revision is at most <rev>; with -1 any revision will do.
-Prints nothing.
+	help: `Deletes the file if its revision is at most <rev>; -1 matches any revision.
 
     $ doozer del /message 17
 
-- Deleting a file that does not exist succeeds.
-- A directory is deleted with its last file. "doozer deldir" deletes all its
-  files.
+- Deleting a missing file succeeds.
+- A directory disappears with its last file. See also "doozer deldir".
 - Exit status 5: the file is newer than <rev>.
 `,
 	run: deleteFile,
@@ -108,14 +99,11 @@ func deleteFile(ctx context.Context, inv *invocation, args []string) error {
 var touchVerb = verb{
 	name: "touch", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
 	brief: "give a file a new revision",
-	help: `Writes the file's own value to it, so that watchers see a change, or creates an
-empty file. Prints the new revision.
+	help: `Rewrites the file's value so that watchers see a change, or creates an empty
+file. Prints the new revision. It never undoes a concurrent write.
 
     $ doozer touch /config/title
     19
-
-- touch never undoes another write. If one comes between, it starts again with
-  the new value.
 `,
 	run: touchFile,
 }
@@ -137,20 +125,17 @@ var deldirVerb = verb{
 	name: "deldir", args: "<dir>", min: 1, max: 1, formats: "json", durable: true,
 	force: "do not ask",
 	brief: "delete a directory with all its files",
-	help: `Says how many files are below the directory, asks whether to delete them, and
-does so at one revision, which it prints.
+	help: `Asks, deletes all files below the directory atomically, and prints the revision.
+The root and /ctl cannot be deleted.
 
     $ doozer deldir /config/old
     Delete 3 files below /config/old? [y/N] y
     31
 
-- Without a terminal, -f is necessary.
-- If the files have changed since the question, nothing is deleted, and the exit
-  status is 5. With -f, files that are written meanwhile are deleted, too.
-- With -f it also works while the journals' disks are full.
-- The root and /ctl cannot be deleted.
-- Exit status 1: you have not said yes. 20: it is a file. 22: there is no such
-  directory; with -f, that is no error.
+- Without a terminal it needs -f. That also deletes concurrently written files,
+  and works while the journals' disks are full.
+- Exit status 1: you declined. 5: files changed since the prompt, and nothing
+  was deleted. 20: it is a file. 22: no such directory (not with -f).
 `,
 	run: deleteDirectory,
 }

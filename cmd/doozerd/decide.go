@@ -23,12 +23,12 @@ import (
 // addDecisionFlags adds their flags.
 func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.forceQuorum, "force-quorum", false,
-		"continue a cluster that has lost most of its journals for good, and exit. The running node with these settings "+
-			"and all survivors that it reaches become the only members. It shows what may be lost, and asks")
+		"after a permanent loss of quorum: make the running node with these settings, and the survivors that it "+
+			"reaches, the only members. Shows what may be lost, asks, and exits")
 	fs.StringVar(&opt.follow, "follow", "",
-		"make the running node with these settings give up its data and join the cluster with this `id`, and exit. "+
-			"Its journal keeps the old tree as a snapshot. It asks first")
-	fs.BoolVar(&opt.yes, "yes", false, "answer the question of -force-quorum or -follow with yes")
+		"after a split brain: make the running node with these settings join the cluster with this `id`. Asks, saves "+
+			"the node's own data as a snapshot, and exits")
+	fs.BoolVar(&opt.yes, "yes", false, "confirm -force-quorum or -follow")
 }
 
 // validateDecision checks the combinations of these flags with others.

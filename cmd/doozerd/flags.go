@@ -88,115 +88,114 @@ func (opt *options) flagSet() *flag.FlagSet {
 func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	cfg := &opt.peer
 	fs.Var((*list)(&cfg.Attach), "peers",
-		"the `addresses` of nodes of the cluster to join, with commas between them. The flag can be repeated (default: begin a new cluster)")
+		"the comma-separated `addresses` of the cluster's nodes; repeatable (default: bootstrap a new cluster)")
 	fs.Var((*quantity.Int)(&cfg.Members), "members",
-		"the `number` of members of the cluster. -peers then names all nodes that can begin it, including this one: "+
-			"they find their cluster, or begin one as soon as all of them are there. Without -members, -peers names a running cluster")
+		"the `number` of voting members. -peers then lists all initial nodes, including this one: they find their "+
+			"cluster, or bootstrap it once all are up. Without -members, -peers names a running cluster")
 	fs.StringVar(&cfg.Addr, "listen", "127.0.0.1:"+proto.DefaultPort,
 		"the `address` to listen on, for clients and other nodes")
 	fs.StringVar(&cfg.Advertise, "advertise", "", "the `address` at which others reach this node, if not that of -listen")
 	fs.StringVar(&opt.web, "http", "",
-		"the `address` of the web page, metrics and health checks; false: none (default: the host of -listen, port "+
+		"the `address` of the web UI, HTTP API and metrics; false: none (default: the host of -listen, port "+
 			webPort+" or the next free one)")
 	fs.Var(&opt.hosts, "hosts",
-		"further `names` by which HTTP clients reach this node, such as that of a load balancer, with commas between them. "+
-			"IP addresses, the machine's name, and the names in the node's addresses and certificate always work")
-	fs.StringVar(&opt.dns.Addr, "dns", "",
-		"answer DNS queries for the registered services at this `address` (default: no DNS)")
+		"additional comma-separated host `names` for HTTP, such as a load balancer's. IP addresses, the machine's "+
+			"name, and names in the node's addresses and certificate always work")
+	fs.StringVar(&opt.dns.Addr, "dns", "", "serve DNS for registered services at this `address`")
 	fs.StringVar(&opt.dns.Zone, "dns-zone", "doozer", "the `domain` of the services, as in web.doozer")
 	fs.StringVar(&opt.dns.Dir, "dns-dir", services.DefaultDir, "the `directory` of the services")
 	fs.StringVar(&opt.dns.User, "dns-user", "", "show the services that this `user` may read (default: all)")
-	fs.BoolVar(&opt.dns.open, "dns-open", false,
-		"answer DNS queries although reads take a secret or a certificate: everyone who reaches -dns can see the services")
+	fs.BoolVar(&opt.dns.open, "dns-open", false, "serve DNS to everyone, although reads need a secret or certificate")
 	fs.StringVar(&cfg.Cluster, "cluster-name", peer.DefaultCluster, "the `name` of the cluster")
 	fs.StringVar(&opt.names, "b", "",
-		"the `URI` of a name service, a cluster that knows where others are. The node registers there. Without -peers it joins the cluster of -cluster-name, "+
-			"or begins it if there is none (default: DOOZER_BOOT_URI)")
+		"the `URI` of a name service, a cluster at which the node registers. Without -peers the node joins or "+
+			"bootstraps -cluster-name through it (default: DOOZER_BOOT_URI)")
 	fs.Int64Var(&opt.restoreAbove, "restore-above", 0,
-		"with -restore or -restore-journal: begin above this `revision`, if the old cluster was ahead of the clock")
+		"start a restored cluster above this `revision`, if the old one was ahead of the clock")
 	fs.StringVar(&opt.restore, "restore", "",
-		"begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
+		"bootstrap from this snapshot `file`; for diskless clusters")
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
-		"write the tree of the backup or snapshot at this `path` to the node's empty journal, and exit. "+
-			"The next ordinary start begins a new cluster with it, together with a majority of the nodes in -peers. "+
-			"Their journals have to be empty, or restored from the same files")
+		"restore the backup or snapshot at this `path` into the empty data directory, and exit. The next start "+
+			"bootstraps a new cluster with a majority of -peers, whose data directories must be empty or restored "+
+			"from the same files")
 	fs.BoolVar(&opt.salvage, "salvage", false,
-		"with -restore-journal: restore a damaged backup or snapshot as far as it is readable, and say what is missing")
+		"with -restore-journal: restore the readable part of a damaged backup, and list what is missing")
 	fs.BoolVar(&opt.restoreAlone, "restore-alone", false,
-		"with -restore-journal: let the node begin the cluster alone, without waiting for the nodes in -peers. Use it on one machine only")
+		"with -restore-journal: bootstrap without waiting for -peers. Use it on one machine only")
 	fs.StringVar(&cfg.Recover, "data-dir", "",
-		"keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
-			"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
+		"the data `directory`, with the node's journal (write-ahead log and snapshots). After an outage the cluster "+
+			"recovers from the journals automatically")
 	fs.StringVar(&opt.socket, "journal-socket", "",
-		"the journal is a service of its own, which connects to this unix `socket`. doozerd starts no doozer-backup then")
+		"do not start doozer-backup: a separate service writes the journal, and connects to this unix `socket`")
 	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
-		"begin a new cluster with journals in the fast mode: writes are answered when a majority of the members has them in memory. "+
-			"Without it, they are answered when they are on disk at a majority")
+		"bootstrap in fast mode: acknowledge writes once a quorum has them in memory, not on disk. An outage can "+
+			"lose the latest ones")
 }
 
 // addLimitFlags adds the flags for times and sizes.
 func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	cfg := &opt.peer
 	fs.Var(timeFlag{withDefault(&cfg.Timeout, 60*time.Second), false}, "timeout",
-		"remove a member that has been silent for this `time`. With journals, only if a spare takes its slot")
+		"evict a member that is unreachable for this `time`. With data directories, only if a spare takes its slot")
 	fs.Var(timeFlag{withDefault(&cfg.Fill, 70*time.Millisecond), false}, "fill",
-		"how long a member can be silent before writes continue without it, a `time`")
+		"the `time` after which writes continue without an unreachable member")
 	fs.StringVar((*string)(&cfg.Prefer), "prefer", "",
-		"what stays quick if members are far apart: writes, which then do not wait for the farthest ones, or reads, which every member then answers from its memory. "+
-			"All nodes need the same `choice` (default: writes, or reads if -fill is above its default)")
+		"what stays fast across regions: writes, which skip the farthest members, or reads, which every member "+
+			"answers locally. All nodes need the same `choice` (default: writes, or reads if -fill is above its "+
+			"default)")
 	fs.Var(timeFlag{withDefault(&cfg.Pulse, time.Second), false}, "pulse",
-		"the `time` between two heartbeats that the node writes to the tree")
+		"the `time` between the heartbeats that the node writes to the tree")
 	fs.Var(timeFlag{withDefault(&cfg.Drain, 10*time.Second), true}, "drain",
-		"when asked to end, wait up to this `time` until other nodes have taken over, and longer while one copies the tree; 0: end at once")
+		"the `time` limit of a graceful shutdown, extended while another node copies the tree; 0: exit at once")
 	fs.Var((*quantity.Int)(withDefault(&cfg.History, 360_000)), "hist",
 		"the `number` of changes to keep, for watches and reads of the past")
 	fs.Var((*quantity.Size)(withDefault(&cfg.HistoryBytes, 256<<20)), "histbytes",
-		"the most `bytes` of memory for these changes, as in 64MB. If it is not given, an eighth of the machine's memory is a limit, too")
+		"the memory limit of these changes, in `bytes`, as in 64MB. If unset, also at most an eighth of the "+
+			"machine's memory")
 	fs.Var((*quantity.Size)(withDefault(&cfg.MaxBytes, 1e9)), "max-bytes",
-		"the most `bytes` in the tree, as in 64MB; 0: no limit. Writes beyond it are refused. If it is not given, the machine's memory is a limit, too. The smallest limit of all members counts")
+		"the size limit of the tree, in `bytes`, as in 64MB; 0: none. If unset, the machine's memory limits it too. "+
+			"The lowest limit among the members applies")
 	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
-		"serve at most this `number` of clients: TCP connections, and HTTP requests that wait. "+
-			"There is always room for 16 more TCP clients from this machine, and for 256 waiting HTTP requests; "+
-			"0: 50000, or three quarters of the files that the process can open, if that is less")
+		"the maximum `number` of TCP clients and waiting HTTP requests. There is always room for 16 more local TCP "+
+			"clients, and 256 HTTP requests; 0: 50000, or three quarters of ulimit -n if less")
 	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
-		"serve at most this `number` of clients from one address, over TCP and HTTP; 0: only -max-clients counts")
+		"the maximum `number` of clients per address; 0: no separate limit")
 	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
-		"serve at most this `number` of watches and other requests that wait, over TCP and HTTP together. "+
-			"There is always room for 256 over HTTP; 0: 200000")
+		"the maximum `number` of watches and other waiting requests. There is always room for 256 over HTTP; 0: 200000")
 }
 
 // addAccessFlags adds the flags for TLS and secrets.
 func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 	cfg := &opt.peer
 	fs.StringVar(&opt.tls.Cert, "tlscert", "",
-		"use TLS, with the certificate in this PEM `file`, which is read again when it changes (default: no TLS)")
-	fs.StringVar(&opt.tls.Key, "tlskey", "", "the `file` with the key of -tlscert")
-	fs.StringVar(&opt.tls.CA, "tlsca", "",
-		"the `file` with the certificate of the authority that signed those of all nodes")
+		"serve TLS with the certificate in this PEM `file`, which is reloaded when it changes")
+	fs.StringVar(&opt.tls.Key, "tlskey", "", "the key `file` of -tlscert")
+	fs.StringVar(&opt.tls.CA, "tlsca", "", "the CA certificate `file`")
 	fs.StringVar(&opt.caKey, "tlscakey", "",
-		"the `file` with the key of -tlsca. The node then issues and renews its own certificate, in place of -tlscert and -tlskey")
+		"the CA's key `file`. The node then issues and renews its own certificate, in place of -tlscert and -tlskey")
 	fs.Var(timeFlag{withDefault(&opt.certLifetime, 30*24*time.Hour), false}, "tlslifetime",
-		"with -tlscakey: the `time` for which a certificate is valid. The node renews it after half of that")
+		"with -tlscakey: the `time` for which a certificate is valid. It is renewed halfway")
 	fs.StringVar(&opt.secretsFile, "secrets", "",
 		"read the secrets that the environment lacks from this `file`, with lines as in DOOZER_RWSECRET=<secret>")
 	fs.BoolVar(&cfg.ClientKeys, "tlsclients", false,
-		"require a certificate of this authority from clients and browsers, too")
+		"require client certificates from the CA (mTLS), also from browsers")
 	fs.BoolVar(&cfg.OpenReads, "open-reads", false,
-		"join a cluster with DOOZER_ROSECRET without having it: everyone can read at this node then")
+		"allow unauthenticated reads at this node, although its cluster has DOOZER_ROSECRET")
 	fs.BoolVar(&opt.openWrites, "open-writes", false,
-		"let clients and nodes without a secret do everything although DOOZER_RWSECRET is set. It is for the time in which you set the first secret")
+		"give unauthenticated clients and nodes full access despite DOOZER_RWSECRET, "+
+			"while you roll out the first secret")
 }
 
 // addEtcdFlags adds the flags for the port of etcd's clients.
 func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.etcd.addr, "etcd", "",
-		"serve etcd's clients at this `address`, as in :2379. Without a host, it has that of -listen. "+
-			"doozerd runs doozer-etcd for that, which has to be installed. "+
-			"The node's TLS and -tlsclients hold there, too, and with secrets programs have to log in (default: no such port)")
+		"serve etcd's API at this `address`, as in :2379; the host defaults to that of -listen. It needs "+
+			"doozer-etcd. The node's TLS settings apply, and with secrets clients must log in")
 	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
-		"let a client certificate replace the login at -etcd: every certificate of -tlsca can then read and write all of etcd's keys. It needs -tlsclients")
+		"with -tlsclients: give every client certificate full access to etcd's keys, without a login")
 	fs.StringVar(&opt.etcd.flags, "etcdflags", "",
-		"further `flags` of doozer-etcd, with blanks between them: -advertise, -durable, -max-txn-ops and -watch-progress-notify-interval")
+		"space-separated `flags` for doozer-etcd: -advertise, -durable, -max-txn-ops and "+
+			"-watch-progress-notify-interval")
 }
 
 // addProcessFlags adds the flags for the log, the settings, checks and the version.
@@ -205,13 +204,12 @@ func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.logFormat, "logformat", "text", "the `format` of the log: text or json")
 	fs.StringVar(&opt.file, "config", "", "read settings from this `file`, now and on SIGHUP")
 	fs.BoolVar(&opt.check, "check", false, "check the settings and "+secrets.UnitFile+", print what is wrong, and exit")
-	fs.StringVar(&opt.unitFile, "check-secrets", "",
-		"only check that systemd would read each line of this `file` of secrets, and exit. The services do that before they start")
-	fs.BoolVar(&opt.pprof, "pprof", false, "serve profiles under /debug/pprof of the web page, to this machine alone")
+	fs.StringVar(&opt.unitFile, "check-secrets", "", "check that systemd can parse this secrets `file`, and exit")
+	fs.BoolVar(&opt.pprof, "pprof", false, "serve /debug/pprof over HTTP, to this machine only")
 	fs.BoolVar(&opt.alive, "alive", false,
-		"ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -listen")
+		"liveness probe: ask the node in this container or machine, and exit. Among several, -listen selects one")
 	fs.BoolVar(&opt.version, "v", false, "print the version and exit")
-	fs.BoolVar(&opt.version, "version", false, "the same as -v")
+	fs.BoolVar(&opt.version, "version", false, "alias of -v")
 }
 
 // withDefault sets the field of a flag to its default, and returns the field.

@@ -1,6 +1,12 @@
 package main
 
-import "github.com/ha/doozer/cmd/internal/cli"
+import (
+	"flag"
+	"slices"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/settings"
+)
 
 // Each of these, alone, prints the manual page: for man, or in Markdown. They are for "make man",
 // and not among the flags.
@@ -24,19 +30,31 @@ func flagTopics() []topic {
 				"journal-socket", "fast-writes", "prefer", "secrets", "open-reads", "open-writes",
 			},
 		},
-		{"emergencies", []string{
+		{"disaster recovery", []string{
 			"force-quorum", "follow", "yes", "restore-journal", "restore-alone", "restore-above", "salvage", "restore",
 		}},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
 		{"etcd's clients", []string{"etcd", "etcdcerts", "etcdflags"}},
 		{"limits", []string{"max-bytes", "max-clients", "max-clients-host", "max-watches", "hist", "histbytes"}},
-		{"failures", []string{"timeout", "fill", "pulse", "drain"}},
+		{"failover and shutdown", []string{"timeout", "fill", "pulse", "drain"}},
 		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlscakey", "tlslifetime", "tlsclients"}},
 		{
-			"settings, log and more",
+			"settings and logging",
 			[]string{"config", "check", "check-secrets", "loglevel", "logformat", "pprof", "alive", "v", "version"},
 		},
 	}
+}
+
+// flagItems explains the flags with these names, each with its alias if it has one.
+func flagItems(fs *flag.FlagSet, names []string) []cli.Item {
+	items := cli.FlagItems(fs, names...)
+	fs.VisitAll(func(f *flag.Flag) {
+		i := slices.Index(names, settings.MainName(f))
+		if i >= 0 && names[i] != f.Name {
+			items[i].Text += ". Alias: -" + f.Name
+		}
+	})
+	return items
 }
 
 // program returns the texts of doozerd. The help shows the topics that have a name.
@@ -47,7 +65,7 @@ func program() *cli.Program {
 		p.Topics = append(p.Topics, cli.Topic{
 			Name:  t.title,
 			Title: "Flags for " + t.title,
-			Items: cli.FlagItems(fs, t.flags...),
+			Items: flagItems(fs, t.flags),
 		})
 	}
 
@@ -59,24 +77,24 @@ func program() *cli.Program {
 			Items: []cli.Item{
 				{
 					Name: "DOOZERD_<FLAG>",
-					Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. An empty variable counts as not set",
+					Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. Empty means unset",
 				},
 				{
 					Name: "DOOZER_RWSECRET",
-					Text: "the secret for reads and writes, and for nodes that join (default: open to all)",
+					Text: "the read-write secret (root token), also for joining nodes (default: open to all)",
 				},
-				{Name: "DOOZER_ROSECRET", Text: "the secret for reads (default: open to all)"},
+				{Name: "DOOZER_ROSECRET", Text: "the read-only secret (default: open to all)"},
 				{
 					Name: "DOOZER_RWSECRET_FILE, DOOZER_ROSECRET_FILE",
-					Text: "files with these secrets. Other users must not be able to read them",
+					Text: "files with these secrets; must not be world-readable",
 				},
 				{
 					Name: "DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD",
-					Text: "the secrets before these, which stay valid while they are replaced; also with _FILE",
+					Text: "the previous secrets, during a rotation; also with _FILE",
 				},
 				{
 					Name: "DOOZER_METRICS_SECRET",
-					Text: "the secret for monitors, which opens metrics and health, and no file; also with _FILE",
+					Text: "the secret for metrics and health only; also with _FILE",
 				},
 			},
 			Notes: "All nodes of a cluster need the same secrets.\n",
@@ -84,32 +102,28 @@ func program() *cli.Program {
 		cli.Topic{
 			Title: "Exit status",
 			Items: []cli.Item{
-				{Name: "0", Text: "a signal has ended it; or, with -check, nothing is wrong"},
-				{Name: "1", Text: "it could not start, or not continue: one line on standard error says why"},
-				{Name: "2", Text: "a flag or another setting is wrong"},
+				{Name: "0", Text: "stopped by a signal; or -check found nothing wrong"},
+				{Name: "1", Text: "it could not start or continue; standard error says why"},
+				{Name: "2", Text: "a flag or setting is invalid"},
 			},
-			Notes: "After a panic, which is a bug, it ends by SIGABRT.\n",
+			Notes: "A panic, which is a bug, ends in SIGABRT.\n",
 		})
 	return p
 }
 
-const about = `For a cluster of three with journals, TLS and secrets, describe it once, and join
-each machine. "doozerd init -h" and "doozerd join -h" say more:
+const about = `To set up a durable cluster with TLS and secrets, describe it once, and join
+each machine. See "doozerd init -h" and "doozerd join -h":
 
     doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3
     ssh 10.0.0.1 sudo doozerd join - <prod.cluster
 
-Nodes keep all data in memory. With -data-dir, doozerd starts doozer-backup,
-which has to be in the same folder or in PATH. That writes a journal of the data
-to the folder, and ends when everything is on disk. Without -data-dir the data
-is lost with the last node, and without secrets everyone who reaches a port can
-read and write everything.
+Without flags, doozerd is a one-node cluster for development: its data is in
+memory only, and everyone who reaches a port can read and write it. With
+-data-dir it starts doozer-backup, from its own directory or PATH, to write the
+data to disk.
 
-Without flags, a node is a cluster of its own, in memory alone.
-
-doozerd runs in the foreground, and logs to standard error. On SIGTERM or SIGINT
-it hands over to the other nodes, for up to -drain, and ends. A second signal
-ends it at once.
+doozerd runs in the foreground, and logs to standard error. SIGTERM or SIGINT
+starts a graceful shutdown, and a second signal exits at once.
 `
 
 const aboutSettings = `Each flag can also be set in the environment, or in the file of -config:
@@ -120,11 +134,9 @@ const aboutSettings = `Each flag can also be set in the environment, or in the f
     members = 3
     loglevel = warn
 
-- The command line comes first, then the environment, then the file.
-- An unknown name is an error.
-- These earlier names work everywhere, too: recover for data-dir, l for listen,
-  w for http, a for peers, and c for cluster-name.
+- Flags override the environment, which overrides the file.
+- Aliases work everywhere. An unknown name is an error.
 - Times are in seconds, or have a unit, as in 1m30s or 70ms.
-- On SIGHUP a running node reads the file again. It applies what it can, and
-  logs which settings need a restart. Without -config, SIGHUP ends the node.
+- SIGHUP reloads the file, and logs which settings need a restart. Without
+  -config, SIGHUP stops the node.
 `

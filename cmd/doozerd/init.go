@@ -23,8 +23,7 @@ type initVerb struct {
 
 func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.path, "o", "", "the `file` to write (default: <name>.cluster)")
-	fs.IntVar(&v.httpPort, "http-port", 8080,
-		"the `port` of the web pages. Further nodes on the same host take the next ones")
+	fs.IntVar(&v.httpPort, "http-port", 8080, "the `port` of the web UI. Further nodes on one host take the next ports")
 	return cli.Topic{Title: "Describe a cluster", Items: cli.FlagItems(fs), Text: `    doozerd init [flags] <name> <address>...
 
 Writes a private cluster file with the settings, fresh secrets and a new CA. It

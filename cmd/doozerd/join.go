@@ -37,12 +37,12 @@ type joinVerb struct {
 }
 
 func (v *joinVerb) describe(fs *flag.FlagSet) cli.Topic {
-	fs.StringVar(&v.advertise, "advertise", "", "the `address` of this node. With one that the file does not list, "+
-		"it is a further node, which never founds a cluster (default: the address in the file that this machine has)")
-	fs.StringVar(&v.http, "http", "", "the `address` of this node's web page (default: the file's http-port)")
+	fs.StringVar(&v.advertise, "advertise", "", "this node's `address`. One that the file does not list adds a node, "+
+		"which never bootstraps a cluster (default: this machine's address in the file)")
+	fs.StringVar(&v.http, "http", "", "the `address` of this node's web UI (default: the file's http-port)")
 	fs.BoolVar(&v.backup, "backup", false, "install a backup in place of a node. It does not get the CA's key")
 	fs.StringVar(&v.dir, "dir", "",
-		"install everything in this `folder`, and print the command to start. That needs neither root nor systemd")
+		"install into this `directory`, without root or systemd, and print the start command")
 	fs.BoolVar(&v.noStart, "no-start", false, "do not enable or start the service, as before a restore")
 	return cli.Topic{Title: "Join a machine", Items: cli.FlagItems(fs), Text: `    doozerd join [flags] <cluster file, or - for standard input>
 
@@ -126,9 +126,9 @@ func packageGroup() (int, error) {
 	_, noFolder := os.Stat(filepath.Dir(secrets.UnitFile))
 	switch {
 	case noGroup != nil || noFolder != nil:
-		return 0, errors.New("the package doozer is not installed: install it, or name a folder with -dir")
+		return 0, errors.New("the package doozer is not installed: install it, or name a directory with -dir")
 	case os.Geteuid() != 0:
-		return 0, errors.New("only root can set up the service: use sudo, or name a folder with -dir")
+		return 0, errors.New("only root can set up the service: use sudo, or name a directory with -dir")
 	}
 	return strconv.Atoi(group.Gid)
 }

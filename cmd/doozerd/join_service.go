@@ -58,7 +58,8 @@ func (v *joinVerb) startService(ctx context.Context, unit string, changed []stri
 		return name == setup.SettingsFile || name == setup.SecretsFile || name == setup.BackupFile
 	}
 	if pid != "0" && slices.ContainsFunc(changed, isReadOnce) {
-		fmt.Fprintf(v.out, "The changes count after a restart, one machine at a time: sudo systemctl restart %s\n", unit)
+		fmt.Fprintf(v.out,
+			"The changes take effect after a restart, one machine at a time: sudo systemctl restart %s\n", unit)
 		return false, nil
 	}
 	return true, nil

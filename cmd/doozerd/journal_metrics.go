@@ -21,16 +21,16 @@ func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 		}),
 		gauge("revision", "The revision up to which this node's journal has everything on disk.",
 			func() float64 { return float64(state().Rev) }),
-		gauge("free_bytes", "Free space on the disk of this node's journal.", func() float64 {
+		gauge("free_bytes", "Free space on the disk of this node's data directory.", func() float64 {
 			return float64(state().Free)
 		}),
 		gauge("verified_timestamp_seconds", "When this node's journal was last verified; 0: not since its start.",
 			func() float64 { return float64(max(0, state().Verified.Unix())) }),
 		gauge("damaged_parts", "Damaged parts of the history in this node's journal, as of the last verification.",
 			func() float64 { return float64(state().Damaged) }),
-		gauge("oldest_revision", "Each revision since this one can be restored from this node's journal.",
+		gauge("oldest_revision", "Oldest revision that can be restored from this node's journal.",
 			func() float64 { return float64(state().Oldest) }),
-		gauge("oldest_timestamp_seconds", "The time to which this node's journal reaches back; 0: unknown.",
+		gauge("oldest_timestamp_seconds", "Oldest time that can be restored from this node's journal; 0: unknown.",
 			func() float64 { return float64(max(0, state().OldestTime.Unix())) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "doozerd_own_journal_repairs_total",

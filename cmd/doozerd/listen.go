@@ -40,7 +40,7 @@ func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 
 	for _, addr := range addrs {
 		if isTaken(addr) {
-			log.Debug("waiting for the process that has this address to end", "addr", addr)
+			log.Debug("waiting for the process that has this address to exit", "addr", addr)
 		}
 		for isTaken(addr) && ctx.Err() == nil {
 			wait.Sleep(ctx, bindRetryInterval)

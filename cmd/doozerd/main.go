@@ -81,7 +81,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	log := redact.NewLog(stderr, opt.logFormat, level)
 	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { log.Warn(text) }))
 	for _, s := range opt.empty {
-		log.Warn("a setting has no value, and does not count", "setting", s.Flag, "at", s.From)
+		log.Warn("ignoring a setting without a value", "setting", s.Flag, "at", s.From)
 	}
 	if opt.check {
 		return reportCheck(stdout, stderr, checkStart(ctx, opt, log))

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -29,6 +30,22 @@ func TestMarkdownPage(t *testing.T) {
 	var out bytes.Buffer
 	assert.Equal(t, 0, run(t.Context(), []string{markdownArg}, &out, nil))
 	assert.T(t, out.String() == string(page), `doc/commands/doozerd.md is stale: "make man" makes it`)
+}
+
+// A person who knows a flag by its earlier name finds that name at the flag.
+func TestHelpNamesAliases(t *testing.T) {
+	aliases := make(map[string]string)
+	for _, topic := range program().Topics {
+		for _, item := range topic.Items {
+			_, alias, ok := strings.Cut(item.Text, ". Alias: ")
+			if ok {
+				aliases[alias] = strings.Fields(item.Name)[0]
+			}
+		}
+	}
+	assert.Equal(t, map[string]string{
+		"-recover": "-data-dir", "-l": "-listen", "-w": "-http", "-a": "-peers", "-c": "-cluster-name",
+	}, aliases)
 }
 
 // Each flag is explained once, among those that it belongs to.

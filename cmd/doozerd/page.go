@@ -153,7 +153,7 @@ func (f *pageServer) serveNode(s peer.Started) error {
 
 	f.replacePage(func(accepting context.Context) {
 		if err := page.Serve(f.listener.Until(accepting)); accepting.Err() == nil {
-			f.cfg.Log.Error("the web page ended", "err", err)
+			f.cfg.Log.Error("the HTTP server stopped", "err", err)
 		}
 	}, page.Shutdown)
 	return nil

@@ -141,8 +141,8 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 		return err
 	}
 	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute { // less is usual between clocks
-		p.cfg.Log.Warn("the snapshot is of a later time than this machine's clock tells: "+
-			"if the clock is wrong, revisions of the dead cluster may be given out again",
+		p.cfg.Log.Warn("the snapshot is newer than this machine's clock: if the clock is wrong, revisions of the old "+
+			"cluster may be reused",
 			"by", ahead.Round(time.Second))
 	}
 	return nil

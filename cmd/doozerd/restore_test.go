@@ -61,7 +61,7 @@ func TestRestore(t *testing.T) {
 		name, _, err := cl.Get(t.Context(), "/ctl/name")
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.name, string(name))
-		assert.Equal(t, c.warns, strings.Contains(n.log.String(), "than this machine's clock tells"), n.log)
+		assert.Equal(t, c.warns, strings.Contains(n.log.String(), "than this machine's clock"), n.log)
 		cl.Close()
 		n.stop()
 	}

@@ -30,7 +30,7 @@ type statusSource interface {
 // sendState sends a message, if there is a service manager.
 func (m *serviceManager) sendState(state string) {
 	if err := notify.Tell(state); err != nil {
-		m.log.Warn("cannot tell the service manager", "err", err)
+		m.log.Warn("cannot notify the service manager", "err", err)
 	}
 }
 

@@ -103,9 +103,9 @@ func TestTellsNoLies(t *testing.T) {
 	next := heardBy(t)
 	m := &serviceManager{log: slog.New(slog.DiscardHandler), watchdog: 20 * time.Millisecond}
 	for node, want := range map[sick]string{
-		{}: "STATUS=down: h:1 (A) hears no majority, so nothing can be written: B, C are silent or cut off. " +
-			"Restart no node that runs: its memory may have the newest data. Start the missing members with " +
-			"their journals, or repair the network. This is a spare node of cluster c at h:1.",
+		{}: "STATUS=down: h:1 (A) has lost quorum, so writes fail: B, C are unreachable or cut off. " +
+			"Do not restart a running node: its memory may have the newest data. Start the missing members with " +
+			"their data directories, or repair the network. This is a spare node of cluster c at h:1.",
 		{hangs: true}: "end",
 	} {
 		ctx, stop := context.WithCancel(t.Context())
@@ -147,7 +147,7 @@ func TestReadyWhenJournalHasSaved(t *testing.T) {
 
 	line := next()
 	assert.T(t, strings.HasPrefix(line,
-		"STATUS=at risk: the journal of h:1 (A) is not written: it has saved nothing since the node started. "), line)
+		"STATUS=at risk: the journal of h:1 (A) is failing: it has saved nothing since the node started. "), line)
 	node.saved.Store(true)
 	assert.Equal(t, "READY=1", next())
 	line = next()

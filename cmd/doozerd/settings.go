@@ -133,7 +133,7 @@ func keepSettings(args []string, opt *options, level *slog.LevelVar, log *slog.L
 func reloadSettings(args []string, begun *options, level *slog.LevelVar, log *slog.Logger) {
 	now, err := parseSettings(args, io.Discard)
 	if err != nil {
-		log.Error("the settings are wrong, nothing changes", "err", err)
+		log.Error("the settings are invalid; keeping the previous ones", "err", err)
 		return
 	}
 
@@ -145,8 +145,8 @@ func reloadSettings(args []string, begun *options, level *slog.LevelVar, log *sl
 		}
 	}
 
-	log.Info("the settings were read again", "loglevel", now.level)
+	log.Info("reloaded the settings", "loglevel", now.level)
 	if len(later) > 0 {
-		log.Warn("some settings count from the next start on", "settings", later)
+		log.Warn("some settings take effect only after a restart", "settings", later)
 	}
 }

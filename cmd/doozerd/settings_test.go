@@ -93,7 +93,7 @@ func TestEmptyLines(t *testing.T) {
 	}
 	status, out := check("c =\nb =\nadvertise =\nrecover =\ntlsca =\ntlscert = ''\ntlskey =\ndns =")
 	assert.Equal(t, 0, status, out)
-	assert.Equal(t, 6, strings.Count(out, "a setting has no value, and does not count"), out)
+	assert.Equal(t, 6, strings.Count(out, "ignoring a setting without a value"), out)
 	assert.T(t, regexp.MustCompile(`setting=tlsca at=\S*doozerd.conf:5`).MatchString(out), out)
 	for _, line := range []string{"members =", "restore =", "a =", "config ="} {
 		status, out = check(line)
@@ -116,11 +116,11 @@ func TestReadAgain(t *testing.T) {
 	n.addr()
 	again("pulse = 2\nhist = 7\nloglevel = warn")
 	n.awaitLog(`settings="?\[hist pulse\]`)
-	assert.T(t, !strings.Contains(n.log.String(), "were read again"), n.log)
+	assert.T(t, !strings.Contains(n.log.String(), "reloaded the settings"), n.log)
 	again("pulse = 1\nloglevel = loud")
 	n.awaitLog(`level=ERROR .*doozerd.conf:2`)
 	again("pulse = 1\nloglevel = debug")
-	n.awaitLog(`were read again" loglevel=DEBUG`)
+	n.awaitLog(`reloaded the settings" loglevel=DEBUG`)
 }
 
 // In JSON each line is an object, the last one too.

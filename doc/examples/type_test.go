@@ -24,7 +24,7 @@ const (
 
 // slowRelease matches doozer's note that a release took more than 2 s, as it does in a stall of the
 // machine. The scripts of cmd/doozer allow a minute, and check that there is no such note.
-var slowRelease = regexp.MustCompile(`(?m)^doozer: what was held is released when .*: context deadline exceeded\n`)
+var slowRelease = regexp.MustCompile(`(?m)^doozer: the session's locks .* expires: .*context deadline exceeded\n`)
 
 // awaits reports whether a command shows the progress of background processes.
 func (s *shell) awaits(command string) bool {

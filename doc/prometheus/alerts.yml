@@ -6,7 +6,7 @@
 # in their annotations: as labels of the alert, each new word would begin its "for" again. The text after "else" is
 # for nodes that do not answer, or are of an older release.
 #
-# Rules about members and journals count only nodes that hear a majority: to one that is cut off, all seem silent.
+# Rules about members and journals count only nodes with quorum: to one that is cut off, all seem unreachable.
 groups:
   - name: doozer
     rules:
@@ -25,7 +25,7 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} down: no node answers {{- end }}
+            {{- else -}} down: all nodes are unreachable {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
             {{ . | first | label "cure" }}
@@ -97,8 +97,8 @@ groups:
         annotations:
           steps: doozer help doc/recover.md#a-member-is-missing
           runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-missing
-          summary: "{{ $labels.instance }} does not answer"
-          cure: "if it does not run, start it. If it does, look at its log, and check the secret and the certificates of Prometheus"
+          summary: "{{ $labels.instance }} is unreachable"
+          cure: "if it does not run, start it. If it does, check its log, and check the secret and the certificates of Prometheus"
 
       - alert: DoozerNodeCutOff
         expr: (doozerd_members_heard < doozerd_quorum_members) and on (job) (doozerd_members_heard >= doozerd_quorum_members)
@@ -107,7 +107,7 @@ groups:
         annotations:
           steps: doozer help doc/recover.md#a-member-is-cut-off
           runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-cut-off
-          summary: "{{ $labels.instance }} hears no majority, and accepts no writes, while other nodes hear one"
+          summary: "{{ $labels.instance }} has lost quorum and accepts no writes, while other nodes have quorum"
           cure: "Repair the network between this node and the members, in both directions"
 
       - alert: DoozerNoQuorum
@@ -120,11 +120,11 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} {{ $labels.instance }} hears only {{ $value }} of the members, fewer than a majority: it accepts no writes {{- end }}
+            {{- else -}} {{ $labels.instance }} has lost quorum: it reaches only {{ $value }} of the members, and accepts no writes {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "cure" }}
-            {{- else -}} bring machines or the network back, and restart no node that runs. If the members are gone for good, start new ones: with journals the cluster recovers by itself {{- end }}
+            {{- else -}} bring machines or the network back, and do not restart a running node. The cluster recovers automatically once a quorum of its data directories is back {{- end }}
 
       # An idle cluster is reported every ten seconds.
       - alert: DoozerNotDurable
@@ -153,7 +153,7 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} the journal next to {{ $labels.addr }} has been behind or silent for {{ $value | humanizeDuration }} {{- end }}
+            {{- else -}} the journal of {{ $labels.addr }} has been behind or unreachable for {{ $value | humanizeDuration }} {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
             {{ . | first | label "cure" }}
@@ -166,7 +166,7 @@ groups:
           steps: doozer help doc/backup.md#damage
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
           summary: "the journal of {{ $labels.instance }} has found damage in its files"
-          cure: "it repairs the newest tree by itself, but past revisions can be lost. Check the disk, and replace it if this happens again"
+          cure: "it repairs the newest tree automatically, but past revisions can be lost. Check the disk, and replace it if this happens again"
 
       - alert: DoozerJournalUnverified
         expr: time() - doozerd_own_journal_verified_timestamp_seconds > 2 * 86400
@@ -176,7 +176,7 @@ groups:
           steps: doozer help doc/backup.md#damage
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
           summary: "the journal of {{ $labels.instance }} has not verified its files for three days, or in the day since its start"
-          cure: "look at its log, and run doozer-backup verify"
+          cure: "check its log, and run doozer-backup verify"
 
       - alert: DoozerRecovered
         expr: time() - max by (job) (doozerd_recovered_timestamp_seconds) < 3600
@@ -185,9 +185,9 @@ groups:
           steps: doozer help doc/recover.md#after-a-recovery
           runbook_url: file:///usr/share/doc/doozer/doc/recover.md#after-a-recovery
           summary: "the cluster lost a majority of its members {{ $value | humanizeDuration }} ago, and continues"
-          cure: "find out why the nodes ended. doozer status says whether acknowledged writes can be missing"
+          cure: "find out why the nodes exited. doozer status says whether acknowledged writes can be missing"
 
-      # A member that stays silent loses its slot after a minute (-timeout), with journals only to a spare. Then the alert ends.
+      # A member that stays unreachable loses its slot after a minute (-timeout), with journals only to a spare. Then the alert ends.
       - alert: DoozerMemberSilent
         expr: max by (job, id, addr) (doozerd_member_silent_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 10
         labels: {severity: warning}
@@ -197,11 +197,11 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} the member {{ $labels.addr }} has been silent for {{ $value | humanizeDuration }} {{- end }}
+            {{- else -}} the member {{ $labels.addr }} has been unreachable for {{ $value | humanizeDuration }} {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
             {{ . | first | label "cure" }}
-            {{- else -}} check its machine and its network. After -timeout, a minute, a spare node takes its slot. If it is gone for good: doozer members remove {{- end }}
+            {{- else -}} check its machine and its network. After -timeout, a minute, a spare node takes its slot. If it is permanently lost: doozer members remove {{- end }}
 
       # Each node reports what it sees. A member that Prometheus cannot reach is still reported by the others.
       - alert: DoozerMemberSlow
@@ -214,11 +214,11 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} the member {{ $labels.addr }} is slow: its clients wait longer, and the cluster has one quick member less to lose {{- end }}
+            {{- else -}} the member {{ $labels.addr }} is slow: its clients wait longer, and the cluster has one fast member less to lose {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
             {{ . | first | label "cure" }}
-            {{- else -}} look for other work, swapping and lost packets on its machine, or replace it {{- end }}
+            {{- else -}} look for a busy client, then for CPU load, swapping and packet loss on its machine {{- end }}
 
       - alert: DoozerNoMargin
         expr: doozerd_members_heard == doozerd_quorum_members and doozerd_members > 1
@@ -230,7 +230,7 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} {{ $labels.instance }} hears {{ $value }} of the members, just enough: the next loss stops all writes {{- end }}
+            {{- else -}} {{ $labels.instance }} reaches {{ $value }} of the members, a bare quorum: the next loss stops all writes {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "cure" }}
@@ -262,7 +262,7 @@ groups:
         annotations:
           steps: doozer help doc/security.md#replace-certificates
           runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
-          summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}: new connections will then fail"
+          summary: "the certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}: new connections will then fail{{ else }}has expired: new connections fail{{ end }}"
           cure: "overwrite the files of the certificate, and find out why it was not renewed"
 
       - alert: DoozerNodeLags
@@ -279,7 +279,7 @@ groups:
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "cure" }}
-            {{- else -}} check its processor, memory and network. Reads with -local are old there {{- end }}
+            {{- else -}} check its CPU, memory and network. Reads with -local are stale there {{- end }}
 
       - alert: DoozerHistoryShort
         expr: doozerd_history_bytes > 0.9 * doozerd_history_max_bytes
@@ -353,8 +353,8 @@ groups:
         annotations:
           steps: doozer help doc/troubleshooting.md#one-machine-is-slow
           runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
-          summary: "one write in a hundred takes {{ $value | humanizeDuration }} at {{ $labels.instance }}"
-          cure: "if only one node reports this, it may be slow. Otherwise look at the processors and disks of the members. For distant members, raise the threshold"
+          summary: "p99 write latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          cure: "if only one node reports this, it may be slow. Otherwise run doozer clients, and check the members' CPUs and disks. For distant members, raise the threshold"
 
       - alert: DoozerRequestsFail
         expr: sum by (job, instance) (rate(doozerd_request_errors_total{error=~"no quorum|outcome unknown"}[5m])) > 0
@@ -375,7 +375,7 @@ groups:
         annotations:
           steps: doozer help doc/recover.md#the-backup-is-behind
           runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-backup-is-behind
-          summary: "the backup at {{ $labels.instance }} does not run"
+          summary: "the backup at {{ $labels.instance }} is down"
           cure: "start it: it continues where its files end"
 
       - alert: DoozerBackupFails
@@ -386,7 +386,7 @@ groups:
           steps: doozer help doc/backup.md#when-the-backup-fails
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#when-the-backup-fails
           summary: "the backup at {{ $labels.instance }} fails at: {{ $labels.source }}"
-          cure: "disk, space: make room. cluster: no node answers. follow: changes cannot be read. keeper: no snapshot can be made, or old files not deleted. report: the cluster refuses the file of -report. verify: its files are damaged, or cannot be read"
+          cure: "disk, space: free space. cluster: all nodes are unreachable. follow: changes cannot be read. keeper: no snapshot can be made, or old files not deleted. report: the cluster refuses the file of -report. verify: its files are damaged, or cannot be read"
 
       - alert: DoozerBackupBehind
         expr: doozer_backup_lag_seconds > 60 or time() - doozer_backup_snapshot_timestamp_seconds > 2 * 86400
@@ -396,7 +396,7 @@ groups:
           steps: doozer help doc/recover.md#the-backup-is-behind
           runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-backup-is-behind
           summary: "the backup at {{ $labels.instance }} is behind, or has made no snapshot for two days"
-          cure: "look at its log and its disk"
+          cure: "check its log and its disk"
 
       # Each restore of the cluster also makes a gap.
       - alert: DoozerBackupGap
@@ -415,7 +415,7 @@ groups:
           steps: doozer help doc/backup.md#damage
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
           summary: "the backup at {{ $labels.instance }} has found damage in its files"
-          cure: "it repairs the newest tree by itself, but past revisions can be lost. Check the disk, and replace it if this happens again"
+          cure: "it repairs the newest tree automatically, but past revisions can be lost. Check the disk, and replace it if this happens again"
 
       - alert: DoozerBackupUnverified
         expr: time() - doozer_backup_verified_timestamp_seconds > 2 * 86400
@@ -425,7 +425,7 @@ groups:
           steps: doozer help doc/backup.md#damage
           runbook_url: file:///usr/share/doc/doozer/doc/backup.md#damage
           summary: "the backup at {{ $labels.instance }} has not verified its files for three days, or in the day since its start"
-          cure: "look at its log, and run doozer-backup verify"
+          cure: "check its log, and run doozer-backup verify"
 
   - name: doozer-etcd
     rules:
@@ -436,7 +436,7 @@ groups:
         annotations:
           steps: doozer help doc/etcd.md#a-separate-doozer-etcd
           runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#a-separate-doozer-etcd
-          summary: "the doozer-etcd at {{ $labels.instance }} does not answer"
+          summary: "the doozer-etcd at {{ $labels.instance }} is unreachable"
           cure: "start it again. Its programs use their other endpoints meanwhile"
 
       - alert: DoozerEtcdNoCluster
@@ -473,5 +473,5 @@ groups:
         annotations:
           steps: doozer help doc/troubleshooting.md#one-machine-is-slow
           runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
-          summary: "one call in a hundred takes {{ $value | humanizeDuration }} at the doozer-etcd {{ $labels.instance }}"
-          cure: "see DoozerWritesSlow. If the nodes are quick, look at the processor of this machine, and for programs that read large ranges"
+          summary: "p99 call latency is {{ $value | humanizeDuration }} at the doozer-etcd {{ $labels.instance }}"
+          cure: "see DoozerWritesSlow. If the nodes are fast, look at the CPU of this machine, and for programs that read large ranges"

@@ -19,6 +19,31 @@ tests:
               cure: "its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes"
       - {eval_time: 10m, alertname: DoozerNodeRefuses, exp_alerts: []}
 
+  - name: an expired certificate has other words than one that expires soon
+    interval: 1m
+    input_series:
+      - series: doozerd_certificate_expires_seconds{job="doozer", instance="a"}
+        values: 90x3
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: DoozerCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: doozer, instance: a}
+            exp_annotations:
+              steps: doozer help doc/security.md#replace-certificates
+              runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
+              summary: "the certificate of a expires in 30s: new connections will then fail"
+              cure: "overwrite the files of the certificate, and find out why it was not renewed"
+      - eval_time: 2m
+        alertname: DoozerCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: doozer, instance: a}
+            exp_annotations:
+              steps: doozer help doc/security.md#replace-certificates
+              runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
+              summary: "the certificate of a has expired: new connections fail"
+              cure: "overwrite the files of the certificate, and find out why it was not renewed"
+
   - name: two clusters are one critical alert, although clients are served
     interval: 1m
     input_series:
@@ -93,7 +118,7 @@ tests:
             exp_annotations:
               steps: doozer help doc/recover.md#a-member-is-cut-off
               runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-member-is-cut-off
-              summary: "cut hears no majority, and accepts no writes, while other nodes hear one"
+              summary: "cut has lost quorum and accepts no writes, while other nodes have quorum"
               cure: "Repair the network between this node and the members, in both directions"
       - {eval_time: 12m, alertname: DoozerNodeCutOff, exp_alerts: []}
     promql_expr_test:

@@ -23,7 +23,7 @@ func newMetrics() *metrics {
 		truncated: prometheus.NewCounter(counter("truncated_total",
 			"Answers that were too large for UDP. The clients ask again by TCP.")),
 		limited: prometheus.NewCounter(counter("limited_total",
-			"Answers without records, because the client had too many by UDP within a second.")),
+			"UDP queries that were rate-limited, and answered without records.")),
 	}
 
 	for _, code := range []int{

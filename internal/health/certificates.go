@@ -38,9 +38,9 @@ func (f Facts) certificates() Finding {
 			state = AtRisk
 		}
 		return Finding{state, "certificate", listCertificates(expired, "expired") + ", so new connections fail",
-			howToRenew(expired) + ". Restart no node before that"}
+			howToRenew(expired) + ". Do not restart any node before that"}
 	case due != nil:
-		return Finding{AtRisk, "certificate", listCertificates(due, "expires") + ", and then new connections fail",
+		return Finding{AtRisk, "certificate", listCertificates(due, "expires") + "; new connections will then fail",
 			howToRenew(due)}
 	}
 	return Finding{}
@@ -64,7 +64,7 @@ func listCertificates(all []proto.CertificateStatus, verb string) string {
 
 func howToRenew(all []proto.CertificateStatus) string {
 	if slices.ContainsFunc(all, func(c proto.CertificateStatus) bool { return c.CA }) {
-		return "Replace the CA on all nodes and clients"
+		return "Rotate the CA on all nodes and clients"
 	}
-	return "Write a new certificate to the node's files, which it reloads by itself"
+	return "Overwrite the node's certificate files, which it reloads automatically"
 }

@@ -32,7 +32,7 @@ func (f Facts) conflicts() Finding {
 
 // howToFollow returns the cure by which the node at addr joins a cluster. which names that cluster.
 func howToFollow(which, cluster, addr string) string {
-	return "Decide whose data counts. To keep that of " + which + " cluster, run doozerd -follow " + cluster +
+	return "Decide which data to keep. To keep that of " + which + " cluster, run doozerd -follow " + cluster +
 		" on the machine of " + addr + ", with the node's settings. It saves its own data as a snapshot"
 }
 
@@ -42,7 +42,7 @@ func (f Facts) unlessInConflict(addrs []string, cure string) string {
 	for _, n := range f.nodes() {
 		for _, c := range recoveryOf(n).Conflicts {
 			if slices.Contains(addrs, c.Addr) {
-				return "Settle the conflict with " + c.Addr + " first, and do not replace that node"
+				return "Resolve the conflict with " + c.Addr + " first, and do not replace that node"
 			}
 		}
 	}

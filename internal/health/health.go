@@ -92,9 +92,9 @@ func Assess(f Facts) Verdict {
 	switch {
 	case f.Stuck != nil:
 		return Verdict{{Down, "stuck", "this node does not report its state: " + f.Stuck.Error(),
-			"Ask another node. Restart this one only if the others have a majority without it"}}
+			"Ask another node. Restart this one only if the others have quorum without it"}}
 	case f.Status == nil && len(f.Waiting) == 0:
-		return Verdict{cmp.Or(f.certificates(), Finding{Down, "unreachable", "no node answers",
+		return Verdict{cmp.Or(f.certificates(), Finding{Down, "unreachable", "all nodes are unreachable",
 			"Start the nodes. If they run, check the addresses, the network and the certificates"})}
 	case f.Status == nil:
 		return collect(f.certificates(), waiting(f.Waiting))

@@ -58,18 +58,18 @@ var situations = []struct {
 	{3, func(*Facts) {}, "well none: 3 members work, and the cluster survives the loss of 1 member; " +
 		"the journals are up to date; the backup is up to date"},
 	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works, " +
-		"and the loss of 1 member stops writes; there are no journals; no backup reports"},
+		"and the loss of 1 member stops writes; there are no journals; no backup has reported"},
 
 	{3, func(f *Facts) { silenceMembers(f, 2) },
-		"at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
+		"at risk silent: c:1 (C) is unreachable, and the loss of 1 member stops writes"},
 	{5, func(f *Facts) { f.Status.Members[1].HeardMS, f.Addrs["B"] = -1, "unknown" },
-		"at risk silent: B is silent, and the cluster survives the loss of 1 member"},
+		"at risk silent: B is unreachable, and the cluster survives the loss of 1 member"},
 	{15, func(f *Facts) { silenceMembers(f, 1, 2, 3, 4, 5, 6, 7) }, "at risk silent: b:1 (B), c:1 (C), d:1 (D), " +
-		"e:1 (E), f:1 (F), and 2 more are silent, and the loss of 1 member stops writes"},
+		"e:1 (E), f:1 (F), and 2 more are unreachable, and the loss of 1 member stops writes"},
 	{3, func(f *Facts) { f.Status.Members[1].Links, f.Status.Members[2].Links = 2, 2 },
 		"at risk cut: b:1 (B), c:1 (C) are cut off from other members"},
 	{3, func(f *Facts) { f.Status.Members[1].Slow = true },
-		"at risk slow: b:1 (B) is slow, and the loss of a quick member slows down all writes"},
+		"at risk slow: b:1 (B) is slow, and the loss of a fast member slows down all writes"},
 	{5, func(f *Facts) { f.Status.Members[1].Slow = true }, "at risk slow: b:1 (B) is slow"},
 	{5, func(f *Facts) { f.Status.Members[1].Slow, f.Busiest = true, func() string { return "cron@10.0.0.7" } },
 		"at risk slow: b:1 (B) is slow; the client cron@10.0.0.7 causes most of the load"},
@@ -80,24 +80,24 @@ var situations = []struct {
 	{3, func(f *Facts) { // nothing can report without a majority
 		silenceMembers(f, 1, 2)
 		f.Status.Recovery.BehindMS, f.Status.Recovery.Backups[0].BehindMS = 99_000, 99_000
-	}, "down no-majority: a:1 (A) hears no majority, so nothing can be written: " +
-		"b:1 (B), c:1 (C) are silent or cut off"},
+	}, "down no-majority: a:1 (A) has lost quorum, so writes fail: " +
+		"b:1 (B), c:1 (C) are unreachable or cut off"},
 	{2, func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[1].Links = true, 1 },
-		"down no-majority: a:1 (A) hears no majority, so nothing can be written: b:1 (B) is silent or cut off"},
+		"down no-majority: a:1 (A) has lost quorum, so writes fail: b:1 (B) is unreachable or cut off"},
 
 	{3, func(f *Facts) { f.Status.Recovery.Journals[0].BehindMS++ },
-		"at risk journal-behind: a:1 (journal J) has saved nothing of the last minute"},
+		"at risk journal-behind: a:1 (journal J) is more than 60 s behind"},
 	{3, func(f *Facts) { f.Status.Recovery.BehindMS++; silenceMembers(f, 2) },
-		"down not-durable: no majority of the journals saves the changes, so writes are not answered " +
-			"| at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
+		"down not-durable: changes do not reach a quorum of the journals, so writes are not acknowledged " +
+			"| at risk silent: c:1 (C) is unreachable, and the loss of 1 member stops writes"},
 	{3, func(f *Facts) { f.Status.Recovery.BehindMS, f.Status.Recovery.Mode = 60_001, proto.ModeFast },
-		"at risk not-durable: no majority of the journals saves the changes, so a power cut loses them"},
+		"at risk not-durable: changes do not reach a quorum of the journals, so a power cut loses them"},
 	{3, func(f *Facts) { f.Status.Recovery.Own.Problem = "no space\xff" },
-		"at risk journal-fails: the journal of a:1 (A) is not written: no space\uFFFD"},
+		"at risk journal-fails: the journal of a:1 (A) is failing: no space\uFFFD"},
 	{3, func(f *Facts) { f.Status.Recovery = &proto.RecoveryStatus{Without: []string{"b:1"}} },
-		"at risk no-journal: b:1 has no journal, so all data is in memory alone"},
+		"at risk no-journal: b:1 has no data directory, so all data is in memory only"},
 	{3, func(f *Facts) { f.Status.Recovery.Backups[0].BehindMS++ },
-		"at risk backup: the backup /ctl/backup/x has saved nothing of the last minute"},
+		"at risk backup: the backup /ctl/backup/x is more than 60 s behind"},
 
 	{3, func(f *Facts) {
 		f.Status.Bytes, f.Status.Quotas = 90, []proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: 5}}
@@ -122,7 +122,7 @@ var situations = []struct {
 		f.Status.Certificates = []proto.CertificateStatus{{Addr: "c:1"}} // the node renews it
 		addCertificate(f, "a:1", false, 31)
 		addCertificate(f, "b:1", false, 29)
-	}, "at risk certificate: the certificate of b:1 expires at 2026-10-31T12:00:00Z, and then new connections fail"},
+	}, "at risk certificate: the certificate of b:1 expires at 2026-10-31T12:00:00Z; new connections will then fail"},
 	{3, func(f *Facts) { addCertificate(f, "b:1", false, -1) },
 		"at risk certificate: the certificate of b:1 expired at 2026-10-01T12:00:00Z, so new connections fail"},
 	{2, func(f *Facts) { addCertificate(f, "a:1", true, -1); addCertificate(f, "b:1", true, -1) },
@@ -138,7 +138,7 @@ var situations = []struct {
 		"down waits: no clients are served yet: a:1 waits for its cluster; b:1 waits for c:1"},
 	{0, func(f *Facts) { *f = Facts{Waiting: []Wait{{"a:1", ForConflict}}} },
 		"down conflict: two clusters have met: a:1 waits for a decision: this node has the data of another cluster"},
-	{0, func(f *Facts) { *f = Facts{} }, "down unreachable: no node answers"},
+	{0, func(f *Facts) { *f = Facts{} }, "down unreachable: all nodes are unreachable"},
 	{0, func(f *Facts) { *f = Facts{Stuck: errors.New("it hangs")} },
 		"down stuck: this node does not report its state: it hangs"},
 }
@@ -159,15 +159,15 @@ func TestAssess(t *testing.T) {
 // Starting members does not help without journals, and a node may wait for particular ones.
 func TestCureWithoutMajority(t *testing.T) {
 	for want, recovery := range map[string]*proto.RecoveryStatus{
-		"Start the missing members with their journals": {On: true},
-		"begin a new cluster":                           {},
-		"The latest writes may be only at b:1":          {On: true, Awaits: "b:1"},
+		"Start the missing members with their data directories": {On: true},
+		"restore a new cluster":                                 {},
+		"The latest writes may be only at b:1":                  {On: true, Awaits: "b:1"},
 	} {
 		f := healthy(3)
 		silenceMembers(&f, 1, 2)
 		f.Status.Recovery = recovery
 		cure := Assess(f)[0].Cure
-		assert.T(t, strings.HasPrefix(cure, "Restart no node that runs") && strings.Contains(cure, want), cure)
+		assert.T(t, strings.HasPrefix(cure, "Do not restart a running node") && strings.Contains(cure, want), cure)
 	}
 }
 
@@ -244,6 +244,6 @@ func TestNodeInConflictIsNotToBeReplaced(t *testing.T) {
 	v := Assess(f)
 	assert.Equal(t, 3, len(v))
 	for _, found := range v[1:] {
-		assert.Equal(t, "Settle the conflict with c:1 first, and do not replace that node", found.Cure)
+		assert.Equal(t, "Resolve the conflict with c:1 first, and do not replace that node", found.Cure)
 	}
 }

@@ -66,16 +66,16 @@ func (f Facts) noMajority() Finding {
 	st := f.Status
 	lost := f.members(func(m proto.MemberStatus) bool { return isSilent(m) || isIsolated(st, m) })
 	found := Finding{Down, "no-majority",
-		fmt.Sprintf("%s hears no majority, so nothing can be written: %s silent or cut off",
+		fmt.Sprintf("%s has lost quorum, so writes fail: %s unreachable or cut off",
 			name(st.Addr, st.ID), subject(lost, "is", "are")),
-		"Restart no node that runs: its memory may have the newest data. "}
+		"Do not restart a running node: its memory may have the newest data. "}
 	switch r := recoveryOf(st); {
 	case r.Awaits != "":
 		found.Cure += "The latest writes may be only at " + r.Awaits + ": " + status.HowToContinue
 	case r.On:
-		found.Cure += "Start the missing members with their journals, or repair the network"
+		found.Cure += "Start the missing members with their data directories, or repair the network"
 	default:
-		found.Cure += "Repair the network. If the missing members have ended, begin a new cluster with the files " +
+		found.Cure += "Repair the network. If the missing members have exited, restore a new cluster from a snapshot " +
 			"of this node, since there are no journals"
 	}
 	return found
@@ -92,9 +92,10 @@ func (f Facts) silentMembers() Finding {
 			addrs = append(addrs, f.Addrs[m.ID])
 		}
 	}
-	return Finding{AtRisk, "silent", subject(silent, "is", "are") + " silent, and " + f.describeMargin(),
+	return Finding{AtRisk, "silent", subject(silent, "is", "are") + " unreachable, and " + f.describeMargin(),
 		f.unlessInConflict(addrs,
-			"Start the node, or repair its network. If it is gone for good, replace it, or run doozer members remove")}
+			"Start the node, or repair its network. "+
+				"If it is permanently lost, replace it, or run doozer members remove")}
 }
 
 func (f Facts) cutMembers() Finding {
@@ -116,7 +117,7 @@ func (f Facts) slowMembers() Finding {
 	}
 	why := subject(slow, "is", "are") + " slow"
 	if margin(f.Status) <= len(slow) {
-		why += ", and the loss of a quick member slows down all writes"
+		why += ", and the loss of a fast member slows down all writes"
 	}
 	busiest := ""
 	if f.Busiest != nil {
@@ -124,10 +125,10 @@ func (f Facts) slowMembers() Finding {
 	}
 	if busiest != "" {
 		return Finding{AtRisk, "slow", why + "; the client " + busiest + " causes most of the load",
-			"Run doozer clients, and slow down or stop that client. If the member stays slow, check its machine"}
+			"Run doozer clients, and throttle or stop that client. If the member stays slow, check its machine"}
 	}
 	return Finding{AtRisk, "slow", why,
-		"Look for a busy client with doozer clients, then for other work, swapping and lost packets on the machine"}
+		"Look for a busy client with doozer clients, then for CPU load, swapping and packet loss on the machine"}
 }
 
 func (f Facts) laggingNodes() Finding {
@@ -147,7 +148,7 @@ func (f Facts) laggingNodes() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, "lag", subject(late, "is", "are") + " far behind the others",
-		"Check the processor, the memory and the network of the machine"}
+		"Check the machine's CPU, memory and network"}
 }
 
 // suspectMajority is for members that are heard, but too late for the node to count on them. /readyz
@@ -158,7 +159,7 @@ func (f Facts) suspectMajority() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, "slow", subject(suspect, "is", "are") + " so slow that the others have no quorum",
-		"If this lasts, check the processors and the network of the members"}
+		"If this lasts, check the members' CPU load and network"}
 }
 
 func (f Facts) emptySlots() Finding {
@@ -188,7 +189,7 @@ func (f Facts) well() Finding {
 	if len(r.Backups) > 0 {
 		clauses = append(clauses, byNumber(len(r.Backups), "the backup is", "the backups are")+" up to date")
 	} else {
-		clauses = append(clauses, "no backup reports")
+		clauses = append(clauses, "no backup has reported")
 	}
-	return Finding{Well, "none", strings.Join(clauses, "; "), "There is nothing to do"}
+	return Finding{Well, "none", strings.Join(clauses, "; "), "No fault was found"}
 }

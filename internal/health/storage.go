@@ -12,7 +12,7 @@ import (
 // This file has the findings about journals, backups, room and etcd's port. Each function returns
 // the zero Finding if it finds nothing.
 
-const cureJournal = "Look at the disk and the log of the journal, and make room or repair it"
+const cureJournal = "Check the journal's log and disk, and free space or repair the disk"
 
 // nodes returns the statuses of all nodes that answer.
 func (f Facts) nodes() []*proto.Status { return append([]*proto.Status{f.Status}, f.Others...) }
@@ -22,10 +22,10 @@ func (f Facts) nodes() []*proto.Status { return append([]*proto.Status{f.Status}
 const stalled = 20 * time.Second
 
 func (f Facts) notDurable() Finding {
-	const why = "no majority of the journals saves the changes, so "
+	const why = "changes do not reach a quorum of the journals, so "
 	switch r := recoveryOf(f.Status); {
 	case r.Mode == proto.ModeDurable && r.BehindMS > stalled.Milliseconds():
-		return Finding{Down, "not-durable", why + "writes are not answered", cureJournal}
+		return Finding{Down, "not-durable", why + "writes are not acknowledged", cureJournal}
 	case status.IsLate(r.BehindMS):
 		return Finding{AtRisk, "not-durable", why + "a power cut loses them", cureJournal}
 	}
@@ -40,9 +40,9 @@ func (f Facts) lateJournals() Finding {
 	if late == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "journal-behind", subject(late, "has", "have") + " saved nothing of the last minute",
+	return Finding{AtRisk, "journal-behind", subject(late, "is", "are") + " more than 60 s behind",
 		f.unlessInConflict(addrs,
-			"If its node is down, start that. If not, look at the disk and the log of the journal")}
+			"If the node is down, start it. Otherwise check the journal's log and disk")}
 }
 
 func (f Facts) failedJournals() Finding {
@@ -54,7 +54,7 @@ func (f Facts) failedJournals() Finding {
 			problem = cmp.Or(problem, r.Own.Problem)
 		}
 		if problem != "" {
-			clauses = append(clauses, "the journal of "+name(n.Addr, n.ID)+" is not written: "+problem)
+			clauses = append(clauses, "the journal of "+name(n.Addr, n.ID)+" is failing: "+problem)
 		}
 	}
 	if clauses == nil {
@@ -69,7 +69,7 @@ func (f Facts) missingJournals() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, "no-journal",
-		subject(without, "has", "have") + " no journal, so all data is in memory alone",
+		subject(without, "has", "have") + " no data directory, so all data is in memory only",
 		"Start every node with -data-dir"}
 }
 
@@ -84,9 +84,8 @@ func (f Facts) lateBackups() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, "backup",
-		byNumber(len(late), "the backup ", "the backups ") + subject(late, "has", "have") +
-			" saved nothing of the last minute",
-		"Start doozer-backup run, or look at its log and its disk. If it is retired, delete that file"}
+		byNumber(len(late), "the backup ", "the backups ") + subject(late, "is", "are") + " more than 60 s behind",
+		"Start doozer-backup run, or check its log and disk. If it is retired, delete that file"}
 }
 
 // The percentages of its limit from which the tree or a directory counts as nearly full, and as
@@ -146,5 +145,5 @@ func (f Facts) failedEtcdPorts() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, "etcd", list(clauses, "; "),
-		"Look at the node's log, and remove the cause. The node starts doozer-etcd again by itself"}
+		"Check the node's log, and fix the cause. The node restarts doozer-etcd automatically"}
 }

@@ -9,7 +9,7 @@ changelog: bin/doc/changelog.yaml
 section: net
 maintainer: The Doozer maintainers <maintainers@users.noreply.github.com>
 description: |
-  small amounts of important data for many machines
+  distributed key-value store for configuration, locks and discovery
   Doozer keeps configuration, names, locks and elections on a cluster of a few
   nodes. This package has the node (doozerd), the shell command (doozer) and the
   backup (doozer-backup).

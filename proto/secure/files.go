@@ -203,11 +203,9 @@ func FromEnv(getenv func(key string) string) Files {
 func (f *Files) Flags(fs interface {
 	StringVar(p *string, name, value, usage string)
 }) {
-	fs.StringVar(&f.CA, "tlsca", "",
-		"use TLS; the `file` has the certificate of the authority that signed those of the nodes (default: DOOZER_TLSCA)")
-	fs.StringVar(&f.Cert, "tlscert", "",
-		"the `file` with the client's certificate, for nodes that require one (default: DOOZER_TLSCERT)")
-	fs.StringVar(&f.Key, "tlskey", "", "the `file` with the key of -tlscert (default: DOOZER_TLSKEY)")
+	fs.StringVar(&f.CA, "tlsca", "", "use TLS with this CA certificate `file` (default: DOOZER_TLSCA)")
+	fs.StringVar(&f.Cert, "tlscert", "", "the client certificate `file`, for mTLS (default: DOOZER_TLSCERT)")
+	fs.StringVar(&f.Key, "tlskey", "", "the key `file` of -tlscert (default: DOOZER_TLSKEY)")
 }
 
 // Environ returns the environment from which FromEnv gets these files, for a child process.

@@ -127,10 +127,10 @@ func (k *Keys) Watch(ctx context.Context, log *slog.Logger) {
 		changed, err := k.reload()
 		switch {
 		case err != nil:
-			log.Warn("the certificate's files cannot be used, going on with what they had before", "err", err)
+			log.Warn("cannot reload the certificate; keeping the previous one", "err", err)
 		case changed:
 			r = reminder{}
-			log.Info("has a new certificate", "file", k.source(), "expires", k.Expires())
+			log.Info("loaded a new certificate", "file", k.source(), "expires", k.Expires())
 		}
 		k.remindWith(&r, log)
 		select {
@@ -150,9 +150,15 @@ func (k *Keys) remindWith(r *reminder, log *slog.Logger) {
 	if present.signer != nil {
 		begin = present.signer.cert.NotBefore
 	}
-	if r.isDue(time.Now(), end, end.Sub(begin)) {
-		log.Warn("the certificate expires soon, or has: then nobody can connect", "file", k.source(), "expires", end)
+	now := time.Now()
+	if !r.isDue(now, end, end.Sub(begin)) {
+		return
 	}
+	message := "the certificate has expired: new connections fail"
+	if now.Before(end) {
+		message = "the certificate expires soon: new connections will then fail"
+	}
+	log.Warn(message, "file", k.source(), "expires", end)
 }
 
 // Warnings begin when a fifth of a certificate's lifetime is left, or thirty days if that is less.

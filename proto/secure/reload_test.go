@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -56,16 +57,31 @@ func TestReload(t *testing.T) {
 		c.change()
 		log.Reset()
 		look()
-		assert.Equal(t, 1, log.count("going on with what they had before"), log.String())
+		assert.Equal(t, 1, log.count("keeping the previous one"), log.String())
 		assert.Equal(t, 1, log.count(c.want), c.want, log.String())
 		assert.Equal(t, first, serial())
 	}
 
 	ours.Replace(t, files, time.Hour, x509.ExtKeyUsageServerAuth, "127.0.0.1")
 	look()
-	assert.Equal(t, 1, log.count("has a new certificate"), log.String())
+	assert.Equal(t, 1, log.count("loaded a new certificate"), log.String())
 	assert.NotEqual(t, first, serial())
 	echoes(t, held, "still there")
+}
+
+// The warning says whether the certificate will expire, or has expired.
+func TestRemindTellsExpiredFromExpiring(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keys, err := secure.Open(securetest.New(t, "ours").Node(t))
+		assert.Equal(t, nil, err)
+		time.Sleep(time.Until(keys.Expires()) - time.Second)
+		for _, want := range []string{"the certificate expires soon", "the certificate has expired"} {
+			log := new(lines)
+			keys.Remind(slog.New(slog.NewTextHandler(log, nil)))
+			assert.Equal(t, 1, log.count(want), log.String())
+			time.Sleep(2 * time.Second)
+		}
+	})
 }
 
 // lines is a log that keeps its lines.

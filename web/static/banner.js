@@ -18,7 +18,7 @@ const PATIENCE = 3_000; // ms that an answer may take
 const NO_ANSWER = {
   state: "unknown",
   why: "this node does not report the state of the cluster",
-  cure: "Open the page of another node, or run doozer status",
+  cure: "Open the web UI of another node, or run doozer status",
 };
 
 /**

@@ -74,7 +74,7 @@ export class Changes {
 
   #toggle() {
     this.#paused = !this.#paused;
-    this.#pause.textContent = this.#paused ? "Go on" : "Pause";
+    this.#pause.textContent = this.#paused ? "Resume" : "Pause";
     if (!this.#paused) this.#top();
   }
 
@@ -153,7 +153,7 @@ export class Changes {
       this.#goOn();
       return;
     }
-    const none = this.#runs.length === 0 ? "Nothing that fits was changed. " : "";
+    const none = this.#runs.length === 0 ? "No matching changes. " : "";
     const own = this.#selection.clients ? " The filter /ctl shows the cluster's own changes." : "";
     this.#end.textContent = `${none}The history is kept from revision ${floor} on.${own}`;
   }

@@ -153,8 +153,8 @@ export class ClientsView {
       if (gone.aborted) return;
       const denied = err instanceof ApiError && [401, 403].includes(err.status);
       if (denied) this.hide(); // each further request would be a line in the audit log
-      const why = err instanceof ApiError ? err.message : "this node does not answer";
-      write(this.#problem, denied ? "Only administrators see the clients." : `Nothing is known: ${why}.`);
+      const why = err instanceof ApiError ? err.message : "this node is unreachable";
+      write(this.#problem, denied ? "Only administrators see the clients." : `No data: ${why}.`);
       this.#content.hidden = true;
     }
   }

@@ -31,9 +31,9 @@ const COLUMNS = [
 export class Charts {
   element = element("section", "charts");
   #charts = [
-    new Chart("Writes a second", [{ name: "", of: (s) => s.writes }], COUNTS),
-    new Chart("Reads a second", [{ name: "", of: (s) => s.reads }], COUNTS),
-    new Chart("Watch events a second", [{ name: "", of: (s) => s.events }], COUNTS),
+    new Chart("Writes per second", [{ name: "", of: (s) => s.writes }], COUNTS),
+    new Chart("Reads per second", [{ name: "", of: (s) => s.reads }], COUNTS),
+    new Chart("Watch events per second", [{ name: "", of: (s) => s.events }], COUNTS),
     new Chart("Write latency", percentiles("write"), TIMES),
     new Chart("Read latency", percentiles("read"), TIMES),
   ];

@@ -52,7 +52,7 @@ function nodeRow(one, self, slot) {
 }
 
 function stateOf({ role, alive, suspect, slow, answer_us: answer, cut, heard_ms: heard }) {
-  if (!alive) return ["bad", heard < 0 ? "silent" : `silent for ${age(heard)}`];
+  if (!alive) return ["bad", heard < 0 ? "unreachable" : `unreachable for ${age(heard)}`];
   if (role === "shunned") return ["weak", "alive, without its slot"];
   if (suspect) return ["weak", "suspect"];
   if (slow) return ["weak", answer ? `slow: answers in ${milliseconds(answer)}` : "slow"];

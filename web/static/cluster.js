@@ -12,7 +12,7 @@ const PATIENCE = 3_000; // ms that an answer may take
 
 // Facts about this node only, from its status.
 const FACTS = [
-  ["Lease to read", (node) => (node.lease_ms === 0 ? "no" : "yes")],
+  ["Read lease", (node) => (node.lease_ms === 0 ? "no" : "yes")],
   ["Oldest revision kept", (node) => node.first_kept],
   ["Clients", (node) => node.clients],
   ["Sessions", (node) => node.sessions],
@@ -96,7 +96,7 @@ export class ClusterView {
   // Keeps what is shown, but marks it as old.
   #old(err) {
     this.#element.classList.add("outdated");
-    const why = err.status ? err.message : "this node does not answer";
-    write(this.#stale, this.#looked ? `As it was at ${new Date(this.#looked).toLocaleTimeString()}: ${why}.` : `Nothing is known: ${why}.`);
+    const why = err.status ? err.message : "this node is unreachable";
+    write(this.#stale, this.#looked ? `Last updated at ${new Date(this.#looked).toLocaleTimeString()}: ${why}.` : `No data: ${why}.`);
   }
 }

@@ -12,12 +12,12 @@ export function conflict(now, mine, { over, take }) {
   const buttons = element("p", "buttons");
   if (now.rev) {
     el.append(element("h3", "", `Meanwhile revision ${now.rev} was written:`), theirs(now, mine));
-    buttons.append(button(`Write yours over revision ${now.rev}`, over), button("Take what is there", take));
+    buttons.append(button(`Overwrite revision ${now.rev}`, over), button("Discard your edit", take));
   } else {
     el.append(element("h3", "", "The file was deleted meanwhile."));
     buttons.append(button("Create it with your text", over), button("Leave it deleted", take));
   }
-  el.append(buttons, element("h3", "", "Yours, which you can go on editing:"));
+  el.append(buttons, element("h3", "", "Your version, which you can still edit:"));
   return el;
 }
 

@@ -100,7 +100,7 @@ export class Editor {
     }
     if (now.text === this.text) this.#on.done();
     else if (now.rev !== rev) this.#differ(now);
-    else this.#say("It is not known whether this will be written; so far it was not. Your text is still here, and to save it again does no harm.");
+    else this.#say("It is not known whether this will be written; so far it was not. Your text is still here, and it is safe to save again.");
   }
 
   #differ(now) {
@@ -147,7 +147,7 @@ export class Editor {
 
   #measure() {
     const { text } = this;
-    const feed = text.endsWith("\n") ? "ends with a line feed" : "no line feed at the end";
+    const feed = text.endsWith("\n") ? "ends with a newline" : "no newline at the end";
     this.#ending.textContent = `${size(new TextEncoder().encode(text).length)}, ${text ? feed : "empty"}`;
     const line = /\.json$/i.test(this.#path) ? lineOfError(text) : 0;
     this.#syntax.textContent = line ? `This is not valid JSON: see line ${line}.` : "";

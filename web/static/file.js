@@ -101,7 +101,7 @@ export class FilePanel {
       signal.throwIfAborted();
       this.#failed = false;
       if (failed) this.#say("");
-      if (down !== this.#down) this.#say(down ? "Nothing can be written now: no majority of the members is heard." : "");
+      if (down !== this.#down) this.#say(down ? "Nothing can be written now: this node has lost quorum." : "");
       this.#down = down;
       this.#show({ ...now, past: rev, down, fixed });
     } catch (err) {
@@ -170,7 +170,7 @@ export class FilePanel {
     if (now.past || now.down || now.fixed) return offers;
     if (now.rev) offers.unshift(careful("Delete", `Delete revision ${now.rev}`, () => this.#delete(now.rev)));
     if (editable(now)) offers.unshift(button(now.rev ? "Edit" : "Create it", () => this.#edit()));
-    if (this.#edits.has(path)) offers.unshift(button("Go on with your edit", () => this.#edit(true), "primary"));
+    if (this.#edits.has(path)) offers.unshift(button("Resume editing", () => this.#edit(true), "primary"));
     return offers;
   }
 

@@ -29,7 +29,7 @@ export function valueOf({ bytes, text }, spread) {
   show(text);
   if (text === "") el.replaceChildren(element("p", "quiet", "The file is empty."));
   const pretty = text.length <= MOST ? prettyJSON(text) : null;
-  if (pretty !== null && pretty !== text.trimEnd()) el.prepend(toggle("Spread JSON over lines", spread, (on) => show(on ? pretty : text)));
+  if (pretty !== null && pretty !== text.trimEnd()) el.prepend(toggle("Pretty-print JSON", spread, (on) => show(on ? pretty : text)));
   return el;
 }
 

@@ -66,20 +66,20 @@ export function refused(err) {
 
 // An error as a sentence for the user.
 export function explain(err) {
-  if (!(err instanceof ApiError)) return "The node does not answer.";
-  if (err.status === 401) return "This takes the cluster's secret, as the password.";
-  if (err.detail.startsWith("permission denied")) return "The rules of the user do not allow this.";
+  if (!(err instanceof ApiError)) return "The node is unreachable.";
+  if (err.status === 401) return "This needs the cluster's secret as the password.";
+  if (err.detail.startsWith("permission denied")) return "Your permissions do not allow this.";
   switch (err.error) {
     case "READONLY":
       return "This node cannot write now; another one may.";
     case "REV_MISMATCH":
       return "The file has changed meanwhile.";
     case "BAD_PATH":
-      return "There can be no such path.";
+      return "This path is invalid.";
     case "ISDIR":
-      return "A directory stands there.";
+      return "This path is a directory.";
     case "NOTDIR":
-      return "A file stands where a directory is needed.";
+      return "A parent of this path is a file, not a directory.";
     case "TOO_LATE":
       return sentence(localize(err.detail));
   }

@@ -14,7 +14,7 @@ export class FilterField {
     input.type = "search";
     input.placeholder = placeholder;
     input.ariaLabel = label;
-    input.title = "press / to come here";
+    input.title = "shortcut: /";
     input.autocapitalize = "off";
     input.autocomplete = "off";
     input.spellcheck = false;

@@ -26,7 +26,7 @@ export class ServicesView {
     "Registered by": "by",
     Since: "since",
   });
-  #locks = new Part("Locks and elections", "Nobody has a lock.", {
+  #locks = new Part("Locks and elections", "No locks are held.", {
     Path: "path",
     Holder: "by",
     Value: "address",
@@ -129,6 +129,6 @@ class Part {
     this.#frame.hidden = rows.length === 0;
     this.#table.show(rows.slice(0, MOST));
     if (rows.length > MOST) write(this.#note, `And ${plural(rows.length - MOST, "more row")}. The filter finds them.`);
-    else write(this.#note, total === 0 ? this.#none : found === 0 ? "Nothing fits the filter." : "");
+    else write(this.#note, total === 0 ? this.#none : found === 0 ? "Nothing matches the filter." : "");
   }
 }

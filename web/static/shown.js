@@ -38,7 +38,7 @@ export function difference(before, after) {
 }
 
 function leftOut(lines) {
-  return element("span", "left-out", `${lines} ${lines === 1 ? "line" : "lines"} the same`);
+  return element("span", "left-out", `${lines} ${lines === 1 ? "line" : "lines"} unchanged`);
 }
 
 const NAMES = { "-": "old", "+": "new", " ": "same" };

@@ -200,7 +200,7 @@ async function next({ glob, clients, has }, at) {
     return await new Promise((resolve, reject) => {
       const see = (e) => has(JSON.parse(e.data).path) && resolve(parseInt(e.lastEventId));
       for (const kind of ["set", "del"]) watch.addEventListener(kind, see);
-      watch.addEventListener("error", () => reject(new Error("the node does not answer")));
+      watch.addEventListener("error", () => reject(new Error("the node is unreachable")));
     });
   } finally {
     watch.close();

@@ -40,5 +40,5 @@ export function lifetimeOf(file) {
  * @returns {string}
  */
 export function timeLeft({ whole, end }) {
-  return `${inUnits(Math.max(0, end - performance.now()))} left of a lifetime of ${inUnits(whole)}`;
+  return `${inUnits(Math.max(0, end - performance.now()))} left of a TTL of ${inUnits(whole)}`;
 }

@@ -34,7 +34,7 @@ export class Undo {
   // Offers what fits to the state that the panel shows, or nothing.
   offer(isOffered, past) {
     this.#button.hidden = !isOffered;
-    this.#button.textContent = past ? "Bring this state back" : "Undo the last change";
+    this.#button.textContent = past ? "Roll back to this state" : "Undo the last change";
     if (past !== this.#past || !isOffered) this.#clear();
     this.#past = past;
   }
@@ -99,7 +99,7 @@ export class Undo {
       const changed = await commitParts(plan.transactions, (n) => (progress.textContent = `${(written = n)} of ${files(plan.writes.length)}`));
       said = outcome(plan, changed);
     } catch (err) {
-      said = `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be back. ${toContinue(plan)}`;
+      said = `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be restored. ${toContinue(plan)}`;
     }
     this.#clear();
     this.#write(said, () => {});
@@ -110,7 +110,7 @@ const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
 
 const some = ({ first, count }) => (count > 1 ? `${first} and ${count - 1} more` : first);
 
-const toContinue = ({ to }) => `To continue, go to revision ${to}, and bring that state back.`;
+const toContinue = ({ to }) => `To continue, go to revision ${to}, and roll back to that state.`;
 
 // What the user has to know before the answer.
 function notesOf(plan) {
@@ -128,7 +128,7 @@ function notesOf(plan) {
 function outcome({ to, blocked, readOnly }, changed) {
   const when = to ? `at revision ${to}` : "before its first change";
   const left = { first: changed[0] ?? blocked.first ?? readOnly.first, count: changed.length + blocked.count + readOnly.count };
-  return left.count > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be brought back.` : `This is again as it was ${when}.`;
+  return left.count > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be restored.` : `This is again as it was ${when}.`;
 }
 
 // What the transaction does, as in "Write 2 files, and delete 1".
@@ -139,7 +139,7 @@ function question(writes) {
 }
 
 function compared({ is, was }) {
-  if (is?.text && is.text === was?.text) return element("p", "quiet", "the same value, with the lifetime of then");
+  if (is?.text && is.text === was?.text) return element("p", "quiet", "the same value, with its earlier TTL");
   if (is?.text === null || was?.text === null) return element("p", "quiet", "a binary value");
   if (!(is?.text || was?.text)) return element("p", "quiet", is ? "an empty file, which is deleted" : "an empty file");
   return difference(is?.text ?? "", was?.text ?? "");

@@ -104,13 +104,13 @@ func TestBrowserShowsCluster(t *testing.T) {
 	b.until(`document.querySelector(".nodes .self .node").textContent`, "A")
 
 	p.node.slows(9140)
-	b.until(summary, "at risk: c:8046 (C) is slow, and the loss of a quick member slows down all writes")
+	b.until(summary, "at risk: c:8046 (C) is slow, and the loss of a fast member slows down all writes")
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member slow: answers in 9.1 ms C 0"})
 
 	// A member that dies stands out by a word and a mark. Later its slot is free.
 	p.node.hears(0, 3, 7000)
-	b.until(summary, "at risk: c:8046 (C) is silent, and the loss of 1 member stops writes")
-	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member silent for 7 s C "})
+	b.until(summary, "at risk: c:8046 (C) is unreachable, and the loss of 1 member stops writes")
+	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member unreachable for 7 s C "})
 	b.until(`getComputedStyle(document.querySelector(".nodes tr:nth-child(3) .look"), "::before").content.slice(0, 3)`,
 		`"✕"`)
 	p.node.reports(&proto.RecoveryStatus{Conflicts: []proto.Conflict{{Addr: "c:8046"}}})
@@ -146,8 +146,8 @@ func TestBrowserShowsBanner(t *testing.T) {
 	p.node.hears(0, 7000, 7000)
 	for _, view := range []string{"#/", "#changes", "#services", "#cluster"} {
 		b.eval(`location.hash = "` + view + `"`)
-		b.until(summary, "down: A hears no majority, so nothing can be written: "+
-			"b:8046 (B), c:8046 (C) are silent or cut off")
+		b.until(summary, "down: A has lost quorum, so writes fail: "+
+			"b:8046 (B), c:8046 (C) are unreachable or cut off")
 		b.until(`document.querySelector("#banner").checkVisibility()`, true)
 		b.until(green, "quiet")
 	}
@@ -169,7 +169,7 @@ func TestBrowserShowsRecovery(t *testing.T) {
 		Journals: []proto.JournalStatus{{ID: "J1", Rev: 90}, {ID: "J2", Addr: "b:1", Rev: 7, BehindMS: 240_000}},
 	})
 
-	b.until(summary, "at risk: b:1 (journal J2) has saved nothing of the last minute")
+	b.until(summary, "at risk: b:1 (journal J2) is more than 60 s behind")
 	b.until(sentences, []any{
 		"Recovery is on: a majority of the journals has revision 90 on disk, which is 1 s old.",
 		"The journal of b:1 (J2) is 4 min behind: look at its log.",
@@ -184,9 +184,9 @@ func TestBrowserShowsFigures(t *testing.T) {
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
 	b.until(chartTexts, []any{
-		"Writes a second 1,790 2,000 1,000 0",
-		"Reads a second 0 30 20 10 0",
-		"Watch events a second 4 4 2 0",
+		"Writes per second 1,790 2,000 1,000 0",
+		"Reads per second 0 30 20 10 0",
+		"Watch events per second 4 4 2 0",
 		"Write latency p50 210 µs p99 4.9 ms 10 ms 1 ms 100 µs",
 		"Read latency p50 – p99 – 100 µs 10 µs",
 	})
@@ -198,7 +198,7 @@ func TestBrowserShowsFigures(t *testing.T) {
 	  plot.dispatchEvent(new PointerEvent("pointermove", { clientX: left + (width * 199) / 299 }));
 	}`)
 
-	b.until(chartTexts+"[0]", "Writes a second 100 s ago 790 2,000 1,000 0")
+	b.until(chartTexts+"[0]", "Writes per second 100 s ago 790 2,000 1,000 0")
 	// Users without a pointer find the same figures in the table.
 	b.eval(`document.querySelector(".charts summary").focus()`)
 	b.do(chromedp.KeyEvent(" "))
@@ -224,7 +224,7 @@ func TestBrowserShowsThatClusterIsOld(t *testing.T) {
 	}`)
 
 	p.stopped.Store(true)
-	b.until(outdated+`.replace(/at .*:/, "at T:")`, "As it was at T: this node does not answer.")
+	b.until(outdated+`.replace(/at .*:/, "at T:")`, "Last updated at T: this node is unreachable.")
 	b.until(`document.querySelector("#members").classList.contains("outdated")`, true)
 	b.eval(`AbortSignal.timeout = usual, ""`)
 	p.stopped.Store(false)

@@ -31,7 +31,7 @@ func TestBrowserEdits(t *testing.T) {
 	b := browse(t, url+"/#/a")
 	b.press("Edit")
 	b.until(fieldText, "one\n")
-	b.until(text("#file .ending"), "4 B, ends with a line feed")
+	b.until(text("#file .ending"), "4 B, ends with a newline")
 	b.typed(field, "two\r")
 	b.press("Save")
 	b.until(text("#file .body .text"), "two\n")
@@ -123,10 +123,10 @@ func TestBrowserShowsConflict(t *testing.T) {
 	b.typed(field, "mine, further")
 	w.set("/a", "later still")
 	b.until(text("#file .facts"), "revision 4, 11 B")
-	b.press("Write yours over revision 3") // the file is no longer at revision 3
+	b.press("Overwrite revision 3") // the file is no longer at revision 3
 	b.until(text(".conflict pre"), "later still")
 	b.until(fieldText, "mine, further")
-	b.press("Write yours over revision 4")
+	b.press("Overwrite revision 4")
 	b.until(text("#file .facts"), "revision 6, 13 B") // the failed write took a revision, too
 	assert.Equal(t, "6 mine, further", w.value("/a"))
 
@@ -136,7 +136,7 @@ func TestBrowserShowsConflict(t *testing.T) {
 	b.until(text(".conflict h3"), "The file was deleted meanwhile.")
 	b.press("Leave it deleted")
 	b.until(text("#file .facts"), "There is no file here.")
-	b.press("Go on with your edit") // the text is still not lost
+	b.press("Resume editing") // the text is still not lost
 	b.until(fieldText, "not wanted")
 	b.press("Create it with your text")
 	b.until(text("#file .facts"), "revision 8, 10 B")
@@ -351,7 +351,7 @@ func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
 	b := browse(t, url+"/#/a")
 	for _, file := range []string{"one", "two"} {
 		b.until(text("#file .body .text"), file)
-		b.until(text("#file .notice"), "Nothing can be written now: no majority of the members is heard.")
+		b.until(text("#file .notice"), "Nothing can be written now: this node has lost quorum.")
 		b.until(texts("#file > .buttons button"), []any{})
 		b.visit("#/b")
 	}

@@ -85,7 +85,7 @@ func TestBrowserShowsFile(t *testing.T) {
 	b.until(`document.querySelectorAll("#file img, #file script").length`, 0.0)
 
 	b.visit("#/json")
-	b.press("Spread JSON over lines")
+	b.press("Pretty-print JSON")
 	b.until(text("#file .body .text"), "{\n  \"a\": [\n    1.10,\n    2\n  ],\n  \"b\": {}\n}")
 	w.set("/json", `[1,2]`) // the choice stays
 	b.until(text("#file .body .text"), "[\n  1,\n  2\n]")

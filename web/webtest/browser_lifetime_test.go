@@ -25,11 +25,11 @@ func TestBrowserShowsTimeLeft(t *testing.T) {
 	assert.Equal(t, nil, answer.Body.Close())
 
 	b := browse(t, url+"/#/a")
-	b.until(text("#file .facts"), "revision 2, 0 B, 2 d 23 h left of a lifetime of 3 d")
+	b.until(text("#file .facts"), "revision 2, 0 B, 2 d 23 h left of a TTL of 3 d")
 
 	// The page may read the file again at any time, so one jump of its clock would not do.
 	b.until(`(() => { let ms = performance.now(); performance.now = () => (ms += 4 * 86_400_000); return true })()`, true)
-	b.until(text("#file .facts"), "revision 2, 0 B, 0 s left of a lifetime of 3 d")
+	b.until(text("#file .facts"), "revision 2, 0 B, 0 s left of a TTL of 3 d")
 	w.del(ctl.Links + "/a")
 	b.until(text("#file .facts"), "revision 2, 0 B")
 }

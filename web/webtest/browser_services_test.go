@@ -32,7 +32,7 @@ func TestBrowserShowsServices(t *testing.T) {
 	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#services")
-	b.until(serviceRows, []any{"No service has registered", "Nobody has a lock", "There are no sessions"})
+	b.until(serviceRows, []any{"No service has registered", "No locks are held", "There are no sessions"})
 
 	p.set(ctl.Format, "1")
 	p.set("/ctl/sess/S1", "1766370000000000000 web[7]@host7")
@@ -62,7 +62,7 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.until(text("#services .counts"), "2 services, 4 instances: 1 unhealthy, 1 healthy, 2 with no check")
 
 	b.typed("#services .filter", "5432")
-	b.until(serviceRows, []any{db, "Nothing fits the filter", "Nothing fits the filter"})
+	b.until(serviceRows, []any{db, "Nothing matches the filter", "Nothing matches the filter"})
 	b.until(texts("#services h2"), []any{"Services 1 of 2", "Locks and elections 0 of 1", "Sessions 0 of 2"})
 	b.until("location.hash", "#services?filter=5432")
 	for filter, rows := range map[string]string{"healthy": healthy, "WEB+unhealthy": unhealthy} {

@@ -175,7 +175,7 @@ func TestBrowserPausesRequestedChanges(t *testing.T) {
 	b.until(texts("#rev"), []any{"rev 3"})
 	b.press("Pause")
 	b.eval("release()")
-	b.until(texts("#changes .tools button"), []any{"Go on", "Newer changes"})
+	b.until(texts("#changes .tools button"), []any{"Resume", "Newer changes"})
 	b.until(tops, shown)
 
 	b.press("Newer changes")
@@ -200,9 +200,9 @@ func TestBrowserLogsChanges(t *testing.T) {
 
 	b.press("Pause")
 	w.set("/new", "2")
-	b.until(texts("#changes .tools button"), []any{"Go on", "Newer changes"})
+	b.until(texts("#changes .tools button"), []any{"Resume", "Newer changes"})
 	b.until(tops, []any{"254set/new1 B1", "252del/markup", "251set/markup11 B<b>bold</b>"})
-	b.press("Go on")
+	b.press("Resume")
 	b.until(tops, []any{"255set/new1 B2", "254set/new1 B1", "252del/markup"})
 
 	// Further down are the older changes, back to the first one.

@@ -40,7 +40,7 @@ func TestBrowserUndoes(t *testing.T) {
 	assert.Equal(t, "8 "+markup, w.value("/d/text"))
 
 	b.visit("#/d?rev=4")
-	b.press("Bring this state back")
+	b.press("Roll back to this state")
 	b.until(undoFiles, []any{
 		"/d/binary",
 		"a binary value",
@@ -54,7 +54,7 @@ func TestBrowserUndoes(t *testing.T) {
 	b.press("Write 2 files, and delete 1")
 	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
 	assert.Equal(t, "9 meanwhile", w.value("/d/text"))
-	b.press("Bring this state back")
+	b.press("Roll back to this state")
 	b.press("Write 2 files, and delete 1")
 	b.until(text("#file .notice"), "This is again as it was at revision 4.")
 	assert.Equal(t, "11 two", w.value("/d/text"))
@@ -62,7 +62,7 @@ func TestBrowserUndoes(t *testing.T) {
 	_, rev := w.View().Get("/d/new/file")
 	assert.Equal(t, int64(store.Missing), rev)
 
-	b.press("Bring this state back")
+	b.press("Roll back to this state")
 	b.until(text(undoAnswer), "The files are as they were. There is nothing to write.")
 	b.visit("#/ctl/format")
 	b.until(text("#file .facts"), "revision 1, 1 B")
@@ -89,12 +89,12 @@ func TestBrowserUndoesInParts(t *testing.T) {
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 
 	b := browse(t, fmt.Sprint(url, "/#/d?rev=", n+1))
-	b.press("Bring this state back")
+	b.press("Roll back to this state")
 	b.until(`document.querySelector("#file .undo p")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
 	w.set("/d/7", "meanwhile")
 	b.press(fmt.Sprintf("Write %d files", n))
 	b.until(text("#file .notice"),
-		fmt.Sprintf("Not everything is as it was at revision %d: /d/7 could not be brought back.", n+1))
+		fmt.Sprintf("Not everything is as it was at revision %d: /d/7 could not be restored.", n+1))
 
 	count := map[string]int{}
 	w.View().Walk(store.MustCompileGlob("/d/*"), func(_ string, value []byte, _ int64) bool {

@@ -65,7 +65,7 @@ func (v *Verb) usage() string {
 // NewFlags returns a flag set with the flags that every program with verbs has.
 func NewFlags() *flag.FlagSet {
 	fs := new(flag.FlagSet)
-	fs.Bool("h", false, "print the help of the program, or of a verb")
+	fs.Bool("h", false, "print the help of the program or a subcommand")
 	fs.Bool("v", false, "print the version")
 	return fs
 }

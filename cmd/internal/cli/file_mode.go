@@ -11,7 +11,7 @@ import (
 const OwnerOnly fs.FileMode = 0o600
 
 // FileModeHelp explains the flag -mode.
-const FileModeHelp = "the `mode` of written files, as in 644 (default: that of the existing file, or 600, since values can be secret)"
+const FileModeHelp = "the `mode` of written files, as in 644 (default: unchanged, or 600 if new)"
 
 // FileMode is the value of the flag -mode, which says who may read the files that a program writes.
 // The zero value asks for no mode.

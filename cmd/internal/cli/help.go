@@ -10,9 +10,9 @@ import (
 
 func (p *Program) helpVerb() *Verb {
 	return &Verb{
-		Name: "help", Args: "[verb]", Max: 1, Flags: new(flag.FlagSet),
-		Brief: "list the verbs, or explain one",
-		Help: wrapText("Without an argument, lists all verbs. It also explains some topics: "+
+		Name: "help", Args: "[subcommand]", Max: 1, Flags: new(flag.FlagSet),
+		Brief: "list the subcommands, or explain one",
+		Help: wrapText("Without an argument, lists all subcommands. It also explains these topics: "+
 			strings.Join(p.topicNames(), ", ")+".", screen) +
 			"\n\n    $ " + p.Name + " help " + p.Groups[0].Verbs[0].Name + "\n",
 		Run: func(args, _ []string) error { return p.Help(p.Out, args) },
@@ -88,7 +88,8 @@ func (p *Program) overviewText() string {
 			fmt.Fprintf(&b, "    %-*s %s\n", width, v.usage(), v.Brief)
 		}
 	}
-	fmt.Fprintf(&b, "\n\"%s help <verb>\" explains a verb, or %s.\n", p.Name, strings.Join(p.topicNames(), ", "))
+	fmt.Fprintf(&b,
+		"\n\"%s help <name>\" explains a subcommand, or a topic:\n%s.\n", p.Name, strings.Join(p.topicNames(), ", "))
 	return b.String()
 }
 
@@ -131,7 +132,7 @@ func (p *Program) allTopics() []Topic {
 	slices.SortFunc(items, func(a, b Item) int { return strings.Compare(a.Name, b.Name) })
 	flags := Topic{
 		Name: flagsTopic, Title: "Flags", Items: items, Notes: p.Hint,
-		Text: "Flags can stand before the verb or after it. After -- everything is an argument.\n",
+		Text: "Flags go before or after the subcommand. After -- everything is an argument.\n",
 	}
 	return append([]Topic{flags}, p.Topics...)
 }

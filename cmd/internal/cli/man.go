@@ -54,7 +54,7 @@ func (p *Program) ManPage() string {
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B %s\n%s\n.SH DESCRIPTION\n%s",
 		escapeTroff(p.Name), escapeTroff(p.Usage), troffText(p.About))
 	if len(p.Groups) > 0 {
-		b.WriteString(".SH VERBS\n")
+		b.WriteString(".SH SUBCOMMANDS\n")
 	}
 
 	for _, g := range p.Groups {

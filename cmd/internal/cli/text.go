@@ -110,9 +110,9 @@ func capitalizeFirst(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 // share with other programs.
 func ExitStatus(own map[int]string, notes string) Topic {
 	all := map[int]string{
-		ExitUsage:       "the command line is wrong",
-		ExitUnreachable: "no node can be reached",
-		ExitIO:          "a file, or standard input or output, failed",
+		ExitUsage:       "usage error",
+		ExitUnreachable: "all nodes are unreachable",
+		ExitIO:          "local I/O error",
 		ExitInterrupted: "interrupted",
 	}
 
@@ -132,17 +132,17 @@ func ExitStatus(own map[int]string, notes string) Topic {
 // some more.
 func Environment(notes string, more ...Item) Topic {
 	return Topic{Name: "environment", Title: "Environment", Notes: notes, Items: append([]Item{
-		{"DOOZER_URI", "the cluster, without -a"},
-		{"DOOZER_USER", "a user of the cluster, <name>:<secret>, if the address has no secret"},
-		{"DOOZER_RWSECRET", "the secret for reads and writes, if there is no user"},
-		{"DOOZER_ROSECRET", "the secret for reads, if there is no other"},
+		{"DOOZER_URI", "the default of -a"},
+		{"DOOZER_USER", "a user's <name>:<secret>, if the address has no secret"},
+		{"DOOZER_RWSECRET", "the read-write secret, if there is no user"},
+		{"DOOZER_ROSECRET", "the read-only secret, if there is no other"},
 		{
 			"DOOZER_USER_FILE, DOOZER_RWSECRET_FILE, DOOZER_ROSECRET_FILE",
-			"files with these secrets. Other users must not be able to read them",
+			"files with these secrets; must not be world-readable",
 		},
 		{
 			"DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD",
-			"the secrets before these, for nodes that do not have the new ones yet; also with _FILE",
+			"the previous secrets, during a rotation; also with _FILE",
 		},
 		{"DOOZER_TLSCA, DOOZER_TLSCERT, DOOZER_TLSKEY", "as -tlsca, -tlscert and -tlskey"},
 	}, more...)}

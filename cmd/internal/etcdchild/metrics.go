@@ -12,7 +12,7 @@ func (s *Supervisor) Metrics() []prometheus.Collector {
 	working := prometheus.GaugeOpts{Name: "doozerd_etcd_working",
 		Help: "1 if the doozer-etcd of this node serves without a problem, 0 if not."}
 	restarts := prometheus.CounterOpts{Name: "doozerd_etcd_restarts_total",
-		Help: "How often the doozer-etcd of this node has ended, or could not start."}
+		Help: "Times that this node's doozer-etcd has exited or failed to start."}
 
 	return []prometheus.Collector{
 		prometheus.NewGaugeFunc(working, func() float64 {

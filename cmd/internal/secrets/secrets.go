@@ -119,7 +119,7 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 	case strings.Contains(named, ":"):
 		return "sk in the address does not allow this"
 	case named != "":
-		return "sk in the address is the secret for reads: this takes the one for writes"
+		return "sk in the address is the read-only secret: this needs the read-write secret"
 	case byUser:
 		return "the rules of the user " + user + ` decide; "doozer user list ` + user +
 			`" shows them to administrators`

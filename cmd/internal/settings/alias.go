@@ -22,7 +22,7 @@ func AddNodeAliases(fs *flag.FlagSet) {
 		"recover": "data-dir", "l": "listen", "w": "http", "a": "peers", "c": "cluster-name",
 	} {
 		if fs.Lookup(name) != nil {
-			fs.Var(alias{fs, name}, old, "the same as -"+name)
+			fs.Var(alias{fs, name}, old, "alias of -"+name)
 		}
 	}
 }

@@ -28,10 +28,10 @@ type Options struct {
 
 // AddFlags adds the flags.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
-	fs.BoolVar(&o.users, "users", false, "bring back all users and groups, too")
-	fs.BoolVar(&o.quotas, "quotas", false, "bring back the quotas at and below the paths, too")
-	fs.BoolVar(&o.keepChanged, "keep-changed", false, "if files change meanwhile, leave them, and write the others")
-	fs.BoolVar(&o.dryRun, "dry-run", false, "print the whole difference, and write nothing")
+	fs.BoolVar(&o.users, "users", false, "also roll back all users and groups")
+	fs.BoolVar(&o.quotas, "quotas", false, "also roll back the quotas at and below the paths")
+	fs.BoolVar(&o.keepChanged, "keep-changed", false, "skip files that change meanwhile, and write the others")
+	fs.BoolVar(&o.dryRun, "dry-run", false, "print the whole diff, and write nothing")
 }
 
 // Writes reports whether the command is to write, and so has to ask first.
@@ -302,7 +302,7 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, goals []*undo.Go
 			"each path would be another one: name one path at a time, or a time (-at)", filesText(len(p.Changes)))
 	}
 
-	printOverview(cmd.Errs, p.Changes, "come back")
+	printOverview(cmd.Errs, p.Changes, "to restore")
 	cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
 	cmd.reportLeftOut(p)
 	if slices.ContainsFunc(p.Changes, func(c undo.Change) bool { return undo.Contains(ctl.Users, c.Path) }) {

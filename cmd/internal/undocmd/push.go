@@ -44,7 +44,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	a.whole = len(parts) == 1
 
 	if !push.DryRun {
-		printOverview(cmd.Errs, p.Changes, "are new")
+		printOverview(cmd.Errs, p.Changes, "to create")
 	} else if err := printDiffs(cmd.Out, p.Changes); err != nil {
 		return 0, err
 	}

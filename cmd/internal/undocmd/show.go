@@ -73,7 +73,7 @@ func printOverview(w io.Writer, changes []undo.Change, created string) {
 	slices.SortStableFunc(dirs, func(a, b string) int { return total(b) - total(a) })
 	for _, dir := range dirs[:min(len(dirs), maxListed)] {
 		n := byDir[dir]
-		fmt.Fprintf(w, "    %s: %d %s, %d change, %d are deleted\n", dir, n.created, created, n.changed, n.deleted)
+		fmt.Fprintf(w, "    %s: %d %s, %d to change, %d to delete\n", dir, n.created, created, n.changed, n.deleted)
 	}
 	if len(dirs) > maxListed {
 		fmt.Fprintf(w, "    and %s\n", cli.Plural(len(dirs)-maxListed, "other directory", "other directories"))

@@ -1,4 +1,4 @@
-# The settings of the chart. "doozer help doc/kubernetes.md" explains how to use it.
+# Experimental: this chart has not run on a real cluster. See "doozer help doc/kubernetes.md".
 
 # 3 or 5. Three nodes survive the loss of one, and five the loss of two.
 replicaCount: 3
@@ -25,7 +25,7 @@ tls:
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Without it, the chart creates one that is valid for 10 years.
   existingSecret: ""
-  # Require a certificate of the same authority from clients. This needs existingSecret.
+  # Require client certificates from the same CA (mTLS). This needs existingSecret.
   clients: false
 
 etcd:
@@ -35,7 +35,7 @@ etcd:
   certificates: false
   # The URL for programs that ask for the members. Without it, that is the full name of the Service.
   advertise: ""
-  # Further flags of doozer-etcd, as in [-max-txn-ops=512].
+  # Additional flags of doozer-etcd, as in [-max-txn-ops=512].
   flags: []
   # Run doozer-etcd in pods of its own, and not next to each node.
   separate:
@@ -47,12 +47,12 @@ etcd:
     resources:
       requests: {cpu: 100m, memory: 256Mi}
 
-# Kubernetes allows no change of these after the installation. A journal takes about twice the space of the tree, and 2 GB.
+# Each node's data directory, which needs about twice the size of the tree, plus 2 GB. Immutable after the installation.
 persistence:
   size: 10Gi
   storageClass: ""  # the default class
 
-# A node chooses the limit of the tree by the limit of its memory. Keep the request as high as the limit:
+# A node derives the tree's size limit from its memory limit. Keep the request as high as the limit:
 # a machine that is short of memory first evicts the pods that use more than they requested.
 resources:
   requests: {cpu: 250m, memory: 1Gi}
@@ -66,11 +66,11 @@ spread:
 nodeSelector: {}
 tolerations: []
 
-# How long a node that stops may take to hand over its clients. The pods' grace period follows from it.
+# Time limit of a graceful shutdown. The pods' grace period follows from it.
 drainSeconds: 10
 
 # Let the API server refuse a change that would cost the cluster its quorum. Helm checks that by itself only in install
-# and upgrade, so set this with Argo CD or "helm template". It needs Kubernetes 1.30, and rights for the whole cluster.
+# and upgrade, so set this with Argo CD or "helm template". It needs Kubernetes 1.30, and cluster-wide permissions.
 admissionPolicy: false
 
 # The objects for the Prometheus Operator: a PodMonitor, and a PrometheusRule with the alerts.
@@ -81,12 +81,12 @@ prometheus:
   secretKey: ""  # the key with Prometheus' password: DOOZER_METRICS_SECRET if Helm sees it in the Secret, or else DOOZER_ROSECRET
   clientSecret: ""  # with tls.clients: a Secret with Prometheus' tls.crt and tls.key
 
-# Further flags of doozerd, as in {max-bytes: 100MB, logformat: json}.
+# Additional flags of doozerd, as in {max-bytes: 100MB, logformat: json}.
 settings: {}
 
 podLabels: {}
 podAnnotations: {}
 podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
 
-# The domain of Kubernetes' names, for etcd's URL and the certificate that the chart creates.
+# The cluster's DNS domain, for etcd's URL and the certificate that the chart creates.
 clusterDomain: cluster.local

@@ -77,7 +77,7 @@ func (s *Supervisor) Await(ctx context.Context) {
 func (s *Supervisor) Stop() {
 	s.end()
 	late := time.AfterFunc(time.Second, func() {
-		s.cfg.Log.Info("waiting until the journal is on disk; a second signal ends this program at once")
+		s.cfg.Log.Info("waiting until the journal is on disk; a second signal exits at once")
 	})
 	defer late.Stop()
 	s.running.Wait()
@@ -113,7 +113,7 @@ func (s *Supervisor) keepChild() {
 			pause = firstPause
 		}
 		s.cfg.Monitor.SetFailure(fmt.Sprintf("%s has ended: %v", ProgramName, err))
-		s.cfg.Log.Error("the program that writes the journal has ended; starting it again",
+		s.cfg.Log.Error("the journal writer has exited; restarting it",
 			"program", path, "err", err, "in", pause)
 		wait.Sleep(s.ending, pause)
 		pause = min(2*pause, lastPause)

@@ -152,7 +152,7 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 			w.state.markWorking(status.Disk)
 			w.state.countCommit(len(w.recs), bytes, time.Since(begun))
 			if failed {
-				w.log.Info("the disk takes what is written again", "durable", w.j.Rev())
+				w.log.Info("writes to the disk succeed again", "durable", w.j.Rev())
 			}
 			return nil
 		}
@@ -177,7 +177,7 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 			}
 		}
 		if !wait.Sleep(ctx, retryPause) {
-			w.log.Warn("ends, and has not written what came last; the cluster will be asked for it again",
+			w.log.Warn("exiting with unwritten changes; the next start fetches them from the cluster",
 				"durable", w.j.Rev(), "err", err)
 			return fmt.Errorf("the changes after revision %d are not written: %w", w.j.Rev(), err)
 		}

@@ -86,7 +86,7 @@ func (k *compactor) reportFailure(err error) {
 		k.log.Error("the journal cannot be read back", "err", err)
 		wakeReader(k.fresh)
 	} else {
-		k.log.Error("cannot save a snapshot, or drop what is old; trying again", "err", err)
+		k.log.Error("cannot save a snapshot, or prune old files; trying again", "err", err)
 	}
 }
 
@@ -196,7 +196,7 @@ func (k *compactor) dropOldFiles() error {
 
 	removed, err := a.Prune(bounds, time.Time{})
 	if len(removed) > 0 {
-		k.log.Info("dropped what need not be kept", "files", len(removed), "last", removed[len(removed)-1])
+		k.log.Info("pruned old files", "files", len(removed), "last", removed[len(removed)-1])
 	}
 	if a, err := k.storage.Read(k.dir); err == nil {
 		k.state.gapsIn(a)

@@ -26,7 +26,7 @@ const (
 )
 
 // gapWarning is logged when a journal gets a gap.
-const gapWarning = "changes are missing in the journal from here on; going on with a snapshot"
+const gapWarning = "changes are missing in the journal from here on; continuing with a snapshot"
 
 // backoff is a pause that doubles after each failure. It is 0 after a success.
 type backoff time.Duration
@@ -206,7 +206,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 }
 
 // errStopped marks errors after which the tool ends.
-var errStopped = errors.New("cannot go on")
+var errStopped = errors.New("cannot continue")
 
 // takeBase saves the snapshot that a stretch begins with, while the changes after it are being
 // written.

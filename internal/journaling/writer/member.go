@@ -75,7 +75,7 @@ func (m *member) run(ctx context.Context, cfg *Config) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	return m.runWith(ctx, work, cfg, func(ctx context.Context) error {
-		m.log.Info("follows the node next to it", "journal", m.saved.journal, "dir", m.dir, "after", m.j.Rev())
+		m.log.Info("following the local node", "journal", m.saved.journal, "dir", m.dir, "after", m.j.Rev())
 		if cfg.parent != nil {
 			return cfg.parent.followNode(m)
 		}
@@ -231,7 +231,8 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	if known > 0 && (cluster != string(id) || rev < known) {
 		if had, of, _ := m.saved.next(); had < known || of != string(id) {
 			// else the connection was lost before a new snapshot was there
-			m.log.Error("the journal has gone back to an older state, as after the return to an earlier snapshot of its disk; it begins again with a snapshot",
+			m.log.Error(
+				"the journal was rolled back, as after restoring a disk snapshot; it begins again with a snapshot",
 				"reported", known, "has", rev, "of", cluster)
 		}
 		return 0, m.j.ExpectRev(known) // so it does not count before that
@@ -307,7 +308,7 @@ func (m *member) settle(ctx context.Context, node string) {
 		case m.saved.reportedRev() >= rev:
 			return
 		case took >= settleTime:
-			m.log.Warn("ends, and could not report everything that is on disk",
+			m.log.Warn("exiting without having reported everything that is on disk",
 				"reported", m.saved.reportedRev(), "rev", rev)
 			return
 		}

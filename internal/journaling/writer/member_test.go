@@ -199,7 +199,7 @@ func TestMemberWithoutNewSnapshot(t *testing.T) {
 	m.saved.setRev(999, "A", true)
 	_, err = m.nextStretch(t.Context())
 	assert.Equal(t, nil, err)
-	log.next(t, "gone back to an older state")
+	log.next(t, "the journal was rolled back")
 }
 
 // A member's journal whose files are removed continues with a snapshot, under the same id.

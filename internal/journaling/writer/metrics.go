@@ -29,10 +29,11 @@ func newMetrics(s *state) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help})
 	}
 	m := &metrics{
-		registry:  prometheus.NewRegistry(),
-		records:   counter("records_total", "Revisions written to the journal."),
-		bytes:     counter("written_bytes_total", "Bytes written to the journal's segments."),
-		gaps:      counter("gaps_total", "Times that changes were missing, and a snapshot taken of the cluster."),
+		registry: prometheus.NewRegistry(),
+		records:  counter("records_total", "Revisions written to the journal."),
+		bytes:    counter("written_bytes_total", "Bytes written to the journal's segments."),
+		gaps: counter("gaps_total",
+			"Times that changes were missing, so that a snapshot was fetched from the cluster."),
 		snapshots: counter("snapshots_total", "Snapshots saved."),
 		repairs:   counter("repairs_total", "Snapshots requested because the newest tree was damaged."),
 		commits: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "commit_duration_seconds",
@@ -45,7 +46,7 @@ func newMetrics(s *state) *metrics {
 		m.addGauge(g.name, g.help, nil, func() float64 { return gaugesOf(s.get(time.Now()))[i].value })
 	}
 	for _, what := range status.Components() {
-		m.addGauge("failing", "1 while that does not work.", prometheus.Labels{"source": string(what)},
+		m.addGauge("failing", "1 while this part of the backup is failing.", prometheus.Labels{"source": string(what)},
 			func() float64 { return s.failingGauge(what) })
 	}
 	return m
@@ -60,19 +61,19 @@ type gauge struct {
 // gaugesOf returns the metrics that show a status.
 func gaugesOf(h status.Journal) []gauge {
 	return []gauge{
-		{"durable_revision", "Up to this revision all is on disk.", float64(h.Durable)},
-		{"cluster_revision", "The cluster's revision, a moment ago.", float64(h.ClusterRev)},
-		{"lag_revisions", "By how many revisions the disk is behind the cluster.", float64(h.LagRevs)},
-		{"lag_seconds", "For how long the disk has been behind the cluster.", h.LagSeconds},
+		{"durable_revision", "Revision up to which everything is on disk.", float64(h.Durable)},
+		{"cluster_revision", "Latest known revision of the cluster.", float64(h.ClusterRev)},
+		{"lag_revisions", "Revisions that the disk is behind the cluster.", float64(h.LagRevs)},
+		{"lag_seconds", "Time for which the disk has been behind the cluster.", h.LagSeconds},
 		{"snapshot_revision", "The newest snapshot's revision.", float64(h.Snapshot)},
-		{"snapshot_timestamp_seconds", "When the newest snapshot's revision was heard of; 0: there is none.",
+		{"snapshot_timestamp_seconds", "Time at which the newest snapshot's revision was received; 0: no snapshot.",
 			unixSeconds(h.SnapshotTime)},
-		{"journal_gaps", "How often the journal says that changes are missing.", float64(h.JournalGaps)},
+		{"journal_gaps", "Recorded gaps in the journal, where changes are missing.", float64(h.JournalGaps)},
 		{"verified_timestamp_seconds", "When all files were last verified; 0: not since the start.",
 			unixSeconds(h.Verified)},
 		{"damaged_parts", "Damaged parts of the history, as of the last verification.", float64(h.Damaged)},
-		{"oldest_revision", "Each revision since this one can be restored.", float64(h.Oldest)},
-		{"oldest_timestamp_seconds", "The time to which the journal reaches back; 0: unknown.",
+		{"oldest_revision", "Oldest revision that can be restored.", float64(h.Oldest)},
+		{"oldest_timestamp_seconds", "Oldest time that can be restored; 0: unknown.",
 			unixSeconds(h.OldestTime)},
 	}
 }
@@ -86,7 +87,7 @@ func (m *metrics) addGauge(name, help string, labels prometheus.Labels, value fu
 func (m *metrics) addJournal(id string, s *state) {
 	m.addGauge("journal_info", "The id of the journal from which a node recovers.", prometheus.Labels{"journal": id},
 		func() float64 { return 1 })
-	m.addGauge("reported_revision", "The cluster knows that all is on disk here up to this revision.", nil,
+	m.addGauge("reported_revision", "Revision that this journal has reported to the cluster as durable.", nil,
 		func() float64 { return float64(s.get(time.Now()).Reported) })
 }
 

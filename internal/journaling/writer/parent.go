@@ -104,7 +104,7 @@ func (p *parent) followNode(m *member) error {
 	watching.Go(func() {
 		for p.tellDisk(m.state); wait.Sleep(ctx, turnCheck); p.tellDisk(m.state) {
 			if p.turn.IsOver() {
-				m.log.Info("another tool takes over the journal", "dir", m.dir)
+				m.log.Info("another process takes over the journal", "dir", m.dir)
 				cancel()
 			}
 			if p.link.Life().Err() != nil && m.state.failure(status.Disk) != "" {

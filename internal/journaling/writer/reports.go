@@ -146,6 +146,6 @@ func (m *serviceReporter) reportStopping() {
 // logError logs the error of a message to the manager, if there is one.
 func (m *serviceReporter) logError(err error) {
 	if err != nil {
-		m.log.Debug("cannot tell the service manager", "err", err)
+		m.log.Debug("cannot notify the service manager", "err", err)
 	}
 }

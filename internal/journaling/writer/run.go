@@ -52,7 +52,7 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 	}
 	defer func() {
 		if err := j.Close(); err != nil { // all that is durable is
-			log.Warn("cannot close the journal as it should be", "err", err)
+			log.Warn("cannot close the journal cleanly", "err", err)
 		}
 	}()
 

@@ -94,7 +94,8 @@ func TestAlertsOfRealCluster(t *testing.T) {
 	m.procs[0].logged(t, "cannot report what is on disk")
 	pause(3 * time.Second) // in which the journal saves its status, and the node reads it
 	out := m.statusOnTerminal(monitoredRO)
-	assert.T(t, strings.Contains(out, "the journal of "+m.addrs[0]) && !strings.Contains(out, "not written"), out)
+	assert.T(t, strings.Contains(out, "the journal of "+m.addrs[0]), out)
+	assert.T(t, !strings.Contains(out, "not written") && !strings.Contains(out, "is failing"), out)
 
 	m.procs[0].Kill()
 	unreachable := health.Assess(health.Facts{})[0]

@@ -78,7 +78,7 @@ func TestAllOthersReplacedWhileAsleep(t *testing.T) {
 			_, at := get(t, sleeper.c, "/while/it/slept")
 			assert.Equal(t, last, at)
 			t.Logf("it was back %v after it woke", ms(time.Since(woke)))
-			sleeper.logged(t, "attaching anew")
+			sleeper.logged(t, "rejoining the cluster")
 			follows(t, live[0], sleeper)
 			set(t, live[1].c, "/ctl/cal/again", client.Missing, "")
 			assert.Equal(t, "/ctl/cal/again", joined(t, live[0].c, sleeper))

@@ -71,7 +71,7 @@ func TestBackupDiskFull(t *testing.T) {
 	sameAsNode(t, before, n, end)
 
 	assert.Equal(t, nil, os.Remove(ballast))
-	b.logged(t, "the disk takes what is written again")
+	b.logged(t, "writes to the disk succeed again")
 	b.Kill() // the disk is too small for everything: see what was saved
 	a := archive(t, journal)
 	after, _, err := a.End()
@@ -96,7 +96,7 @@ func TestBackupEndsOnFullDisk(t *testing.T) {
 	b.logged(t, "cannot write to the disk; trying again")
 	b.Signal(syscall.SIGTERM)
 	assert.Equal(t, 0, b.status(t, patience))
-	b.logged(t, "has not written what came last")
+	b.logged(t, "exiting with unwritten changes")
 	assert.Equal(t, nil, os.Remove(filepath.Join(disk, "ballast")))
 	startBackup(t, dir, n.addr)
 	durable(t, n.c, mark)

@@ -291,7 +291,7 @@ func TestBackupKeeps(t *testing.T) {
 	l := newLoad(t, 10*time.Millisecond)
 	l.through(n.addr, 4)
 	b.logged(t, "saved a snapshot\"")
-	b.logged(t, "dropped what need not be kept")
+	b.logged(t, "pruned old files")
 	l.end()
 	mark := set(t, n.c, "/mark", client.Clobber, "")
 	durable(t, n.c, mark)

@@ -80,7 +80,7 @@ func TestDNSWhileClusterRecovers(t *testing.T) {
 	}
 	h.writeToDisks(t, "/kept", "1")
 	h.cutPower(0, 1)
-	h.procs[2].logged(t, "no majority of the members is heard")
+	h.procs[2].logged(t, "lost quorum: writes fail")
 	assert.Equal(t, hasWeb, askDNS(t, addr))
 	h.start(0)
 	h.start(1)
@@ -113,7 +113,7 @@ func TestDNSWhileNodeLeaves(t *testing.T) {
 
 	nodes[1].Kill()
 	last.Signal(syscall.SIGTERM) // it waits for a node that takes its slot
-	last.logged(t, "waiting before this node ends")
+	last.logged(t, "graceful shutdown is waiting")
 	set(t, nodes[0].c, "/services/web/a", client.Clobber, "10.0.0.3:80")
 	answersOnly(t, addr, "NOERROR[10.0.0.3]", hasWeb)
 	startNode(t, "D", "-a", nodes[0].addr)

@@ -91,7 +91,7 @@ func TestRestartWithoutThird(t *testing.T) {
 			if fail.args != nil {
 				eventually(t, "the third member is removed", func() error {
 					if !strings.Contains(m.procs[0].Stderr.String()+m.procs[1].Stderr.String(),
-						"removed a silent member") {
+						"removed an unreachable member") {
 						return errors.New("it is not")
 					}
 					return nil

@@ -174,7 +174,7 @@ func TestTwoLeaveAtOnce(t *testing.T) {
 	})
 
 	assert.Equal(t, 0, first.status(t, patience))
-	second.logged(t, "waiting before this node ends")
+	second.logged(t, "graceful shutdown is waiting")
 	set(t, c, "/on", client.Missing, "")
 	assert.T(t, second.Alive())
 	n := startNode(t, "D", "-a", nodes[2].addr)
@@ -197,7 +197,7 @@ func TestAllLeaveAtOnce(t *testing.T) {
 	last := 0
 	for _, n := range nodes {
 		assert.Equal(t, 0, n.status(t, patience))
-		last += strings.Count(n.Stderr.String(), "ending without a handover")
+		last += strings.Count(n.Stderr.String(), "exiting without a handover")
 	}
 	assert.Equal(t, 1, last)
 	assert.T(t, time.Since(begun) >= drain, time.Since(begun))
@@ -215,7 +215,7 @@ func TestQuickEnd(t *testing.T) {
 	nodes := startCluster(t, 3, "-drain", forever)
 	nodes[0].Kill()
 	nodes[1].Signal(syscall.SIGTERM)
-	nodes[1].logged(t, "waiting before this node ends")
+	nodes[1].logged(t, "graceful shutdown is waiting")
 	nodes[1].Signal(syscall.SIGTERM)
 	assert.Equal(t, -1, nodes[1].status(t, patience)) // ended by the signal
 }

@@ -73,10 +73,10 @@ func noise(r *rand.Rand, n int) []byte {
 // ofCluster matches what a node logs about itself and about the other nodes of its cluster: such
 // lines may come at any time. Strangers say that they listen at port 1.
 var ofCluster = regexp.MustCompile(`msg=(registered|attached|"(` +
-	`a member is slow|a slow member is quick again|(no|a) majority of the members is heard|membership: trying again|` +
+	`a member is slow|a slow member has recovered|(lost|regained) quorum|membership: trying again|` +
 	`members change|took a slot|the format of mutations changes|recovery is o|doozerd serves|` +
-	`(sent|took) a snapshot|a snapshot was not taken to its end|fell behind what others keep)|` +
-	`(linked|"link lost"|"closing a silent link"|"cannot link") .*addr=127\.0\.0\.1:\d\d)`)
+	`(sent|took) a snapshot|a snapshot transfer was aborted|fell behind the others' history)|` +
+	`(linked|"link lost"|"closing an unresponsive link"|"cannot link") .*addr=127\.0\.0\.1:\d\d)`)
 
 // countLines returns how many lines a node has logged, except those about its cluster.
 func countLines(n *node) int {

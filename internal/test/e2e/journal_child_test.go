@@ -194,7 +194,7 @@ func TestOwnJournalTakesOver(t *testing.T) {
 	n.Stop()
 
 	own := startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", n.dir, "-a", n.addr)
-	own.logged(t, "follows the node next to it")
+	own.logged(t, "following the local node")
 	next := start(t, "B", "-l", n.addr, "-w", "false", "-recover", n.dir)
 	_, err := next.AwaitNode(timed(t))
 	assert.Equal(t, nil, err)
@@ -251,7 +251,7 @@ func TestLastCopy(t *testing.T) {
 		}
 		p.Signal(syscall.SIGTERM)
 		assert.Equal(t, 0, p.status(t, patience))
-		lost := strings.Contains(p.Stderr.String(), "its data was in memory alone: it is lost")
+		lost := strings.Contains(p.Stderr.String(), "its data was in memory only: it is lost")
 		assert.Equal(t, c.data && c.args == nil, lost, c)
 	}
 }

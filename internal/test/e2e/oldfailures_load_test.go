@@ -106,7 +106,7 @@ func TestManyProposersNeverSpin(t *testing.T) {
 
 // closedSilentLink reports whether a node has logged that it heard nothing on a link for seconds.
 func (n *node) closedSilentLink() bool {
-	return strings.Contains(n.Stderr.String(), "closing a silent link")
+	return strings.Contains(n.Stderr.String(), "closing an unresponsive link")
 }
 
 // checkRest checks that nodes use almost no processor time and no additional memory for a while.

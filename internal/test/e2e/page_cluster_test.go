@@ -57,12 +57,12 @@ func TestPageTellsOfCluster(t *testing.T) {
 	nodes[2].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
 		assert.Equal(t, []string{nodes[2].id},
-			untilTold(t, n, "at risk: "+nodes[2].addr+" ("+nodes[2].id+") is silent, "+
+			untilTold(t, n, "at risk: "+nodes[2].addr+" ("+nodes[2].id+") is unreachable, "+
 				"and the loss of 1 member stops writes."))
 	}
 
 	nodes[1].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
-		untilTold(t, n, "down: "+n.addr+" ("+n.id+") hears no majority, so nothing can be written: ")
+		untilTold(t, n, "down: "+n.addr+" ("+n.id+") has lost quorum, so writes fail: ")
 	}
 }

@@ -23,7 +23,7 @@ func shell(t *testing.T, addr, line string) (stdout, stderr string, status int) 
 }
 
 // waitLines matches what the programs print while a busy cluster keeps them waiting.
-var waitLines = regexp.MustCompile(`(?m)^doozer: (.*waiting\b.*|the cluster is (there|back))\n`)
+var waitLines = regexp.MustCompile(`(?m)^doozer: (.*waiting\b.*|the cluster is (reachable|back))\n`)
 
 // prints runs a command line that must succeed without a warning, and returns its output.
 func prints(t *testing.T, addr, line string) string {
@@ -79,7 +79,7 @@ func TestQuickStartWatch(t *testing.T) {
 	assert.T(t, strings.HasPrefix(lines.Text(), "/message ") && strings.HasSuffix(lines.Text(), " del 0"), lines.Text())
 	n.Kill()
 	eventually(t, "the watch says that it waits for the cluster", func() error {
-		if !strings.Contains(said.String(), "the cluster is out of reach; waiting") {
+		if !strings.Contains(said.String(), "the cluster is unreachable; waiting") {
 			return errors.New(said.String())
 		}
 		return nil

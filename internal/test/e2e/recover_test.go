@@ -335,7 +335,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 	}
 
 	becomes(false)
-	h.procs[2].logged(t, "no majority of the members is heard")
+	h.procs[2].logged(t, "lost quorum: writes fail")
 	for _, i := range []int{0, 1} {
 		h.start(i)
 	}

@@ -57,7 +57,7 @@ func TestSecurePrograms(t *testing.T) {
 
 	before := serial(t, own, first)
 	ca.Replace(t, files, time.Hour, x509.ExtKeyUsageServerAuth, "127.0.0.1")
-	first.logged(t, "has a new certificate")
+	first.logged(t, "loaded a new certificate")
 	assert.NotEqual(t, before, serial(t, own, first))
 	assert.Equal(t, first.addr, c.Addr())
 	assert.T(t, !strings.Contains(first.Stderr.String(), "link lost"))

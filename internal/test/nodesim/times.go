@@ -51,7 +51,7 @@ func (w *world) expectStamp(h *host) error {
 				}
 			}
 		}
-		if h.net.Clock() != 0 && !strings.Contains(w.log.String(), "the clock of this machine differs") {
+		if h.net.Clock() != 0 && !strings.Contains(w.log.String(), "clock skew: this machine differs") {
 			return fmt.Errorf("the log does not say that the clock of %c is wrong", h.name)
 		}
 		return expectClockInStatus(ctx, c, h.net.Clock())

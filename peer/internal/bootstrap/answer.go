@@ -181,7 +181,7 @@ func (s *seeker) sendOffered(conn *proto.Conn, base *proto.Base) {
 	defer s.copies.End()
 	begun := time.Now()
 	err := snapshot.SendOffered(conn, st, base, s.copies)
-	s.cfg.Log.Info("sent the tree from before to the node that recovers the cluster",
+	s.cfg.Log.Info("sent the previous tree to the node that recovers the cluster",
 		"to", conn.RemoteAddr(), "took", time.Since(begun), "err", err)
 }
 

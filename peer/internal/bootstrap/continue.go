@@ -89,7 +89,7 @@ func (s *seeker) logOffer(o *offer) {
 // logShortHistory logs why the tree of an offer lacks a part of the journal's history, if it does.
 func (s *seeker) logShortHistory(o *offer) {
 	if o.short != nil {
-		s.cfg.Log.Info("a part of the journal is of no use for the history", "why", o.short)
+		s.cfg.Log.Info("a part of the journal is unusable for the history", "why", o.short)
 	}
 }
 

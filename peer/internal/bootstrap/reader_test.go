@@ -69,7 +69,7 @@ func TestShortenedHistoryIsLoggedAtARestart(t *testing.T) {
 		s.reader.update(t.Context())
 		round := []seedReply{{Addr: "a", Offer: &proto.Offer{FirstKept: 1, Highest: 30}}}
 		s.prepareOwnTree(t.Context(), []string{"a"}, round)
-		assert.Equal(t, 1, strings.Count(log.String(), "of no use for the history"), log.String())
+		assert.Equal(t, 1, strings.Count(log.String(), "unusable for the history"), log.String())
 	})
 }
 

@@ -79,9 +79,9 @@ func (k *Keeper) removeMember(ctx context.Context, id consensus.ID) {
 	slot, has := registry.SlotOf(v, id)
 	switch err := k.removeNode(ctx, v, id); {
 	case err == nil && has:
-		k.Log.Warn("removed a silent member", "node", id, "slot", slot.Path, "addr", registry.Addr(v, id))
+		k.Log.Warn("removed an unreachable member", "node", id, "slot", slot.Path, "addr", registry.Addr(v, id))
 	case ignoreRace(err) != nil && ctx.Err() == nil:
-		k.Log.Warn("cannot remove a silent member", "node", id, "err", err)
+		k.Log.Warn("cannot remove an unreachable member", "node", id, "err", err)
 	}
 }
 
@@ -137,10 +137,10 @@ func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reat
 		try := d.tryNow(info)
 		switch {
 		case d.lost && !before:
-			k.Log.Warn("no majority of the members is heard: nothing can be written",
+			k.Log.Warn("lost quorum: writes fail",
 				"for", after, "members", len(info.Members))
 		case before && !d.lost:
-			k.Log.Info("a majority of the members is heard again")
+			k.Log.Info("regained quorum")
 		}
 		if try {
 			reattach(ctx)
@@ -168,7 +168,7 @@ func (k *Keeper) LogSlowMembers(ctx context.Context) {
 				"self", m.ID == k.Me.ID)
 		}
 		for _, id := range becameQuick {
-			k.Log.Info("a slow member is quick again", "node", id, "addr", registry.Addr(v, id))
+			k.Log.Info("a slow member has recovered", "node", id, "addr", registry.Addr(v, id))
 		}
 	})
 }

@@ -39,7 +39,8 @@ var errNoQuorum = errors.New("no majority of the members answers")
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
-		k.Log.Warn("this was the only node, and its data was in memory alone: it is lost. A node with -data-dir keeps it on disk")
+		k.Log.Warn("this was the only node, and its data was in memory only: it is lost. A node with -data-dir keeps " +
+			"it on disk")
 	}
 	if k.Drain == 0 || whole || !recovery.IsServing(k.Store.View()) {
 		return // a recovered cluster that does not serve yet keeps its members, and the data is where it was before
@@ -52,7 +53,7 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 		return
 	}
 	if err != nil {
-		k.Log.Warn("ending without a handover", "err", err, "after", time.Since(begun))
+		k.Log.Warn("exiting without a handover", "err", err, "after", time.Since(begun))
 		return
 	}
 
@@ -133,7 +134,7 @@ func (w *waitLog) note(now int64, why string) {
 	}
 	if !w.logged && now-w.since > int64(leaveMoment) {
 		w.logged = true
-		w.log.Info("waiting before this node ends; a second signal ends it at once", "why", why, "drain", w.longest)
+		w.log.Info("graceful shutdown is waiting; a second signal exits at once", "why", why, "drain", w.longest)
 	}
 }
 

@@ -38,10 +38,10 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	k.awaitCluster(ctx, func(c *Cluster) bool { return !isNeededToLeave(c, k.Me.ID) })
 
 	if rev, saved := k.awaitSaved(ctx); saved {
-		k.Log.Info("this node ends and keeps its slot: the journals have the whole tree",
+		k.Log.Info("this node exits and keeps its slot: the journals have the whole tree",
 			"rev", rev, "took", time.Since(begun))
 	} else {
-		k.Log.Warn("this node ends before a majority of the journals has the whole tree",
+		k.Log.Warn("this node exits before a quorum of the journals has the whole tree",
 			"rev", rev, "after", time.Since(begun))
 	}
 }

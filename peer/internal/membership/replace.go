@@ -32,10 +32,10 @@ func (k *Keeper) replaceMember(ctx context.Context, id consensus.ID) bool {
 	err := k.writeSteps(ctx, replacement(c.View, spareChange{slot, spare, true}))
 	switch {
 	case err == nil:
-		k.Log.Warn("replaced a silent member", "node", id, "slot", slot.Path, "addr", registry.Addr(c.View, id),
+		k.Log.Warn("replaced an unreachable member", "node", id, "slot", slot.Path, "addr", registry.Addr(c.View, id),
 			"by", spare)
 	case ignoreRace(err) != nil && ctx.Err() == nil:
-		k.Log.Warn("cannot replace a silent member", "node", id, "err", err)
+		k.Log.Warn("cannot replace an unreachable member", "node", id, "err", err)
 	}
 	return err == nil
 }

@@ -224,13 +224,13 @@ func TestLog(t *testing.T) {
 		{status(func(*proto.RecoveryStatus) {}), "rev=70 from=b:1 sources=b:1 missing_journals=C"},
 		{
 			status(func(s *proto.RecoveryStatus) { s.Journals[0].BehindMS = 61_000 }),
-			"behind or silent\" journal=A addr=a:1 rev=5",
+			"behind or unreachable\" journal=A addr=a:1 rev=5",
 		},
 		{status(func(*proto.RecoveryStatus) {}), "has caught up\" journal=A"},
 		{&proto.RecoveryStatus{Last: last}, "recovery is off"},
 		{
 			&proto.RecoveryStatus{Last: last, Without: []string{"a:1", "b:1"}},
-			`all data is in memory alone" without_journal=a:1,b:1`,
+			`all data is in memory only" without_journal=a:1,b:1`,
 		},
 	} {
 		for range 2 {

@@ -104,7 +104,8 @@ func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 	if without := strings.Join(s.Without, ","); without != t.without {
 		t.without = without
 		if without != "" {
-			log.Warn("recovery is off until every node has a journal (doozerd -data-dir): all data is in memory alone",
+			log.Warn(
+				"recovery is off until every node has a data directory (doozerd -data-dir): all data is in memory only",
 				"without_journal", without)
 		}
 	}
@@ -119,7 +120,7 @@ func (t *logged) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
 		behind[j.ID] = status.IsLate(j.BehindMS)
 		switch {
 		case behind[j.ID] && !t.behind[j.ID]:
-			log.Warn("a member's journal is behind or silent", "journal", j.ID, "addr", j.Addr, "rev", j.Rev)
+			log.Warn("a member's journal is behind or unreachable", "journal", j.ID, "addr", j.Addr, "rev", j.Rev)
 		case !behind[j.ID] && t.behind[j.ID]:
 			log.Info("a member's journal has caught up", "journal", j.ID, "addr", j.Addr, "rev", j.Rev)
 		}

@@ -50,7 +50,7 @@ func (k *Keeper) CleanUp(ctx context.Context) {
 	defer c.closeIndexes()
 	wait.Loop(ctx, k.Log, k.Store, ctl.Ended+"/*", func() time.Duration {
 		if err := c.cleanUpAll(ctx); err != nil && ctx.Err() == nil {
-			k.Log.Warn("clearing away after sessions: trying again", "err", err)
+			k.Log.Warn("cannot clean up after sessions; trying again", "err", err)
 		}
 		if !c.hasEnded() {
 			return c.closeUnused()

@@ -138,7 +138,7 @@ func (k *Keeper) ExpireFiles(ctx context.Context) {
 		Keeper: k,
 		all:    limitedFiles{k, newFileTable(), new(servedTime), g},
 		grace:  g,
-		name:   "files with a lifetime",
+		name:   "files with a TTL",
 		glob:   ctl.Links + "/**",
 	}
 	e.run(ctx)

@@ -214,8 +214,8 @@ func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 
-	c := &Contents{Caveat: "a running ZooKeeper does not show which nodes have a time to live or are containers, " +
-		"so they have become lasting files: a dump has both"}
+	c := &Contents{Caveat: "a running ZooKeeper does not show which nodes have a TTL or are containers, so they have " +
+		"become persistent files: a dump has both"}
 	if err := c.addZnodes(w.nodes, address); err != nil {
 		return nil, err
 	}

@@ -193,7 +193,8 @@ func (c *Cluster) complete() error {
 	c.settings["peers"] = strings.Join(c.Peers, ", ")
 	for _, peer := range c.Peers {
 		if slices.Contains(c.Peers, c.httpAddr(peer)) {
-			return fmt.Errorf("%s is the address of a node, and of a web page: choose another http-port", c.httpAddr(peer))
+			return fmt.Errorf(
+				"%s is the address of a node, and of a web UI: choose another http-port", c.httpAddr(peer))
 		}
 	}
 

@@ -15,7 +15,7 @@
   (list $v.secrets.existingSecret $v.secrets.enabled "secrets.existingSecret needs secrets.enabled")
   (list $v.secrets.optional $v.secrets.existingSecret "secrets.optional needs secrets.existingSecret")
   (list $v.tls.existingSecret $v.tls.enabled "tls.existingSecret needs tls.enabled")
-  (list $v.tls.clients $v.tls.existingSecret "tls.clients needs tls.existingSecret: the chart's own authority cannot sign for clients, because its key is not kept")
+  (list $v.tls.clients $v.tls.existingSecret "tls.clients needs tls.existingSecret: the chart's own CA cannot sign for clients, because its key is not kept")
   (list $v.etcd.certificates $v.tls.clients "etcd.certificates needs tls.clients")
   (list $v.etcd.certificates (include "doozer.nodesServeEtcd" .) "etcd.certificates needs etcd.enabled, without etcd.separate.enabled")
   (list $v.etcd.separate.enabled $v.etcd.enabled "etcd.separate.enabled needs etcd.enabled")

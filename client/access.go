@@ -9,7 +9,7 @@ import (
 
 // Access sets the secret of the client, and presents it to the current node and to each node that
 // the client connects to later. It replaces the previous secret. If the node refuses it, the error
-// matches [ErrPermission], and the previous secret stays.
+// matches [ErrPermission] and [ErrWrongSecret], and the previous secret stays.
 func (c *Client) Access(ctx context.Context, secret string) error {
 	cn := c.conns.current.Load()
 	for {
@@ -48,9 +48,15 @@ func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) err
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
 	cl.msg.Value = []byte(secret)
-	if r := c.roundTrip(ctx, cl); r.err != nil {
-		return r.err
+	err := c.roundTrip(ctx, cl).err
+	refused, ok := err.(*Error)
+	if ok && refused.Is(ErrPermission) {
+		return &Error{Code: refused.Code, Reason: refused.Reason, Detail: refused.Detail, wrongSecret: true}
 	}
+	if err != nil {
+		return err
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.secret = inPlaceOf

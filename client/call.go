@@ -126,6 +126,7 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 // that it was to be one.
 var errOldNode = &Error{
 	Code:   ErrNotDurable.Code,
+	Reason: ErrNotDurable.Reason,
 	Detail: ErrNotDurable.Detail + ": the write was applied, but the node is of a release without durable writes",
 }
 

@@ -9,30 +9,31 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Error is a node's refusal. Compare errors with errors.Is, which compares the code, and the detail
-// only if the target has one.
+// Error is a node's refusal. Compare errors with errors.Is: see [Error.Is].
 type Error struct {
 	Code   proto.Response_Err
-	Detail string // more information for people; often empty
+	Reason proto.Reason // the cause, if the code has several; often empty
+	Detail string       // more information for people; often empty
 
-	at int64 // see FirstKept and FailedAt
+	at          int64 // see FirstKept and FailedAt
+	wrongSecret bool  // see ErrWrongSecret
 }
 
 // Refusals of a node. After all of them except ErrOutcomeUnknown and ErrNotDurable, nothing was
 // written. Test for ErrOutcomeUnknown first: such an error can match others, too.
 var (
 	// the write may have happened, or may still happen: see Client.Settle
-	ErrOutcomeUnknown = &Error{Code: proto.Response_OTHER, Detail: proto.DetailOutcomeUnknown}
+	ErrOutcomeUnknown = otherRefusal(proto.ReasonOutcomeUnknown, proto.DetailOutcomeUnknown)
 	// the write was applied, but is not known to be on disk: see Client.Durable
-	ErrNotDurable = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNotDurable}
+	ErrNotDurable = otherRefusal(proto.ReasonNotDurable, proto.DetailNotDurable)
 
 	// Later, or at another node, the same request may succeed.
 	// the node reaches no majority, is stopping, or has too much to do
 	ErrReadonly = &Error{Code: proto.Response_READONLY}
-	ErrNoQuorum = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNoQuorum} // the node reaches no majority
-	ErrFull     = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNodeFull} // too many clients or watches
+	ErrNoQuorum = otherRefusal(proto.ReasonNoQuorum, proto.DetailNoQuorum) // the node reaches no majority
+	ErrFull     = otherRefusal(proto.ReasonNodeFull, proto.DetailNodeFull) // too many clients or watches
 	// a quota is used up, which the detail names: make space first
-	ErrQuota = &Error{Code: proto.Response_OTHER, Detail: proto.DetailOverQuota}
+	ErrQuota = otherRefusal(proto.ReasonOverQuota, proto.DetailOverQuota)
 
 	// The state of the tree does not allow it: read again.
 	ErrRevMismatch = &Error{Code: proto.Response_REV_MISMATCH} // the file has changed, or a check failed
@@ -42,10 +43,10 @@ var (
 	ErrIsDir       = &Error{Code: proto.Response_ISDIR}        // a directory is where a file has to be
 
 	// The request is wrong, or not allowed.
-	ErrPermission = &Error{Code: proto.Response_OTHER, Detail: proto.DetailDenied} // it needs a secret, or another one
+	ErrPermission = otherRefusal(proto.ReasonDenied, proto.DetailDenied) // it needs a secret, or another one
 	// a durable write needs journals, and the cluster has none
-	ErrNoJournals    = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNoJournals}
-	ErrValueTooLarge = &Error{Code: proto.Response_OTHER, Detail: proto.DetailValueTooLarge}
+	ErrNoJournals    = otherRefusal(proto.ReasonNoJournals, proto.DetailNoJournals)
+	ErrValueTooLarge = otherRefusal(proto.ReasonValueTooLarge, proto.DetailValueTooLarge)
 	ErrBadPath       = &Error{Code: proto.Response_BAD_PATH}
 	ErrMissingArg    = &Error{Code: proto.Response_MISSING_ARG}
 	ErrRange         = &Error{Code: proto.Response_RANGE}        // a number is out of range
@@ -55,11 +56,32 @@ var (
 	ErrOther = &Error{Code: proto.Response_OTHER} // matches all errors that have no code of their own: see their text
 )
 
+// ErrWrongSecret matches an [ErrPermission] by which a node has refused the secret itself, and not
+// a request that the secret does not allow.
+var ErrWrongSecret = errors.New("wrong secret")
+
+func otherRefusal(reason proto.Reason, detail string) *Error {
+	return &Error{Code: proto.Response_OTHER, Reason: reason, Detail: detail}
+}
+
+// decodeRefusal returns the error in a response from a node of any release.
+func decodeRefusal(a *proto.Answer) *Error {
+	e := &Error{Code: a.ErrCode, Reason: proto.Reason(a.Reason), Detail: string(a.Detail), at: a.At}
+	if e.Reason == "" {
+		e.Reason = proto.ReasonInDetail(e.Code, e.Detail)
+	}
+	return e
+}
+
 // errRecovered is the refusal of a watch that cannot cross a recovery, at any node.
-var errRecovered = &Error{Code: proto.Response_TOO_LATE, Detail: proto.DetailRecovered}
+var errRecovered = &Error{
+	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRecovered, Detail: proto.DetailRecovered,
+}
 
 // errRightsChanged ends the watch of a mirror whose user may read other files now, at any node.
-var errRightsChanged = &Error{Code: proto.Response_TOO_LATE, Detail: proto.DetailRightsChanged}
+var errRightsChanged = &Error{
+	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRightsChanged, Detail: proto.DetailRightsChanged,
+}
 
 // Errors of connections.
 var (
@@ -87,22 +109,27 @@ func (e *Error) Error() string {
 	return text + ": " + e.Detail
 }
 
-// Is reports whether target is an *Error with the same code and, if it has a detail, the same
-// detail. The detail of e may begin with the step of a transaction, and continue after a colon.
+// Is reports whether target is an *Error with the same code and reason. If one of them has no
+// reason, it compares the details instead, provided that target has one: see [proto.HasDetail].
 // The refusal of a watch from before a recovery also matches [ErrOtherCluster].
 func (e *Error) Is(target error) bool {
-	if target == ErrOtherCluster {
+	switch target {
+	case ErrWrongSecret:
+		return e.wrongSecret
+	case ErrOtherCluster:
 		target = errRecovered
 	}
+
 	t, ok := target.(*Error)
-	if !ok || t.Code != e.Code {
+	switch {
+	case !ok || t.Code != e.Code:
 		return false
+	case t.Detail != "" && (t.Reason == "" || e.Reason == ""):
+		return proto.HasDetail(e.Detail, t.Detail)
+	case t.Reason == proto.ReasonOutcomeUnknown && e.Reason == proto.ReasonNotDurable:
+		return true
 	}
-	detail := e.Detail
-	if _, ofStep, ok := strings.Cut(detail, ": "); ok && strings.HasPrefix(detail, proto.DetailStep) {
-		detail = ofStep
-	}
-	return t.Detail == "" || t.Detail == detail || strings.HasPrefix(detail, t.Detail+": ")
+	return t.Reason == "" || t.Reason == e.Reason
 }
 
 // FirstKept returns the lowest revision that the node could have read, or that a watch could have

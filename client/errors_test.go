@@ -25,3 +25,25 @@ func TestErrorsOfSteps(t *testing.T) {
 		assert.T(t, !errors.Is(err, ErrFull), c.detail)
 	}
 }
+
+func TestErrorsMatchByReason(t *testing.T) {
+	all := []*Error{
+		ErrOutcomeUnknown, ErrNotDurable, ErrNoQuorum, ErrFull, ErrQuota, ErrPermission, ErrNoJournals,
+		ErrValueTooLarge, errRecovered, errRightsChanged,
+	}
+	for _, sent := range all {
+		for _, a := range []proto.Answer{
+			{ErrCode: sent.Code, Reason: []byte(sent.Reason), Detail: []byte("in other words")},
+			{ErrCode: sent.Code, Reason: []byte(sent.Reason), Detail: []byte(proto.DetailNoQuorum)},
+			{ErrCode: sent.Code, Detail: []byte(sent.Detail)}, // from an older node
+		} {
+			got := decodeRefusal(&a)
+			assert.Equal(t, sent.Reason, got.Reason)
+			assert.T(t, errors.Is(got, &Error{Code: got.Code, Detail: got.Detail}), "a program's own target", got)
+			for _, target := range all {
+				want := target == sent || target == ErrOutcomeUnknown && sent == ErrNotDurable
+				assert.Equal(t, want, errors.Is(got, target), got, target)
+			}
+		}
+	}
+}

@@ -156,7 +156,7 @@ func newReply(a *proto.Answer) reply {
 		r.previous = previousFile(a)
 	}
 	if a.Failed {
-		r.err = &Error{Code: a.ErrCode, Detail: string(a.Detail), at: a.At}
+		r.err = decodeRefusal(a)
 	}
 	return r
 }

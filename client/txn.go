@@ -114,7 +114,8 @@ func FailedStep(err error) (step int, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	if _, err := fmt.Sscanf(e.Detail, proto.DetailStep+"%d", &step); err != nil || step < 1 {
+	step, _ = proto.CutStep(e.Detail)
+	if step == 0 {
 		return 0, false
 	}
 	return step - 1, true

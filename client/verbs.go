@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -192,8 +191,8 @@ func withoutStep(err error) error {
 		return err
 	}
 	refused, _ := errors.AsType[*Error](err)
-	_, detail, _ := strings.Cut(refused.Detail, ": ")
-	return &Error{Code: refused.Code, Detail: detail}
+	_, detail := proto.CutStep(refused.Detail)
+	return &Error{Code: refused.Code, Reason: refused.Reason, Detail: detail}
 }
 
 // Status is the state of a node, and what the node knows about the members.

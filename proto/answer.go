@@ -26,6 +26,7 @@ type Answer struct {
 	Failed   bool // the response has an ErrCode
 	ErrCode  Response_Err
 	Detail   []byte // of the error
+	Reason   []byte // of the error; older nodes send none: see ReasonInDetail
 }
 
 // Decode decodes the Response in frame. It accepts the same messages as Response.UnmarshalVT,
@@ -67,6 +68,8 @@ func (a *Answer) Decode(frame []byte) error {
 			a.Failed, a.ErrCode = true, Response_Err(r.Varint())
 		case 101:
 			a.Detail = r.Bytes()
+		case 102:
+			a.Reason = r.Bytes()
 		}
 	}
 

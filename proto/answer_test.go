@@ -20,6 +20,7 @@ func fullAnswer() *Response {
 		Len:       proto.Int32(2),
 		ErrCode:   Response_OTHER.Enum(),
 		ErrDetail: proto.String("why"),
+		Reason:    proto.String("WHY"),
 		Origin:    []byte("who"),
 		Created:   proto.Int64(1 << 50),
 		Writes:    proto.Int64(300),
@@ -56,6 +57,9 @@ func flatAnswer(m *Response) Answer {
 	if m.ErrCode != nil {
 		a.ErrCode = *m.ErrCode
 	}
+	if m.Reason != nil {
+		a.Reason = []byte(*m.Reason)
+	}
 	if m.ErrDetail != nil {
 		a.Detail = []byte(*m.ErrDetail)
 	}
@@ -66,7 +70,7 @@ func sameAnswer(a, b Answer) bool {
 	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
 	return same(a.Path, b.Path) && same(a.Value, b.Value) && same(a.Detail, b.Detail) && same(a.Origin, b.Origin) &&
 		same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes &&
-		a.Tag == b.Tag && a.Lifetime == b.Lifetime && a.TimeLeft == b.TimeLeft &&
+		same(a.Reason, b.Reason) && a.Tag == b.Tag && a.Lifetime == b.Lifetime && a.TimeLeft == b.TimeLeft &&
 		a.Flags == b.Flags && a.Len == b.Len && a.Rev == b.Rev && a.Failed == b.Failed && a.ErrCode == b.ErrCode
 }
 

@@ -969,6 +969,7 @@ type Response struct {
 	TimeLeft      *int64                 `protobuf:"varint,31,opt,name=time_left,json=timeLeft" json:"time_left,omitempty"` // with lifetime: the file stays at least so many milliseconds
 	ErrCode       *Response_Err          `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string                `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
+	Reason        *string                `protobuf:"bytes,102,opt,name=reason" json:"reason,omitempty"` // a stable name for the cause, if err_code has several: see reasons.go. Nodes up to 1.1.0 send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1115,6 +1116,13 @@ func (x *Response) GetErrDetail() string {
 	return ""
 }
 
+func (x *Response) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
 var File_client_proto protoreflect.FileDescriptor
 
 const file_client_proto_rawDesc = "" +
@@ -1212,7 +1220,7 @@ const file_client_proto_rawDesc = "" +
 	"\x04LESS\x10\x01\x12\t\n" +
 	"\x05EQUAL\x10\x02\x12\v\n" +
 	"\aGREATER\x10\x04\x12\a\n" +
-	"\x03NOT\x10\b\"\xac\x05\n" +
+	"\x03NOT\x10\b\"\xc4\x05\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -1230,7 +1238,8 @@ const file_client_proto_rawDesc = "" +
 	"\ttime_left\x18\x1f \x01(\x03R\btimeLeft\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
-	"err_detail\x18e \x01(\tR\terrDetail\"\xac\x01\n" +
+	"err_detail\x18e \x01(\tR\terrDetail\x12\x16\n" +
+	"\x06reason\x18f \x01(\tR\x06reason\"\xac\x01\n" +
 	"\x03Err\x12\x0e\n" +
 	"\n" +
 	"TAG_IN_USE\x10\x01\x12\x10\n" +

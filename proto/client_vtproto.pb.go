@@ -407,6 +407,15 @@ func (m *Response) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Reason != nil {
+		i -= len(*m.Reason)
+		copy(dAtA[i:], *m.Reason)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(*m.Reason)))
+		i--
+		dAtA[i] = 0x6
+		i--
+		dAtA[i] = 0xb2
+	}
 	if m.ErrDetail != nil {
 		i -= len(*m.ErrDetail)
 		copy(dAtA[i:], *m.ErrDetail)
@@ -728,6 +737,10 @@ func (m *Response) SizeVT() (n int) {
 	}
 	if m.ErrDetail != nil {
 		l = len(*m.ErrDetail)
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Reason != nil {
+		l = len(*m.Reason)
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)

@@ -1,8 +1,13 @@
 package proto
 
-// The details by which clients recognize errors that have the code OTHER. Nodes and clients of all
-// releases have to agree on them, so they never change. In a response, a detail may follow the
-// number of a step, and continue after a colon: "step 2: over quota: /a has 8 of 10 bytes".
+import (
+	"strconv"
+	"strings"
+)
+
+// The details by which clients up to release 1.1.0 recognize errors that have the code OTHER, so
+// they never change. New code decides by a Reason. In a response, a detail may follow the number of
+// a step, and continue after a colon: "step 2: over quota: /a has 8 of 10 bytes".
 const (
 	DetailOutcomeUnknown = "outcome unknown"                 // the write may have happened, or may still happen
 	DetailNotDurable     = "outcome unknown: not durable"    // the write was applied, but is not known to be on disk
@@ -19,6 +24,20 @@ const (
 // follows, counted from 1.
 const DetailStep = "step "
 
+// CutStep splits a detail into the number of the step and the rest. Without a step the number is 0.
+func CutStep(detail string) (step int, rest string) {
+	after, ok := strings.CutPrefix(detail, DetailStep)
+	if !ok {
+		return 0, detail
+	}
+	number, rest, _ := strings.Cut(after, ": ")
+	step, err := strconv.Atoi(number)
+	if err != nil || step < 1 {
+		return 0, detail
+	}
+	return step, rest
+}
+
 // DetailRecovered is the detail of TOO_LATE for a watch that cannot cross a recovery. All nodes
 // answer the same, so a client need not ask another one.
 const DetailRecovered = "the cluster has recovered since"
@@ -26,3 +45,9 @@ const DetailRecovered = "the cluster has recovered since"
 // DetailRightsChanged is the detail of TOO_LATE for a watch that has asked to end when its user may
 // read other files. All nodes answer the same.
 const DetailRightsChanged = "the rights of the user have changed"
+
+// The details by which nodes up to release 1.1.0 recognize ReasonNoTree and ReasonSecretsDiffer.
+const (
+	DetailNoTree        = "the node waits for its cluster: see its log"
+	DetailSecretsDiffer = "the secrets differ (DOOZER_RWSECRET)"
+)

@@ -127,7 +127,7 @@ func (c *conn) checkOpen() error {
 	if v := c.call.Verb; v == proto.Request_SELF || v == proto.Request_ACCESS {
 		return nil
 	}
-	return api.TryAgain(why)
+	return api.WithReason(proto.ReasonRecovering, api.TryAgain(why))
 }
 
 // otherJournal stands for the id of the node's journal if the caller does not know that.

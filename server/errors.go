@@ -11,7 +11,8 @@ import (
 var (
 	errTagInUse    = newError(proto.Response_TAG_IN_USE, "")
 	errUnknownVerb = newError(proto.Response_UNKNOWN_VERB, "")
-	errNoAccess    = otherError(proto.DetailDenied)
+	errNoAccess    = api.WithReason(proto.ReasonDenied,
+		&api.Problem{Code: proto.Response_OTHER, Detail: proto.DetailDenied, Status: http.StatusForbidden})
 )
 
 func newError(code proto.Response_Err, detail string) error {

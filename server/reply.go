@@ -61,6 +61,7 @@ type scratch struct {
 	path     string
 	code     proto.Response_Err
 	detail   string
+	reason   string
 }
 
 // fill returns the message for a reply to the request s. It is valid until the next call.
@@ -68,7 +69,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m := &a.msg
 	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created = nil, nil, nil, nil, nil, nil, nil
 	m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil
-	m.Lifetime, m.TimeLeft = nil, nil
+	m.Lifetime, m.TimeLeft, m.Reason = nil, nil, nil
 	if s.hasTag {
 		a.tag = s.tag
 		m.Tag = &a.tag
@@ -77,11 +78,14 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m.Flags = &a.flags
 	if r.err != nil {
 		a.flags = valid | done
-		p := api.ProblemOf(r.err)
-		a.code, a.detail = p.Code, p.Detail
+		p, reason := api.Describe(r.err)
+		a.code, a.detail, a.reason = p.Code, p.Detail, string(reason)
 		m.ErrCode = &a.code
 		if a.detail != "" {
 			m.ErrDetail = &a.detail
+		}
+		if a.reason != "" {
+			m.Reason = &a.reason
 		}
 		if a.at = a.revOfError(s, r); r.applied {
 			a.rev = r.rev

@@ -124,8 +124,8 @@ func isForMonitors(path string) bool {
 // basicChallenge makes a browser ask its user for a secret.
 const basicChallenge = `Basic realm="doozer", charset="UTF-8"`
 
-var errOnlyMetrics = otherError(http.StatusUnauthorized,
-	"permission denied; this secret allows only /metrics, /v1/health and /readyz")
+var errOnlyMetrics = permissionError(http.StatusUnauthorized,
+	"this secret allows only /metrics, /v1/health and /readyz")
 
 // denyAccess returns the error for a request that needs another secret. A browser then asks its
 // user for one. A user of the tree has shown the right one, and its rules decide.

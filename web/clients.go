@@ -20,7 +20,7 @@ import (
 // maxClientRows limits the answer of /v1/clients.
 const maxClientRows = 1000
 
-var errOnlyAdmins = forbidden("permission denied; only administrators see the clients")
+var errOnlyAdmins = permissionError(http.StatusForbidden, "only administrators see the clients")
 
 // serveClients answers with the busiest clients of all nodes.
 func (rq *request) serveClients() error {

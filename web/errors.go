@@ -14,15 +14,16 @@ import (
 )
 
 var (
-	errPermission = otherError(http.StatusUnauthorized,
-		"permission denied; the password is a secret of the cluster, with any user name, or that of a user")
-	errOnlyReads = otherError(http.StatusUnauthorized, "permission denied; this secret allows only reads")
+	errPermission = permissionError(http.StatusUnauthorized,
+		"the password is a secret of the cluster, with any user name, or that of a user")
+	errOnlyReads = permissionError(http.StatusUnauthorized, "this secret allows only reads")
 	errPanic     = otherError(http.StatusInternalServerError, "the node made a mistake; its log has the details")
 	errHost      = forbidden("this host name is not allowed; ask by IP address, or add the name to the node's certificate or its setting hosts")
-	errRules     = forbidden("permission denied; the rules of the user do not allow this")
+	errRules     = permissionError(http.StatusForbidden, "the rules of the user do not allow this")
 	errForeign   = forbidden("pages of other origins may not ask for this")
-	errWholeTree = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**; " +
-		"a monitor can use DOOZER_METRICS_SECRET instead")
+	errWholeTree = permissionError(http.StatusForbidden,
+		"this describes the whole tree, so the user needs the rule read /**; "+
+			"a monitor can use DOOZER_METRICS_SECRET instead")
 )
 
 // newError returns an error that only HTTP has. All others are in the table of package api.
@@ -32,6 +33,12 @@ func newError(status int, code proto.Response_Err, detail string) error {
 
 func otherError(status int, detail string) error {
 	return newError(status, proto.Response_OTHER, detail)
+}
+
+// permissionError returns the error for a sender whose secret does not allow a request.
+func permissionError(status int, why string) error {
+	return api.WithReason(proto.ReasonDenied,
+		&api.Problem{Code: proto.Response_OTHER, Detail: proto.DetailDenied + "; " + why, Status: status})
 }
 
 // forbidden returns the error for a request that its sender may not make.
@@ -46,15 +53,15 @@ func badRequest(format string, args ...any) error {
 type problem struct {
 	Error  string `json:"error"` // its name in the protocol
 	Detail string `json:"detail,omitempty"`
-	Reason string `json:"reason,omitempty"` // see api.ReasonOf
+	Reason string `json:"reason,omitempty"` // see proto.Reason
 
 	status int
 }
 
 // problemOf returns an error in the form that the client receives.
 func problemOf(err error) problem {
-	p := api.ProblemOf(err)
-	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), api.ReasonOf(p), p.Status}
+	p, reason := api.Describe(err)
+	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), string(reason), p.Status}
 }
 
 // writeError sends an error as JSON.

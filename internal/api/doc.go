@@ -7,7 +7,6 @@
 //	may another client or watch begin?             limits.go: Limits
 //	may a watch cross a recovery?                  watch_start.go: Watch
 //	which code, detail and status has an error?    errors.go: the table problems
-//	which reason has an error over HTTP?           reasons.go
 //	which steps begin, renew and use a session?    sessions.go
 //	which state does a local read show?            durable.go: LocalView
 //	how long does a write wait for the disks?      durable.go: BeginDiskWait

@@ -28,7 +28,7 @@ var (
 var ErrNoSession = errors.New("there is no such session: it has ended, or never began")
 
 // ErrFull refuses a client or a watch, because the node has too many. Another node may have room.
-var ErrFull error = &Problem{proto.Response_OTHER, proto.DetailNodeFull, http.StatusServiceUnavailable}
+var ErrFull = errors.New(proto.DetailNodeFull)
 
 // Problem is how a response reports an error. A *Problem is an error that is reported as it is.
 type Problem struct {
@@ -47,56 +47,69 @@ const ownText = "<the text of the error>"
 //
 // An error that arises when the store applies a write also needs a number in peer/result_codes.go,
 // to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
-// client/errors.go and web/static/openapi.json. A detail that clients have to recognize is a
-// constant in proto/error_details.go, and has a name in reasons.go. The clients for Python and
-// TypeScript choose their errors by the HTTP status and that name. Errors that only TCP has are in
-// server/errors.go, and those that only HTTP has in web/errors.go.
+// client/errors.go and web/static/openapi.json. An error that clients have to tell from others with
+// its code needs a reason in proto/reasons.go. Errors that only TCP has are in server/errors.go,
+// and those that only HTTP has in web/errors.go.
 var problems = []struct {
 	err    error
 	code   proto.Response_Err
+	reason proto.Reason
 	detail string
 	status int
 }{
-	{store.ErrRevMismatch, proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed},
-	{store.ErrIsDir, proto.Response_ISDIR, "", http.StatusConflict},
-	{store.ErrNotDir, proto.Response_NOTDIR, "", http.StatusConflict},
-	{store.ErrNoEnt, proto.Response_NOENT, "", http.StatusNotFound},
-	{ErrNoSession, proto.Response_NOENT, "", http.StatusNotFound},
-	{store.ErrRange, proto.Response_RANGE, "", http.StatusNotFound},
-	{rights.ErrChanged, proto.Response_TOO_LATE, proto.DetailRightsChanged, http.StatusGone},
-	{store.ErrTooLate, proto.Response_TOO_LATE, "", http.StatusGone},
-	{store.ErrBadPath, proto.Response_BAD_PATH, "", http.StatusBadRequest},
-	{ErrReadonly, proto.Response_READONLY, "", http.StatusServiceUnavailable},
-	{store.ErrValueTooLarge, proto.Response_OTHER, proto.DetailValueTooLarge, http.StatusRequestEntityTooLarge},
-	{store.ErrTxnSteps, proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest},
-	{ErrOutcomeUnknown, proto.Response_OTHER, proto.DetailOutcomeUnknown, http.StatusGatewayTimeout},
-	{ErrNoQuorum, proto.Response_OTHER, proto.DetailNoQuorum, http.StatusServiceUnavailable},
-	{durable.ErrNoState, proto.Response_OTHER, proto.DetailNoQuorum, http.StatusServiceUnavailable},
-	{past.ErrBusy, proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable},
-	{past.ErrLarge, proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge},
-	{store.ErrQuota, proto.Response_OTHER, ownText, http.StatusInsufficientStorage},
-	{durable.ErrNoJournals, proto.Response_OTHER, ownText, http.StatusNotImplemented},
-	{durable.ErrLate, proto.Response_OTHER, ownText, http.StatusGatewayTimeout},
-	{rights.ErrDenied, proto.Response_OTHER, ownText, http.StatusForbidden},
+	{store.ErrRevMismatch, proto.Response_REV_MISMATCH, "", "", http.StatusPreconditionFailed},
+	{store.ErrIsDir, proto.Response_ISDIR, "", "", http.StatusConflict},
+	{store.ErrNotDir, proto.Response_NOTDIR, "", "", http.StatusConflict},
+	{store.ErrNoEnt, proto.Response_NOENT, "", "", http.StatusNotFound},
+	{ErrNoSession, proto.Response_NOENT, "", "", http.StatusNotFound},
+	{store.ErrRange, proto.Response_RANGE, "", "", http.StatusNotFound},
+	{rights.ErrChanged, proto.Response_TOO_LATE, proto.ReasonRightsChanged, proto.DetailRightsChanged, http.StatusGone},
+	{errRecovered, proto.Response_TOO_LATE, proto.ReasonRecovered, "", http.StatusGone},
+	{store.ErrTooLate, proto.Response_TOO_LATE, "", "", http.StatusGone},
+	{store.ErrBadPath, proto.Response_BAD_PATH, "", "", http.StatusBadRequest},
+	{ErrReadonly, proto.Response_READONLY, "", "", http.StatusServiceUnavailable},
+	{store.ErrValueTooLarge, proto.Response_OTHER, proto.ReasonValueTooLarge, proto.DetailValueTooLarge,
+		http.StatusRequestEntityTooLarge},
+	{store.ErrTxnSteps, proto.Response_OTHER, "", store.ErrTxnSteps.Error(), http.StatusBadRequest},
+	{ErrOutcomeUnknown, proto.Response_OTHER, proto.ReasonOutcomeUnknown, proto.DetailOutcomeUnknown,
+		http.StatusGatewayTimeout},
+	{ErrNoQuorum, proto.Response_OTHER, proto.ReasonNoQuorum, proto.DetailNoQuorum, http.StatusServiceUnavailable},
+	{durable.ErrNoState, proto.Response_OTHER, proto.ReasonNoQuorum, proto.DetailNoQuorum,
+		http.StatusServiceUnavailable},
+	{ErrFull, proto.Response_OTHER, proto.ReasonNodeFull, proto.DetailNodeFull, http.StatusServiceUnavailable},
+	{errHTTPWatches, proto.Response_OTHER, proto.ReasonNodeFull, errHTTPWatches.Error(), http.StatusServiceUnavailable},
+	{past.ErrBusy, proto.Response_OTHER, "", past.ErrBusy.Error(), http.StatusServiceUnavailable},
+	{past.ErrLarge, proto.Response_OTHER, "", past.ErrLarge.Error(), http.StatusRequestEntityTooLarge},
+	{store.ErrQuota, proto.Response_OTHER, proto.ReasonOverQuota, ownText, http.StatusInsufficientStorage},
+	{durable.ErrNoJournals, proto.Response_OTHER, proto.ReasonNoJournals, ownText, http.StatusNotImplemented},
+	{durable.ErrLate, proto.Response_OTHER, proto.ReasonNotDurable, ownText, http.StatusGatewayTimeout},
+	{rights.ErrDenied, proto.Response_OTHER, proto.ReasonDenied, ownText, http.StatusForbidden},
 }
 
-// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail
-// has its number, counted from 1.
+// ProblemOf is Describe without the reason.
 func ProblemOf(err error) Problem {
+	p, _ := Describe(err)
+	return p
+}
+
+// Describe returns how a response reports an error. If a step of a transaction failed, the detail
+// has its number, counted from 1. The reason is empty if the code says all that a program needs. It
+// is no field of Problem, because package server has released that type.
+func Describe(err error) (Problem, proto.Reason) {
 	at, ok := errors.AsType[*store.StepError](err)
 	if !ok {
-		return problemOf(err)
+		return describeCause(err)
 	}
-	p := problemOf(at.Err)
+	p, reason := describeCause(at.Err)
 	if p.Detail != "" {
 		p.Detail = ": " + p.Detail
 	}
 	p.Detail = fmt.Sprintf("%s%d%s", proto.DetailStep, at.Step+1, p.Detail)
-	return p
+	return p, reason
 }
 
-// problemOf is ProblemOf for an error without a step.
-func problemOf(err error) Problem {
+// describeCause is Describe for an error without a step.
+func describeCause(err error) (Problem, proto.Reason) {
 	for _, row := range problems {
 		if !errors.Is(err, row.err) {
 			continue
@@ -110,16 +123,28 @@ func problemOf(err error) Problem {
 		} else if row.detail == ownText {
 			row.detail = err.Error()
 		}
-		return Problem{row.code, row.detail, row.status}
+		return Problem{row.code, row.detail, row.status}, row.reason
 	}
 
+	if r, ok := errors.AsType[*reasonedProblem](err); ok {
+		return *r.Problem, r.reason
+	}
 	if p, ok := errors.AsType[*Problem](err); ok {
-		return *p
+		return *p, ""
 	}
 	if format, ok := errors.AsType[*FormatError](err); ok {
 		return format.problem()
 	}
-	return Problem{proto.Response_OTHER, err.Error(), http.StatusBadRequest}
+	return Problem{proto.Response_OTHER, err.Error(), http.StatusBadRequest}, ""
+}
+
+// WithReason returns an error that is reported as p with a reason. It is for the errors that only
+// TCP or only HTTP has.
+func WithReason(reason proto.Reason, p *Problem) error { return &reasonedProblem{p, reason} }
+
+type reasonedProblem struct {
+	*Problem
+	reason proto.Reason
 }
 
 // IsRefusal reports whether a request has failed because of its client's rights, a quota, or a
@@ -149,9 +174,9 @@ func (e *FormatError) Error() string {
 	return "nodes have to answer before the cluster can do this for the first time: " + strings.Join(e.Silent, ", ")
 }
 
-func (e *FormatError) problem() Problem {
+func (e *FormatError) problem() (Problem, proto.Reason) {
 	if len(e.Old) > 0 {
-		return Problem{proto.Response_OTHER, e.Error(), http.StatusNotImplemented}
+		return Problem{proto.Response_OTHER, e.Error(), http.StatusNotImplemented}, proto.ReasonOldNodes
 	}
-	return *TryAgain(e.Error())
+	return *TryAgain(e.Error()), ""
 }

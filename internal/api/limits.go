@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -21,10 +22,8 @@ const HTTPWatches = 256
 // The errors for a watch that is refused, in addition to ErrFull.
 var (
 	errConnWatches = &Problem{proto.Response_OTHER, "too many streams", http.StatusBadRequest}
-	errHTTPWatches = &Problem{proto.Response_OTHER, detailHTTPWatches, http.StatusServiceUnavailable}
+	errHTTPWatches = errors.New("too many streams are open; close some, or ask another node")
 )
-
-const detailHTTPWatches = "too many streams are open; close some, or ask another node"
 
 // Port is one of the two ports at which a node serves clients.
 type Port int

@@ -11,11 +11,12 @@ import (
 
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
 func TestReasons(t *testing.T) {
-	for err, want := range map[error]string{
+	for err, want := range map[error]proto.Reason{
 		durable.NotInTime(7):                 "NOT_DURABLE",
 		ErrOutcomeUnknown:                    "OUTCOME_UNKNOWN",
 		ErrNoQuorum:                          "NO_QUORUM",
@@ -32,19 +33,29 @@ func TestReasons(t *testing.T) {
 		store.ErrTooLate:                     "",
 		store.ErrRevMismatch:                 "",
 		TryAgain("no quorum yet"):            "",
-		errors.New("there is no quorum"):     "",
+		errors.New("no quorum"):              "",
+		fmt.Errorf("x: %w", store.ErrQuota):  "OVER_QUOTA",
+		WithReason("NEW", TryAgain("x")):     "NEW",
 	} {
-		assert.Equal(t, want, ReasonOf(ProblemOf(err)), err)
-		assert.Equal(t, want, ReasonOf(ProblemOf(&store.StepError{Step: 11, Err: err})), err)
+		for _, err := range []error{err, &store.StepError{Step: 11, Err: err}} {
+			_, got := Describe(err)
+			assert.Equal(t, want, got, err)
+		}
 	}
 }
 
 func TestReasonsAreDocumented(t *testing.T) {
+	reasons := []proto.Reason{proto.ReasonOldNodes}
+	for _, row := range problems {
+		if row.reason != "" {
+			reasons = append(reasons, row.reason)
+		}
+	}
 	for _, file := range []string{"../../doc/http.md", "../../web/static/openapi.json"} {
 		text, err := os.ReadFile(file)
 		assert.Equal(t, nil, err)
-		for _, row := range reasons {
-			assert.T(t, strings.Contains(string(text), "`"+row.name+"`"), file, row.name)
+		for _, reason := range reasons {
+			assert.T(t, strings.Contains(string(text), "`"+string(reason)+"`"), file, reason)
 		}
 	}
 }

@@ -24,8 +24,11 @@ func (e *RecoveryError) Error() string {
 	return fmt.Sprintf("%s: a watch of these files can begin at revision %d", proto.DetailRecovered, e.First)
 }
 
-// Unwrap returns store.ErrTooLate.
-func (e *RecoveryError) Unwrap() error { return store.ErrTooLate }
+// errRecovered stands for all RecoveryErrors in the table of problems.
+var errRecovered = fmt.Errorf("%w: %s", store.ErrTooLate, proto.DetailRecovered)
+
+// Unwrap returns an error that matches store.ErrTooLate.
+func (e *RecoveryError) Unwrap() error { return errRecovered }
 
 // Watch is store.Store.Watch for a client. It can also return a *RecoveryError.
 func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {

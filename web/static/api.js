@@ -2,11 +2,12 @@
 
 // ApiError is an answer with an error: its name in the protocol, such as "REV_MISMATCH", and its detail.
 export class ApiError extends Error {
-  constructor(status, error, detail = "") {
+  constructor(status, error, detail = "", reason = "") {
     super(detail ? `${error}: ${detail}` : error);
     this.status = status;
     this.error = error;
     this.detail = detail;
+    this.reason = reason;
   }
 }
 
@@ -23,7 +24,7 @@ export async function request(method, what, { query = {}, headers = {}, body, si
   } catch {
     problem = { error: answer.statusText || String(answer.status), detail: said.trim() };
   }
-  throw new ApiError(answer.status, problem.error, problem.detail);
+  throw new ApiError(answer.status, problem.error, problem.detail, problem.reason);
 }
 
 export async function getJSON(what, query, signal) {

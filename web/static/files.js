@@ -68,7 +68,7 @@ export function refused(err) {
 export function explain(err) {
   if (!(err instanceof ApiError)) return "The node is unreachable.";
   if (err.status === 401) return "This needs the cluster's secret as the password.";
-  if (err.detail.startsWith("permission denied")) return "Your permissions do not allow this.";
+  if (err.reason === "PERMISSION_DENIED") return "Your permissions do not allow this.";
   switch (err.error) {
     case "READONLY":
       return "This node cannot write now; another one may.";

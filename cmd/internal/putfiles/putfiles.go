@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
 )
 
 // File is a file to write.
@@ -179,11 +179,8 @@ func (w Writer) writeWithNote(ctx context.Context, f *File, known int64) (int64,
 	}
 
 	if refused, ok := errors.AsType[*client.Error](err); ok && !errors.Is(err, client.ErrOutcomeUnknown) {
-		detail := refused.Detail
-		if _, ofStep := client.FailedStep(err); ofStep {
-			_, detail, _ = strings.Cut(detail, ": ")
-		}
-		err = &client.Error{Code: refused.Code, Detail: detail}
+		_, detail := proto.CutStep(refused.Detail)
+		err = &client.Error{Code: refused.Code, Reason: refused.Reason, Detail: detail}
 	}
 	return 0, fmt.Errorf("set %s: %w", f.Path, err)
 }

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
@@ -69,7 +68,7 @@ func (c *ClientFile) Explain(err error, addr string) error {
 	switch {
 	case !c.hasSecret() || !errors.Is(err, client.ErrPermission):
 		return Explain(err, addr)
-	case strings.Contains(err.Error(), "access: "):
+	case errors.Is(err, client.ErrWrongSecret):
 		return fmt.Errorf("%w (the cluster does not know the secret in %s)", err, c.File.Path)
 	}
 	return fmt.Errorf(`%w (the rules of the user in %s decide; "doozer user list" shows them to administrators)`,

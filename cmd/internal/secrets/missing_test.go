@@ -10,9 +10,12 @@ import (
 	"github.com/ha/doozer/client"
 )
 
+// errWrongSecret matches as the error of a client does whose secret was refused.
+var errWrongSecret = fmt.Errorf("%w: %w", client.ErrPermission, client.ErrWrongSecret)
+
 func TestMissing(t *testing.T) {
 	const withSecret = "doozer:?ca=127.0.0.1:8046&sk=x"
-	get, access := fmt.Errorf("get /x: %w", client.ErrPermission), fmt.Errorf("access: %w", client.ErrPermission)
+	get, access := fmt.Errorf("get /db-access: %w", client.ErrPermission), errWrongSecret
 	for _, c := range []struct {
 		err          error
 		addr, rw, ro string
@@ -38,16 +41,16 @@ func TestMissingForUser(t *testing.T) {
 	getenv := func(name string) string {
 		return map[string]string{"DOOZER_USER": "web:x", "DOOZER_RWSECRET": "rw"}[name]
 	}
-	for err, want := range map[string]string{
-		"get /x": `the rules of the user web decide; "doozer user list web" shows them to administrators`,
-		"access": "DOOZER_USER names no user of this cluster, or has a wrong secret",
+	for err, want := range map[error]string{
+		client.ErrPermission: `the rules of the user web decide; "doozer user list web" shows them to administrators`,
+		errWrongSecret:       "DOOZER_USER names no user of this cluster, or has a wrong secret",
 	} {
-		assert.Equal(t, want, missingSecretHint(fmt.Errorf("%s: %w", err, client.ErrPermission), "127.0.0.1", getenv))
+		assert.Equal(t, want, missingSecretHint(err, "127.0.0.1", getenv))
 	}
 }
 
 func TestExplain(t *testing.T) {
-	err := Explain(fmt.Errorf("access: %w", client.ErrPermission), "doozer:?ca=127.0.0.1:8046&sk=x")
-	assert.Equal(t, "access: permission denied (sk in the address is not a secret of this cluster)", err.Error())
+	err := Explain(errWrongSecret, "doozer:?ca=127.0.0.1:8046&sk=x")
+	assert.Equal(t, errWrongSecret.Error()+" (sk in the address is not a secret of this cluster)", err.Error())
 	assert.T(t, errors.Is(err, client.ErrPermission))
 }

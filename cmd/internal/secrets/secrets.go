@@ -99,8 +99,7 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 		return ""
 	}
 
-	// a secret was presented, but it does not belong to this cluster
-	refused := strings.Contains(err.Error(), "access: ")
+	refused := errors.Is(err, client.ErrWrongSecret)
 	named := ""
 	if uri, err := client.ParseURI(addr); err == nil {
 		named = uri.Secret

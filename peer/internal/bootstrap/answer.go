@@ -110,7 +110,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 		}
 		a.noteRequest(&req)
 
-		answer := &proto.Response{ErrCode: proto.Response_READONLY.Enum(), ErrDetail: new(waitsForCluster)}
+		answer := proto.NewRefusal(proto.Response_READONLY, proto.ReasonNoTree, proto.DetailNoTree)
 		switch {
 		case req.Verb == nil:
 		case *req.Verb == proto.Request_PEER && s.callers == nil:
@@ -139,8 +139,8 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 
 // mayLearnReason reports whether the refusal of a request says why the node waits: it presents a
 // secret for reads, or asks for the status where reads need none. ACCESS is refused like all
-// requests, so that clients go on to another node. Other verbs get waitsForCluster, by which nodes
-// of all releases recognize a waiting node: see deniesReads.
+// requests, so that clients go on to another node. Other verbs get proto.ReasonNoTree, by which
+// nodes recognize a waiting node: see deniesReads.
 func mayLearnReason(secrets *access.Secrets, req *proto.Request) bool {
 	level := secrets.Everybody()
 	switch req.GetVerb() {

@@ -109,9 +109,6 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 		"set %s, or -open-reads if that is meant", addr, handshake.ErrRefused, access.ROVariable)
 }
 
-// waitsForCluster is the answer of a node without a tree to clients.
-const waitsForCluster = "the node waits for its cluster: see its log"
-
 // deniesReads reports whether reads at the node at addr take a secret. The path is invalid, so the
 // answer needs no quorum.
 func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool, error) {
@@ -136,11 +133,11 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 	}
 
 	switch code := answer.GetErrCode(); {
-	case code == proto.Response_OTHER && answer.GetErrDetail() == proto.DetailDenied:
+	case answer.Cause() == proto.ReasonDenied:
 		return true, nil
 	case code == proto.Response_BAD_PATH:
 		return false, nil
-	case code == proto.Response_READONLY && answer.GetErrDetail() != waitsForCluster:
+	case code == proto.Response_READONLY && answer.Cause() != proto.ReasonNoTree:
 		return false, nil // a recovered cluster refuses clients for a moment, but only those that may read
 	default: // for example, the node is full
 		return false, fmt.Errorf("%s: does it take a secret to read there? %s %s", addr, code, answer.GetErrDetail())
@@ -164,7 +161,7 @@ func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State
 		}
 		asking.Go(func() {
 			_, err := me.Ask(ctx, addr)
-			if !handshake.SecretsDiffer(err) {
+			if !errors.Is(err, handshake.ErrSecrets) {
 				return // the node has the secret, or does not answer
 			}
 			select {

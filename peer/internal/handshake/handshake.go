@@ -211,13 +211,34 @@ func asRefusal(why error) error {
 	return fmt.Errorf("%w: %w", ErrRefused, why)
 }
 
-// refusalOf returns the reason for which the other node refuses this one. The code OTHER says
-// nothing that its detail does not.
+// remoteRefusal is the error by which the other node has refused this one.
+type remoteRefusal struct {
+	reason proto.Reason
+	text   string
+}
+
+func (r *remoteRefusal) Error() string { return r.text }
+
+func (r *remoteRefusal) Is(target error) bool {
+	return target == ErrSecrets && r.reason == proto.ReasonSecretsDiffer
+}
+
+// refusalOf decodes the refusal in a response. The code OTHER says nothing that its detail does not.
 func refusalOf(resp *proto.Response) error {
-	if resp.GetErrCode() == proto.Response_OTHER && resp.GetErrDetail() != "" {
-		return fmt.Errorf("%w: %.300s", ErrRefused, resp.GetErrDetail())
+	text := fmt.Sprintf("%.300s", resp.GetErrDetail())
+	if resp.GetErrCode() != proto.Response_OTHER || text == "" {
+		text = resp.GetErrCode().String() + ": " + text
 	}
-	return fmt.Errorf("%w: %s: %.300s", ErrRefused, resp.GetErrCode(), resp.GetErrDetail())
+	return asRefusal(&remoteRefusal{resp.Cause(), text})
+}
+
+// encodeRefusal returns the response by which this node refuses another one.
+func encodeRefusal(why error) *proto.Response {
+	var reason proto.Reason
+	if errors.Is(why, ErrSecrets) {
+		reason = proto.ReasonSecretsDiffer
+	}
+	return proto.NewRefusal(proto.Response_OTHER, reason, why.Error())
 }
 
 // Answer answers the hello of a node that has connected. If there is a secret, that node first has
@@ -244,7 +265,7 @@ func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, e
 	if err == nil || errors.Is(err, ErrItself) && hello.Want == NoLink || errors.Is(err, ErrOtherCluster) {
 		answer.Value = encodeHello(mine)
 	} else {
-		answer.ErrCode, answer.ErrDetail = proto.Response_OTHER.Enum(), new(err.Error())
+		answer = encodeRefusal(err)
 	}
 	return hello, cmp.Or(err, Respond(conn, req, answer))
 }

@@ -125,14 +125,8 @@ var ErrOtherCluster = errors.New("another cluster")
 // ErrItself reports that a node has connected to itself.
 var ErrItself = errors.New("this node itself")
 
-// ErrSecrets reports that two nodes have no common secret.
-var ErrSecrets = errors.New("the secrets differ (" + access.RWVariable + ")")
-
-// SecretsDiffer reports whether Dial failed because two nodes have no common secret, whichever of
-// them noticed it.
-func SecretsDiffer(err error) bool {
-	return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), ErrSecrets.Error())
-}
+// ErrSecrets reports that two nodes have no common secret, whichever of them has noticed it.
+var ErrSecrets = errors.New(proto.DetailSecretsDiffer)
 
 // acceptsUnproven reports whether a node can be a peer that does not prove that it knows a secret.
 func (me *Identity) acceptsUnproven() bool { return me.Secrets.Everybody() == access.Write }

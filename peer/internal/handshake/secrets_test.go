@@ -2,6 +2,7 @@ package handshake
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 
@@ -37,7 +38,8 @@ func TestNodesWhileSecretsChange(t *testing.T) {
 				caller.Secrets, listener.Secrets = pair[0], pair[1]
 				answer, called, answered := ask(t, caller, listener, caller.Hello())
 				if !c.links {
-					assert.T(t, SecretsDiffer(called), called)
+					assert.T(t, errors.Is(called, ErrRefused), called)
+					assert.T(t, errors.Is(called, ErrSecrets), called)
 					assert.T(t, errors.Is(answered, ErrSecrets), answered)
 					continue
 				}
@@ -47,4 +49,14 @@ func TestNodesWhileSecretsChange(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRefusalKeepsItsCause(t *testing.T) {
+	for sent, want := range map[error]bool{
+		fmt.Errorf("in other words: %w", ErrSecrets):      true,
+		fmt.Errorf("%v: from an older node", ErrSecrets):  true,
+		fmt.Errorf("it is of the cluster %q", ErrSecrets): false,
+	} {
+		assert.Equal(t, want, errors.Is(refusalOf(encodeRefusal(sent)), ErrSecrets), sent)
+	}
 }

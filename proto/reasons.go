@@ -1,0 +1,56 @@
+package proto
+
+import "cmp"
+
+// Reason names the cause of an error whose code has several. Programs decide by the code and the
+// reason, and show the detail to people. The names never change, but a release may add some.
+type Reason string
+
+// The reasons that TCP and HTTP share. The last two have the code TOO_LATE, and the others OTHER.
+const (
+	ReasonOutcomeUnknown Reason = "OUTCOME_UNKNOWN"   // the write may have happened, or may still happen
+	ReasonNotDurable     Reason = "NOT_DURABLE"       // the write was applied, but is not known to be on disk
+	ReasonNoQuorum       Reason = "NO_QUORUM"         // no majority confirmed the read in time
+	ReasonNodeFull       Reason = "NODE_FULL"         // the node has too many clients or watches
+	ReasonOverQuota      Reason = "OVER_QUOTA"        // the write would exceed a quota
+	ReasonDenied         Reason = "PERMISSION_DENIED" // the request needs a secret, or another one
+	ReasonNoJournals     Reason = "NO_JOURNALS"       // a durable write needs journals
+	ReasonValueTooLarge  Reason = "VALUE_TOO_LARGE"   // above LargestValue, or the node's own limit
+	ReasonOldNodes       Reason = "OLD_NODES"         // the write needs a newer format of mutations
+	ReasonRecovered      Reason = "RECOVERED"         // the watch cannot cross a recovery
+	ReasonRightsChanged  Reason = "RIGHTS_CHANGED"    // the user of the watch may read other files now
+)
+
+// The reasons of READONLY from a node that serves no clients yet. Only TCP has them.
+const (
+	ReasonNoTree        Reason = "NO_TREE"        // it has no tree, and does not tell this client why
+	ReasonWaiting       Reason = "WAITING"        // it waits for nodes or for its journal
+	ReasonStarting      Reason = "STARTING"       // nothing is missing, and it continues by itself
+	ReasonNeedsDecision Reason = "NEEDS_DECISION" // only an operator can end the wait
+	ReasonConflict      Reason = "CONFLICT"       // the same, because it has met a cluster with other data
+	ReasonRecovering    Reason = "RECOVERING"     // it has a recovered tree, which the journals have to save
+)
+
+// ReasonSecretsDiffer is the reason of OTHER for a PEER request, if two nodes share no secret.
+const ReasonSecretsDiffer Reason = "SECRETS_DIFFER"
+
+// Wait says why a node serves no clients yet.
+type Wait struct {
+	Cause    Reason   // one of the reasons of READONLY
+	For      string   // what the node waits for, in words for people
+	Commands []string // the command lines in For, by which an operator can end the wait
+}
+
+// NewRefusal returns a response with an error. The reason may be empty.
+func NewRefusal(code Response_Err, reason Reason, detail string) *Response {
+	r := &Response{ErrCode: &code, ErrDetail: &detail}
+	if reason != "" {
+		r.Reason = new(string(reason))
+	}
+	return r
+}
+
+// Cause returns the reason of an error from a node of any release, or "".
+func (r *Response) Cause() Reason {
+	return cmp.Or(Reason(r.GetReason()), ReasonInDetail(r.GetErrCode(), r.GetErrDetail()))
+}

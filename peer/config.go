@@ -188,6 +188,9 @@ type Config struct {
 	// not block.
 	Waiting func(whom string)
 
+	// WaitingFor is like Waiting, and also gets the cause, by which a program can decide.
+	WaitingFor func(proto.Wait)
+
 	// WhyWaiting, if not nil, returns the text by which a node without a tree refuses clients that
 	// may read. Other clients learn only that it waits. It must not block.
 	WhyWaiting func() string
@@ -357,7 +360,7 @@ func (cfg *Config) bootstrap() *bootstrap.Config {
 		OpenReads:     cfg.OpenReads,
 		Command:       cfg.Command,
 		Log:           cfg.Log,
-		Waiting:       cfg.Waiting,
+		Waiting:       cfg.reportWait,
 		WhyWaiting:    cfg.WhyWaiting,
 		Limits:        store.Config{History: cfg.History, HistoryBytes: cfg.HistoryBytes, MaxBytes: cfg.MaxBytes},
 	}
@@ -442,4 +445,14 @@ func (cfg Config) CheckRestore(ctx context.Context) error {
 
 	_, err = bootstrap.FindTree(ctx, cfg.bootstrap(), cfg.newIdentity(cmp.Or(cfg.Advertise, cfg.Addr)), nil)
 	return err
+}
+
+// reportWait tells the program why the node waits.
+func (cfg *Config) reportWait(why proto.Wait) {
+	if cfg.Waiting != nil {
+		cfg.Waiting(why.For)
+	}
+	if cfg.WaitingFor != nil {
+		cfg.WaitingFor(why)
+	}
 }

@@ -208,7 +208,7 @@ func (in *instance) serve(ctx context.Context) error {
 		parts.Go(func() {
 			// The members agree on a first change without a client, once a majority is present.
 			agreed := func() bool { return !n.isFounding() }
-			if n.awaitTree(n.life.ctx, "/**", agreed) && n.awaitServing(n.life.ctx, n.cfg.Waiting) {
+			if n.awaitTree(n.life.ctx, "/**", agreed) && n.awaitServing(n.life.ctx, n.cfg.reportWait) {
 				in.announceReady()
 			}
 		})

@@ -80,7 +80,7 @@ func (n *node) reasonClosed() string {
 
 // awaitServing waits until clients may see the tree. Meanwhile it calls waiting, if that is not
 // nil, with the reason whenever it changes. It returns false if ctx ended first.
-func (n *node) awaitServing(ctx context.Context, waiting func(whom string)) bool {
+func (n *node) awaitServing(ctx context.Context, waiting func(proto.Wait)) bool {
 	reported := ""
 	return n.isServing() || n.awaitTree(ctx, ctl.Recovery+"/**", func() bool {
 		why := n.reasonClosed()

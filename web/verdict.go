@@ -33,7 +33,8 @@ func (rq *request) serveHealth() error {
 func (rq *request) assess(st *proto.Status, err error) health.Verdict {
 	switch {
 	case errors.Is(err, api.ErrReadonly): // it has ended, and looks for its cluster again
-		return health.Assess(health.Facts{Waiting: []health.Wait{{Addr: "this node", For: health.ForCluster}}})
+		own := health.NewWait("this node", health.ForOthers(health.ForCluster))
+		return health.Assess(health.Facts{Waiting: []health.Wait{own}})
 	case errors.Is(err, context.DeadlineExceeded):
 		return health.Assess(health.Facts{Stuck: errors.New("its main loop does not answer")})
 	case err != nil:
@@ -50,9 +51,12 @@ func verdictText(v health.Verdict) string { return strings.Join(v.Lines(), "\n")
 
 // verdictPage returns a verdict as plain text for a browser. Each clause has a line, and so has a
 // command, which can be copied as it is.
-func verdictPage(v health.Verdict) (text string) {
-	inLines := strings.NewReplacer("; ", ";\n", ": doozerd ", ":\n\n    doozerd ", health.ForDecision,
-		health.ForDecision+"\n\n")
+func verdictPage(v health.Verdict, commands []string) (text string) {
+	breaks := []string{"; ", ";\n", health.ForDecision, health.ForDecision + "\n\n"}
+	for _, command := range commands {
+		breaks = append(breaks, " "+command, "\n\n    "+command)
+	}
+	inLines := strings.NewReplacer(breaks...)
 	for _, f := range v {
 		text += string(f.State) + ": " + inLines.Replace(f.Why) + "\n\n" + f.Cure + ".\n\n"
 	}

@@ -21,12 +21,12 @@ import (
 )
 
 // Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but
-// not ready. For may be called from any goroutine.
+// not ready. Show and For may be called from any goroutine.
 type Waiting struct {
 	addr    string
-	whom    atomic.Value // a string: what the node waits for
-	guard   *Server      // has only what the checks of a request need
-	tell    *bool        // whether all senders learn why the node waits; nil: those that may read
+	why     atomic.Pointer[proto.Wait]
+	guard   *Server // has only what the checks of a request need
+	tell    *bool   // whether all senders learn why the node waits; nil: those that may read
 	metrics http.Handler
 	http    *http.Server
 	conns   *connSet
@@ -52,7 +52,7 @@ func NewWaitingNode(addr string, cfg Config) *Waiting {
 		log:   cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 		conns: newConnSet(ownLimits(0)),
 	}
-	w.whom.Store(health.ForCluster)
+	w.Show(health.ForOthers(health.ForCluster))
 	w.metrics = newMetricsHandler(waitingCollector{w}, cfg.Metrics)
 
 	w.http = w.conns.newServer(http.HandlerFunc(w.answer), w.log)
@@ -78,6 +78,7 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	}
 	out.Header().Set("Cache-Control", "no-store")
 
+	why := w.why.Load()
 	switch path := r.URL.Path; {
 	case path == "/livez":
 		io.WriteString(out, "ok\n")
@@ -90,13 +91,13 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 		w.metrics.ServeHTTP(out, r)
 	case path == "/v1/health":
 		writeJSON(out, http.StatusOK, newHealthInfo(w.assess()))
-	case path == "/" && strings.HasPrefix(w.whom.Load().(string), health.ForDecision):
+	case path == "/" && health.NeedsOperator(why.Cause):
 		out.Header().Set("Refresh", "30") // a reload ends the selection of the command
-		http.Error(out, verdictPage(w.assess()), http.StatusServiceUnavailable)
+		http.Error(out, verdictPage(w.assess(), why.Commands), http.StatusServiceUnavailable)
 	case path == "/" || path == "/readyz" && r.URL.Query().Has("verbose"):
 		refuse(w.assess().String())
 	default:
-		refuse("This node waits for " + w.whom.Load().(string))
+		refuse("This node waits for " + why.For)
 	}
 }
 
@@ -119,7 +120,7 @@ func (w *Waiting) needsPrompt(r *http.Request) bool {
 
 func (w *Waiting) assess() health.Verdict {
 	return health.Assess(health.Facts{
-		Waiting:      []health.Wait{{Addr: w.addr, For: w.whom.Load().(string)}},
+		Waiting:      []health.Wait{health.NewWait(w.addr, *w.why.Load())},
 		Certificates: w.guard.cfg.Keys.Certificates(w.addr),
 		Now:          time.Now(),
 	})
@@ -134,8 +135,11 @@ func (waitingCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect sends the verdict.
 func (c waitingCollector) Collect(to chan<- prometheus.Metric) { healthMetrics(to, c.assess()) }
 
-// For sets what the node waits for.
-func (w *Waiting) For(whom string) { w.whom.Store(whom) }
+// Show sets why the node waits.
+func (w *Waiting) Show(why proto.Wait) { w.why.Store(&why) }
+
+// For is Show for a caller that has only the words, from peer.Config.Waiting.
+func (w *Waiting) For(whom string) { w.Show(health.WaitInWords(whom)) }
 
 // Serve answers requests on l until l is closed. It logs no error if ctx has ended. Shutdown has to
 // follow.

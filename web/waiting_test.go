@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -78,7 +78,8 @@ func TestWaitingAsksBrowserForSecret(t *testing.T) {
 
 func TestWaitingPageHasCommandOnItsOwnLine(t *testing.T) {
 	w, got := NewWaitingNode("a:1", Config{}), httptest.NewRecorder()
-	w.For(health.ForConflict + "; this joins them: doozerd -follow K")
+	const command = "doozerd -follow K"
+	w.Show(proto.Wait{Cause: proto.ReasonConflict, For: "any words and " + command, Commands: []string{command}})
 	w.answer(got, httptest.NewRequest("GET", "http://localhost/", nil))
 	for _, want := range []string{"down: two clusters have met", "\n    doozerd -follow K\n", "#two-clusters-have-met"} {
 		assert.T(t, strings.Contains(got.Body.String(), want), got.Body)

@@ -140,7 +140,7 @@ func (inv *invocation) factsOfOutage(ctx context.Context) (f health.Facts) {
 			defer mu.Unlock()
 			refused, ok := errors.AsType[*client.Error](err)
 			if ok && refused.Is(client.ErrReadonly) {
-				f.Waiting = append(f.Waiting, health.ParseWait(addr, refused.Detail))
+				f.Waiting = append(f.Waiting, health.WaitOfRefusal(addr, refused.Reason, refused.Detail))
 			}
 			expired, ok := secure.ExpiredIn(err)
 			if ok {

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto"
 )
 
 // daemon has the parts that run next to a node, and keeps them informed of its state.
@@ -33,7 +34,7 @@ type daemon struct {
 
 	endsWhenSaved bool // it only restores a journal
 
-	waitsFor atomic.Value // a string: what the node waits for while it serves no clients
+	waitsFor atomic.Pointer[proto.Wait] // what the node waits for while it serves no clients
 
 	phase phase
 	end   context.CancelCauseFunc // ends the node
@@ -66,9 +67,9 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		end:     end,
 	}
 	d.endsWhenSaved = opt.restored != nil
-	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
-	d.waitsFor.Store(health.ForCluster)
-	cfg.WhyWaiting = func() string { return d.wait().String() }
+	cfg.WaitingFor, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
+	d.waitsFor.Store(new(health.ForOthers(health.ForCluster)))
+	cfg.WhyWaiting = func() string { return d.wait().Clause }
 	if cfg.Keys != nil {
 		go cfg.Keys.Watch(life, log)
 	}
@@ -92,7 +93,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	defer d.dns.close()
 	d.tasks.Go(func() { d.service.reportStop(life, cfg.Drain) })
 	if len(cfg.Attach) > 0 {
-		d.nodeWaits(health.ForCluster + " at " + strings.Join(cfg.Attach, ", "))
+		d.nodeWaits(health.ForOthers(health.ForCluster + " at " + strings.Join(cfg.Attach, ", ")))
 	}
 	if d.endsWhenSaved {
 		d.tasks.Go(func() { d.endIfUnsaved(life) })
@@ -130,16 +131,16 @@ func (d *daemon) useJournal(life context.Context, backup child.Program) (resume 
 }
 
 // nodeWaits shows what the node waits for.
-func (d *daemon) nodeWaits(whom string) {
-	whom = d.journal.ExplainWait(whom)
-	d.page.waitFor(whom)
-	d.waitsFor.Store(whom)
+func (d *daemon) nodeWaits(why proto.Wait) {
+	why.For = d.journal.ExplainWait(why.For)
+	d.page.waitFor(why)
+	d.waitsFor.Store(&why)
 	d.service.reportWait(d.wait())
 }
 
 // wait returns what the node waits for.
 func (d *daemon) wait() health.Wait {
-	return health.Wait{Addr: waitingAddr(d.cfg), For: d.waitsFor.Load().(string)}
+	return health.NewWait(waitingAddr(d.cfg), *d.waitsFor.Load())
 }
 
 // waitingAddr returns the address by which people know a node that has not registered one yet.
@@ -193,7 +194,7 @@ func (d *daemon) nodeGivesUp(error) {
 	d.dns.stopFollowing()
 	d.health.forgetNode()
 	d.page.stopNode()
-	d.nodeWaits(health.ForCluster)
+	d.nodeWaits(health.ForOthers(health.ForCluster))
 	d.tasks.Go(func() { d.service.keepAlive(ctx) })
 }
 

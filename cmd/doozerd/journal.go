@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/version"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/sys/proc"
 )
@@ -57,7 +58,7 @@ func (d *daemon) startJournal(opt *options, program child.Program) (journalWrite
 		LogFile:   os.Stderr,
 		Log:       d.cfg.Log,
 		Monitor:   d.journal,
-		Waits:     d.nodeWaits,
+		Waits:     func(whom string) { d.nodeWaits(health.ForOthers(whom)) },
 	})
 	return journalWriter{listener: s.Listener(), child: s}, nil
 }

@@ -98,9 +98,9 @@ func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown
 }
 
 // waitFor sets what the node waits for.
-func (f *pageServer) waitFor(whom string) {
+func (f *pageServer) waitFor(why proto.Wait) {
 	if page := f.waiting.Load(); page != nil {
-		page.For(whom)
+		page.Show(why)
 	}
 }
 

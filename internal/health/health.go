@@ -99,7 +99,8 @@ func Assess(f Facts) Verdict {
 	case f.Status == nil:
 		return collect(f.certificates(), waiting(f.Waiting))
 	case recoveryOf(f.Status).Closed != "":
-		return collect(f.certificates(), waiting([]Wait{{f.Status.Addr, ForJournals(f.Status.Recovery.Closed)}}))
+		own := NewWait(f.Status.Addr, ForJournals(f.Status.Recovery.Closed))
+		return collect(f.certificates(), waiting([]Wait{own}))
 	case !HearsMajority(f.Status):
 		// Journals and backups cannot report without a majority, so their silence means nothing.
 		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.failedJournals())

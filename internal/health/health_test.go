@@ -134,9 +134,14 @@ var situations = []struct {
 
 	{3, func(f *Facts) { f.Status.Recovery.Closed = "J is missing" },
 		"down waits: no clients are served yet: a:1 waits for the journals: J is missing"},
-	{0, func(f *Facts) { *f = Facts{Waiting: []Wait{{"b:1", "c:1"}, {"a:1", ForCluster}}} },
+	{0, func(f *Facts) {
+		*f = Facts{Waiting: []Wait{NewWait("b:1", ForOthers("c:1")), NewWait("a:1", ForOthers(ForCluster))}}
+	},
 		"down waits: no clients are served yet: a:1 waits for its cluster; b:1 waits for c:1"},
-	{0, func(f *Facts) { *f = Facts{Waiting: []Wait{{"a:1", ForConflict}}} },
+	{0, func(f *Facts) {
+		const clause = "a:1 waits for a decision: this node has the data of another cluster"
+		*f = Facts{Waiting: []Wait{{proto.ReasonConflict, clause}}}
+	},
 		"down conflict: two clusters have met: a:1 waits for a decision: this node has the data of another cluster"},
 	{0, func(f *Facts) { *f = Facts{} }, "down unreachable: all nodes are unreachable"},
 	{0, func(f *Facts) { *f = Facts{Stuck: errors.New("it hangs")} },
@@ -171,19 +176,6 @@ func TestCureWithoutMajority(t *testing.T) {
 	}
 }
 
-func TestParseWait(t *testing.T) {
-	const closed = "the recovered cluster waits until a majority of the journals has it on disk"
-	own := Wait{"a:1", "b:1, which waits for c:1"}
-	for refusal, want := range map[string]Wait{
-		own.String(): own,
-		"the node waits for its cluster: see its log": {"dialed:1", "its cluster: see its log"},
-		closed: {"dialed:1", ForJournals(closed)},
-		"":     {"dialed:1", ForCluster},
-	} {
-		assert.Equal(t, want, ParseWait("dialed:1", refusal))
-	}
-}
-
 func TestReadFacts(t *testing.T) {
 	tree, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
@@ -198,14 +190,6 @@ func TestReadFacts(t *testing.T) {
 	f := ReadFacts(&proto.Status{Members: []proto.MemberStatus{{ID: "B"}}}, tree.View())
 	assert.Equal(t, []Slot{{"0", "A"}, {"1", ""}, {"2", "/../\x00"}}, f.Slots)
 	assert.Equal(t, map[string]string{"A": "a:1", "B": "unknown", "": "", "/../\x00": ""}, f.Addrs)
-}
-
-// Nothing has to be repaired while a node is about to continue.
-func TestCureOfShortWait(t *testing.T) {
-	other := Wait{"b:1", "a:1"}
-	assert.T(t, strings.HasPrefix(waiting([]Wait{other}).Cure, "Start or repair"))
-	short := ParseWait("a:1", Wait{"a:1", ForMoment + "all are there"}.String())
-	assert.T(t, strings.HasPrefix(waiting([]Wait{short, other}).Cure, "Look again"))
 }
 
 // While the condition of a critical alert holds, the cluster is not well.

@@ -6,20 +6,18 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 )
 
 // This file checks what nodes tell people: that they wait for a decision, that two clusters have
 // met, and whether a recovery has lost writes.
 
-// decisionWords begin the reason of a node that waits for a person.
-const decisionWords = "a decision: "
-
 // noteWait notes why a node waits. A node that cannot read its journal is right to ask for a person.
 func (h *host) noteWait(p *process, whom string) {
 	h.setProblem(p, "waits for "+whom)
 	unreadable := h.readsFailed.Load() && strings.Contains(whom, "its journal does not count")
-	if p.isAlive() && !unreadable && strings.Contains(whom, decisionWords) {
+	if p.isAlive() && !unreadable && strings.Contains(whom, health.ForDecision) {
 		h.world.alarms.Add(fmt.Sprintf("at %.3f, %c waits for %s", h.world.now().Seconds(), h.name, whom))
 	}
 }
@@ -62,7 +60,7 @@ func (w *world) expectDecision(h *host) error {
 		if err := w.expectNoService(h); err != nil {
 			return fmt.Errorf("%c serves; want it to wait for a person", h.name)
 		}
-		if why := h.lastProblem(); !strings.Contains(why, decisionWords) {
+		if why := h.lastProblem(); !strings.Contains(why, health.ForDecision) {
 			return fmt.Errorf("%c says %q; want it to ask for a decision", h.name, why)
 		}
 		return nil

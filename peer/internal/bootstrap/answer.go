@@ -123,7 +123,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 			}
 			return
 		case s.cfg.WhyWaiting != nil && mayLearnReason(s.me.Load().Secrets, &req):
-			answer.ErrDetail = new(s.cfg.WhyWaiting())
+			answer = proto.NewRefusal(proto.Response_READONLY, s.latestWait().Cause, s.cfg.WhyWaiting())
 		case *req.Verb == proto.Request_SELF:
 			answer = &proto.Response{Value: []byte(s.me.Load().ID)}
 			if journal := s.journal.Load(); req.Journal != nil && *journal != "" {

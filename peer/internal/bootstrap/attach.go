@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -38,7 +39,7 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 				fmt.Errorf("cannot attach: no tree from %s within %v: %w (without -members, a cluster must run there already)",
 					strings.Join(cfg.Attach, ", "), cfg.AttachTimeout, err)
 		case first:
-			cfg.reportWait("a cluster at " + strings.Join(cfg.Attach, ", ") + ": " + err.Error())
+			cfg.reportWait(health.ForOthers("a cluster at " + strings.Join(cfg.Attach, ", ") + ": " + err.Error()))
 			cfg.Log.Warn("found no cluster yet", "at", strings.Join(cfg.Attach, ", "), "timeout", cfg.AttachTimeout,
 				"err", err)
 		}

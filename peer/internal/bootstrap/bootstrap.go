@@ -14,7 +14,7 @@
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //
 // A node takes no tree that lacks its durable data (decision.go), unless an operator says so
-// (operator.go).
+// (operator.go). While it waits, it says why (wait_reason.go).
 //
 // Members announce themselves at seed addresses where no member is, so that a node that begins
 // there finds them (announce.go).
@@ -54,7 +54,7 @@ type Config struct {
 	Command         string
 	OpenReads       bool
 	Log             *slog.Logger
-	Waiting         func(whom string)
+	Waiting         func(proto.Wait)
 	WhyWaiting      func() string
 	Limits          store.Config // of the tree
 	Wall            origin.Clock // of this machine, for the first revision
@@ -120,9 +120,9 @@ func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Li
 }
 
 // reportWait tells the program what the node waits for.
-func (cfg *Config) reportWait(whom string) {
+func (cfg *Config) reportWait(why proto.Wait) {
 	if cfg.Waiting != nil {
-		cfg.Waiting(whom)
+		cfg.Waiting(why)
 	}
 	if cfg.beginRefusing != nil {
 		cfg.beginRefusing()

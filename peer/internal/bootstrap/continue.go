@@ -2,13 +2,11 @@ package bootstrap
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -143,7 +141,7 @@ func (s *seeker) continueCluster(
 	me := s.me.Load()
 	members := membersOf(me.ID, next, round)
 	for _, r := range next.Back {
-		s.cfg.Log.Warn("a journal has gone back", "addr", r.Addr, "why", recovery.DescribeBack(r))
+		s.cfg.Log.Warn("a journal has gone back", "addr", r.Addr, "why", recovery.DescribeBack(r.Journal))
 	}
 
 	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev,
@@ -184,7 +182,7 @@ func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.
 	return st, err
 }
 
-var errMoreOffers = errors.New(health.ForMoment + "other nodes may have newer changes")
+var errMoreOffers = &waitError{proto.ReasonStarting, "other nodes may have newer changes"}
 
 // membersOf returns the processes that become members of a recovered cluster, this node first.
 func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) (members []founder) {

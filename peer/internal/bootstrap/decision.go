@@ -2,12 +2,8 @@ package bootstrap
 
 import (
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -80,7 +76,7 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	switch following(next) {
 	case recovery.Refused:
 		s.refused.Store(&next)
-		return nil, fmt.Errorf("%sthe cluster %s lacks data of this node", health.ForDecision, next.Cluster)
+		return nil, &waitError{proto.ReasonNeedsDecision, "the cluster " + next.Cluster + " lacks data of this node"}
 	case recovery.Discarding:
 		s.cfg.Discards = inJournal
 		s.cfg.Log.Warn("follows another cluster, whose tree replaces that of this node",
@@ -107,33 +103,4 @@ func (s *seeker) noteHolder(own ownState, round []seedReply) {
 			s.original = founder{addr: w.Addr, journal: own.journal}
 		}
 	}
-}
-
-// describeRivals returns the reason to wait for a node with the state own. command begins the
-// command that settles it.
-func describeRivals(own recovery.State, rivals []recovery.Reply, command string) string {
-	other := rivals[0]
-	var addrs []string
-	for _, r := range rivals {
-		if r.State.Cluster == other.State.Cluster {
-			addrs = append(addrs, r.Addr)
-		}
-	}
-	slices.Sort(addrs)
-
-	name := own.Cluster
-	if own.IsUnbound() {
-		name += ", which was restored"
-	}
-	why := fmt.Sprintf("%s than %s: its own is %s, and theirs is %s; it keeps its data",
-		health.ForConflict, strings.Join(addrs, ", "), name, other.State.Cluster)
-	switch {
-	case !other.Quorum && (!other.HasTree || own.IsUnbound()):
-		return why + "; stop the nodes whose data is not to count, until the others serve"
-	case command == "":
-		return why + " until most nodes in -peers serve one cluster of the same origin; a restart discards it"
-	}
-	return why + "; if -peers is right and their data is to count, " +
-		"this saves the node's own as a snapshot and joins them: " +
-		command + " -follow " + other.State.Cluster
 }

@@ -55,7 +55,7 @@ func (w seedReply) describeProblem() string {
 	return w.Addr + ": " + strings.TrimPrefix(w.Problem.Error(), w.Addr+": ")
 }
 
-// nextAction is what a node without a tree does next. One of the fields up to WaitFor is set, or
+// nextAction is what a node without a tree does next. One of the fields up to Wait is set, or
 // Rivals.
 type nextAction struct {
 	AttachTo  []string                   // copy the tree from one of these addresses
@@ -63,7 +63,7 @@ type nextAction struct {
 	Continue  *recovery.RecoveredCluster // found this cluster, which continues an older one
 	AskAgain  bool                       // ask once more, soon
 	AtOnce    bool                       // ask once more, at once
-	WaitFor   string                     // wait, and log the reason
+	Wait      waitReason                 // wait, and log the reason
 	Rivals    []recovery.Reply           // nodes with other data, about which an operator has to decide
 
 	CanForce bool              // an operator can end the wait by forcing a quorum
@@ -84,12 +84,12 @@ func decideFounding(self string, before, now []seedReply) nextAction {
 		return s
 	}
 	if missing := reasonsToWait(now); len(missing) > 0 {
-		return nextAction{WaitFor: strings.Join(missing, "; ")}
+		return nextAction{Wait: waitReason{what: strings.Join(missing, "; ")}}
 	}
 
 	switch {
 	case now[0].ID != self:
-		return nextAction{WaitFor: now[0].Addr + ": it is the first one, and founds the cluster"}
+		return nextAction{Wait: waitReason{what: now[0].Addr + ": it is the first one, and founds the cluster"}}
 	case !slices.EqualFunc(before, now, sameNode):
 		return nextAction{AskAgain: true}
 	}

@@ -144,10 +144,10 @@ func TestDecideNext(t *testing.T) {
 	both := []seedReply{none("a:1", "A"), none("b:1", "B")}
 	assert.T(t, decideFounding("A", nil, both).AskAgain)
 	assert.Equal(t, both, decideFounding("A", both, both).FoundWith)
-	assert.Equal(t, nextAction{WaitFor: "a:1: it is the first one, and founds the cluster"},
+	assert.Equal(t, nextAction{Wait: waitReason{what: "a:1: it is the first one, and founds the cluster"}},
 		decideFounding("B", both, both))
 	twins := []seedReply{none("a:1", "A"), none("b:1", "A")}
-	assert.Equal(t, nextAction{WaitFor: "b:1: it is the same node as a:1"}, decideFounding("A", twins, twins))
+	assert.Equal(t, nextAction{Wait: waitReason{what: "b:1: it is the same node as a:1"}}, decideFounding("A", twins, twins))
 }
 
 // Random schedules almost never find this case. B and D answer that they have no tree, and then
@@ -161,7 +161,7 @@ func TestOneRoundIsNotEnough(t *testing.T) {
 	assert.Equal(t, []string{"b"}, decideFounding("A2", first, second).AttachTo)
 	second[1].Stage = proto.Stage_TAKING
 	assert.Equal(t, "b: it is about to join a cluster; d: it is about to join a cluster",
-		decideFounding("A2", first, second).WaitFor)
+		decideFounding("A2", first, second).Wait.what)
 	assert.T(t, decideFounding("A2", second, first).AskAgain) // it begins from the start
 	third := slices.Clone(first)
 	third[1].ID = "B2" // the node that answered for B before may have had a tree since

@@ -193,10 +193,10 @@ func (n *testNode) kill() {
 	n.host.all.mu.Unlock()
 }
 
-func (n *testNode) noteWait(why string) {
+func (n *testNode) noteWait(why proto.Wait) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.waits = append(n.waits, why)
+	n.waits = append(n.waits, why.For)
 }
 
 // waited reports whether the node waited for a reason that contains all of these texts.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
 )
@@ -82,7 +83,7 @@ func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []see
 		s.reader.holdBack()
 		logWholeCopy(s.cfg.Log, "no node has the changes since the end of the journal, or can send them")
 	default:
-		s.logWait(readsJournal)
+		s.logWait(health.ForOthers(readsJournal))
 		if err := s.reader.await(ctx); err == nil {
 			s.logShortHistory(s.reader.current)
 		} else if ctx.Err() == nil {

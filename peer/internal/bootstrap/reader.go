@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
 )
 
 // offerReader reads the offer of a node in the background, and again whenever the journal has
@@ -97,10 +98,10 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	case r.results != nil:
 		return ownState{waitFor: readsJournal, cluster: r.inside}
 	case errors.Is(r.current.problem, errOtherName):
-		return ownState{waitFor: "a decision: " + r.current.problem.Error()}
+		return ownState{waitFor: r.current.problem.Error(), cause: proto.ReasonNeedsDecision}
 	case r.current.problem != nil && r.current.tree == nil:
-		why := "a decision: its journal does not count: " + r.current.problem.Error()
-		return ownState{waitFor: why, damaged: true, remains: r.current.remains}
+		why := "its journal does not count: " + r.current.problem.Error()
+		return ownState{waitFor: why, cause: proto.ReasonNeedsDecision, damaged: true, remains: r.current.remains}
 	}
 	return ownState{damaged: r.current.problem != nil}
 }

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
@@ -21,11 +19,12 @@ import (
 // ownState is the progress of a node with its own journal.
 type ownState struct {
 	id      string
-	journal string  // the id of the journal, also while it is read; "": none
-	waitFor string  // why the node has no offer yet; "": it has
-	cluster string  // the id of the cluster in the journal, while that is read
-	damaged bool    // the journal does not count
-	remains remains // of that journal
+	journal string       // the id of the journal, also while it is read; "": none
+	waitFor string       // why the node has no offer yet; "": it has
+	cause   proto.Reason // of that wait, as in waitReason
+	cluster string       // the id of the cluster in the journal, while that is read
+	damaged bool         // the journal does not count
+	remains remains      // of that journal
 
 	original   string            // the address of the node whose journal this one has a copy of; "": none is known
 	memoryOnly bool              // the node is started without a journal
@@ -36,10 +35,9 @@ type ownState struct {
 // first, in their order. One reply of this round is that of the node itself.
 func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 	if addr := cmp.Or(own.original, holderOf(own, now)); addr != "" {
-		return nextAction{
-			WaitFor: fmt.Sprintf("another journal: %s has the same one, %s: stop the node with the copy, and delete the copy",
-				addr, own.journal),
-		}
+		return nextAction{Wait: waitReason{what: fmt.Sprintf(
+			"another journal: %s has the same one, %s: stop the node with the copy, and delete the copy",
+			addr, own.journal)}}
 	}
 
 	replies := repliesOf(now)
@@ -47,7 +45,7 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 		if living := joinable(own, replies); living != nil {
 			return nextAction{AttachTo: living}
 		}
-		return nextAction{WaitFor: own.waitFor + own.remains.describeRefusal(replies)}
+		return nextAction{Wait: waitReason{cause: own.cause, what: own.waitFor + own.remains.describeRefusal(replies)}}
 	}
 	if !recovery.HasData(replies) && !slices.ContainsFunc(replies, isInRecoverableCluster) {
 		return decideFounding(own.id, seedsOnly(seeds, before), seedsOnly(seeds, now))
@@ -65,7 +63,11 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 		}
 	}
 	next := recovery.Decide(own.id, repliesOf(before), replies)
-	return nextAction{AttachTo: next.AttachTo, Continue: next.Continue, AtOnce: next.AskAgain, WaitFor: next.WaitFor,
+	why := waitReason{what: next.WaitFor, lacks: next.Lacks, founder: next.Founder, survivor: next.Survivor}
+	if next.NeedsDecision {
+		why.cause = proto.ReasonNeedsDecision
+	}
+	return nextAction{AttachTo: next.AttachTo, Continue: next.Continue, AtOnce: next.AskAgain, Wait: why,
 		Rivals: next.Rivals, CanForce: next.CanForce, Decision: own.decision}
 }
 
@@ -153,61 +155,4 @@ func offerTimeout(next *recovery.RecoveredCluster, now []seedReply) time.Duratio
 		return waitForStart
 	}
 	return 0
-}
-
-// explainWait completes the reason to wait for a recovery: it names the nodes next to journals, as
-// far as they are known, and the addresses that do not answer.
-func explainWait(reason string, hosts map[string]string, now []seedReply) string {
-	at := max(0, strings.Index(reason, "missing: "))
-	for _, journal := range slices.Sorted(maps.Keys(hosts)) {
-		reason = reason[:at] + strings.ReplaceAll(reason[at:], journal, hosts[journal]+" ("+journal+")")
-	}
-
-	var silent []string
-	for _, w := range now {
-		if !w.Answered && w.Problem != nil {
-			silent = append(silent, w.describeProblem())
-		}
-	}
-
-	if len(silent) > 0 {
-		reason += "; no answer from " + strings.Join(silent, ", ")
-	}
-	reason += copiedJournals(now)
-
-	for _, w := range now {
-		if w.hasTree() && w.Offer != nil && !w.Offer.Quorum {
-			reason += fmt.Sprintf("; %s still runs, and has a tree: its log says whether it waits, and what to do",
-				w.Addr)
-		}
-	}
-	return reason
-}
-
-// copiedJournals describes the journals that more than one node without a tree has, each after a
-// semicolon. They do not count.
-func copiedJournals(now []seedReply) (text string) {
-	nodes := make(map[string]map[string]string) // the address of each node, by journal and id
-	for _, w := range now {
-		if w.Answered && w.Stage != proto.Stage_TREE && w.Journal != "" {
-			if nodes[w.Journal] == nil {
-				nodes[w.Journal] = make(map[string]string)
-			}
-			nodes[w.Journal][w.ID] = w.Addr
-		}
-	}
-
-	for _, journal := range slices.Sorted(maps.Keys(nodes)) {
-		if addrs := slices.Sorted(maps.Values(nodes[journal])); len(addrs) > 1 {
-			text += fmt.Sprintf("; %s have the same journal, %s: stop the node with the copy, and delete the copy",
-				strings.Join(addrs, " and "), journal)
-		}
-	}
-	return text
-}
-
-// howToForce says what an operator can do if nodes are missing. command begins the command for that.
-func howToForce(command string) string {
-	return "start the missing nodes; only if they are lost for good, continue without them, on a machine with data: " +
-		command + " -force-quorum; see " + status.StepsForLostJournals
 }

@@ -39,7 +39,9 @@ func TestCopyOfLivingNodesJournal(t *testing.T) {
 		next := decideNext(own, 2, nil, []seedReply{living, copied})
 		assert.Equal(t,
 			nextAction{
-				WaitFor: "another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy",
+				Wait: waitReason{
+					what: "another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy",
+				},
 			}, next)
 		own.journal, copied.Journal = "C", "C"
 		assert.Equal(t, []string{"b:1"}, decideNext(own, 2, nil, []seedReply{living, copied}).AttachTo)
@@ -125,7 +127,7 @@ func TestDecideRecovery(t *testing.T) {
 		},
 	} {
 		next := decideNext(ownState{id: c.self}, len(c.now), c.now, c.now)
-		got := next.WaitFor
+		got := next.Wait.describe().For
 		switch {
 		case next.Continue != nil:
 			got = "continue"

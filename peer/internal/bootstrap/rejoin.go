@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -32,7 +33,7 @@ func rejoinCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*s
 
 		if ctx.Err() == nil && time.Since(warned) >= rejoinWarnPause {
 			warned = time.Now()
-			cfg.reportWait("the recovered cluster: " + strings.Join(problems, "; "))
+			cfg.reportWait(health.ForOthers("the recovered cluster: " + strings.Join(problems, "; ")))
 			cfg.Log.Warn("waits for the recovered cluster", "id", cfg.Rejoin.Cluster,
 				"err", strings.Join(problems, "; "))
 		}

@@ -57,7 +57,7 @@ type seeker struct {
 	refused  atomic.Pointer[recovery.State] // of the latest tree that this node has fetched and refused
 	original founder                        // the node whose journal this one has a copy of
 
-	logged   string // the latest reason to wait that was logged
+	logged   atomic.Pointer[proto.Wait] // see latestWait
 	loggedAt time.Time
 }
 
@@ -131,12 +131,13 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			s.ready = time.Now()
 		}
 
-		news := s.news()
+		news, why := s.news(), next.Wait.describe()
 		switch {
 		case next.AtOnce || next.AskAgain && s.lone:
-			rest, next.WaitFor = time.Millisecond, s.logged
+			rest, why = time.Millisecond, s.latestWait()
 		case next.AskAgain:
-			rest, news, next.WaitFor = settleTime, nil, health.ForMoment+"all are there"
+			rest, news = settleTime, nil
+			why = waitReason{cause: proto.ReasonStarting, what: "all are there"}.describe()
 		case next.FoundWith != nil && s.cfg.Restore != nil:
 			me := s.me.Load()
 			return s.cfg.restoreCluster(ctx, me, founder{me.ID, me.Addr, s.reader.id})
@@ -149,7 +150,8 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			if err == nil {
 				return o, nil
 			}
-			if next.WaitFor = err.Error(); !errors.Is(err, errMoreOffers) {
+			why = reasonAfter(err).describe()
+			if !errors.Is(err, errMoreOffers) {
 				news = nil // the attempt itself can cause news
 			}
 		case next.AttachTo != nil:
@@ -157,43 +159,26 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			if err == nil {
 				return o, nil
 			}
-			news, next.WaitFor = nil, err.Error()
+			news, why = nil, reasonAfter(err).describe()
 		case own.waitFor == "" && recovery.HasData(repliesOf(now)):
 			s.answer()
-			next.WaitFor = s.explainRecovery(next, now)
+			why = s.completeReason(next, now).describe()
 		}
 
-		s.logWait(next.WaitFor)
+		s.logWait(why)
 		if !wait.ForChange(ctx, news, rest) {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// explainRecovery returns why a node waits that has read its journal, while some nodes have data.
-func (s *seeker) explainRecovery(next nextAction, round []seedReply) string {
-	o, command := s.reader.current, s.cfg.Command
-	if s.cfg.Recover == "" {
-		command = ""
-	}
-	if next.WaitFor == "" {
-		return describeRivals(o.state, next.Rivals, command)
-	}
-
-	why := explainWait(next.WaitFor, o.hosts, round)
-	if next.CanForce {
-		why += "; " + howToForce(s.cfg.Command)
-	}
-	if next.Rivals != nil {
-		why = describeRivals(o.state, next.Rivals, command) + "; its own cluster waits for " + why
-	}
-	if o.memory {
-		why += "; do not stop this node: the newest changes are in its memory, and not in its journal"
-	}
-	if s.cfg.Recover == "" {
-		why += "; this node is started without -data-dir: its own journal, if it has one, does not count"
-	}
-	return why
+// completeReason returns why a node waits that has read its journal, while some nodes have data.
+func (s *seeker) completeReason(next nextAction, round []seedReply) waitReason {
+	r, o := next.Wait, s.reader.current
+	r.addRound(round)
+	r.own, r.hosts, r.inMemory, r.noJournal = o.state, o.hosts, o.memory, s.cfg.Recover == ""
+	r.rivals, r.canForce, r.command = next.Rivals, next.CanForce, s.cfg.Command
+	return r
 }
 
 // news returns a channel that gets an element when this node has read its journal, or another node
@@ -206,13 +191,20 @@ func (s *seeker) news() <-chan struct{} {
 }
 
 // logWait logs the reason to wait when it changes, and from time to time.
-func (s *seeker) logWait(why string) {
-	if why == s.logged && time.Since(s.loggedAt) < logEvery {
+func (s *seeker) logWait(why proto.Wait) {
+	before := s.latestWait()
+	if why.Cause == before.Cause && why.For == before.For && time.Since(s.loggedAt) < logEvery {
 		return
 	}
+	s.logged.Store(&why)
+	s.loggedAt = time.Now()
 	s.cfg.reportWait(why)
-	s.logged, s.loggedAt = why, time.Now()
-	s.cfg.Log.Info("waiting", "for", why)
+	s.cfg.Log.Info("waiting", "for", why.For)
+}
+
+// latestWait returns the reason to wait that was logged last. Any goroutine may call it.
+func (s *seeker) latestWait() proto.Wait {
+	return *cmp.Or(s.logged.Load(), new(health.ForOthers(health.ForCluster)))
 }
 
 // askAll asks all nodes that it knows at the same time, the seeds first, and waits for every

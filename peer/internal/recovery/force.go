@@ -89,7 +89,7 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
 	}
 	for _, journal := range Union(own.Decision.Force.Groups) {
 		if next.Members[journal] == "" { // it may be cut off, with the same decision
-			return Action{WaitFor: "the survivor with the journal " + journal + ", which the operator has confirmed"}
+			return Action{Survivor: journal}
 		}
 	}
 	return foundWithAll(own, p.Survivors[0].Journal, before, next)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -133,15 +132,29 @@ type Reply struct {
 	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
 }
 
-// Action is what a node without a tree does next. One of the first four fields is set, or Rivals.
+// Action is what a node without a tree does next. One of the fields before Rivals is set, or
+// Rivals.
 type Action struct {
 	AttachTo []string          // copy the tree from one of these addresses
 	Continue *RecoveredCluster // found this cluster
 	AskAgain bool              // ask once more, at once
 	WaitFor  string            // wait, and log the reason
+	Lacks    *Shortage         // wait for these journals
+	Founder  string            // wait for the node with this journal, which founds the cluster
+	Survivor string            // wait for the node with this journal, which an operator has confirmed
 	Rivals   []Reply           // nodes with other data, about which an operator has to decide
 
-	CanForce bool // with WaitFor: an operator can end the wait by forcing a quorum
+	CanForce      bool // an operator can end the wait by forcing a quorum
+	NeedsDecision bool // with WaitFor: only an operator can end the wait
+}
+
+// Shortage describes a group of which no majority can take part in a recovery. The journals of
+// survivors are not missing, because a person may give the id of a missing journal to an empty one.
+type Shortage struct {
+	Group   JournalGroup
+	Missing []string
+	Running []string // the journals of nodes that still have a tree
+	Back    []string // the journals that do not count: see State.HasGoneBack
 }
 
 // RecoveredCluster is a cluster that continues an older one.
@@ -201,7 +214,7 @@ func Decide(self string, before, now []Reply) Action {
 	case newest.State.Root == "":
 		return Action{WaitFor: "no node that answers has a state to continue from"}
 	case newest.State.Claimed:
-		return Action{CanForce: true, WaitFor: "a decision: the cluster " + newest.State.Cluster +
+		return Action{CanForce: true, NeedsDecision: true, WaitFor: "the cluster " + newest.State.Cluster +
 			" has stopped, because another one lists its only member, and that one does not serve now: start its nodes"}
 	}
 
@@ -301,18 +314,14 @@ func knownDurable(replies []Reply) (known []ctl.Source) {
 	return known
 }
 
-// awaitFounder is the action of a node that leaves the founding to the node next to a journal.
-func awaitFounder(journal string) Action {
-	return Action{WaitFor: "the node with the journal " + journal + ", which founds the cluster"}
-}
-
 // continueNewest continues the newest cluster, if enough of the nodes are there. A node that still
 // has its tree offers data like the others, but counts for no majority.
 func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	groups := newest.State.Groups
 	if len(groups) == 0 {
 		return Action{
-			WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
+			NeedsDecision: true,
+			WaitFor: "the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
 				status.StepsForNewCluster,
 		}
 	}
@@ -332,13 +341,13 @@ func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	groups = append(slices.Clone(groups), all)
 	for _, group := range groups {
 		if !group.hasMajority(free) {
-			return Action{WaitFor: reasonToWait(group, free, offers, back), CanForce: true}
+			return Action{Lacks: shortageOf(group, free, offers, back), CanForce: true}
 		}
 	}
 
 	founder := all[slices.IndexFunc(all, func(journal string) bool { return free[journal] != "" })]
 	if free[founder] != self {
-		return awaitFounder(founder)
+		return Action{Founder: founder}
 	}
 	if lacksMajority(groups, freeInBoth(before, free)) {
 		return Action{AskAgain: true}
@@ -404,9 +413,9 @@ func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 }
 
 // DescribeBack says which journal has gone back, and what to do.
-func DescribeBack(r Reply) string {
+func DescribeBack(journal string) string {
 	return fmt.Sprintf("the journal %s does not count, because it has an older state than it had reported: its disk or machine was returned to an earlier copy; "+
-		"stop doozerd and doozer-journal there, delete the folder, and start both again", r.Journal)
+		"stop doozerd and doozer-journal there, delete the folder, and start both again", journal)
 }
 
 // freeInBoth returns those of the free processes that had no tree in the round before either, and
@@ -417,26 +426,20 @@ func freeInBoth(before []Reply, free map[string]string) map[string]string {
 	return both
 }
 
-// reasonToWait names the journals that a group lacks. Those of survivors are not among the missing
-// ones, because a person may give the id of a missing journal to an empty one.
-func reasonToWait(group JournalGroup, free map[string]string, replies, back []Reply) string {
-	var missing, running []string
+// shortageOf returns the journals that a group lacks.
+func shortageOf(group JournalGroup, free map[string]string, replies, back []Reply) *Shortage {
+	s := &Shortage{Group: group}
 	for _, journal := range group {
 		switch {
 		case free[journal] != "":
 		case slices.ContainsFunc(replies, func(r Reply) bool { return r.HasTree && r.Journal == journal }):
-			running = append(running, journal)
+			s.Running = append(s.Running, journal)
 		default:
-			missing = append(missing, journal)
+			s.Missing = append(s.Missing, journal)
 		}
 	}
-
-	why := fmt.Sprintf("a majority of the journals %v; missing: %s", group, cmp.Or(strings.Join(missing, ", "), "none"))
-	if len(running) > 0 {
-		why += "; in use by a node that still runs: " + strings.Join(running, ", ")
-	}
 	for _, r := range back {
-		why += "; " + DescribeBack(r)
+		s.Back = append(s.Back, r.Journal)
 	}
-	return why
+	return s
 }

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -47,7 +46,7 @@ func TestDecide(t *testing.T) {
 			Action{WaitFor: "no node that answers has a state to continue from"},
 		},
 		{"a minority", []Reply{free("A", state), silent, silent},
-			Action{CanForce: true, WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
+			Action{CanForce: true, Lacks: &Shortage{Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"}}}},
 		{"a majority", []Reply{free("A", state), free("B", empty), silent},
 			Action{
 				Continue: &RecoveredCluster{
@@ -69,7 +68,7 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		{"another node founds", []Reply{free("B", state), free("C", state), silent},
-			Action{WaitFor: "the node with the journal B, which founds the cluster"}},
+			Action{Founder: "B"}},
 		{"a majority of both Sets", []Reply{free("A", state), free("D", changing), free("C", state)},
 			Action{
 				Continue: &RecoveredCluster{
@@ -83,7 +82,7 @@ func TestDecide(t *testing.T) {
 				From: free("A", replacing), Above: 160, Members: map[string]string{"A": "A1", "B": "B1"}, Shared: true,
 			}}},
 		{"a majority of one Set only", []Reply{free("A", changing), free("B", state), silent},
-			Action{CanForce: true, WaitFor: "a majority of the journals B, C, D; missing: C, D"}},
+			Action{CanForce: true, Lacks: &Shortage{Group: JournalGroup{"B", "C", "D"}, Missing: []string{"C", "D"}}}},
 		{
 			"a cluster with a quorum",
 			[]Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true}},
@@ -122,7 +121,7 @@ func TestDecide(t *testing.T) {
 			[]Reply{free("A", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
 			Action{
 				Rivals:   []Reply{{Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
-				WaitFor:  "a majority of the journals A, B, C; missing: B, C",
+				Lacks:    &Shortage{Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"}},
 				CanForce: true,
 			},
 		},
@@ -137,7 +136,8 @@ func TestDecide(t *testing.T) {
 		},
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
 			Action{
-				WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
+				NeedsDecision: true,
+				WaitFor: "the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
 					status.StepsForNewCluster,
 			}},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},
@@ -157,9 +157,11 @@ func TestDecide(t *testing.T) {
 				},
 			}},
 		{"a survivor does not count", []Reply{free("A", state), survivor},
-			Action{CanForce: true, WaitFor: "a majority of the journals A, B, C; missing: B; in use by a node that still runs: C"}},
+			Action{CanForce: true, Lacks: &Shortage{
+				Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B"}, Running: []string{"C"},
+			}}},
 		{"two nodes with the same journal", []Reply{free("A", state), free("B", state), twin},
-			Action{CanForce: true, WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
+			Action{CanForce: true, Lacks: &Shortage{Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"}}}},
 	} {
 		self := "A1"
 		assert.Equal(t, c.want, Decide(self, c.replies, c.replies), c.name)
@@ -191,9 +193,8 @@ func TestJournalGoneBack(t *testing.T) {
 	old.Rev = 129
 	a, b, c := offer("A", newest), offer("B", old), offer("C", State{Root: "c0", Cluster: "c0"})
 	round := []Reply{a, b}
-	waits := Decide("A1", round, round).WaitFor
-	assert.T(t, strings.HasPrefix(waits,
-		"a majority of the journals A, B, C; missing: B, C; the journal B does not count"), waits)
+	assert.Equal(t, &Shortage{Group: newest.Groups[0], Missing: []string{"B", "C"}, Back: []string{"B"}},
+		Decide("A1", round, round).Lacks)
 	round = []Reply{a, b, c}
 	next := Decide("A1", round, round).Continue
 	assert.Equal(t, map[string]string{"A": "A1", "B": "", "C": "C1"}, next.Members)

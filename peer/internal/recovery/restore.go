@@ -84,7 +84,7 @@ func startRestored(own Reply, before, now []Reply) Action {
 func foundWithAll(own Reply, founder string, before []Reply, next *RecoveredCluster) Action {
 	switch {
 	case founder != own.Journal:
-		return awaitFounder(founder)
+		return Action{Founder: founder}
 	case len(freeInBoth(before, next.Members)) < len(next.Members):
 		return Action{AskAgain: true}
 	}

@@ -376,7 +376,10 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 		})
 	case next.AttachTo != nil && w.attach(n, next.AttachTo):
 	default:
-		n.why = next.WaitFor
+		n.why = next.WaitFor + next.Founder + next.Survivor
+		if next.Lacks != nil {
+			n.why = fmt.Sprintf("journals: %+v", *next.Lacks)
+		}
 		again(50 + w.rnd.IntN(500))
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
@@ -114,9 +115,10 @@ func ReasonClosed(v store.View) string {
 	}
 
 	if len(missing) == 0 {
-		return "the members of the recovered cluster are about to serve clients"
+		return "the members of the " + health.RecoveredCluster + " are about to serve clients"
 	}
-	return fmt.Sprintf("the recovered cluster waits until a majority of the journals has it on disk; missing: %s; if this takes long, look at their logs",
+	return fmt.Sprintf("the "+health.RecoveredCluster+
+		" waits until a majority of the journals has it on disk; missing: %s; if this takes long, look at their logs",
 		strings.Join(missing, ", "))
 }
 

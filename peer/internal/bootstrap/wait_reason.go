@@ -1,0 +1,195 @@
+package bootstrap
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/proto"
+)
+
+// waitReason is why a node without a tree waits. Only describe makes a sentence of it, and no code
+// reads that sentence.
+type waitReason struct {
+	cause    proto.Reason       // zero: proto.ReasonWaiting
+	what     string             // what the node waits for, unless another field says it
+	lacks    *recovery.Shortage // the missing journals
+	founder  string             // the journal of the node that has to found the cluster
+	survivor string             // the journal of a node that is missing from a forced quorum
+
+	// The other nodes: see addRound.
+	silent  []seedReply
+	running []string            // the addresses of nodes with a tree, but without quorum
+	copies  map[string][]string // by journal: the addresses of the nodes, if several have it
+
+	// This node and its operator: see seeker.completeReason.
+	own       recovery.State
+	hosts     map[string]string // the addresses of nodes, by journal
+	rivals    []recovery.Reply
+	command   string // begins the operator's commands
+	canForce  bool
+	inMemory  bool // its journal lacks the newest changes
+	noJournal bool
+}
+
+// waitError is the failure of an attempt to get a tree, with the cause of the wait that follows.
+type waitError struct {
+	cause proto.Reason
+	what  string
+}
+
+func (e *waitError) Error() string { return e.what }
+
+// reasonAfter returns the reason to wait after a failed attempt to get a tree.
+func reasonAfter(err error) waitReason {
+	r := waitReason{what: err.Error()}
+	known, ok := errors.AsType[*waitError](err)
+	if ok {
+		r.cause = known.cause
+	}
+	return r
+}
+
+// addRound adds the nodes of a round that cannot take part in a recovery.
+func (r *waitReason) addRound(round []seedReply) {
+	holders := make(map[string]map[string]string) // the address of each node, by journal and id
+	for _, w := range round {
+		switch {
+		case !w.Answered && w.Problem != nil:
+			r.silent = append(r.silent, w)
+		case w.hasTree() && w.Offer != nil && !w.Offer.Quorum:
+			r.running = append(r.running, w.Addr)
+		case w.Answered && !w.hasTree() && w.Journal != "":
+			if holders[w.Journal] == nil {
+				holders[w.Journal] = make(map[string]string)
+			}
+			holders[w.Journal][w.ID] = w.Addr
+		}
+	}
+
+	r.copies = make(map[string][]string)
+	for journal, addrs := range holders {
+		if len(addrs) > 1 {
+			r.copies[journal] = slices.Sorted(maps.Values(addrs))
+		}
+	}
+}
+
+// describe returns the reason as the node reports it.
+func (r waitReason) describe() proto.Wait {
+	if r.rivals == nil {
+		return r.describeOwnCluster()
+	}
+	w := r.describeRivals()
+	if r.canForce { // else only the rivals are in the way
+		own := r.describeOwnCluster()
+		w.For += "; its own cluster waits for " + own.For
+		w.Commands = append(w.Commands, own.Commands...)
+	}
+	return w
+}
+
+// describeOwnCluster is describe without the rivals.
+func (r waitReason) describeOwnCluster() proto.Wait {
+	w := proto.Wait{Cause: cmp.Or(r.cause, proto.ReasonWaiting), For: r.what}
+	switch {
+	case r.lacks != nil:
+		w.For = r.describeShortage()
+	case r.founder != "":
+		w.For = "the node with the journal " + r.nameJournals(r.founder) + ", which founds the cluster"
+	case r.survivor != "":
+		w.For = "the survivor with the journal " + r.nameJournals(r.survivor) + ", which the operator has confirmed"
+	case r.cause == proto.ReasonStarting:
+		w.For = health.ForMoment + r.what
+	case r.cause == proto.ReasonNeedsDecision:
+		w.For = health.ForDecision + r.what
+	}
+
+	var problems []string
+	for _, node := range r.silent {
+		problems = append(problems, node.describeProblem())
+	}
+	if problems != nil {
+		w.For += "; no answer from " + strings.Join(problems, ", ")
+	}
+	for _, journal := range slices.Sorted(maps.Keys(r.copies)) {
+		w.For += fmt.Sprintf("; %s have the same journal, %s: stop the node with the copy, and delete the copy",
+			strings.Join(r.copies[journal], " and "), journal)
+	}
+	for _, addr := range r.running {
+		w.For += "; " + addr + " still runs, and has a tree: its log says whether it waits, and what to do"
+	}
+
+	if r.canForce {
+		w.Commands = []string{r.command + " -force-quorum"}
+		w.For += "; start the missing nodes; only if they are lost for good, continue without them, " +
+			"on a machine with data: " + w.Commands[0] + "; see " + status.StepsForLostJournals
+	}
+	if r.inMemory {
+		w.For += "; do not stop this node: the newest changes are in its memory, and not in its journal"
+	}
+	if r.noJournal {
+		w.For += "; this node is started without -data-dir: its own journal, if it has one, does not count"
+	}
+	return w
+}
+
+func (r waitReason) describeShortage() string {
+	text := fmt.Sprintf("a majority of the journals %v; missing: %s",
+		r.lacks.Group, cmp.Or(r.nameJournals(r.lacks.Missing...), "none"))
+	if r.lacks.Running != nil {
+		text += "; in use by a node that still runs: " + r.nameJournals(r.lacks.Running...)
+	}
+	for _, journal := range r.lacks.Back {
+		text += "; " + recovery.DescribeBack(r.nameJournals(journal))
+	}
+	return text
+}
+
+// nameJournals lists journals, each with the address of its node if that is known.
+func (r waitReason) nameJournals(journals ...string) string {
+	names := slices.Clone(journals)
+	for i, journal := range journals {
+		if r.hosts[journal] != "" {
+			names[i] = r.hosts[journal] + " (" + journal + ")"
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// describeRivals describes the conflict with the cluster of the first rival.
+func (r waitReason) describeRivals() proto.Wait {
+	other := r.rivals[0]
+	var addrs []string
+	for _, rival := range r.rivals {
+		if rival.State.Cluster == other.State.Cluster {
+			addrs = append(addrs, rival.Addr)
+		}
+	}
+	slices.Sort(addrs)
+
+	name := r.own.Cluster
+	if r.own.IsUnbound() {
+		name += ", which was restored"
+	}
+	w := proto.Wait{Cause: proto.ReasonConflict, For: health.ForDecision + fmt.Sprintf(
+		"this node has the data of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
+		strings.Join(addrs, ", "), name, other.State.Cluster)}
+	switch {
+	case !other.Quorum && (!other.HasTree || r.own.IsUnbound()):
+		w.For += "; stop the nodes whose data is not to count, until the others serve"
+	case r.noJournal || r.command == "":
+		w.For += " until most nodes in -peers serve one cluster of the same origin; a restart discards it"
+	default:
+		w.Commands = []string{r.command + " -follow " + other.State.Cluster}
+		w.For += "; if -peers is right and their data is to count, " +
+			"this saves the node's own as a snapshot and joins them: " + w.Commands[0]
+	}
+	return w
+}

@@ -50,7 +50,7 @@ func (r *registry) describeNode(status *proto.Status, files registered, majority
 		if n.Alive {
 			n.Slow, n.AnswerUS, n.Cut = m.Slow, m.AnswerUS, max(0, countHeard(status)-m.Links)
 		}
-		lag = max(0, newestRev(status)-n.Applied)
+		lag = max(0, health.NewestRev(status)-n.Applied)
 	}
 
 	for _, s := range r.slots {
@@ -62,7 +62,7 @@ func (r *registry) describeNode(status *proto.Status, files registered, majority
 	}
 
 	if n.ID == status.ID {
-		n.Alive, n.Applied, lag = true, status.Applied, newestRev(status)-status.Applied
+		n.Alive, n.Applied, lag = true, status.Applied, health.NewestRev(status)-status.Applied
 	}
 	if n.Alive && lag >= 0 {
 		n.Lag = &lag

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
@@ -56,7 +57,8 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "revision", "Revision of the latest change.", st.Rev)
 	gauge(to, "applied_revision", "Revision up to which this node has applied the log.", st.Applied)
 	gauge(to, "first_kept_revision", "Lowest revision that can still be read.", st.FirstKept)
-	gauge(to, "lag_revisions", "Revisions that this node is behind the most advanced member.", newestRev(st)-st.Applied)
+	gauge(to, "lag_revisions", "Revisions that this node is behind the most advanced member.",
+		health.NewestRev(st)-st.Applied)
 
 	sizes := s.cfg.Store.Sizes()
 	gauge(to, "files", "Files in the tree.", sizes.Files)
@@ -95,7 +97,7 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 	gauge(to, "writable", "1 if this node proposes writes itself, 0 if it forwards them to a member.",
 		boolMetric(st.Writable))
 	gauge(to, "members", "Members of the cluster.", len(st.Members))
-	gauge(to, "members_heard", "Members that are reachable from this node, including itself.", membersHeard(st))
+	gauge(to, "members_heard", "Members that are reachable from this node, including itself.", health.Responsive(st))
 	gauge(to, "quorum_members", "Members needed for a quorum.", st.Quorum)
 	gauge(to, "lease_seconds",
 		"Time left on this node's read lease; +Inf if it is the only member.",
@@ -107,7 +109,7 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 		labels := []string{"id", m.ID, "addr", labelText([]byte(ctl.WholeAddr(string(addr), string(full))))}
 		gauge(to, "member_lag_revisions",
 			"Revisions that a member is behind the most advanced one, by its latest report.",
-			newestRev(st)-m.Applied, labels...)
+			health.NewestRev(st)-m.Applied, labels...)
 		gauge(to, "member_silent_seconds",
 			"Time since this node's last message from a member, or since its start if there was none.",
 			secondsOr(m.HeardMS, time.Since(s.began).Seconds()), labels...)

@@ -27,6 +27,21 @@ func IsHeard(m proto.MemberStatus) bool { return m.HeardMS >= 0 && m.HeardMS < s
 // HearsMajority reports whether a node hears a majority of members that can take part in writes.
 func HearsMajority(st *proto.Status) bool { return margin(st) >= 0 }
 
+// Responsive returns how many members a node counts on right now. Readiness and the alert
+// DoozerNoQuorum need a quorum of them.
+//
+// That is stricter than HearsMajority, and reacts sooner: consensus suspects a member after -fill.
+// Sending clients elsewhere for a moment costs little, while "down" calls a person. In between the
+// verdict is "at risk": see suspectMajority.
+func Responsive(st *proto.Status) (n int) {
+	for _, m := range st.Members {
+		if IsHeard(m) && !m.Suspect {
+			n++
+		}
+	}
+	return n
+}
+
 // margin returns how many more members the cluster can lose. It is negative without a majority.
 func margin(st *proto.Status) int {
 	working := 0
@@ -132,12 +147,7 @@ func (f Facts) slowMembers() Finding {
 }
 
 func (f Facts) laggingNodes() Finding {
-	st := f.Status
-	newest := st.Applied
-	for _, m := range st.Members {
-		newest = max(newest, m.Applied)
-	}
-
+	newest := NewestRev(f.Status)
 	late := f.members(func(m proto.MemberStatus) bool { return IsHeard(m) && newest-m.Applied > MaxLag })
 	for _, n := range f.nodes() {
 		if own := name(n.Addr, n.ID); newest-n.Applied > MaxLag && !slices.Contains(late, own) {
@@ -151,11 +161,10 @@ func (f Facts) laggingNodes() Finding {
 		"Check the machine's CPU, memory and network"}
 }
 
-// suspectMajority is for members that are heard, but too late for the node to count on them. /readyz
-// and the alert DoozerNoQuorum count in the same way.
+// suspectMajority is for members that are heard, but too late for the node to count on them.
 func (f Facts) suspectMajority() Finding {
 	suspect := f.members(func(m proto.MemberStatus) bool { return m.Suspect })
-	if len(f.Status.Members)-len(suspect) >= f.Status.Quorum {
+	if Responsive(f.Status) >= f.Status.Quorum {
 		return Finding{}
 	}
 	return Finding{AtRisk, "slow", subject(suspect, "is", "are") + " so slow that the others have no quorum",

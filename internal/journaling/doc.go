@@ -67,8 +67,8 @@
 //     (status/recovery_text.go: IsLate). The nodes log that
 //     (peer/internal/recoveryreport/reporter.go: logBehind), and "doozer status" and the web page
 //     name the journal (status/recovery_text.go: Lines).
-//   - In the durable mode, a node is not ready while the durable revision is late (web/health.go:
-//     readinessChecks).
+//   - In the durable mode, a node is not ready while the durable revision is late
+//     (health.Readiness).
 //   - The cluster is "at risk" while a journal or the durable revision is late. In the durable mode
 //     it is "down" once a change has waited for 20 s (internal/health/storage.go: notDurable,
 //     lateJournals). The alerts in doc/prometheus/alerts.yml have their own copy of the minute.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/ha/doozer/internal/clientlog"
 )
 
 // A MirrorCheck parses and checks the files of a mirror. An error or a panic rejects them. A mirror
@@ -120,7 +122,7 @@ func (m *Mirror) offerView(ctx context.Context, v *View) {
 	case old == nil:
 	case rejected == nil && !old.saved.IsZero():
 		v = v.asNextOf(old)
-		log.Info("a mirror has left its saved copy", "file", m.keeper.file.Name())
+		log.Info(clientlog.LeftCopy, "file", m.keeper.file.Name())
 	case rejected != nil && m.Rejected() == nil && ctx.Err() == nil:
 		log.Warn("a mirror keeps its files", "glob", m.glob, "err", rejected)
 	}

@@ -14,10 +14,6 @@ import (
 	"github.com/ha/doozer/internal/lineage"
 )
 
-// otherClusterAnswers is the log message for nodes that belong to another cluster than the previous
-// ones.
-const otherClusterAnswers = "another cluster answers"
-
 // ErrOtherCluster means that the client has moved to another cluster since a request began, or
 // since it received the revision in the request. For example, all nodes were down, and an empty
 // cluster was started at their addresses. Or the address list of the client names nodes of two

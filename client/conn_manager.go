@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/proto"
 )
 
@@ -142,7 +143,7 @@ func (cm *connManager) joinCluster(cn *conn) {
 		cm.home.Store(cn.cluster)
 	}
 	cm.nodes.forgetHistory()
-	cm.cfg.Log.Warn(otherClusterAnswers, "addr", cn.addr, "node", cn.id, "why", cn.cluster.move)
+	cm.cfg.Log.Warn(clientlog.OtherCluster, "addr", cn.addr, "node", cn.id, "why", cn.cluster.move)
 }
 
 // currentCluster returns the cluster of the latest connection.
@@ -230,7 +231,7 @@ func (cm *connManager) run(cn *conn) {
 			cn.wg.Wait()
 			cm.nodes.noteFailureOf(cn)
 			if cm.ctx.Err() == nil {
-				cm.cfg.Log.Warn("connection lost", "addr", cn.addr, "err", cn.endReason())
+				cm.cfg.Log.Warn(clientlog.ConnectionLost, "addr", cn.addr, "err", cn.endReason())
 			}
 			if time.Since(begun) < stableAfter {
 				short++
@@ -247,7 +248,7 @@ func (cm *connManager) run(cn *conn) {
 			next.close(ErrClosed)
 			return
 		}
-		cm.cfg.Log.Info("connected", "addr", next.addr, "node", next.id)
+		cm.cfg.Log.Info(clientlog.Connected, "addr", next.addr, "node", next.id)
 		cm.retireConn(cn)
 		cn = next
 	}

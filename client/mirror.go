@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/proto"
 )
 
@@ -321,7 +322,7 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 // refusal.
 func (m *Mirror) awaitRoom(ctx context.Context, full error) (*Watch, error) {
 	m.setBehind(full)
-	m.keeper.log.Warn("a mirror waits for room", "glob", m.glob, "err", full)
+	m.keeper.log.Warn(clientlog.WaitsForRoom, "glob", m.glob, "err", full)
 	for round := 1; sleep(ctx, backoff(round, m.client.conns.cfg.MaxBackoff)); round++ {
 		w, err := m.acceptedWatchAfter(ctx, m.latest)
 		if !errors.Is(err, ErrFull) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/savedcopy"
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -192,7 +193,7 @@ func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration, pat
 			return k.mirror.Err()
 		}
 		if patient {
-			k.log.Warn("no saved copy can be used", "why", unusable, "err", k.latestFailure())
+			k.log.Warn(clientlog.CopyUnusable, "why", unusable, "err", k.latestFailure())
 		} else {
 			failed = k.failed
 		}
@@ -230,7 +231,7 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", k.file.Name(), rejected)
 	}
 	k.mirror.setView(view)
-	k.log.Warn("a mirror starts with its saved copy", "file", k.file.Name(), "confirmed", content.Time.Local(),
+	k.log.Warn(clientlog.StartsWithCopy, "file", k.file.Name(), "confirmed", content.Time.Local(),
 		"age", ageOf(content.Time), "err", k.latestFailure())
 	return nil
 }
@@ -428,7 +429,7 @@ func (k *copyKeeper) noteResult(err error) {
 	k.saveErr = err
 	k.mu.Unlock()
 	if isFirst {
-		k.log.Warn("a saved copy cannot be changed", "file", k.file.Name(), "err", err)
+		k.log.Warn(clientlog.CopyUnwritable, "file", k.file.Name(), "err", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -248,7 +249,7 @@ func (r *Registration) run() {
 }
 
 func (r *Registration) logRefusal(err error) {
-	r.client.conns.cfg.Log.Warn("a service cannot be registered", "path", r.paths[listed], "err", err)
+	r.client.conns.cfg.Log.Warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
 }
 
 // isFinal reports whether a new attempt would not help.

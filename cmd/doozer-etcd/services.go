@@ -155,7 +155,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 		err = done(grpcError(answer(of, from)))
 	}
 	from.noteError(ctx, from.request, cmp.Or(full, err)) // full names the limit
-	if status.Code(err) == codes.Unimplemented && !strings.Contains(err.Error(), useDoozerUser) {
+	if status.Code(err) == codes.Unimplemented && !errors.As(err, new(adviceError)) {
 		err = unimplemented(name)
 	}
 	s.metrics.calls.WithLabelValues(name, status.Code(err).String()).Inc()

@@ -20,9 +20,17 @@ import (
 // useDoozerUser begins each of these answers.
 const useDoozerUser = `the users are those of the Doozer cluster, so use "doozer user"`
 
+// adviceError is an answer with the code Unimplemented that needs no further explanation.
+type adviceError string
+
+func (e adviceError) Error() string { return string(e) }
+
+// GRPCStatus returns the answer as gRPC sends it.
+func (e adviceError) GRPCStatus() *status.Status { return status.New(codes.Unimplemented, string(e)) }
+
 // useInstead returns the answer that says what to do instead of a call.
 func useInstead(format string, args ...any) error {
-	return status.Errorf(codes.Unimplemented, "%s: %s", useDoozerUser, fmt.Sprintf(format, args...))
+	return adviceError(useDoozerUser + ": " + fmt.Sprintf(format, args...))
 }
 
 // useCommand returns the answer with the command for a user, a role, or both. The text has USER and

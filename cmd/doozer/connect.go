@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -66,9 +67,9 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case rec.Message == "connection lost" && r.away == nil:
+	case rec.Message == clientlog.ConnectionLost && r.away == nil:
 		r.away = time.AfterFunc(r.inv.timeouts.away, r.reportAway)
-	case rec.Message == "connected" && r.away != nil:
+	case rec.Message == clientlog.Connected && r.away != nil:
 		r.away.Stop()
 		if r.reported {
 			r.inv.report("the cluster is back")
@@ -76,12 +77,12 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		r.away, r.reported = nil, false
 	}
 
-	switch moved := rec.Message == "another cluster answers"; {
+	switch moved := rec.Message == clientlog.OtherCluster; {
 	case moved && r.inv.verb.survivesOutage:
 		r.inv.report("%s; continuing with the files of the other cluster", attribute(rec, "why"))
 	case moved && !r.inv.verb.waits: // a verb that waits for changes ends, since it may miss one
 		r.inv.report("%s", attribute(rec, "why"))
-	case rec.Message == "a service cannot be registered":
+	case rec.Message == clientlog.NotRegistered:
 		r.inv.report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	default:
 		r.inv.reportSavedCopy(rec)

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -103,15 +104,15 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 // reportSavedCopy prints a record of the client's log, if it is about a saved copy.
 func (inv *invocation) reportSavedCopy(rec slog.Record) {
 	switch rec.Message {
-	case "a mirror starts with its saved copy":
+	case clientlog.StartsWithCopy:
 		inv.report("starting with the saved copy, which is %s old: %s", attribute(rec, "age"), attribute(rec, "err"))
-	case "a mirror has left its saved copy":
+	case clientlog.LeftCopy:
 		inv.report("the cluster is reachable, and the files are current")
-	case "a mirror waits for room":
+	case clientlog.WaitsForRoom:
 		inv.report("%s; waiting", attribute(rec, "err"))
-	case "no saved copy can be used":
+	case clientlog.CopyUnusable:
 		inv.report("%s; no saved copy can be used: %s; waiting", attribute(rec, "err"), attribute(rec, "why"))
-	case "a saved copy cannot be changed":
+	case clientlog.CopyUnwritable:
 		inv.report("the saved copy %s cannot be changed: %s", attribute(rec, "file"), attribute(rec, "err"))
 	}
 }

@@ -60,6 +60,9 @@ type Journal struct {
 	Errors       map[Component]string `json:"errors"`        // of parts that fail now
 	Updated      time.Time            `json:"updated"`       // when all this was so
 
+	// the error of Watch is ErrNoSnapshot
+	NoSnapshot bool `json:"no_snapshot,omitempty"`
+
 	proto.Verification
 }
 

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -26,8 +27,9 @@ type Monitor struct {
 
 // reading is the state of a journal at a time.
 type reading struct {
-	at    time.Time
-	state proto.OwnJournal
+	at         time.Time
+	state      proto.OwnJournal
+	noSnapshot bool // see Journal.NoSnapshot
 }
 
 // NewMonitor returns a Monitor for the journal in a folder. The caller runs Follow.
@@ -41,13 +43,14 @@ func (m *Monitor) reason() string {
 	return why
 }
 
-// NoSnapshot begins the error of a journal that cannot save the tree with which it has to begin.
-const NoSnapshot = "cannot take a snapshot"
+// ErrNoSnapshot is the error of a journal that cannot save the tree with which it has to begin.
+var ErrNoSnapshot = errors.New(noSnapshotText)
 
 // WriteFailure returns why the journal cannot be written, or "". Waits and warnings do not count.
 func (m *Monitor) WriteFailure() string {
-	if problem := m.State().Problem; strings.Contains(problem, NoSnapshot) {
-		return problem
+	last := m.latest.Load()
+	if last != nil && last.noSnapshot {
+		return m.State().Problem
 	}
 	return m.reason()
 }
@@ -79,7 +82,7 @@ func (m *Monitor) Follow(ctx context.Context) {
 		if time.Since(time.Unix(0, m.started.Load())) < reconnectTime {
 			outdated = []Component{Cluster, Watch}
 		}
-		m.latest.Store(&reading{time.Now(), readOwnJournal(fsenv.Of(ctx), m.dir, outdated...)})
+		m.latest.Store(readOwnJournal(fsenv.Of(ctx), m.dir, outdated...))
 	}
 }
 
@@ -100,7 +103,8 @@ func (m *Monitor) State() *proto.OwnJournal {
 }
 
 // readOwnJournal reads the state of the journal in a folder, without the errors of some components.
-func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) proto.OwnJournal {
+func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) *reading {
+	at := time.Now()
 	s, err := Read(fsys, dir)
 	if err != nil {
 		s = new(Journal)
@@ -121,5 +125,5 @@ func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) proto.OwnJo
 	}
 
 	_, j.Free, _ = fsys.Space(dir) // 0 stands for unknown
-	return j
+	return &reading{at, j, s.lacksSnapshot()}
 }

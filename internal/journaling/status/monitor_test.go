@@ -25,7 +25,7 @@ func TestJournalDiskHangs(t *testing.T) {
 	go func() { j.Follow(ctx); close(ended) }()
 	assert.Equal(t, "its state is not known yet", j.State().Problem)
 
-	j.latest.Store(&reading{time.Now().Add(-time.Minute), proto.OwnJournal{Rev: 7}})
+	j.latest.Store(&reading{at: time.Now().Add(-time.Minute), state: proto.OwnJournal{Rev: 7}})
 	assert.Equal(t, &proto.OwnJournal{Rev: 7, Problem: "its disk does not answer"}, j.State())
 
 	stop()
@@ -45,7 +45,7 @@ func TestJournalDiskHangs(t *testing.T) {
 // A journal works while its status is recent and has no errors.
 func TestReadOwnJournal(t *testing.T) {
 	dir := t.TempDir()
-	none := readOwnJournal(fsenv.OS{}, dir)
+	none := readOwnJournal(fsenv.OS{}, dir).state
 	assert.Equal(t, "it has not begun", none.Problem)
 	assert.Tf(t, none.Free > 0, "%d bytes are free, want some", none.Free)
 
@@ -63,7 +63,7 @@ func TestReadOwnJournal(t *testing.T) {
 		text := fmt.Sprintf(`{"durable_rev": 77, "errors": %s, "updated": %q}`,
 			c.errors, c.updated.Format(time.RFC3339Nano))
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, FileName), []byte(text), 0o600))
-		own := readOwnJournal(fsenv.OS{}, dir)
+		own := readOwnJournal(fsenv.OS{}, dir).state
 		assert.Equal(t, c.problem, own.Problem)
 		assert.Equal(t, int64(77), own.Rev)
 	}
@@ -86,4 +86,15 @@ func TestErrorsFromBeforeTheStart(t *testing.T) {
 		save()
 		assert.Equal(t, "refused; refused", m.State().Problem)
 	})
+}
+
+func TestLacksSnapshot(t *testing.T) {
+	for j, want := range map[*Journal]bool{
+		{NoSnapshot: true, Errors: map[Component]string{Watch: "any words"}}:  true,
+		{Errors: map[Component]string{Watch: "cannot take a snapshot: full"}}: true, // release 1.1.0
+		{Errors: map[Component]string{Watch: "any words"}}:                    false,
+		{NoSnapshot: true}: false, // the error is outdated
+	} {
+		assert.Equal(t, want, j.lacksSnapshot(), j.Errors)
+	}
 }

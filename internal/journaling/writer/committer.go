@@ -49,7 +49,7 @@ func (w *committer) run(ctx context.Context) error {
 		case err := <-w.base:
 			w.base = nil
 			if err != nil {
-				return fmt.Errorf("%s: %w", status.NoSnapshot, err)
+				return fmt.Errorf("%w: %w", status.ErrNoSnapshot, err)
 			}
 			w.baseSaved()
 		case <-fresh:

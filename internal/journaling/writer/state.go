@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"slices"
@@ -219,6 +220,7 @@ func (s *state) get(at time.Time) status.Journal {
 	defer s.mu.Unlock()
 	now := s.now
 	now.Errors = maps.Clone(s.now.Errors)
+	now.NoSnapshot = now.NoSnapshot && now.Errors[status.Watch] != ""
 	now.Updated = at.UTC()
 	if !s.behind.IsZero() {
 		now.LagSeconds = max(0, at.Sub(s.behind).Seconds())
@@ -236,6 +238,9 @@ func (s *state) markFailing(what status.Component, err error) (first bool) {
 	text := err.Error()
 	first = s.now.Errors[what] == ""
 	s.now.Errors[what] = text[:min(len(text), maxErrorText)]
+	if what == status.Watch {
+		s.now.NoSnapshot = errors.Is(err, status.ErrNoSnapshot)
+	}
 	return first
 }
 

@@ -1,0 +1,16 @@
+// Package clientlog names the events in the Go client's log to which doozer reacts. Both use these
+// constants, so a new wording changes no behaviour.
+package clientlog
+
+// The messages of the records. They have to differ from each other.
+const (
+	Connected      = "connected"
+	ConnectionLost = "connection lost"
+	OtherCluster   = "another cluster answers"
+	NotRegistered  = "a service cannot be registered"
+	WaitsForRoom   = "a mirror waits for room"
+	StartsWithCopy = "a mirror starts with its saved copy"
+	LeftCopy       = "a mirror has left its saved copy"
+	CopyUnusable   = "no saved copy can be used"
+	CopyUnwritable = "a saved copy cannot be changed"
+)

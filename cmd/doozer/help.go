@@ -48,6 +48,7 @@ func helpTopics() []cli.Topic {
 			Items: []cli.Item{
 				{Name: "DOOZER_URI", Text: "the address that doozer was given, with its secret"},
 				{Name: "DOOZER_CLIENT_FILE", Text: "the client file, if doozer has its secret from one"},
+				{Name: "DOOZER_INHERITED_FILE", Text: "the same path, if a secret that the command sets comes first"},
 				{Name: "DOOZER_LOCK_TOKEN", Text: "the fencing token (lock, elect)"},
 				{Name: "DOOZER_LOCK_FILE", Text: "the file that holds the lock (lock, elect)"},
 				{Name: "DOOZER_SESSION", Text: "the name of the session (session, lock, elect)"},

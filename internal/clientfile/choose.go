@@ -19,6 +19,10 @@ const (
 	machineFile = "/etc/doozer/client" // "doozerd join" writes it, for root
 )
 
+// InheritedVariable has the same path as Variable if doozer has set that for a child process, and
+// no person has. The file is then only the child's default: its own secret or address comes first.
+const InheritedVariable = "DOOZER_INHERITED_FILE"
+
 // Given is what a program knows about its cluster before it looks for a file.
 type Given struct {
 	Addr, Path string // from flags, which come before variables
@@ -34,7 +38,10 @@ func (g Given) Choose() (addr string, f *File, err error) {
 	if path == "" {
 		addr, path = cmp.Or(addr, textfile.Value(g.Getenv("DOOZER_URI"))), textfile.Value(g.Getenv(Variable))
 	}
+	inherited := g.Path == "" && path != "" && !g.namesFileInVariable()
 	switch {
+	case inherited:
+		f, err = g.readInherited(path)
 	case path != "":
 		f, err = Read(path)
 	case addr == "":
@@ -48,7 +55,7 @@ func (g Given) Choose() (addr string, f *File, err error) {
 		return cmp.Or(addr, "127.0.0.1:"+proto.DefaultPort), nil, nil
 	case addr == "" || f.listsAll(addr):
 		return cmp.Or(addr, f.Addr()), f, nil
-	case g.Addr != "" && g.Path == "":
+	case inherited, g.Addr != "" && g.Path == "":
 		return addr, nil, nil
 	}
 	from := "DOOZER_URI"
@@ -57,6 +64,38 @@ func (g Given) Choose() (addr string, f *File, err error) {
 	}
 	return "", nil, fmt.Errorf("the client file %s is only for %s, and %s has another address: leave one of them out",
 		path, f.Addr(), from)
+}
+
+// namesFileInVariable reports whether a person has set Variable.
+func (g Given) namesFileInVariable() bool {
+	path := textfile.Value(g.Getenv(Variable))
+	return path != "" && path != textfile.Value(g.Getenv(InheritedVariable))
+}
+
+// Environ returns the variables with which a child process presents the same secret as this one,
+// unless it sets its own. f is the result of Choose.
+func (g Given) Environ(f *File) []string {
+	switch hasSecret := f != nil && f.Secret != ""; {
+	case hasSecret && (g.HasSecret || g.namesFileInVariable()): // the file comes first, as it does here
+		return []string{Variable + "=" + f.Path, InheritedVariable + "="}
+	case hasSecret:
+		return []string{Variable + "=" + f.Path, InheritedVariable + "=" + f.Path}
+	case g.Getenv(Variable) != "": // this process has another secret or another cluster
+		return []string{Variable + "=", InheritedVariable + "="}
+	}
+	return nil
+}
+
+// readInherited reads the file of the parent process as a default file.
+func (g Given) readInherited(path string) (*File, error) {
+	f, err := Read(path)
+	switch {
+	case g.HasSecret && errors.Is(err, fs.ErrPermission): // the child runs under another account
+		return nil, nil
+	case g.HasSecret && err == nil:
+		f.Secret, f.OldSecret = "", ""
+	}
+	return f, err
 }
 
 // readDefault returns the first default file that exists, or nil.

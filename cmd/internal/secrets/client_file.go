@@ -30,13 +30,17 @@ func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 // that of -a, or "".
 func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error) {
 	own := cmp.Or(*tls, secure.FromEnv(os.Getenv))
-	addr, c.File, err = clientfile.Given{
-		Addr: addr, Path: c.path, HasSecret: access.Presented(os.Getenv) != "", HasCA: own.CA != "", Getenv: os.Getenv,
-	}.Choose()
+	given := c.given()
+	given.Addr, given.HasCA = addr, own.CA != ""
+	addr, c.File, err = given.Choose()
 	if c.File != nil {
 		*tls = c.File.TLS(own)
 	}
 	return addr, err
+}
+
+func (c *ClientFile) given() clientfile.Given {
+	return clientfile.Given{Path: c.path, HasSecret: access.Presented(os.Getenv) != "", Getenv: os.Getenv}
 }
 
 func (c *ClientFile) hasSecret() bool { return c.File != nil && c.File.Secret != "" }
@@ -52,16 +56,8 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 	return cfg
 }
 
-// Environ returns the variables with which a child process presents the same secret as this one.
-func (c *ClientFile) Environ() []string {
-	switch {
-	case c.hasSecret():
-		return []string{clientfile.Variable + "=" + c.File.Path}
-	case os.Getenv(clientfile.Variable) != "": // -a has named another cluster
-		return []string{clientfile.Variable + "="}
-	}
-	return nil
-}
+// Environ returns the variables for a child process: see clientfile.Given.Environ.
+func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
 
 // Explain is like the function Explain, for a tool that may have its secret from the file.
 func (c *ClientFile) Explain(err error, addr string) error {

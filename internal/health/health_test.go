@@ -38,7 +38,7 @@ func healthy(members int) Facts {
 // silenceMembers makes members silent.
 func silenceMembers(f *Facts, members ...int) {
 	for _, i := range members {
-		f.Status.Members[i].HeardMS = 1000
+		f.Status.Members[i].HeardMS, f.Status.Members[i].Suspect = 1000, true
 	}
 }
 

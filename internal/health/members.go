@@ -13,16 +13,18 @@ import (
 // This file has the findings about members and slots. Each function returns the zero Finding if it
 // finds nothing.
 
-// silence is how long a live member may stay unheard. In a healthy cluster members hear each other
-// many times a second.
+// silence is how long a suspected member may stay unheard, and still count as alive.
 const silence = time.Second
 
 // MaxLag is how many revisions a healthy node may be behind another one. A busy cluster writes that
 // many in a fraction of a second.
 const MaxLag = 100_000
 
-// IsHeard reports whether a node heard a member recently, so that it counts as alive.
-func IsHeard(m proto.MemberStatus) bool { return m.HeardMS >= 0 && m.HeardMS < silence.Milliseconds() }
+// IsHeard reports whether a node heard a member recently, so that it counts as alive. A member that
+// consensus does not suspect always does: with a long -fill, heartbeats are seconds apart.
+func IsHeard(m proto.MemberStatus) bool {
+	return !m.Suspect || m.HeardMS >= 0 && m.HeardMS < silence.Milliseconds()
+}
 
 // HearsMajority reports whether a node hears a majority of members that can take part in writes.
 func HearsMajority(st *proto.Status) bool { return margin(st) >= 0 }
@@ -35,7 +37,7 @@ func HearsMajority(st *proto.Status) bool { return margin(st) >= 0 }
 // verdict is "at risk": see suspectMajority.
 func Responsive(st *proto.Status) (n int) {
 	for _, m := range st.Members {
-		if IsHeard(m) && !m.Suspect {
+		if !m.Suspect {
 			n++
 		}
 	}

@@ -35,3 +35,11 @@ func TestNodeWithExpiredCertificateStaysReady(t *testing.T) {
 	worst := Assess(f)[0]
 	assert.Equal(t, []any{Down, "certificate"}, []any{worst.State, worst.Cause})
 }
+
+// With -fill 10s, heartbeats are 2.5 s apart.
+func TestRareHeartbeatsAreNoFault(t *testing.T) {
+	f := healthy(3)
+	f.Status.Members[1].HeardMS, f.Status.Members[2].HeardMS = 2500, 2500
+	assert.T(t, isReady(f.Status), Readiness(f.Status))
+	assert.Equal(t, Well, Assess(f).State())
+}

@@ -156,6 +156,7 @@
 //	ErrOtherCluster    the request or its revision belongs to the cluster that the client used before; also
 //	                   matches ErrTooLate, or ErrRevMismatch for a write
 //	ErrPermission      the request needs a secret, or another one
+//	ErrWrongSecret     the node has refused the secret itself; also matches ErrPermission
 //	ErrQuota           the write would exceed a quota; nothing was written
 //	ErrNotDurable      the write was applied, but is not known to be on disk; also matches ErrOutcomeUnknown
 //	ErrNoJournals      the cluster cannot make writes durable; nothing was written

@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -53,6 +55,18 @@ func TestClosedServer(t *testing.T) {
 	open()
 	c.send(a(get).path("/a"))
 	c.expect(`flags 3 rev 5 value "three"`)
+}
+
+func TestOnlyRefusalsHaveReasons(t *testing.T) {
+	h, open := startClosed(t, nil)
+	c := dial(t, h)
+	c.send(a(get).path("/a"))
+	assert.Equal(t, "RECOVERING", c.recv().GetReason())
+	c.send(a(present).value("x"))
+	assert.Equal(t, "PERMISSION_DENIED", c.recv().GetReason())
+	open()
+	c.send(a(get).path("/a"))
+	assert.Equal(t, (*string)(nil), c.recv().Reason)
 }
 
 func TestClosedServerServesItsJournal(t *testing.T) {

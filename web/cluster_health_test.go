@@ -44,6 +44,7 @@ func (n *fakeNode) hears(ms ...int64) {
 		n.status.Members = append(n.status.Members, proto.MemberStatus{
 			ID:      string(rune('A' + i)),
 			HeardMS: heard,
+			Suspect: heard < 0 || heard >= 1000,
 			Links:   len(ms),
 			Applied: 100,
 		})
@@ -76,7 +77,7 @@ func TestJudge(t *testing.T) {
 	members := []proto.MemberStatus{
 		{ID: "A", Links: 2, Applied: 90},
 		{ID: "B", Links: 2, Applied: 100, HeardMS: 8, Suspect: true},
-		{ID: "C", Links: 1, Applied: 60, HeardMS: 4000},
+		{ID: "C", Links: 1, Applied: 60, HeardMS: 4000, Suspect: true},
 	}
 
 	apart := []proto.MemberStatus{{ID: "A", Links: 3}, {ID: "B", Links: 2}, {ID: "C", Links: 2}}
@@ -105,14 +106,14 @@ func TestJudge(t *testing.T) {
 			[]string{
 				"A 0 member alive,writable 95 5",
 				"B 1 member alive,suspect,writable 100 0",
-				"C 2 member silent 70",
+				"C 2 member silent,suspect 70",
 			},
 		},
 		{
 			"without a majority nobody takes writes",
 			status(3),
 			registry{slots: slots, nodes: []registered{a, {id: "B", Node: ctl.Node{Writable: true}}, {id: "C"}}},
-			[]string{"A 0 member alive 95 5", "B 1 member alive,suspect 100 0", "C 2 member silent 60"},
+			[]string{"A 0 member alive 95 5", "B 1 member alive,suspect 100 0", "C 2 member silent,suspect 60"},
 		},
 		{
 			"two that do not hear each other",
@@ -124,7 +125,7 @@ func TestJudge(t *testing.T) {
 			"one in force that nothing is registered of",
 			status(2),
 			registry{slots: slots[:2], nodes: []registered{a, {id: "B"}}},
-			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect 100 0", "C  shunned silent 60"},
+			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect 100 0", "C  shunned silent,suspect 60"},
 		},
 		{
 			"followers, by their pulses",
@@ -140,7 +141,7 @@ func TestJudge(t *testing.T) {
 			[]string{
 				"A 0 member alive,writable 95 5",
 				"B 1 member alive,suspect 100 0",
-				"C 2 member silent 60",
+				"C 2 member silent,suspect 60",
 				"D  follower alive 77 0",
 				"E  follower alive 20 57",
 				"F  follower silent 40",
@@ -156,7 +157,7 @@ func TestJudge(t *testing.T) {
 			[]string{
 				"A 0 member alive,writable 95 5",
 				"B 1 member alive,suspect 100 0",
-				"C  shunned silent 60",
+				"C  shunned silent,suspect 60",
 				"D  shunned alive 0",
 			},
 		},

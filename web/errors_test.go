@@ -74,3 +74,13 @@ func TestWaitingAnswersScriptsWithJSON(t *testing.T) {
 	assert.Equal(t, http.StatusServiceUnavailable, w.Code)
 	assert.Equal(t, `{"error":"READONLY","detail":"This node waits for 10.0.0.1:8046"}`+"\n", w.Body.String())
 }
+
+// Clients delete their saved copies after PERMISSION_DENIED, so other refusals must not have it.
+func TestReasonsOfRefusals(t *testing.T) {
+	for _, err := range []error{errPermission, errOnlyReads, errOnlyMetrics, errOnlyAdmins, errRules, errWholeTree} {
+		assert.Equal(t, "PERMISSION_DENIED", problemOf(err).Reason, err)
+	}
+	for _, err := range []error{errHost, errForeign, forbidden("permission denied")} {
+		assert.Equal(t, "", problemOf(err).Reason, err)
+	}
+}

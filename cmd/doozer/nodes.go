@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
@@ -266,7 +267,7 @@ func (n *node) askStatus(ctx context.Context, inv *invocation) error {
 func hearsMajority(says *client.Status, within time.Duration) bool {
 	count := 0
 	for _, m := range says.Members {
-		if m.HeardMS >= 0 && m.HeardMS < within.Milliseconds() {
+		if health.IsHeardWithin(m, within) {
 			count++
 		}
 	}

@@ -82,11 +82,13 @@ func (s sick) Status(ctx context.Context) (*proto.Status, error) {
 		return nil, server.ErrReadonly
 	}
 	return &proto.Status{
-		Cluster:  "c",
-		Addr:     "h:1",
-		ID:       "A",
-		Quorum:   2,
-		Members:  []proto.MemberStatus{{ID: "A"}, {ID: "B", HeardMS: -1}, {ID: "C", HeardMS: -1}},
+		Cluster: "c",
+		Addr:    "h:1",
+		ID:      "A",
+		Quorum:  2,
+		Members: []proto.MemberStatus{
+			{ID: "A"}, {ID: "B", HeardMS: -1, Suspect: true}, {ID: "C", HeardMS: -1, Suspect: true},
+		},
 		Recovery: &proto.RecoveryStatus{On: true},
 	}, nil
 }

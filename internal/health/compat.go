@@ -6,11 +6,13 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// "doozer status" of release 1.1.0 searches a refusal for these words, so they never change.
+// These words stand for a reason in release 1.1.0, so they never change.
 const (
 	waitsFor = " waits for "
 	// ForMoment begins the words for proto.ReasonStarting.
 	ForMoment = "a moment: "
+	// ForDecision begins those for proto.ReasonNeedsDecision and proto.ReasonConflict.
+	ForDecision = "a decision: "
 	// RecoveredCluster is a part of each refusal with proto.ReasonRecovering.
 	RecoveredCluster = "recovered cluster"
 )
@@ -33,7 +35,7 @@ func WaitInWords(whom string) proto.Wait {
 	switch {
 	case strings.HasPrefix(whom, ForMoment):
 		return proto.Wait{Cause: proto.ReasonStarting, For: whom}
-	case strings.HasPrefix(whom, "a decision: "):
+	case strings.HasPrefix(whom, ForDecision):
 		return proto.Wait{Cause: proto.ReasonNeedsDecision, For: whom}
 	}
 	return ForOthers(whom)

@@ -62,7 +62,9 @@ var situations = []struct {
 
 	{3, func(f *Facts) { silenceMembers(f, 2) },
 		"at risk silent: c:1 (C) is unreachable, and the loss of 1 member stops writes"},
-	{5, func(f *Facts) { f.Status.Members[1].HeardMS, f.Addrs["B"] = -1, "unknown" },
+	{5, func(f *Facts) {
+		f.Status.Members[1].HeardMS, f.Status.Members[1].Suspect, f.Addrs["B"] = -1, true, "unknown"
+	},
 		"at risk silent: B is unreachable, and the cluster survives the loss of 1 member"},
 	{15, func(f *Facts) { silenceMembers(f, 1, 2, 3, 4, 5, 6, 7) }, "at risk silent: b:1 (B), c:1 (C), d:1 (D), " +
 		"e:1 (E), f:1 (F), and 2 more are unreachable, and the loss of 1 member stops writes"},

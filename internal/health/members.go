@@ -22,8 +22,11 @@ const MaxLag = 100_000
 
 // IsHeard reports whether a node heard a member recently, so that it counts as alive. A member that
 // consensus does not suspect always does: with a long -fill, heartbeats are seconds apart.
-func IsHeard(m proto.MemberStatus) bool {
-	return !m.Suspect || m.HeardMS >= 0 && m.HeardMS < silence.Milliseconds()
+func IsHeard(m proto.MemberStatus) bool { return IsHeardWithin(m, silence) }
+
+// IsHeardWithin is IsHeard with another time limit.
+func IsHeardWithin(m proto.MemberStatus, limit time.Duration) bool {
+	return !m.Suspect || m.HeardMS >= 0 && m.HeardMS < limit.Milliseconds()
 }
 
 // HearsMajority reports whether a node hears a majority of members that can take part in writes.

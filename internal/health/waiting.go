@@ -21,9 +21,6 @@ func ForOthers(whom string) proto.Wait { return proto.Wait{Cause: proto.ReasonWa
 // ForCluster is what a node waits for while it knows no more exact reason.
 const ForCluster = "its cluster"
 
-// ForDecision begins the words for proto.ReasonNeedsDecision and proto.ReasonConflict.
-const ForDecision = "a decision: "
-
 // ForJournals is the wait of a recovered node, given why it refuses clients.
 func ForJournals(closed string) proto.Wait {
 	return proto.Wait{Cause: proto.ReasonRecovering, For: "the journals: " + closed}

@@ -125,6 +125,7 @@ func (n *fakeNode) hears(ms ...int64) {
 		n.status.Members = append(n.status.Members, proto.MemberStatus{
 			ID:      string(rune('A' + i)),
 			HeardMS: heard,
+			Suspect: heard < 0 || heard >= 1000,
 			Links:   len(ms),
 			Applied: 100,
 		})

@@ -147,7 +147,8 @@ func TestDecideNext(t *testing.T) {
 	assert.Equal(t, nextAction{Wait: waitReason{what: "a:1: it is the first one, and founds the cluster"}},
 		decideFounding("B", both, both))
 	twins := []seedReply{none("a:1", "A"), none("b:1", "A")}
-	assert.Equal(t, nextAction{Wait: waitReason{what: "b:1: it is the same node as a:1"}}, decideFounding("A", twins, twins))
+	assert.Equal(t, nextAction{Wait: waitReason{what: "b:1: it is the same node as a:1"}},
+		decideFounding("A", twins, twins))
 }
 
 // Random schedules almost never find this case. B and D answer that they have no tree, and then

@@ -223,7 +223,7 @@ func (r *remoteRefusal) Is(target error) bool {
 	return target == ErrSecrets && r.reason == proto.ReasonSecretsDiffer
 }
 
-// refusalOf decodes the refusal in a response. The code OTHER says nothing that its detail does not.
+// refusalOf decodes the refusal in a response. The code OTHER adds nothing to its detail.
 func refusalOf(resp *proto.Response) error {
 	text := fmt.Sprintf("%.300s", resp.GetErrDetail())
 	if resp.GetErrCode() != proto.Response_OTHER || text == "" {

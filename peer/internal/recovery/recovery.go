@@ -321,7 +321,8 @@ func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	if len(groups) == 0 {
 		return Action{
 			NeedsDecision: true,
-			WaitFor: "the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
+			WaitFor: "the journals were written before recovery was on, so they do not name the members; " +
+				"begin a new cluster with the newest one: " +
 				status.StepsForNewCluster,
 		}
 	}

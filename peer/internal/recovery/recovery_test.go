@@ -137,7 +137,8 @@ func TestDecide(t *testing.T) {
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
 			Action{
 				NeedsDecision: true,
-				WaitFor: "the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
+				WaitFor: "the journals were written before recovery was on, so they do not name the members; " +
+					"begin a new cluster with the newest one: " +
 					status.StepsForNewCluster,
 			}},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},

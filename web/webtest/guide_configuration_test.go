@@ -25,7 +25,11 @@ func TestConfigurationGuide(t *testing.T) {
 	t.Parallel()
 	testenv.NeedsTool(t, "git", "gunicorn")
 	usePython(t)
-	g := &configGuide{t: t, dir: bundleTypeScript(t), host: startHost(t)}
+	const secret = "DOOZER_RWSECRET=the-secret-of-the-guides-cluster"
+	g := &configGuide{t: t, dir: bundleTypeScript(t), host: startHost(t, secret)}
+	g.run(0, "unset DOOZER_CLIENT_FILE; export "+secret+" DOOZER_URI="+g.host.addr+"\n"+g.block("user add"))
+	urls := regexp.MustCompile(`(?m)^urls = .*`) // only the proxy keeps its port across a restart
+	g.save("app.client", urls.ReplaceAllString(readFile(t, g.dir+"/app.client"), "urls = "+g.host.url()))
 	g.save("push.sh", g.block("set -eu"))
 	g.save("app.py", g.block("def application"))
 	g.save("service.mjs", g.block("createServer"))
@@ -53,7 +57,7 @@ func TestConfigurationGuide(t *testing.T) {
 
 	g.run(0, g.block("back soon"))
 	g.await("back soon", noProblem)
-	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by 127.0.0.1")
+	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by ci")
 	g.run(0, g.block("Keep the hotfix")+"doozer nop -durable", "0 files written")
 
 	g.host.node.Kill()
@@ -122,7 +126,7 @@ func (g *configGuide) command(script string) *exec.Cmd {
 	cmd.Dir = g.dir
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "PYTHONPATH=" + os.Getenv("PYTHONPATH"), "PYTHONDONTWRITEBYTECODE=1",
-		"HOME=" + g.dir, "DOOZER_URI=" + g.host.addr, "NODES=" + g.host.url(),
+		"HOME=" + g.dir, "DOOZER_CLIENT_FILE=ci.client",
 	}
 	return cmd
 }
@@ -156,7 +160,7 @@ func (g *configGuide) restart(greeting string) {
 			s.Stop()
 		}
 		var err error
-		s.Process, err = testcluster.Start(s.line, g.command("exec "+s.line))
+		s.Process, err = testcluster.Start(s.line, g.command("DOOZER_CLIENT_FILE=app.client; exec "+s.line))
 		assert.Equal(g.t, nil, err)
 		g.t.Cleanup(s.Process.Stop)
 	}

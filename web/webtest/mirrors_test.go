@@ -84,6 +84,7 @@ func TestMirrorsThroughOutages(t *testing.T) {
 // proxy.
 type host struct {
 	addr, dir string
+	env       []string // further variables of both programs
 	journal   *testcluster.Process
 	node      *testcluster.Node
 	proxy     net.Listener
@@ -93,9 +94,9 @@ type host struct {
 	conns []net.Conn
 }
 
-func startHost(t *testing.T) *host {
+func startHost(t *testing.T, env ...string) *host {
 	t.Helper()
-	h := &host{dir: t.TempDir()}
+	h := &host{dir: t.TempDir(), env: env}
 	var err error
 	h.addr, err = testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
@@ -115,10 +116,10 @@ func (h *host) start(t *testing.T) {
 	t.Helper()
 	var err error
 	h.journal, err = testcluster.Start("the journal",
-		exec.Command("doozer-backup", "run", "-member", "-d", h.dir, "-a", h.addr))
+		h.command("doozer-backup", "run", "-member", "-d", h.dir, "-a", h.addr))
 	assert.Equal(t, nil, err)
 	t.Cleanup(h.journal.Kill)
-	node, err := testcluster.Start("doozerd", exec.Command("doozerd", "-l", h.addr, "-w", "127.0.0.1:0",
+	node, err := testcluster.Start("doozerd", h.command("doozerd", "-l", h.addr, "-w", "127.0.0.1:0",
 		"-recover", h.dir, "-journal-socket", h.dir+"/socket", // so doozerd starts no other program for the journal
 		"-fast-writes", "-hist", "50"))
 	assert.Equal(t, nil, err)
@@ -128,6 +129,12 @@ func (h *host) start(t *testing.T) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.node = n
+}
+
+func (h *host) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
+	cmd.Env = append(cmd.Environ(), h.env...)
+	return cmd
 }
 
 func (h *host) url() string { return "http://" + h.proxy.Addr().String() }

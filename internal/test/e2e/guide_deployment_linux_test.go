@@ -29,14 +29,16 @@ func TestDeploymentGuide(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "nginx", "python3")
 	t.Parallel()
-	n := startNode(t, "A", "-w", "127.0.0.1:0")
+	const secret = "DOOZER_RWSECRET=the-secret-of-the-guides-cluster"
+	const asServer = "DOOZER_CLIENT_FILE=server.client"
+	n := startNodeOf(t, "doozerd", []string{secret}, "A", "-w", "127.0.0.1:0")
 	extendLeases(t, n.c)
 	dir, front := t.TempDir(), freeAddr(t)
 	block := func(marker string) string { return guideBlock(t, "guide-deployment.md", marker) }
 	patient := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m")
 	shell := func(marker string, env ...string) *process {
 		cmd := exec.Command("sh", "-ec", patient.Replace(block(marker)))
-		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "DOOZER_URI="+n.addr, "HOST=127.0.0.1"), env...)
+		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "HOST=127.0.0.1"), env...)
 		return startCommand(t, marker, cmd)
 	}
 	newPort := func() string {
@@ -44,6 +46,11 @@ func TestDeploymentGuide(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return port
 	}
+
+	users := shell("user add", secret, "DOOZER_URI="+n.addr)
+	assert.Equal(t, 0, users.status(t, patience), users.Stderr.String())
+	callerFile := filepath.Join(dir, "caller.client")
+	asCaller := "DOOZER_CLIENT_FILE=" + callerFile
 
 	settings := "http {\nproxy_next_upstream off;\n"
 	for _, name := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
@@ -55,12 +62,13 @@ func TestDeploymentGuide(t *testing.T) {
 	var servers []*process
 	for range 2 {
 		port := newPort()
-		servers = append(servers, shell("doozer register", "PORT="+port))
+		servers = append(servers, shell("doozer register", asServer, "PORT="+port))
 		eventually(t, "the server is listed", func() error {
-			return exec.CommandContext(timed(t), "doozer", "-a", n.addr, "stat", "/services/web/127.0.0.1:"+port).Run()
+			return exec.CommandContext(timed(t), "doozer", "-client-file", callerFile,
+				"stat", "/services/web/127.0.0.1:"+port).Run()
 		})
 	}
-	shell("doozer template")
+	shell("doozer template", asCaller)
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	call := func() error {
 		answer, err := web.Get("http://" + front)
@@ -77,9 +85,8 @@ func TestDeploymentGuide(t *testing.T) {
 
 	library, err := filepath.Abs("../../../client/python/src")
 	assert.Equal(t, nil, err)
-	const nodes = "http://10.0.0.1:8080,http://10.0.0.2:8080"
-	caller := startProgram(t, "python3", []string{"PYTHONPATH=" + library, "no_proxy=*"}, "caller",
-		"-Bc", strings.Replace(block(nodes), nodes+`"`, n.web+`", timeout=300`, 1))
+	caller := startProgram(t, "python3", []string{"PYTHONPATH=" + library, "no_proxy=*", asCaller}, "caller",
+		"-Bc", strings.Replace(block("from_file()"), "from_file()", "from_file(timeout=300)", 1))
 	awaitCall := func(text string) {
 		called := func() bool { return strings.Contains(caller.Stdout.String(), text) }
 		assert.Equal(t, nil, caller.Await(timed(t), "it prints "+text, called))
@@ -114,8 +121,9 @@ func TestDeploymentGuide(t *testing.T) {
 
 	for _, old := range servers {
 		port := newPort()
-		shell("doozer register", "PORT="+port)
-		assert.Equal(t, 0, shell("$OLD", "PORT="+port, fmt.Sprint("OLD=", old.Cmd.Process.Pid)).status(t, patience))
+		shell("doozer register", asServer, "PORT="+port)
+		deploy := shell("$OLD", asServer, "PORT="+port, fmt.Sprint("OLD=", old.Cmd.Process.Pid))
+		assert.Equal(t, 0, deploy.status(t, patience))
 		isDrained := drained(old, progress)
 		limit, cancel := context.WithTimeout(ctx, 5*patience)
 		err := old.Await(limit, "its callers leave", func() bool { return t.Failed() || !caller.Alive() || isDrained() })

@@ -93,7 +93,7 @@ func awaitContents(t *testing.T, m *Mirror, want map[string]string) {
 // A mirror gets the files that become visible and loses the others, also by changes of a group and
 // while it is disconnected. Other changes of users do not make it read again.
 //
-// Promise: A mirror reads its files again when its user may read other files than before.
+// Promise: A mirror reloads when its user's read permissions change.
 func TestMirrorFollowsRights(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/title\nread /shop/keys/**")

@@ -159,8 +159,8 @@ func stallAndWrite(t *testing.T, r *running, d time.Duration) {
 // A member keeps its slot if it is heard only between two regular checks of the others. It loses
 // the slot one timeout after its end.
 //
-// Promise: Only a majority can remove a member, and only after most of the others have not heard
-// it for `-timeout`. The last member is never removed.
+// Promise: Only a quorum can evict a member, and only after it was unreachable from most others for
+// `-timeout`. The last member is never evicted.
 func TestBrieflyHeardMemberStays(t *testing.T) {
 	const timeout = 8 * time.Second // the regular checks are 400 ms apart
 	for phase := time.Duration(0); phase < 400*time.Millisecond; phase += 100 * time.Millisecond {

@@ -142,7 +142,8 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 
 // While there is no majority nothing can be prolonged, so nothing expires, and neither right after.
 //
-// Promise: No session ends while there is no majority. Afterwards each has a full lease again.
+// Promise: The cluster expires no session while it has no quorum. Afterwards each has a full lease
+// again.
 func TestNoMajorityExpiresNobody(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const lease = 800 * time.Millisecond

@@ -45,7 +45,7 @@ func (h *testServer) save(t *testing.T, rev int64) {
 
 // Without journals a durable write is refused, and nothing is proposed.
 //
-// Promise: If a write cannot become durable because recovery is off, nothing is written.
+// Promise: A cluster without journals refuses a write that asks for durability.
 func TestDurableNeedsJournals(t *testing.T) {
 	const refused = "flags 3 OTHER (recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover))"
 	for name, disks := range map[string]bool{"no tracker": false, "no sets": true} {

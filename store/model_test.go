@@ -353,10 +353,9 @@ func (p *modelTest) compareEvents() {
 // TestModel compares all kinds of reads with the reference: at the newest revision, at all older
 // ones that are kept, and for views that are used long after their changes were trimmed.
 //
-// Promise: A compare-and-set succeeds only if the file has not changed after the given revision.
+// Promise: A compare-and-set fails if the file has a higher revision than the given one.
 //
-// Promise: A transaction happens completely, at one revision, or not at all. Its checks hold at
-// that revision.
+// Promise: A transaction is atomic. Its checks hold at the revision of its writes.
 //
 // Promise: Reads at the same revision return the same tree at every node.
 func TestModel(t *testing.T) {

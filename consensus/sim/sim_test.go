@@ -43,8 +43,8 @@ func TestMain(m *testing.M) {
 //
 // Promise: A reported change is final.
 //
-// Promise: Every member that is connected to a majority accepts reads and writes, and so does
-// every follower that reaches them.
+// Promise: Every member that reaches a quorum accepts reads and writes, and so does every follower
+// that reaches them.
 func TestSim(t *testing.T) {
 	if *seed != 0 {
 		replay(t, *seed)

@@ -136,8 +136,8 @@ func TestKillingTheFirstIsNoDifferent(t *testing.T) {
 // The last member is never removed: not for its silence while a spare waits for a slot, and not
 // when its slot is emptied or deleted.
 //
-// Promise: Only a majority can remove a member, and only after most of the others have not heard
-// it for `-timeout`. The last member is never removed.
+// Promise: Only a quorum can evict a member, and only after it was unreachable from most others for
+// `-timeout`. The last member is never evicted.
 func TestLastMemberIsNotRemoved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "A", "-timeout", shortTimeout)

@@ -66,7 +66,7 @@ func (w *lockWatch) contend(ctx context.Context, c *client.Client) {
 
 // A lock has one holder at a time through power cuts, and each time it is soon granted again.
 //
-// Promise: A lock that a client holds, or has released, is so after an outage, too.
+// Promise: Acquiring and releasing a lock are durable.
 func TestLockThroughPowerCuts(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()

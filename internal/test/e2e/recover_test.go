@@ -346,7 +346,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 // All nodes end in good order, and stay away. The last write is there afterwards, though no client
 // waited for the disks.
 //
-// Promise: When all nodes are stopped in good order, the journals have everything.
+// Promise: After a graceful shutdown of all nodes, the journals have everything.
 func TestAllStopInOrder(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -376,8 +376,8 @@ func TestAllStopInOrder(t *testing.T) {
 // A watch gets "too late" after a recovery, a mirror shows the new tree, and a write that depends
 // on a lost revision fails.
 //
-// Promise: Sessions, locks, quotas and revisions continue after a recovery. Clients see the same
-// tree, or get "too late".
+// Promise: A recovery preserves revisions, quotas, and the files of sessions and locks. Clients see
+// the same tree, or get "too late".
 func TestClientsThroughRecovery(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-fast-writes")

@@ -13,8 +13,8 @@ import (
 
 // Five nodes continue without two of them.
 //
-// Promise: While a majority of the members lives, an acknowledged write is in the tree of every
-// node, at the revision in the answer.
+// Promise: While a quorum lives, an acknowledged write reaches every node, at the revision in the
+// answer.
 func TestKillTwoOfFive(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 5)

@@ -62,15 +62,14 @@ var memberScripts = map[string]scenario{
 		deleteJournals.on(""), expectJournals.on("abc")),
 }
 
-// Promise: A stop or a silence alone never makes the set of journals smaller.
+// Promise: The journal of a stopped or unreachable member keeps counting, so the quorum never
+// shrinks by itself.
 //
-// Promise: A member that is stopped causes no pause in writes, as long as the others are a
-// majority.
+// Promise: A graceful shutdown does not pause writes, as long as the other members are a quorum.
 //
 // Promise: A deleted slot stays deleted, also after an outage.
 //
-// Promise: A member that is stopped waits until the journals have the acknowledged writes, also in
-// the fast mode.
+// Promise: A member that shuts down waits until the journals have all acknowledged writes.
 func TestMemberScripts(t *testing.T) {
 	for name, s := range memberScripts {
 		t.Run(name, func(t *testing.T) {

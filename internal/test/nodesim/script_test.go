@@ -305,14 +305,13 @@ var scripts = []script{
 	},
 }
 
-// Promise: A durable write survives the end of all nodes, as long as a majority of the members'
-// journals is left.
+// Promise: A durable write survives a crash of all nodes, as long as a quorum of the journals is
+// left.
 //
-// Promise: A change has one time. Nodes, journals and backups give the same revision for a time,
-// also if a journal has lagged.
+// Promise: A change has the same timestamp in all nodes, journals and backups.
 //
-// Promise: That time is the middle one of the members' clocks. One wrong clock among three or more
-// changes it at no node.
+// Promise: It is the median of the members' clocks, so one wrong clock among three or more has no
+// effect.
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
 		t.Run(s.name, func(t *testing.T) {

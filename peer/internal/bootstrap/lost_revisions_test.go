@@ -79,8 +79,7 @@ func TestWhichRecoveriesAreLossless(t *testing.T) {
 	}
 }
 
-// Promise: After a recovery that is not lossless, each lifetime begins again, since a lost write
-// may have renewed its file.
+// Promise: After any other recovery, each TTL starts over, since a lost write may have renewed it.
 func TestOnlyLosslessRecoveryKeepsTheServedTime(t *testing.T) {
 	for _, c := range []struct {
 		mode               string

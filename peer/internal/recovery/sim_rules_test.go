@@ -43,7 +43,7 @@ var (
 	simtime  = flag.Duration("simtime", 3*time.Second, "how long to simulate runs of fresh seeds")
 )
 
-// Promise: There is never a second cluster, and no older state replaces a newer one.
+// Promise: A recovery causes no split brain, and no older state replaces a newer one.
 func TestRecoverySimulated(t *testing.T) {
 	if *seedFlag != 0 {
 		w := simulate(*seedFlag, planOf(*seedFlag))

@@ -50,7 +50,8 @@ func TestControlFilesAreDocumented(t *testing.T) {
 	}
 
 	for name := range found {
-		inCode := regexp.MustCompile(`Dir \+ "/` + regexp.QuoteMeta(name) + `" +// \S`)
+		constant := `\w+ += Dir \+ "/` + regexp.QuoteMeta(name) + `"`
+		inCode := regexp.MustCompile(constant + ` +// \S|\t// \S.*\n\t` + constant)
 		if !strings.Contains(text, "`/ctl/"+name) && !inCode.MatchString(code) {
 			t.Errorf("neither doc/data-model.md nor package ctl explains /ctl/%s", name)
 		}

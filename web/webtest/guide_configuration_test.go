@@ -27,9 +27,8 @@ func TestConfigurationGuide(t *testing.T) {
 	usePython(t)
 	const secret = "DOOZER_RWSECRET=the-secret-of-the-guides-cluster"
 	g := &configGuide{t: t, dir: bundleTypeScript(t), host: startHost(t, secret)}
-	g.run(0, "unset DOOZER_CLIENT_FILE; export "+secret+" DOOZER_URI="+g.host.addr+"\n"+g.block("user add"))
-	urls := regexp.MustCompile(`(?m)^urls = .*`) // only the proxy keeps its port across a restart
-	g.save("app.client", urls.ReplaceAllString(readFile(t, g.dir+"/app.client"), "urls = "+g.host.url()))
+	addUsers := strings.ReplaceAll(g.block("user add"), "-save", "-urls "+g.host.url()+" -save")
+	g.run(0, "unset DOOZER_CLIENT_FILE; export "+secret+" DOOZER_URI="+g.host.addr+"\n"+addUsers)
 	g.save("push.sh", g.block("set -eu"))
 	g.save("app.py", g.block("def application"))
 	g.save("service.mjs", g.block("createServer"))

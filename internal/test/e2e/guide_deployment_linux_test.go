@@ -35,9 +35,9 @@ func TestDeploymentGuide(t *testing.T) {
 	extendLeases(t, n.c)
 	dir, front := t.TempDir(), freeAddr(t)
 	block := func(marker string) string { return guideBlock(t, "guide-deployment.md", marker) }
-	patient := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m")
+	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m", "-save", "-urls "+n.web+" -save")
 	shell := func(marker string, env ...string) *process {
-		cmd := exec.Command("sh", "-ec", patient.Replace(block(marker)))
+		cmd := exec.Command("sh", "-ec", adapted.Replace(block(marker)))
 		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "HOST=127.0.0.1"), env...)
 		return startCommand(t, marker, cmd)
 	}

@@ -126,7 +126,7 @@ func TestStrangersAndTLS(t *testing.T) {
 // A connection from another node has to show a node's certificate. Neither none nor a client's is
 // accepted.
 //
-// Promise: With TLS, nobody joins as a node without a server certificate from your authority.
+// Promise: With TLS, nobody joins as a node without a server certificate from your CA.
 func TestPeerNeedsCertificate(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")

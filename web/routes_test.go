@@ -63,7 +63,7 @@ func TestEveryRouteAsksForSecret(t *testing.T) {
 	}
 }
 
-// Promise: A monitor with the secret for metrics reads metrics and health, and no file.
+// Promise: A monitor with the metrics secret reads metrics and health, and no file.
 func TestSecretForMetrics(t *testing.T) {
 	_, err := access.Config{RW: "rw", RO: "ro", Metrics: "ro"}.New()
 	assert.NotEqual(t, nil, err)

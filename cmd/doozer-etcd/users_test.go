@@ -121,7 +121,7 @@ func checkWork(ctx context.Context, t *testing.T, c *clientv3.Client) {
 
 // TestLogins checks who can log in, and that a login ends when the secret changes.
 //
-// Promise: Programs of etcd without a user have the rights of `doozer-etcd`, and none with
+// Promise: etcd clients without a user have the permissions of `doozer-etcd`, and none with
 // `-users-only`.
 func TestLogins(t *testing.T) {
 	t.Parallel()

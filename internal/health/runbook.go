@@ -9,7 +9,7 @@ func (f Finding) Steps() string {
 	section, found := map[string]string{
 		"unreachable":    "no-node-answers",
 		"waits":          "nodes-wait",
-		"no-majority":    "no-majority",
+		"no-majority":    "quorum-is-lost",
 		"not-durable":    "writes-are-not-saved",
 		"conflict":       "two-clusters-have-met",
 		"stuck":          "a-node-is-stuck",

@@ -123,7 +123,7 @@ func TestSetupUnderSystemd(t *testing.T) {
 	assert.Equal(t, node+" UnitFileState=enabled", h[firstHost].show("MainPID,UnitFileState"))
 
 	h.expect(false, "ssh 10.0.0.4 sudo doozerd join - <prod.cluster", "none of the addresses")
-	h.expect(true, guideCommands(t, "Backup and alerts", "A later machine")[0], "has the tree on disk")
+	h.expect(true, guideCommands(t, "Backup and alerts", "If join refuses")[0], "has the tree on disk")
 	assert.T(t, !strings.Contains(h["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
 	h["10.0.0.4"].until("root reads on the backup's machine", func() bool {
 		out, _ := h["10.0.0.4"].run("doozer", "get", "/web/greeting")

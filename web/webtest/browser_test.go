@@ -65,7 +65,7 @@ func TestBrowserFollowsTree(t *testing.T) {
 	b.assertClean(url)
 }
 
-// Promise: A value of a file cannot make the page run it as HTML or a script.
+// Promise: A value of a file cannot make the web UI run it as HTML or a script.
 func TestBrowserShowsValuesAsText(t *testing.T) {
 	t.Parallel()
 	const markup = `<img src=x onerror="document.title='bad'"><script>document.title='bad'</script>&amp;`

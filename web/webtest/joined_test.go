@@ -238,7 +238,7 @@ func (j *joinedCluster) tryEditedFiles() {
 }
 
 func (j *joinedCluster) replaceCA() {
-	_, section, _ := strings.Cut(readFile(j.t, repository+"/doc/security.md"), "\n### Replace the CA\n")
+	_, section, _ := strings.Cut(readFile(j.t, repository+"/doc/security.md"), "\n### Rotate the CA\n")
 	steps := regexp.MustCompile(`(?m)(^       \S.*\n)+`).FindAllString(section, 3)
 	j.shell("cp prod.cluster old.cluster\n" + steps[0] + "cat new-ca.pem >>.doozer-client")
 	for _, step := range steps[1:] {

@@ -17,6 +17,9 @@ var (
 
 	headingLine = regexp.MustCompile(`^(#+) +(.*)`)
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+
+	// renamedHeading matches a heading, and below it the anchor that earlier releases print for it.
+	renamedHeading = regexp.MustCompile(`(?m)^(#+ +(.*)\n)<a id="(.*)"></a>\n`)
 )
 
 // listPages prints the name and the title of each page of the manual.
@@ -44,9 +47,9 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 	if err != nil {
 		return Usagef("the manual has no page %.80q (%s help %s lists them)", name, p.Name, manualTopic)
 	}
-	text := string(page)
+	text := renamedHeading.ReplaceAllString(string(page), "$1")
 	if anchor != "" {
-		text = sectionOf(text, anchor)
+		text = sectionOf(text, currentAnchor(string(page), anchor))
 	}
 	if text == "" {
 		return Usagef("the page has no section %.80q (%s help doc/%s prints all)", anchor, p.Name, name)
@@ -86,6 +89,16 @@ func sectionOf(page, anchor string) string {
 		}
 	}
 	return section.String()
+}
+
+// currentAnchor translates the former anchor of a renamed heading, and returns any other unchanged.
+func currentAnchor(page, anchor string) string {
+	for _, renamed := range renamedHeading.FindAllStringSubmatch(page, -1) {
+		if renamed[3] == anchor {
+			return anchorOf(renamed[2])
+		}
+	}
+	return anchor
 }
 
 // anchorOf returns the name of a heading in links.

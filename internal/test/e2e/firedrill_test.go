@@ -207,11 +207,18 @@ func typeDrill(t *testing.T, y *typist) {
 	}
 
 	drills := readPage(t, "drills.md")
-	for _, heading := range []string{
-		"Prepare", "Bad data", "Two machines are lost", "Begin a new cluster", "All machines are lost",
-	} {
+	for _, heading := range []string{"Prepare", "Bad data", "One disk dies", "Two machines are lost"} {
 		note(drills.commands(t, heading))
 	}
+
+	// The runbook also restores the snapshot of a survivor. The backup has to follow that cluster.
+	restore := drills.commands(t, "All machines are lost")
+	note([]string{"kill -9 $N1 $N3", "./bin/doozer-backup snapshot -local -o nodes.snap", "kill -9 $N2",
+		"rm -r disk1 disk2 disk3", "./bin/doozerd -data-dir disk1 -members 3 -restore-journal nodes.snap"})
+	note(restore[slices.IndexFunc(restore, func(line string) bool { return strings.HasSuffix(line, "N1=$!") }):])
+	note([]string{"./bin/doozer -t 10 wait-durable $(./bin/doozer put /config/later later)",
+		"./bin/doozer-backup status -d backup"})
+	note(restore)
 }
 
 // The manual's pages for operators, typed as they are printed: all nodes of a cluster lose power,
@@ -242,7 +249,7 @@ func TestFireDrill(t *testing.T) {
 		}
 	}()
 
-	for n := 1; n <= 8; n++ { // after the start, a kill, three restarts and three losses of machines
+	for n := 1; n <= 9; n++ { // after the start, a kill, three restarts and four losses of disks
 		members := after(t, shown, "doozer members", n)
 		assert.Equal(t, 3, strings.Count(members, "yes     yes"), n, members)
 	}

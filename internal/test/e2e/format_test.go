@@ -87,7 +87,7 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../doc/upgrade.md")
 	assert.Equal(t, nil, err)
-	line := regexp.MustCompile(`\n    (printf \d \| doozer set .*)\n`).FindSubmatch(page)
+	line := regexp.MustCompile(`\n    (doozer put /ctl/format \d)\n`).FindSubmatch(page)
 	assert.Equal(t, 2, len(line))
 	first := startNodeOf(t, previous(t), nil, "old")
 	n := startNode(t, "new", "-a", first.addr)

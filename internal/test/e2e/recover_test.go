@@ -253,7 +253,7 @@ func TestSurvivorWaitsForHost(t *testing.T) {
 // are stopped.
 //
 // Promise: In the fast mode an acknowledged write is lost only if a majority of the members has
-// ended before it was on disk.
+// crashed before it was on disk.
 func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -151,14 +150,15 @@ func TestTLSByHand(t *testing.T) {
 	bin, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
-	for _, line := range slices.Concat(readPage(t, "by-hand.md").commands(t, "TLS"),
-		readPage(t, "security.md").commands(t, "TLS")) {
+	for _, line := range readPage(t, "by-hand.md").commands(t, "TLS") {
 		y.lines = append(y.lines, y.moved(line))
 		if strings.HasPrefix(line, "export DOOZER_TLSCA=") {
 			y.lines = append(y.lines, clusterReads)
 		}
 	}
+	y.lines = append(y.lines, "unset DOOZER_TLSCA DOOZER_TLSCERT DOOZER_TLSKEY",
+		"./bin/doozer -tlscert client.pem -tlskey client.key -tlsca ca.pem get /message")
 	shown := y.run()
-	assert.T(t, strings.Contains(after(t, shown, "doozer get /message", 1), " 6\nhello"), shown)
-	assert.T(t, strings.Contains(after(t, shown, "-tlscert client.pem", 1), " 6\nhello"), shown)
+	assert.T(t, strings.Contains(after(t, shown, "doozer get /message", 1), " 5\nhello"), shown)
+	assert.T(t, strings.Contains(after(t, shown, "-tlscert client.pem", 1), " 5\nhello"), shown)
 }

@@ -36,16 +36,30 @@ func TestLinks(t *testing.T) {
 	assert.T(t, count > 50, count)
 }
 
-// README.md has a link to each page.
-func TestEachPageIsFound(t *testing.T) {
-	index := read(t, filepath.Join(root, "README.md"))
+// A page has one name: the README lists it by its title, and each word of the file's name begins a
+// word of that title.
+func TestEachPageHasOneName(t *testing.T) {
+	index := page(t, "README.md")
 	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "doc")), "*.md")
 	assert.Equal(t, nil, err)
+	assert.T(t, len(pages) > 20, pages)
 	for _, name := range pages {
-		if !strings.Contains(index, "](doc/"+name+")") {
-			t.Errorf("README.md does not lead to doc/%s", name)
+		title, _, _ := strings.Cut(strings.TrimPrefix(page(t, "doc/"+name), "# "), "\n")
+		link := "[" + title + "](doc/" + name + ")"
+		if !strings.Contains(index, link) {
+			t.Errorf("README.md lacks the link %s", link)
+		}
+		for word := range strings.SplitSeq(strings.TrimSuffix(name, ".md"), "-") {
+			if !strings.Contains(" "+strings.ToLower(title), " "+word) {
+				t.Errorf("doc/%s has the title %q, without %q", name, title, word)
+			}
 		}
 	}
+}
+
+// README.md also has a link to the pages in other directories.
+func TestEachPageIsFound(t *testing.T) {
+	index := page(t, "README.md")
 	for _, name := range []string{
 		"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/examples/README.md", "doc/commands/README.md",
 	} {
@@ -69,7 +83,8 @@ func withoutCode(text string) string {
 	return strings.Join(lines, "")
 }
 
-// anchors returns the anchors of a page's headings, as GitHub derives them.
+// anchors returns the anchors of a page's headings, as GitHub derives them, and the former ones in
+// the line below a heading.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
 	heading := regexp.MustCompile(`(?m)^#+ +(.*)$`)
@@ -77,6 +92,9 @@ func anchors(text string) map[string]bool {
 	for _, m := range heading.FindAllStringSubmatch(withoutCode(text), -1) {
 		name := left.ReplaceAllString(strings.ToLower(m[1]), "")
 		found[strings.ReplaceAll(name, " ", "-")] = true
+	}
+	for _, m := range regexp.MustCompile(`(?m)^#+ .*\n<a id="(.*)"></a>$`).FindAllStringSubmatch(text, -1) {
+		found[m[1]] = true
 	}
 	return found
 }

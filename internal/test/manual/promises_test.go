@@ -19,7 +19,8 @@ func TestPromisesAreTested(t *testing.T) {
 	}{
 		{"doc/guarantees.md", "Writes", "Clocks", 30},
 		{"doc/security.md", "Who can do what", "What is not protected", 10},
-		{"doc/upgrade.md", "What still holds", "Go back", 1},
+		{"doc/upgrade.md", "What still holds", "Downgrade", 1},
+		{"doc/fast-mode.md", "What still holds", "Durable writes", 1},
 	} {
 		_, text, _ := strings.Cut(page(t, part.path), "## "+part.from+"\n")
 		text, _, _ = strings.Cut(text, "\n## "+part.to+"\n")

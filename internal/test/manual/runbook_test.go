@@ -11,9 +11,9 @@ import (
 // A step of the runbook that can lose data begins with a warning, and no command of a drill stands
 // among the steps.
 func TestRunbookWarns(t *testing.T) {
-	dangerous := regexp.MustCompile(`(?m)^ {7}.*(\bmv |-delete|>/var/lib|-force-quorum|false now|doozer undo -at)`)
+	dangerous := regexp.MustCompile(`(?m)^ {7}.*(\bmv |-delete|>/var/lib|-force-quorum|-follow|false now|doozer undo -at)`)
 	ofDrill := regexp.MustCompile(`(?m)^ {4,}.*(\./bin/|\bkill |\brm )`)
-	text := page(t, "doc/recover.md")
+	text := page(t, "doc/recover.md") + page(t, "doc/undo.md") + page(t, "doc/fast-mode.md")
 	assert.Equal(t, "", ofDrill.FindString(text))
 
 	warned := 0

@@ -1,0 +1,45 @@
+package manual_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// The messages, help texts, alerts and manifests of 1.0.0 and 1.1.0 name these pages and sections,
+// and stay in use. Add those of each release.
+func TestReleasedLinksKeepTheirTargets(t *testing.T) {
+	for name, sections := range map[string]string{
+		"backup":       "when-the-backup-fails",
+		"bench":        "",
+		"data-model":   "history",
+		"etcd":         "a-separate-doozer-etcd",
+		"etcd-api":     "",
+		"etcd-checker": "",
+		"etcd-move":    "",
+		"guarantees":   "",
+		"hacking":      "",
+		"http":         "",
+		"kubernetes":   "",
+		"mirrors":      "",
+		"moving":       "",
+		"operations":   "prometheus-and-grafana",
+		"proto":        "",
+		"recover": `a-journal-fails a-majority-of-the-journals-is-lost a-member-is-cut-off a-member-is-missing
+			a-node-has-no-journal a-node-is-slow a-node-is-stuck a-node-refuses-clients after-a-recovery
+			begin-a-new-cluster-with-saved-data find-your-case no-majority no-node-answers nodes-wait
+			the-backup-is-behind the-port-for-etcd-fails the-store-is-full writes-are-not-saved`,
+		"regions":         "",
+		"security":        "replace-certificates",
+		"services":        "",
+		"troubleshooting": "one-machine-is-slow tls-and-secrets",
+	} {
+		t.Run(name, func(t *testing.T) {
+			found := anchors(page(t, "doc/"+name+".md"))
+			for anchor := range strings.FieldsSeq(sections) {
+				if !found[anchor] {
+					t.Errorf("put <a id=%q></a> in the line below the section's new heading", anchor)
+				}
+			}
+		})
+	}
+}

@@ -119,7 +119,7 @@ Roll back a running cluster (point-in-time recovery):
     doozer-backup undo -a 10.0.0.1 -d /var/lib/doozer-backup -at 3d /
 
 After the loss of all nodes, restore on one new machine before any node starts.
-The steps are in "doozer help doc/recover.md#all-machines-are-lost".
+The steps are in "doozer help doc/recover.md#restore-from-a-backup".
 
     doozerd -config /etc/doozer/doozerd.conf \
         -restore-journal /var/lib/doozer-backup

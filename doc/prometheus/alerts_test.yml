@@ -30,8 +30,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, instance: a}
             exp_annotations:
-              steps: doozer help doc/security.md#replace-certificates
-              runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
+              steps: doozer help doc/security.md#rotate-certificates
+              runbook_url: file:///usr/share/doc/doozer/doc/security.md#rotate-certificates
               summary: "the certificate of a expires in 30s: new connections will then fail"
               cure: "overwrite the files of the certificate, and find out why it was not renewed"
       - eval_time: 2m
@@ -39,8 +39,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, instance: a}
             exp_annotations:
-              steps: doozer help doc/security.md#replace-certificates
-              runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
+              steps: doozer help doc/security.md#rotate-certificates
+              runbook_url: file:///usr/share/doc/doozer/doc/security.md#rotate-certificates
               summary: "the certificate of a has expired: new connections fail"
               cure: "overwrite the files of the certificate, and find out why it was not renewed"
 

@@ -26,7 +26,7 @@ var (
 )
 
 const isUnexpanded = " looks like a command, a variable or a placeholder. Nothing expands it, so the secret is " +
-	"this very text, which others can guess. Replace it: doozer help doc/security.md#change-a-secret"
+	"this very text, which others can guess. Replace it: doozer help doc/security.md#rotate-a-secret"
 
 // findDoubts returns a warning for each line of a unit's file that sets another secret than it
 // seems to. Each begins with the number of the line.

@@ -116,8 +116,8 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          steps: doozer help doc/recover.md#no-majority
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#no-majority
+          steps: doozer help doc/recover.md#quorum-is-lost
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#quorum-is-lost
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -261,8 +261,8 @@ groups:
         expr: doozerd_certificate_expires_seconds - time() < 7 * 24 * 3600
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/security.md#replace-certificates
-          runbook_url: file:///usr/share/doc/doozer/doc/security.md#replace-certificates
+          steps: doozer help doc/security.md#rotate-certificates
+          runbook_url: file:///usr/share/doc/doozer/doc/security.md#rotate-certificates
           summary: "the certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}: new connections will then fail{{ else }}has expired: new connections fail{{ end }}"
           cure: "overwrite the files of the certificate, and find out why it was not renewed"
 

@@ -19,8 +19,8 @@ const maxBehind = time.Minute
 
 // The commands that print the manual's steps, for messages.
 const (
-	StepsForLostJournals = "doozer help doc/recover.md#a-majority-of-the-journals-is-lost"
-	StepsForNewCluster   = "doozer help doc/recover.md#begin-a-new-cluster-with-saved-data"
+	StepsForLostJournals = "doozer help doc/recover.md#force-a-new-quorum"
+	StepsForNewCluster   = "doozer help doc/recover.md#restore-from-a-backup"
 )
 
 // HowToContinue says what a person can do when a node waits for members that may have the only copy

@@ -95,7 +95,7 @@ func TestRecoverMajority(t *testing.T) {
 	until(t, "it names what is missing", func() bool {
 		return b.waited("missing: ", all.list[0].addr+" ("+all.list[0].journal+")",
 			all.list[2].journal, all.list[0].addr+": connection refused",
-			"doozer help doc/recover.md#a-majority-of-the-journals-is-lost")
+			"doozer help doc/recover.md#force-a-new-quorum")
 	})
 
 	assert.Equal(t, "", b.cluster())

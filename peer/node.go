@@ -109,12 +109,19 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	me.Offer, me.Tree = n.offerTree, st.View
 
 	changed := make(chan struct{}, 1)
-	n.members = membership.New(membership.Config{
+	n.members = n.newKeeper(changed)
+	return n, n.newLoop(ctx, machine, changed), nil
+}
+
+// newKeeper returns the keeper of the node's membership. The loop wakes it through changed.
+func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
+	cfg := n.cfg
+	return membership.New(membership.Config{
 		Node:         n,
-		Me:           me,
-		Store:        st,
+		Me:           n.me,
+		Store:        n.st,
 		Log:          cfg.Log,
-		Now:          now,
+		Now:          n.now,
 		Wall:         n.wall,
 		Changed:      changed,
 		Copies:       n.copies,
@@ -129,7 +136,11 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		Keys:         cfg.Keys,
 		Returns:      cfg.usesSeeds(),
 	})
+}
 
+// newLoop returns the node's loop, and gives the node the executor and the inbox for it.
+func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed chan struct{}) *loop {
+	cfg, st := n.cfg, n.st
 	l := &loop{
 		node:    n,
 		machine: machine,
@@ -155,7 +166,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 
 	l.applier.readMembers()
 	l.applier.changeUsers(nil, func() {})
-	return n, l, nil
+	return l
 }
 
 // openPollers makes as many pollers as keep the machine busy beside the loop and the streams, or

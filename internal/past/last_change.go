@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -32,63 +33,77 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		return last, ctx.Err()
 	}
 
-	lost := lineage.LostIn(v)
-
-	// hadOthers reports whether files of a revision were deleted later. No file is newer than it.
-	hadOthers := func(rev int64) (bool, error) {
-		had := 0
-		for then, err := range r.Parts(ctx, lost.LastKept(rev), path) {
-			if err != nil {
-				return false, err
-			}
-			n, _ := s.count(ctx, then)
-			if had += n; had > files {
-				break
-			}
-		}
-		return had != files, ctx.Err()
-	}
-
-	moment := "the last change of " + path
-	for upTo := firstRev(v); r.journal != nil && upTo > last; {
-		var changed int64
-		err := r.askJournal(ctx, moment, func(ctx context.Context) (err error) {
-			changed, err = r.journal.LastChange(ctx, AreaOf(path), last, upTo)
-			return err
-		})
-		if err != nil {
-			return 0, err
-		}
-		if changed == 0 {
-			break
-		}
-		if lost.Has(changed) {
-			upTo = lost.LastKept(changed)
-			continue
-		}
-
-		// It is a deletion, a change of hidden files, or a write whose deletion the journal lacks.
-		visible, err := hadOthers(changed - 1)
-		if err == nil && !visible {
-			visible, err = hadOthers(changed)
-		}
-		if err != nil {
-			return 0, err
-		}
-		if visible {
-			last = changed
-		}
-		upTo = changed - 1
+	search := deletionSearch{reader: r, subtree: s, path: path, files: files, lost: lineage.LostIn(v)}
+	last, err = search.lastInJournal(ctx, last, firstRev(v))
+	if err != nil {
+		return 0, err
 	}
 	if last == 0 {
 		return 0, store.ErrNoEnt
 	}
 
-	missed, err := hadOthers(last)
+	missed, err := search.hadOtherFiles(ctx, last)
 	if missed {
-		err = r.tooLate(moment, "the journal lacks changes of that time")
+		err = r.tooLate(search.moment(), "the journal lacks changes of that time")
 	}
 	return last, err
+}
+
+// deletionSearch looks for deletions in a subtree that are older than the history.
+type deletionSearch struct {
+	reader  *Reader
+	subtree subtree
+	path    string
+	files   int // in the subtree now
+	lost    ctl.LostRevs
+}
+
+// moment names the wanted revision in errors.
+func (s deletionSearch) moment() string { return "the last change of " + s.path }
+
+// lastInJournal returns the latest change in (after, upTo] that the user can see, or else after.
+func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (int64, error) {
+	for s.reader.journal != nil && upTo > after {
+		var changed int64
+		err := s.reader.askJournal(ctx, s.moment(), func(ctx context.Context) (err error) {
+			changed, err = s.reader.journal.LastChange(ctx, AreaOf(s.path), after, upTo)
+			return err
+		})
+		if err != nil || changed == 0 {
+			return after, err
+		}
+		if s.lost.Has(changed) {
+			upTo = s.lost.LastKept(changed)
+			continue
+		}
+
+		// It is a deletion, a change of hidden files, or a write whose deletion the journal lacks.
+		visible, err := s.hadOtherFiles(ctx, changed-1)
+		if err == nil && !visible {
+			visible, err = s.hadOtherFiles(ctx, changed)
+		}
+		if err != nil || visible {
+			return changed, err
+		}
+		upTo = changed - 1
+	}
+	return after, nil
+}
+
+// hadOtherFiles reports whether files of a revision were deleted later. No file is newer than it.
+func (s deletionSearch) hadOtherFiles(ctx context.Context, rev int64) (bool, error) {
+	had := 0
+	for then, err := range s.reader.Parts(ctx, s.lost.LastKept(rev), s.path) {
+		if err != nil {
+			return false, err
+		}
+		n, _ := s.subtree.count(ctx, then)
+		had += n
+		if had > s.files {
+			break
+		}
+	}
+	return had != s.files, ctx.Err()
 }
 
 // subtree is the files at or below a path that a user may read.

@@ -20,13 +20,17 @@ import (
 
 // This file limits connections and calls by the rules of a node's own port: see api.Limits. A
 // connection is pending until a call has passed the login, so strangers cannot keep clients out.
+//
+// Neither etcd nor release 1.1.0 has such limits. So the node's own flags do not apply here, and
+// the defaults are near what a machine can serve at all.
 
 const (
-	defaultMaxClients = 50_000
-	defaultMaxWatches = 200_000
+	defaultMaxWatches = 10_000_000
 
-	maxStrangers = 1024 // pending connections, in addition to the free places. The oldest one makes room
-	openCalls    = 100  // calls in progress that each connection may always have
+	maxStrangers  = 1024 // pending connections, in addition to the free places. The oldest one makes room
+	openCalls     = 100  // calls in progress that each connection may always have
+	ownFiles      = 128  // file descriptors for the program itself, mostly for its connections to nodes
+	strangerShare = 100  // pending connections get further calls up to -max-watches divided by this
 )
 
 // portLimits are the flags -max-clients, -max-clients-host and -max-watches. 0 is the default.
@@ -47,14 +51,21 @@ type port struct {
 
 // newPort returns a port that owns l.
 func newPort(l net.Listener, most portLimits) *port {
-	files, watches := api.OpenFiles(), cmp.Or(most.watches, defaultMaxWatches)
-	return &port{Listener: l, maxExtraCalls: int64(watches), limits: api.NewLimits(api.LimitsConfig{
-		Clients:     min(cmp.Or(most.clients, defaultMaxClients), files/4*3),
-		HostClients: cmp.Or(most.hostClients, math.MaxInt),
-		Watches:     watches,
+	cfg := most.config(api.OpenFiles())
+	return &port{Listener: l, maxExtraCalls: int64(cfg.Watches), limits: api.NewLimits(cfg)}
+}
+
+// config returns the limits of a process that can open so many files.
+func (p portLimits) config(files int) api.LimitsConfig {
+	reserve := max(1, min(ownFiles, files/32))
+	clients := min(cmp.Or(p.clients, math.MaxInt), files-2*reserve)
+	return api.LimitsConfig{
+		Clients:     clients,
+		HostClients: cmp.Or(p.hostClients, math.MaxInt),
+		Watches:     cmp.Or(p.watches, defaultMaxWatches),
 		ConnWatches: math.MaxInt,
-		Strangers:   min(maxStrangers, max(1, files/16)),
-	})}
+		Strangers:   min(maxStrangers, files-reserve-clients),
+	}
 }
 
 // Accept implements net.Listener.
@@ -186,7 +197,11 @@ func (c *portConn) beginCall() error {
 	if c.calls.Add(1) <= openCalls {
 		return nil
 	}
-	if c.port.extraCalls.Add(1) > c.port.maxExtraCalls || !c.admitted.Load() {
+	limit := c.port.maxExtraCalls
+	if !c.admitted.Load() {
+		limit /= strangerShare
+	}
+	if c.port.extraCalls.Add(1) > limit {
 		return errManyCalls
 	}
 	return nil

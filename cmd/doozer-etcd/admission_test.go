@@ -32,10 +32,24 @@ func createWatch(t *testing.T, stream pb.Watch_WatchClient, key, end string) str
 	}
 }
 
-// The limits of a node hold at its port for etcd, and places become free again.
-func TestLimitsOfNodeHold(t *testing.T) {
+// Without flags, the port takes nearly as many clients as the process can, and many logins at once.
+func TestDefaultLimitsAreWide(t *testing.T) {
 	t.Parallel()
-	ctx, n := patientContext(t), startParent(t, client.Config{}, "-max-clients", "2", "-max-watches", "5")
+	for files, want := range map[int]int{1024: 960, 524_288: 524_032} {
+		assert.Equal(t, want, portLimits{}.config(files).Clients)
+	}
+	pending := &portConn{port: newPort(nil, portLimits{})}
+	for range openCalls + defaultMaxWatches/strangerShare {
+		assert.Equal(t, nil, pending.beginCall())
+	}
+	assert.Equal(t, errManyCalls, pending.beginCall())
+}
+
+// The port has its own limits, and not those of its node. Places become free again.
+func TestLimitsOfPort(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	n := startParent(t, client.Config{}, "-max-watches", "4", "-etcdflags", "-max-clients 2 -max-watches 5")
 	addr := n.etcdAddr()
 	for range 5 { // strangers take no place
 		conn, err := net.Dial("tcp", addr)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -39,7 +38,10 @@ import (
 const childProgressEvery = 5 * time.Second
 
 // childFlags are the flags that -etcdflags can have. The node decides all others.
-var childFlags = []string{"advertise", "durable", "max-txn-ops", "watch-progress-notify-interval"}
+var childFlags = []string{
+	"advertise", "durable", "max-clients", "max-clients-host", "max-txn-ops", "max-watches",
+	"watch-progress-notify-interval",
+}
 
 // parent is the node that has started this program.
 type parent struct {
@@ -105,7 +107,7 @@ func childOptions(s etcdchild.Settings) (*options, error) {
 	}
 	opt.listen, opt.cluster, opt.tls = s.Listen, s.Node, s.TLS
 	if err == nil {
-		err = cmp.Or(parseOnlyFlags(fs, strings.Fields(os.Getenv(etcdchild.LimitsVariable))), opt.checkServer())
+		err = opt.checkServer()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("-etcdflags: %w", err)

@@ -163,8 +163,9 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs.IntVar(&opt.maxOps, "max-txn-ops", maxOps, fmt.Sprintf(
 		"the maximum `number` of operations per transaction. One that writes is also limited to %d Doozer steps",
 		client.MostSteps))
-	fs.IntVar(&opt.limits.clients, "max-clients", defaultMaxClients,
-		"the maximum `number` of connections, up to three quarters of ulimit -n")
+	fs.IntVar(&opt.limits.clients, "max-clients", 0,
+		"the maximum `number` of connections (default: as many as ulimit -n allows)")
+	fs.Lookup("max-clients").DefValue = ""
 	fs.IntVar(&opt.limits.hostClients, "max-clients-host", 0,
 		"the maximum `number` of connections per address (default: no limit)")
 	fs.Lookup("max-clients-host").DefValue = ""

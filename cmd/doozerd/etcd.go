@@ -158,8 +158,6 @@ func newEtcdPart(opt *options, cfg *peer.Config, heap int64) *etcdPart {
 	e := &etcdPart{opt: opt, program: etcdProgram(heap), log: cfg.Log}
 	e.life, e.end = context.WithCancel(context.Background())
 	cfg.Etcd, cfg.EtcdLoad = e.child.Status, e.child.Load
-	e.program.Env = append(e.program.Env, fmt.Sprintf("%s=-max-clients=%d -max-clients-host=%d -max-watches=%d",
-		etcdchild.LimitsVariable, cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches))
 
 	opt.warnOfOpenEtcd(e.log)
 	if _, err := findEtcd(); err != nil { // the node may wait for long before the first attempt

@@ -194,8 +194,8 @@ func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
 		"with -tlsclients: give every client certificate full access to etcd's keys, without a login")
 	fs.StringVar(&opt.etcd.flags, "etcdflags", "",
-		"space-separated `flags` for doozer-etcd: -advertise, -durable, -max-txn-ops and "+
-			"-watch-progress-notify-interval")
+		"space-separated `flags` for doozer-etcd: -advertise, -durable, -max-clients, "+
+			"-max-clients-host, -max-txn-ops, -max-watches and -watch-progress-notify-interval")
 }
 
 // addProcessFlags adds the flags for the log, the settings, checks and the version.

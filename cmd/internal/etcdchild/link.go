@@ -30,10 +30,6 @@ const ProgramName = "doozer-etcd"
 // Arg is the child's only argument.
 const Arg = "-child"
 
-// LimitsVariable is the variable in the child's environment with the node's limits on clients, as
-// flags. They are not among the Settings, so that a child of release 1.1.0 still starts.
-const LimitsVariable = "DOOZER_ETCD_LIMITS"
-
 // Settings are everything that the child needs to know.
 type Settings struct {
 	CheckOnly bool `json:",omitzero"` // the child checks the settings, reports once, and ends

@@ -56,7 +56,7 @@ func (g Glob) Below(dir string) (some, all bool) { return g.pattern.Below(dirPre
 func (g Glob) In(r Range) (some, all bool) {
 	start := r.commonStart()
 	some, all = g.pattern.Below(dirPrefix(r.Dir) + start)
-	isFirst := start != "" && r.hasName(start) && g.String() == dirPrefix(r.Dir)+start // Below wants longer paths
+	isFirst := start != "" && r.hasName(start) && g.Match(dirPrefix(r.Dir)+start) // Below wants longer paths
 	return some || isFirst, all
 }
 

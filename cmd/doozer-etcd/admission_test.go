@@ -152,6 +152,7 @@ func TestForbiddenWatchesAndComparisons(t *testing.T) {
 	text, rev, err := admin.Get(ctx, rights.FilePath("app"))
 	assert.Equal(t, nil, err)
 	text = append(text, "read /etcd/one\nnone /etcd/.app.pin\nread /etcd/.star.*\nnone /etcd/.star.x*\n"...)
+	text = append(text, "read /etcd/x*\nnone /etcd/yy\nread /etcd/y**\nread /etcd/z*\nread /etcd/web-*\n"...)
 	_, err = admin.Set(ctx, rights.FilePath("app"), rev, text)
 	assert.Equal(t, nil, err)
 	app, err := logIn(t, "app", appSecret, startServer(t, uri))
@@ -176,6 +177,12 @@ func TestForbiddenWatchesAndComparisons(t *testing.T) {
 		{"/star/x", "/star/y", rights.Nowhere},
 		{"/star/a/", "/star/a0", rights.Everywhere},
 		{"/app/a", "/app/c", rights.Everywhere},
+		{"x", "z", rights.Everywhere},
+		{"xm", "{", rights.Everywhere},
+		{"w", "z", rights.Somewhere},
+		{"x", "|", rights.Somewhere},
+		{"z", "{", rights.Everywhere},
+		{"web-", "web.", rights.Everywhere},
 		{"one", "", rights.Everywhere},
 		{"/app/web/", "/app/web0", rights.Everywhere},
 	} {

@@ -52,6 +52,13 @@ func encodeKey(key string) string {
 	return b.String()
 }
 
+// encodePrefix returns how the names of all keys with a prefix begin. The name of a slash depends
+// on whether it is the last byte of the key.
+func encodePrefix(prefix string) string { return strings.TrimSuffix(encodeKey(prefix+"a"), "a") }
+
+// afterAllBytes sorts after each character in the name of a key.
+const afterAllBytes = "ÿ"
+
 // isPlainByte reports whether a byte stands for itself.
 func isPlainByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= ':' || c == '-' || c == '@' || c == '_'

@@ -112,9 +112,7 @@ func (d keyDir) glob(r keyRange) string {
 	if r.isSingle() {
 		return d.path(r.from)
 	}
-	// The name of a slash depends on whether it is the last byte of the key.
-	start := strings.TrimSuffix(encodeKey(r.commonPrefix()+"a"), "a")
-	return string(d) + "/" + start + "**"
+	return string(d) + "/" + encodePrefix(r.commonPrefix()) + "**"
 }
 
 // The file of a key has its value. The cluster knows which revision created it, and how often it

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/ha/doozer/client"
 )
@@ -31,9 +32,20 @@ func (s *keyStore) checkSearch(ctx context.Context, r keyRange, search client.Se
 		search.Glob = s.dir.path(r.from)
 	default:
 		files := s.dir.files(r)
-		search.Glob, search.From, search.To = s.dir.all(), files.From, files.To
+		search.Glob, search.From, search.To = s.dir.all(), files.From, s.dir.tightEnd(r)
 	}
 	search.NoFiles = true
 	_, err := s.client.Search(ctx, search)
 	return err
+}
+
+// tightEnd returns the name that ends a range, without the names before its end that stand for no
+// key. For example, the prefix "xyz" ends at "xyø7B", but the rule "xyz*" covers all its keys.
+func (d keyDir) tightEnd(r keyRange) string {
+	if r.to == "" || strings.HasSuffix(r.to, "\x00") || !d.fits(r.to+"\xff\xff") {
+		return d.bound(r.to)
+	}
+	lastPrefix := []byte(r.to)
+	lastPrefix[len(lastPrefix)-1]--
+	return min(d.bound(r.to), encodePrefix(string(lastPrefix))+afterAllBytes)
 }

@@ -53,9 +53,6 @@ func (u *User) Below(dir string) Extent { return u.extentBelow(Read, dir) }
 // In is Below for the files of a range.
 func (u *User) In(r store.Range) Extent { return u.extentIn(Read, r) }
 
-// DirectlyIn is In without the files in subdirectories.
-func (u *User) DirectlyIn(r store.Range) Extent { return u.extentBy(store.Glob.DirectlyIn, Read, r) }
-
 func (u *User) extentBelow(need Right, dir string) Extent {
 	return u.extentIn(need, store.Range{Dir: dir})
 }

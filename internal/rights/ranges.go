@@ -1,0 +1,73 @@
+package rights
+
+import (
+	"strings"
+	"unicode/utf8"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// DirectlyIn is In without the files in subdirectories. Several rules can cover the range together.
+func (u *User) DirectlyIn(r store.Range) Extent {
+	extent := u.extentBy(store.Glob.DirectlyIn, Read, r)
+	if extent == Somewhere && !ctl.Contains(r.Dir) && u.readsAllParts(r) {
+		return Everywhere
+	}
+	return extent
+}
+
+// readsAllParts reports whether the rules that allow reads use up a range, before a rule hides a
+// file in the rest.
+func (u *User) readsAllParts(r store.Range) bool {
+	undecided := []store.Range{r}
+	for rule := range u.lastRulesFirst() {
+		var rest []store.Range
+		for _, part := range undecided {
+			some, all := rule.Glob.DirectlyIn(part)
+			switch {
+			case !some:
+				rest = append(rest, part)
+			case rule.Right < Read:
+				return false
+			case !all:
+				rest = append(rest, subtractGlob(part, rule.Glob)...)
+			}
+		}
+		undecided = rest
+	}
+	return len(undecided) == 0
+}
+
+// subtractGlob returns the parts of a range before and after the matches of a glob that overlaps
+// it. It returns the whole range unless the glob is a name, or the prefix of one with stars.
+func subtractGlob(r store.Range, g store.Glob) (parts []store.Range) {
+	name, isInDir := strings.CutPrefix(g.String(), r.Dir+"/")
+	first := strings.TrimRight(name, "*")
+	if !isInDir || first == "" || strings.ContainsAny(first, "*?/") {
+		return []store.Range{r}
+	}
+	end := prefixEnd(first)
+	if first == name {
+		end = prefixEnd(name + "\x00")
+	}
+
+	if r.From < first {
+		parts = append(parts, store.Range{Dir: r.Dir, From: r.From, To: first})
+	}
+	if r.To == "" || end < r.To {
+		parts = append(parts, store.Range{Dir: r.Dir, From: end, To: r.To})
+	}
+	return parts
+}
+
+// prefixEnd returns a lower bound of the names that follow all names with a prefix. It skips the
+// characters of ASCII that no name has.
+func prefixEnd(prefix string) string {
+	last := len(prefix) - 1
+	next := prefix[last] + 1
+	for next < utf8.RuneSelf && store.CheckPath("/a"+string(rune(next))) != nil {
+		next++
+	}
+	return prefix[:last] + string([]byte{next})
+}

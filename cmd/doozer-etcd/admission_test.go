@@ -115,18 +115,15 @@ func TestBodiesAreLimited(t *testing.T) {
 	send := func(path, body string) string {
 		q, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+path, strings.NewReader(body))
 		assert.Equal(t, nil, err)
-		q.ContentLength = -1 // so each request takes the largest share of the memory
+		q.ContentLength = -1
 		answer, err := http.DefaultClient.Do(q)
 		assert.Equal(t, nil, err)
 		defer answer.Body.Close()
 		text, _ := io.ReadAll(answer.Body)
 		return string(text)
 	}
-	for i := range 2 * bodyMemory / (requestCopies * maxMessage) {
-		value := strings.Repeat("AAAA", max(smallRequest, (maxRequest-1000)/3>>i))
-		answer := send("/v3/kv/put", `{"key":"YQ==","value":"`+value+`"}`)
-		assert.T(t, strings.Contains(answer, "revision"), answer)
-	}
+	answer := send("/v3/kv/put", `{"key":"YQ==","value":"`+strings.Repeat("AAAA", (maxRequest-1000)/3)+`"}`)
+	assert.T(t, strings.Contains(answer, "revision"), answer)
 }
 
 // The limit is for each request of a stream, and not for all together.

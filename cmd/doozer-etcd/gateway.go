@@ -1,12 +1,14 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/gorilla/websocket"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
@@ -167,14 +169,17 @@ func webSocketCalls(calls http.Handler) http.Handler {
 }
 
 // forwardMessages writes the messages of a client to a call until the client ends, or the call.
+// It passes a large message on in parts, so that limitedBody counts it while it arrives.
 func forwardMessages(to io.WriteCloser, from *websocket.Conn) {
 	defer to.Close()
+	out := bufio.NewWriter(to)
 	for {
-		_, text, err := from.ReadMessage()
+		_, message, err := from.NextReader()
 		if err != nil {
 			return
 		}
-		if _, err := to.Write(append(text, '\n')); err != nil {
+		_, err = out.ReadFrom(io.MultiReader(message, strings.NewReader("\n")))
+		if err != nil || out.Flush() != nil {
 			return
 		}
 	}
@@ -192,6 +197,11 @@ func (w *messageWriter) Header() http.Header { return w.header }
 
 // WriteHeader implements http.ResponseWriter.
 func (w *messageWriter) WriteHeader(int) {}
+
+// SetReadDeadline is called by http.ResponseController.
+func (w *messageWriter) SetReadDeadline(t time.Time) error {
+	return w.conn.NetConn().SetReadDeadline(t)
+}
 
 // FlushError is called by http.ResponseController.
 func (w *messageWriter) FlushError() error {

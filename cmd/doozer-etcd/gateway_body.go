@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -17,25 +18,32 @@ import (
 // their size or their token. A body can be a stream of requests, so the limits are for each one.
 
 const (
-	smallRequest  = 64 << 10         // bytes. A larger request needs a login, and a share of bodyMemory
-	bodyMemory    = 128 << 20        // bytes for all large requests
-	requestCopies = 4                // of a request in memory, until it is answered
-	bodyWait      = 15 * time.Second // how long a request waits for its share
+	smallRequest  = 64 << 10  // bytes. A larger request needs a login, and a share of bodyMemory
+	bodyMemory    = 128 << 20 // bytes for all large requests
+	requestCopies = 4         // of a request in memory, until it is answered
 )
 
 var (
 	errLargeRequest = status.Errorf(codes.ResourceExhausted,
 		"the request is larger than max: it can have %d bytes, and %d as JSON", maxRequest, maxMessage)
-	errManyBodies = status.Error(codes.Unavailable, "too many large requests are under way; try again")
+	errSlowRequest = status.Errorf(codes.Unavailable,
+		"this large request has taken more than %v, and others need its memory", slowRequest)
 )
 
 // limitBodies applies the limits to the calls of a gateway with limitedJSON and explainBodyError.
 func (s *server) limitBodies(calls http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancelCause(r.Context())
-		defer cancel(nil)
 		r = r.WithContext(ctx)
-		r.Body = &limitedBody{ReadCloser: r.Body, server: s, call: r, endCall: cancel}
+		body := &limitedBody{ReadCloser: r.Body, server: s, call: r, endCall: cancel}
+		body.share.evict = func() {
+			cancel(errSlowRequest)
+			_ = http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0)) // fails if the client is gone
+		}
+		defer s.bodies.release(&body.share)
+		defer cancel(nil)
+
+		r.Body = body
 		calls.ServeHTTP(w, r)
 	})
 }
@@ -47,8 +55,9 @@ type limitedBody struct {
 	call    *http.Request
 	endCall context.CancelCauseFunc
 
-	size    int    // of the present request so far
-	release func() // frees its share of the memory; nil: it has none
+	size    int // of the present request so far
+	share   bodyShare
+	isLarge bool // the present request has passed the login for large ones
 }
 
 // Read implements io.Reader.
@@ -56,7 +65,7 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 	switch {
 	case b.size > maxMessage:
 		err = errLargeRequest
-	case b.size > smallRequest && b.release == nil:
+	case b.size > smallRequest:
 		err = b.reserve()
 	}
 	if err != nil {
@@ -65,6 +74,9 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 	}
 	n, err = b.ReadCloser.Read(p[:min(len(p), smallRequest)])
 	b.size += n
+	if err != nil && errors.Is(context.Cause(b.call.Context()), errSlowRequest) {
+		b.refuse(errSlowRequest)
+	}
 	return n, err
 }
 
@@ -89,27 +101,16 @@ func (b *limitedBody) login() (string, error) {
 	return "", nil
 }
 
-// reserve waits until there is memory for a large request.
+// reserve waits until there is memory for the part of a large request that has arrived.
 func (b *limitedBody) reserve() error {
-	_, err := b.login()
-	if err != nil {
-		return err
+	if !b.isLarge {
+		_, err := b.login()
+		if err != nil {
+			return err
+		}
+		b.isLarge = true
 	}
-	size := int64(maxMessage)
-	if b.call.ContentLength > 0 {
-		size = min(size, b.call.ContentLength)
-	}
-	ctx, cancel := context.WithTimeout(b.call.Context(), bodyWait)
-	defer cancel()
-	release, err := b.server.bodies.Reserve(ctx, requestCopies*int(size))
-	if err != nil {
-		return errManyBodies
-	}
-
-	var held context.Context
-	held, b.release = context.WithCancel(b.call.Context())
-	context.AfterFunc(held, release)
-	return nil
+	return b.server.bodies.grow(b.call.Context(), &b.share, requestCopies*b.size)
 }
 
 // refuse counts and logs a request that exceeds a limit, and ends its call.
@@ -127,10 +128,10 @@ func (b *limitedBody) refuse(why error) {
 
 // nextRequest begins to count for the next request of a stream.
 func (b *limitedBody) nextRequest() {
-	if b.release != nil {
-		b.release()
+	if b.isLarge {
+		b.server.bodies.release(&b.share)
 	}
-	b.size, b.release = 0, nil
+	b.size, b.isLarge = 0, false
 }
 
 // limitedJSON tells a limitedBody where its requests begin.
@@ -163,5 +164,9 @@ func bodyError(ctx context.Context, err error) error {
 func explainBodyError(
 	ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error,
 ) {
-	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, bodyError(ctx, err))
+	err = bodyError(ctx, err)
+	if errors.Is(err, errSlowRequest) {
+		w.Header().Set("Connection", "close") // its deadline has passed
+	}
+	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
 }

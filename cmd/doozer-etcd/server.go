@@ -28,7 +28,6 @@ import (
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
-	"github.com/ha/doozer/proto"
 )
 
 const (
@@ -89,7 +88,7 @@ type server struct {
 	port    *port
 	audit   *audit.Log
 	holders *leaseHolders // nil unless a node has started this program
-	bodies  proto.ReadBufferBudget
+	bodies  bodyBudget
 	conns   *protocolListener
 	http    *http.Server
 	calls   *bufconn.Listener // for the calls that come by HTTP
@@ -127,7 +126,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	s := &server{
 		port:   port,
 		audit:  trail,
-		bodies: proto.ReadBufferBudget{Most: 2 * fitMemory(bodyMemory)}, // it reserves half
+		bodies: bodyBudget{limit: fitMemory(bodyMemory)},
 		opt:    opt,
 		log:    log,
 		conns:  splitProtocols(port, cfg, trail),

@@ -60,8 +60,8 @@ prints the revision for the next -unchanged-since. See
 
 - Session files stay. One "doozer undo <path>" reverts the push.
 - A push of several transactions says so first, and deletes last.
-- Exit status 5: a file has changed since that revision. 65: the source is
-  empty, or -strict found an error.
+- Exit status 5: a file has changed since that revision. 65: the source may be
+  incomplete, or -strict found an error.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var im importer
@@ -83,8 +83,11 @@ type importer struct {
 	caveat   string // what the source may lack
 	strict   bool   // invalid JSON is an error
 
-	push       undocmd.Push
-	forceEmpty bool // an empty source may delete all files
+	push         undocmd.Push
+	forceEmpty   bool              // an empty source or subfolder may delete all its files
+	trustLines   bool              // JSON lines may delete files
+	hasNoEnd     bool              // see foreign.Contents
+	emptyFolders map[string]string // the names of the subfolders without entries, by their paths in the tree
 }
 
 func (im *importer) importFiles(ctx context.Context, inv *invocation, args []string) error {
@@ -193,7 +196,7 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 // a large import is not in memory twice.
 func (im *importer) takeContents(c *foreign.Contents) {
 	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
-	im.caveat = c.Caveat
+	im.caveat, im.hasNoEnd = c.Caveat, c.HasNoEnd
 	im.files = slices.Grow(im.files, len(c.Files))
 	for i, f := range c.Files {
 		planned := im.addFile(im.under+f.Path, f.From, f.Value, life{session: f.Session, lifetime: f.Lifetime})
@@ -252,6 +255,7 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 	}
 
 	var wrong validate.Problems
+	im.emptyFolders = make(map[string]string)
 	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
 		err = cmp.Or(err, interruptionError(ctx))
 		if err == nil && name != folder && isVersionControl(d.Name()) {
@@ -261,14 +265,20 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 			}
 			return nil // in a submodule or a worktree, .git is a file
 		}
-		if err != nil || d.IsDir() {
+		if err != nil || name == folder {
 			return err
 		}
 		rel, err := filepath.Rel(folder, name)
-		if err == nil {
-			err = im.readFile(name, im.under+"/"+filepath.ToSlash(rel), d.Type())
+		if err != nil {
+			return err
 		}
-		wrong.Add(err)
+		target := im.under + "/" + filepath.ToSlash(rel)
+		delete(im.emptyFolders, target[:strings.LastIndexByte(target, '/')])
+		if d.IsDir() {
+			im.emptyFolders[target] = name
+		} else {
+			wrong.Add(im.readFile(name, target, d.Type()))
+		}
 		return nil
 	})
 	return cmp.Or(err, wrong.Err())

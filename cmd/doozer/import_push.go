@@ -19,7 +19,8 @@ import (
 // addPushFlags adds the flags that make an import a push: see undocmd.Push.
 func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	flags.BoolVar(&im.push.Delete, "delete", false, "delete the files below <path> that the source lacks")
-	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files if the source is empty")
+	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files of an empty source or subfolder")
+	flags.BoolVar(&im.trustLines, "trust-lines", false, "let -delete take JSON lines as complete")
 	flags.BoolVar(&im.push.DryRun, "dry-run", false, "print the whole diff, and write nothing")
 	flags.Func("unchanged-since", "overwrite files, but write nothing if one has changed after this `revision`",
 		func(text string) error {
@@ -39,6 +40,8 @@ func (im *importer) checkPushFlags() error {
 	switch {
 	case im.forceEmpty && !im.push.Delete:
 		return usageError("-force-empty is for -delete")
+	case im.trustLines && !im.push.Delete:
+		return usageError("-trust-lines is for -delete")
 	case im.push.Delete && im.dir == "/": // as for deldir: "/$APP" is the root if the variable is unset
 		return usageError("-delete does not work on the root: name a directory below it")
 	case im.isPush() && ctl.Contains(im.dir):
@@ -59,6 +62,7 @@ func (im *importer) pushFiles(ctx context.Context) error {
 	im.reportLeftOut(im.leftOut)
 
 	push := im.push
+	push.CheckDeletion = im.checkDeletion
 	push.Dir, push.Overwrite, push.Keep, push.Files = im.dir, im.force, im.skip, make(undo.Tree)
 	for _, f := range im.files {
 		push.Files[f.Path] = undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
@@ -87,6 +91,23 @@ func (im *importer) checkComplete() error {
 	case !im.forceEmpty && !slices.ContainsFunc(im.files, isContent):
 		return validate.Errorf("the source is empty, so -delete would delete all of %s (-force-empty does that)",
 			im.dir)
+	}
+	return nil
+}
+
+// checkDeletion refuses to delete a file that the source may lack by accident. git has no empty
+// folders, so one is probably a submodule that is not checked out, or a mount that has failed.
+func (im *importer) checkDeletion(file string) error {
+	if im.hasNoEnd && !im.trustLines {
+		return validate.Errorf("-delete would delete %s, but JSON lines do not show whether they are cut off "+
+			"(check that the export has succeeded, and add -trust-lines)", file)
+	}
+	for dir := range dirsAbove(file) {
+		name, isEmpty := im.emptyFolders[dir]
+		if isEmpty && !im.forceEmpty {
+			return validate.Errorf("the folder %s is empty, so -delete would delete all of %s "+
+				"(check out its files, remove it, or add -force-empty)", name, dir)
+		}
 	}
 	return nil
 }

@@ -23,6 +23,9 @@ type Push struct {
 	Keep      bool   // leave other values as they are
 	Since     *int64 // replace and delete only files that have not changed after this revision
 	DryRun    bool
+
+	// CheckDeletion, if not nil, gets each file that would be deleted. An error refuses the push.
+	CheckDeletion func(path string) error
 }
 
 // Push makes a directory have the files of a source, and returns a revision at which it has them,
@@ -133,6 +136,16 @@ func (push *Push) result(is undo.Tree) undo.Tree {
 
 // checkPush returns an error if a push cannot be complete, or would replace a file that it must not.
 func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *undo.Plan) error {
+	for _, c := range p.Changes {
+		if c.Was.Exists() || push.CheckDeletion == nil {
+			continue
+		}
+		err := push.CheckDeletion(c.Path)
+		if err != nil {
+			return err
+		}
+	}
+
 	switch {
 	case len(p.Blocked) > 0:
 		return refusalf(client.ErrRevMismatch, "a file of a session is in the way of %s", p.Blocked[0])

@@ -14,10 +14,11 @@ import (
 
 // Contents is what a source has.
 type Contents struct {
-	Files   []*File // in the order of the source
-	LeftOut LeftOut
-	Caveat  string // what the source may lack, for the person who imports it
-	HasText bool   // the input has more than blanks
+	Files    []*File // in the order of the source
+	LeftOut  LeftOut
+	Caveat   string // what the source may lack, for the person who imports it
+	HasText  bool   // the input has more than blanks
+	HasNoEnd bool   // each file has a line of its own, so the input can be cut off without a trace
 
 	emptyKeys []*File // of Consul and etcd
 }

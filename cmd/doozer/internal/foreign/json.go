@@ -36,7 +36,7 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
 		return c.readArray(text, name)
 	}
-	if longEtcdAnswer.Match(begin) && len(begin) == maxLog {
+	if etcdAnswerLine.Match(begin) && len(begin) == maxLog {
 		return c.readEtcdAnswer(text, name)
 	}
 
@@ -56,6 +56,7 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 		}
 		where := fmt.Sprintf("%s, line %d", name, n)
 		err := c.addLine(lines.Bytes(), where)
+		c.HasNoEnd = c.HasNoEnd || !etcdAnswerLine.Match(lines.Bytes())
 		wrong.AddAt(where, err)
 		if errors.Is(err, errSplit) || errors.Is(err, errSettings) {
 			return wrong.Err()

@@ -80,8 +80,8 @@ func (c *Contents) addEntries(s *jsonStream, name string, wrong *validate.Proble
 	return err == nil
 }
 
-// longEtcdAnswer matches the beginning of an answer of etcd whose line does not end there.
-var longEtcdAnswer = regexp.MustCompile(`^\s*\{"header":[^\r\n]*$`)
+// etcdAnswerLine matches an answer of etcd, or its beginning, without a line end.
+var etcdAnswerLine = regexp.MustCompile(`^\s*\{"header":[^\r\n]*$`)
 
 // readEtcdAnswer reads an answer of etcd, which has all keys in one line, and then the lines after it.
 func (c *Contents) readEtcdAnswer(in io.Reader, name string) error {

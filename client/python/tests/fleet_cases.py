@@ -483,6 +483,24 @@ def check_rejected_states(node: Node, file: Path) -> None:
         assert not file.exists()
 
 
+def check_hidden_files(node: Node, file: Path) -> None:
+    """A copy keeps no file that has become hidden, also if no state follows, or none passes."""
+    with start_mirror(node, file):
+        node.go_down()
+        node.end_watch(RIGHTS[1])
+        await_true(lambda: not file.exists())
+    assert not file.exists()
+
+    node.refusals.clear()
+    for files, is_kept in (({"/m/a": "broken"}, True), ({}, False)):
+        node.files = {"/m/a": "1"}
+        with start_checked(node, file) as mirror:
+            node.files = files
+            node.end_watch(RIGHTS[1])
+            await_true(lambda: mirror.rejected)
+        assert file.exists() == is_kept, files
+
+
 def check_copy_survives(node: Node, file: Path) -> None:
     """A copy survives an empty cluster, a new address and fsGroup. Its own cluster can empty it."""
     start_mirror(node, file).close()
@@ -560,7 +578,7 @@ def main() -> None:
 
     _attempts.Backoff.of_watches = lambda: _attempts.Backoff(0.01, 0.04, 0)
     copies = check_start_from_copy, check_unusable_copies, check_refused_user, check_age, check_full_disk, check_secret_with_colon, check_wait
-    copies += check_rejected_states, check_copy_survives, check_other_file
+    copies += check_rejected_states, check_hidden_files, check_copy_survives, check_other_file
     if "ON_LOOP" not in globals():  # see on_loop.py
         copies += check_daemon, check_close_during_read, check_forked_worker
     for check in (check_loading, check_refused_watch, check_watch_refused_later, check_rights, *copies):

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 
 from stalls import ignore_stalls
 
@@ -30,7 +31,10 @@ def main(folder: str) -> None:
         admin.set("/shop/title", "two")
         assert [change.new.text for change in next(changes)] == ["two"]
 
-        assert os.path.exists(copy)
+        end = time.monotonic() + 60
+        while not os.path.exists(copy):  # new rights have deleted it
+            assert time.monotonic() < end, "the copy is not written again"
+            time.sleep(0.01)
         administer("user", "remove", "web")
         try:
             raise AssertionError(f"a removed user gets {next(changes)}")

@@ -150,6 +150,7 @@ export class Mirror<T = unknown> {
   private rejection: Rejected | undefined; // why the latest state is not shown
   private confirmed = 0; // when the files were last known to be current, by Date.now()
   private mustRead = true; // no watch can continue from the present files
+  private hasOtherRights = false; // than when the latest state was read
   private isFromDisk = false; // the files are those of the saved copy
   private end: Error | undefined; // why the mirror has ended
   private outage: Error | undefined; // why there is no watch
@@ -246,6 +247,9 @@ export class Mirror<T = unknown> {
         if (!(why instanceof TooLate || why instanceof Unavailable)) return this.fail(why as Error);
         this.mustRead ||= why instanceof TooLate;
         [this.outage, this.progress] = [why, {}];
+        this.hasOtherRights ||= why.reason === "RIGHTS_CHANGED";
+        // The copy may have files that are hidden now. With a check no new copy may follow, so connect decides.
+        if (why.reason === "RIGHTS_CHANGED" && !this.parse) await this.copy?.delete(this.shown.cluster);
       }
       await sleep(backoff.next(), this.closed.signal);
       if (this.end) return;
@@ -257,6 +261,7 @@ export class Mirror<T = unknown> {
     const { client, glob } = this;
     const [asked, inBackground] = [Date.now(), this.first !== undefined];
     const read = this.mustRead ? await this.readState(inBackground) : undefined;
+    if (read && this.hasOtherRights && this.losesShownFile(read)) await this.copy?.delete(this.shown.cluster);
 
     const seen = (read ?? this.latest).rev;
     const progress: Progress = { seen, keepsCopy: true, confirm: () => this.confirm() };
@@ -275,6 +280,11 @@ export class Mirror<T = unknown> {
       if (read && this.first && why instanceof Unavailable) this.offer(read.sharing(this.shown), asked);
       throw why;
     }
+  }
+
+  /** Returns whether the step from the latest state to the next one removes a file that the mirror shows. */
+  private losesShownFile(next: State): boolean {
+    return [...this.shown.toMap().keys()].some((path) => this.latest.get(path) && !next.get(path));
   }
 
   private async readState(inBackground: boolean): Promise<State> {
@@ -300,7 +310,7 @@ export class Mirror<T = unknown> {
   /** Takes a state that was current at `time`, and shows it if it passes the check. `paths` may differ, by default all files. */
   private offer(state: State, time: number, paths?: Iterable<string>): void {
     if (this.end) return;
-    [this.latest, this.mustRead] = [state, false];
+    [this.latest, this.mustRead, this.hasOtherRights] = [state, false, false];
     const view = state.toView(this.parse);
     if (view instanceof Rejected) {
       if (this.first && !this.rejection) console.warn(`doozer: the mirror of ${this.glob} keeps its files: ${view.detail}`);

@@ -130,12 +130,18 @@ export class SavedCopy {
     await this.running;
   }
 
-  /** Deletes the copy, because a node has refused its user. Any other file stays. The caller must not save again. */
-  async discard(cluster: string): Promise<void> {
+  /** Deletes the copy, and what waits to be saved. Any other file stays. The caller must not save before the promise ends. */
+  async delete(cluster: string): Promise<void> {
     this.wanted = undefined;
-    await this.close();
+    await this.writing;
     if (await this.isOtherFile().catch(() => false)) return;
     if ((await this.read(cluster).catch((why: unknown) => why)) instanceof OtherSource) return;
-    await this.file.delete().catch((why) => this.report(`a node has refused the user, but ${this.path} is not deleted`, why));
+    await this.file.delete().catch((why) => this.report(`the user has lost access to files, but ${this.path} is not deleted`, why));
+  }
+
+  /** Deletes the copy, because a node has refused its user. The caller must not save again. */
+  async discard(cluster: string): Promise<void> {
+    await this.delete(cluster);
+    await this.close();
   }
 }

@@ -183,6 +183,29 @@ async function checkRejected(node) {
   assert.deepEqual(fs.readdirSync("copies"), []);
 }
 
+/** A copy keeps no file that has become hidden, also if no state follows, or none passes. */
+async function checkHidden(node) {
+  const changeRights = () => node.stream.end(`event: end\ndata: {"error":"TOO_LATE","reason":"RIGHTS_CHANGED"}\n\n`);
+  const plain = await begin(node);
+  node.refusals.set("/", down);
+  changeRights();
+  await until("the copy is deleted", () => !fs.existsSync(save));
+  plain.close();
+
+  node.refusals.clear();
+  const [good] = node.files;
+  for (const [next, isKept] of [[[{ ...good, value: "{" }], true], [[], false]]) {
+    node.files = [good];
+    const mirror = await connect(node).mirror("/m/*", { save, wait: 60_000, check: ({ files }) => JSON.parse(files.get("/m/a").text) });
+    node.files = next;
+    changeRights();
+    await until("the files are rejected", () => mirror.rejected);
+    mirror.close();
+    await mirror.copy.close();
+    assert.equal(fs.existsSync(save), isKept);
+  }
+}
+
 /** A copy survives an empty cluster, a new address and fsGroup. Its own cluster can empty it. */
 async function checkSurvival(node) {
   await saveOnce(node);
@@ -216,7 +239,8 @@ async function checkOtherFile(node) {
   assert.equal(saved().db, "mine");
 }
 
-for (const check of [checkContent, checkSecrets, checkStart, checkUnusable, checkRefusal, checkPlaces, checkRejected, checkSurvival, checkOtherFile]) {
+const checks = [checkContent, checkSecrets, checkStart, checkUnusable, checkRefusal, checkPlaces, checkRejected, checkHidden];
+for (const check of [...checks, checkSurvival, checkOtherFile]) {
   process.chdir(fs.mkdtempSync("check"));
   fs.mkdirSync("copies");
   const node = await new FakeNode().start();

@@ -43,7 +43,8 @@ const { value } = await mirror.changes().next();
 assert.deepEqual(value.map(({ path, now }) => [path, now?.text]), [["/shop/db/host", "192.0.2.7"], ["/shop/keys/pay", undefined]]);
 assert.deepEqual([await next(following), await next(following)], ["/shop/keys/pay", "/shop/db/host"]);
 await mirror.wait(await admin.set("/shop/title", "two"));
-assert.deepEqual([await next(watching), mirror.problem, existsSync("shop.json")], ["/shop/title", undefined, true]);
+assert.deepEqual([await next(watching), mirror.problem], ["/shop/title", undefined]);
+await until("the copy is written again", () => existsSync("shop.json"));
 await Promise.all([following.return(), watching.return()]);
 
 await admin.delete("/ctl/user/web");

@@ -145,6 +145,7 @@ class BaseMirror:
         self._watch: BaseWatch | None = None
         self._outage: DoozerError | None = None  # why there is no watch
         self._is_late = True  # no watch can continue from the present files, so all have to be read
+        self._has_other_rights = False  # than when the latest state was read
         self._is_saved = False  # the mirror has begun with old files, and has not been live since
         self._backoff = Backoff.of_watches()
         self._job: Job | None = None
@@ -263,12 +264,19 @@ class BaseMirror:
         cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
         shown = self._view  # unchanged files keep their objects, and their memory
         view = _view_of((shown[file.path] if shown.get(file.path) == file else file for file in walk.files), walk.rev, cluster)
+        if self._has_other_rights and any(path in self._latest and path not in view for path in shown):
+            self._withdraw_copy()
         try:
             await self._open_watch(walk.rev, timeout)
         except OUTAGES as outage:
             self._offer(view, None, begun, outage)
             raise
         self._offer(view, None, begun)
+
+    def _withdraw_copy(self) -> None:
+        """Delete the saved copy, since it may have files that are hidden now."""
+        if self._saver is not None:
+            self._saver.withdraw()
 
     async def _open_watch(self, rev: int, timeout: float | None = None) -> BaseWatch:
         watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
@@ -303,6 +311,10 @@ class BaseMirror:
                     await self._follow()
                 except (TooLate, *OUTAGES) as why:
                     self._is_late |= isinstance(why, TooLate)
+                    if why.reason == "RIGHTS_CHANGED":
+                        self._has_other_rights = True
+                        if self._parse is None:  # with a check, no new copy may follow
+                            self._withdraw_copy()
                     self._outage, self._watch = why, None
                     with self._changed:  # at random, since all mirrors of a node or a user get here together
                         await self._changed.until(lambda: self._end, self._backoff.next_pause())
@@ -358,6 +370,7 @@ class BaseMirror:
             log.warning("the mirror of %s keeps its files: %s", self._glob, rejected.detail)
         with self._changed:
             self._latest, self._is_late, self._outage, self._rejected = view, False, outage, rejected
+            self._has_other_rights = False
             self._changed.notify_all()
             if rejected is None:
                 self._show(view, paths, confirmed)

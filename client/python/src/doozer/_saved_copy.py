@@ -157,6 +157,11 @@ class CopyFile:
         """Delete the copy for good, since a node has refused its user."""
         with self._lock:
             self._refused = True
+        self.delete()
+
+    def delete(self) -> None:
+        """Delete the copy, but no other file."""
+        with self._lock:
             self._delete_leftovers(0)
             if self._is_other_file():
                 return
@@ -236,6 +241,8 @@ class Saver:
         self._job: Job | None = None
         self._has_changed = False  # the mirror has files that are not saved
         self._rev, self._confirmed = 0, 0.0  # of the saved files
+        self._must_delete = False  # the file may have files that are hidden now
+        self._withheld = False  # so may the mirror, whose files are then not saved
         self._fails = False  # the log has said so
 
     async def load(self, cluster: str) -> Saved:
@@ -254,7 +261,12 @@ class Saver:
     def note(self, has_changed: bool) -> None:
         """Say that the mirror has other files, or only a later time."""
         if has_changed:
-            self._has_changed = True
+            self._has_changed, self._withheld = True, False
+        self._wake.set()
+
+    def withdraw(self) -> None:
+        """Delete the file, and write none until the mirror has other files."""
+        self._withheld, self._must_delete = True, True
         self._wake.set()
 
     async def _run(self) -> None:
@@ -270,13 +282,16 @@ class Saver:
 
     async def _save(self) -> None:
         has_changed, self._has_changed = self._has_changed, False
-        saved = self._snapshot()
+        must_delete, self._must_delete = self._must_delete, False
+        withheld, saved = self._withheld, self._snapshot()
         has_changed |= saved.rev != self._rev  # the mirror may not have said so yet
-        if not has_changed and saved.confirmed == self._confirmed:
+        if not has_changed and not must_delete and saved.confirmed == self._confirmed:
             return
 
         def write() -> None:
-            if has_changed or not self._file.stamp(saved):
+            if must_delete:
+                self._file.delete()
+            if not withheld and (has_changed or not self._file.stamp(saved)):
                 self._file.write(saved)
 
         try:
@@ -285,7 +300,10 @@ class Saver:
             if not self._fails:
                 log.warning("the copy of a mirror is not saved as %s: %s", self._file.path, why)
             self._fails = True
-            self.note(has_changed)
+            if must_delete:
+                self._must_delete = True
+            self._has_changed = True
+            self._wake.set()
         else:
             self._rev, self._confirmed, self._fails = saved.rev, saved.confirmed, False
 

@@ -48,13 +48,15 @@ func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) err
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
 	cl.msg.Value = []byte(secret)
-	err := c.roundTrip(ctx, cl).err
-	refused, ok := err.(*Error)
+	r := c.roundTrip(ctx, cl)
+	refused, ok := r.err.(*Error)
 	if ok && refused.Is(ErrPermission) {
-		return &Error{Code: refused.Code, Reason: refused.Reason, Detail: refused.Detail, wrongSecret: true}
+		wrong := *refused
+		wrong.wrongSecret, wrong.root = true, string(r.value)
+		return &wrong
 	}
-	if err != nil {
-		return err
+	if r.err != nil {
+		return r.err
 	}
 
 	c.mu.Lock()

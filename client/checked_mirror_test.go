@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -124,5 +126,31 @@ func TestSavedCopySurvivesEmptyCluster(t *testing.T) {
 		s.setRules("read /shop/none")
 		assert.Equal(t, nil, s.savedMirror().SaveErr())
 		assert.T(t, !strings.Contains(s.copyText(), "title"))
+	})
+}
+
+// An empty cluster at the same address has no users. Its refusal ends a mirror, but the copy stays.
+func TestSavedCopySurvivesRefusalByOtherCluster(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		s, other := newShop(t, "read /shop/**"), newShop(t, "")
+		assert.Equal(t, nil, other.admin.Del(t.Context(), rights.FilePath("web"), Clobber))
+		var isReplaced atomic.Bool
+		cfg := s.config()
+		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if isReplaced.Load() {
+				return dialNode(ctx, network, other.addr)
+			}
+			return s.valve.dial(ctx, network, addr)
+		}
+		m, err := cfg.SavedMirror(t.Context(), s.addr, "/shop/**", s.saved)
+		assert.Equal(t, nil, err)
+
+		isReplaced.Store(true)
+		s.valve.turn(true)
+		<-m.Done()
+		assert.T(t, errors.Is(m.Err(), ErrPermission), m.Err())
+		_, err = cfg.SavedMirror(t.Context(), s.addr, "/shop/**", s.saved)
+		assert.T(t, errors.Is(err, ErrPermission), err)
+		assert.Equal(t, 3, s.savedMirror().View().Len())
 	})
 }

@@ -15,8 +15,9 @@ type Error struct {
 	Reason proto.Reason // the cause, if the code has several; often empty
 	Detail string       // more information for people; often empty
 
-	at          int64 // see FirstKept and FailedAt
-	wrongSecret bool  // see ErrWrongSecret
+	at          int64  // see FirstKept and FailedAt
+	wrongSecret bool   // see ErrWrongSecret
+	root        string // with wrongSecret: that of the refusing cluster, as in View.root; "" if unknown
 }
 
 // Refusals of a node. After all of them except ErrOutcomeUnknown and ErrNotDurable, nothing was

@@ -46,7 +46,7 @@ type SavedCopy struct {
 // cluster that answers. Without a usable copy it returns an error after saved.Wait, or with
 // Config.Patient waits until ctx ends.
 // When a node refuses the secret or the glob, the mirror deletes the copy. If it shows the copy at
-// that time, it ends with [ErrPermission].
+// that time, it ends with [ErrPermission]. The copy stays if another cluster refuses the secret.
 //
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
 // a record for each of these events. doc/mirrors.md describes the file.
@@ -251,7 +251,8 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 		if m.client != nil {
 			m.client.Close()
 		}
-		if errors.Is(err, ErrPermission) && !errors.As(err, new(*RejectedError)) { // a check can return any error
+		isRejection := errors.As(err, new(*RejectedError)) // a check can return any error
+		if errors.Is(err, ErrPermission) && !isRejection && !k.isFromOtherCluster(err) {
 			k.dropCopy()
 		}
 		k.saveView()
@@ -453,9 +454,21 @@ func (k *copyKeeper) dropCopyAt(at time.Time) {
 	k.noteResult(k.file.Remove())
 }
 
+// isFromOtherCluster reports whether a refusal is from another cluster than the copy. It then says
+// nothing about the rights to these files: an empty cluster has no users.
+func (k *copyKeeper) isFromOtherCluster(refusal error) bool {
+	e, ok := errors.AsType[*Error](refusal)
+	k.fileMu.Lock()
+	defer k.fileMu.Unlock()
+	return ok && k.file.IsOfOther(e.root)
+}
+
 // noteRefusal handles a node that has refused the secret, even if others may accept it. It ends a
 // mirror that shows the copy.
 func (k *copyKeeper) noteRefusal(why error) {
+	if k.isFromOtherCluster(why) {
+		return
+	}
 	k.dropCopy()
 	if m, view := k.mirror, k.mirror.View(); view != nil && !view.saved.IsZero() {
 		m.end(m.wrapError(why))

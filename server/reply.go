@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/served"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -36,7 +37,8 @@ type reply struct {
 	previous *store.File     // of an event; nil: missing
 	err      error           // not nil: an error response, without any of the fields above
 
-	applied bool // the write of an error response was applied, at rev
+	applied      bool // the write of an error response was applied, at rev
+	namesCluster bool // an error response has the cluster's id before any recovery as its value
 }
 
 // since says when a file was created, and how often it was set since then.
@@ -92,6 +94,9 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 			m.Rev = &a.rev
 		} else if a.at > 0 {
 			m.At = &a.at
+		}
+		if r.namesCluster {
+			m.Value = append(m.Value, lineage.Of(a.store.View()).Root...)
 		}
 		return m
 	}

@@ -114,12 +114,13 @@ func (c *conn) serveSelf(i int32) error {
 }
 
 // serveAccess sets what the following requests may do, by the secret. A wrong secret changes
-// nothing.
+// nothing. Its refusal names the cluster, so that a mirror can keep the saved copy of another one.
 func (c *conn) serveAccess(i int32) error {
 	who, ok := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
 	if !ok {
 		c.noteWrongSecret()
-		return errNoAccess
+		c.finish(i, &reply{err: errNoAccess, namesCluster: true})
+		return nil
 	}
 	if c.cfg.Secrets.IsOld(c.call.Value) {
 		c.cfg.Counts.OldSecrets.Add(1)

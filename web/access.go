@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -65,6 +66,10 @@ func (rq *request) isForOwnHost() bool {
 	return rq.hosts.Allows(rq.r.Host) || rq.cfg.Keys != nil && rq.cfg.Keys.Names((&url.URL{Host: rq.r.Host}).Hostname())
 }
 
+// clusterHeader names the cluster that refuses a secret, by its id before any recovery. So a mirror
+// can keep the saved copy of another one.
+const clusterHeader = "Doozer-Cluster"
+
 // authenticate finds out who the sender is. It returns an error unless the sender has shown a
 // certificate, where one is required, and may read some files. That holds for the whole page,
 // including the empty frame, so that a browser asks for the secret once, and sends it with every
@@ -81,6 +86,7 @@ func (rq *request) authenticate() error {
 	if rq.who = rq.identify(); access.LevelOf(rq.who.User()) < access.Read {
 		if rq.r.Header.Get("Authorization") != "" {
 			rq.noteFailedLogin(nil)
+			rq.w.Header().Set(clusterHeader, lineage.Of(rq.cfg.Store.View()).Root)
 		}
 		return rq.denyAccess()
 	}

@@ -322,6 +322,14 @@ func (c *Copy) Renew(at time.Time) bool {
 	return true
 }
 
+// IsOfOther reports whether the copy is known to be from another cluster than this one.
+func (c *Copy) IsOfOther(cluster string) bool {
+	var found header
+	text, err := os.ReadFile(c.name)
+	return err == nil && json.Unmarshal(text, &found) == nil &&
+		cluster != "" && found.Cluster != "" && found.Cluster != cluster
+}
+
 // Remove deletes the copy, and its temporary files. If the folder cannot be written, it empties the
 // file. A file that is no copy of this source stays: a mistyped user must not destroy a good copy.
 func (c *Copy) Remove() error {

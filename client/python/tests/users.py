@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 from stalls import ignore_stalls
 
@@ -22,7 +23,7 @@ def main(folder: str) -> None:
     copy = folder + "/copy"
 
     with doozer.Client(sys.argv[1], secret=secret, timeout=60).mirror("/shop/**", save=copy) as mirror:
-        changes = mirror.changes()
+        changes, text = mirror.changes(), Path(copy).read_text()
         assert list(mirror) == ["/shop/key", "/shop/title"]
         administer("user", "rule", "web", "read", "/shop/db")
         assert next(changes) == [("/shop/db", None, admin.get("/shop/db"))]
@@ -40,6 +41,13 @@ def main(folder: str) -> None:
             raise AssertionError(f"a removed user gets {next(changes)}")
         except doozer.Denied:
             assert os.listdir(folder) == []
+
+    for mark in ("", "OTHER"):  # a refusal deletes only a copy of this cluster
+        Path(copy).write_text(text.replace('"cluster":"', '"cluster":"' + mark))
+        try:
+            raise AssertionError(doozer.Client(sys.argv[1], secret=secret, timeout=60).mirror("/shop/**", save=copy, wait=60))
+        except doozer.Denied:
+            assert os.path.exists(copy) == bool(mark)
 
 
 ignore_stalls()

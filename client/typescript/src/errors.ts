@@ -21,7 +21,10 @@ export class Mismatch extends DoozerError {}
 /** The node no longer has this revision. Read the files again. */
 export class TooLate extends DoozerError {}
 /** The secret is missing or wrong, or does not allow this. */
-export class Denied extends DoozerError {}
+export class Denied extends DoozerError {
+  /** The cluster that has refused the secret, by its id before any recovery, or "" if that is unknown. */
+  cluster = "";
+}
 /** Another session has the lock. */
 export class Locked extends DoozerError {}
 /** No node could do it in time. Nothing was written. */

@@ -348,7 +348,8 @@ export class Mirror<T = unknown> {
   /** Ends the mirror after an error. The program learns of a refusal only when the saved copy is gone, since it may exit then. */
   private async fail(why: Error): Promise<void> {
     this.outage = why;
-    await (why instanceof Denied && why.reason === "PERMISSION_DENIED" ? this.copy?.discard(this.shown.cluster) : this.copy?.close());
+    if (why instanceof Denied && why.reason === "PERMISSION_DENIED") await this.copy?.discard(this.shown.cluster, why.cluster);
+    await this.copy?.close();
     this.finish(why);
   }
 

@@ -283,7 +283,9 @@ async function errorIn(answer: Response, exchange: Exchange, url: string, path: 
   try {
     const told = JSON.parse(text) as { error: unknown; detail?: string; reason?: string };
     if (typeof told.error === "string" && errorName.test(told.error)) {
-      return errorOf(answer.status, told.error, told.detail ?? "", told.reason);
+      const error = errorOf(answer.status, told.error, told.detail ?? "", told.reason);
+      if (error instanceof Denied) error.cluster = answer.headers.get("Doozer-Cluster") ?? "";
+      return error;
     }
   } catch {
     // not from a node

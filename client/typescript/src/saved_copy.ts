@@ -139,9 +139,9 @@ export class SavedCopy {
     await this.file.delete().catch((why) => this.report(`the user has lost access to files, but ${this.path} is not deleted`, why));
   }
 
-  /** Deletes the copy, because a node has refused its user. The caller must not save again. */
-  async discard(cluster: string): Promise<void> {
-    await this.delete(cluster);
-    await this.close();
+  /** Deletes the copy, because a cluster has refused its user. That of another cluster stays: an empty one has no users. */
+  async discard(cluster: string, refusing: string): Promise<void> {
+    const savedFrom = (await this.read(cluster).catch(() => undefined))?.cluster;
+    if (!refusing || !savedFrom || savedFrom === refusing) await this.delete(cluster);
   }
 }

@@ -1,7 +1,7 @@
 // Use a real node as a user whose rights change. See web/webtest/typescript_test.go. The arguments are the address of the node, the
 // secret of the cluster, that of the user web, and the line for it in the user's file.
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { Client, Denied, putPersistent } from "doozer-client";
 import { until } from "./fake_node.mjs";
 
@@ -47,7 +47,15 @@ assert.deepEqual([await next(watching), mirror.problem], ["/shop/title", undefin
 await until("the copy is written again", () => existsSync("shop.json"));
 await Promise.all([following.return(), watching.return()]);
 
+const text = readFileSync("shop.json", "utf8");
 await admin.delete("/ctl/user/web");
 await assert.rejects(mirror.changes(mirror.view).next(), Denied);
 assert.ok(!existsSync("shop.json"));
+
+// A refusal deletes only a copy of this cluster.
+for (const mark of ["", "OTHER"]) {
+  writeFileSync("shop.json", text.replace('"cluster":"', `"cluster":"${mark}`), { mode: 0o600 });
+  await assert.rejects(db.mirror("/shop/**", { save: "shop.json", wait: 60_000 }), Denied);
+  assert.equal(existsSync("shop.json"), mark !== "");
+}
 console.log("all is well");

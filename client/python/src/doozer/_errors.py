@@ -32,6 +32,8 @@ class TooLate(DoozerError):
 class Denied(DoozerError):
     """The secret is missing or wrong, or does not allow this."""
 
+    cluster = ""  # that has refused the secret, by its id before any recovery; empty if unknown
+
 
 class Locked(DoozerError):
     """Another session has the lock."""

@@ -164,7 +164,7 @@ class BaseMirror:
             if self._watch is not None:
                 self._watch._drop()
             if isinstance(why, Denied) and self._saver is not None:
-                await self._saver.discard()
+                await self._saver.discard(why.cluster)
             raise
 
         self._first = self._view
@@ -321,7 +321,7 @@ class BaseMirror:
         except DoozerError as why:
             try:
                 if isinstance(why, Denied) and self._saver is not None:
-                    await self._saver.discard()
+                    await self._saver.discard(why.cluster)
             finally:
                 self._finish(why)
         except BaseException as why:

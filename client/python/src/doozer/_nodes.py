@@ -400,7 +400,10 @@ def _error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError
     try:
         told = json.loads(body)
         if _ERROR_NAME.fullmatch(told["error"]):
-            return error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
+            error = error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
+            if isinstance(error, Denied):
+                error.cluster = answer.headers.get("Doozer-Cluster", "")
+            return error
     except (ValueError, KeyError, TypeError):
         pass  # not from a node
 

@@ -153,9 +153,17 @@ class CopyFile:
         except ValueError as why:
             raise ValueError(f"{self.path}: {why}") from None
 
-    def discard(self) -> None:
-        """Delete the copy for good, since a node has refused its user."""
+    def _is_of_other(self, cluster: str) -> bool:
+        """Return whether the copy is known to be from another cluster."""
+        with contextlib.suppress(OSError, ValueError, AttributeError), open(self.path, "rb") as file:
+            return bool(cluster) and json.load(file).get("cluster", "") not in ("", cluster)
+        return False
+
+    def discard(self, refusing: str) -> None:
+        """Delete the copy for good, since a cluster has refused its user. That of another cluster stays: an empty one has no users."""
         with self._lock:
+            if self._is_of_other(refusing):
+                return
             self._refused = True
         self.delete()
 
@@ -307,10 +315,10 @@ class Saver:
         else:
             self._rev, self._confirmed, self._fails = saved.rev, saved.confirmed, False
 
-    async def discard(self) -> None:
-        """Delete the file, and never write it again."""
+    async def discard(self, refusing: str) -> None:
+        """Delete the file, and never write it again. See CopyFile.discard."""
         try:
-            await self._runtime.finish(self._runtime.offload(self._file.discard))
+            await self._runtime.finish(self._runtime.offload(lambda: self._file.discard(refusing)))
         except OSError as why:
             log.error("a node has refused the user, but the saved copy %s cannot be deleted: %s", self._file.path, why)
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/client/internal/savedcopy"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 )
 
 // DefaultSavedWait is the default of SavedCopy.Wait.
@@ -110,13 +111,12 @@ func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
 // readRoot returns the id that the cluster of a view had before any recovery, or "" if its nodes do
 // not say.
 func (c *Client) readRoot(ctx context.Context, v *View) (string, error) {
-	text, _, err := c.Get(ctx, ctl.Begun, v.readOption())
+	begun, _, err := c.Get(ctx, ctl.Begun, v.readOption())
 	if err != nil && !isAny(err, ErrNoEnt, ErrPermission) {
 		return "", err
 	}
-	founding, _ := ctl.ParseBegun(text)
 	id, _ := v.cluster.getID()
-	return cmp.Or(founding.Root, id), nil
+	return lineage.RootOf(id, begun), nil
 }
 
 // minUserSecret is the length of the shortest secret that a user can have.

@@ -45,7 +45,7 @@ var Files = []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost}
 // Parse returns the cluster that has some files. get returns the revision 0 for a missing one.
 func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	id, began := get(ctl.ID)
-	c := Cluster{ID: string(id), Root: string(id), Began: began, Serves: true}
+	c := Cluster{ID: string(id), Began: began, Serves: true}
 
 	origin, _ := get(ctl.Origin)
 	source := ctl.ParseOrigin(origin)
@@ -55,12 +55,21 @@ func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	c.Recovered = lost > 0
 
 	begun, _ := get(ctl.Begun)
+	c.Root = RootOf(c.ID, begun)
 	if record, ok := ctl.ParseBegun(begun); ok {
-		c.Root = record.Root
 		c.Unrecorded = c.Recovered && !HasReached(c.ID, record, ctl.PhaseRecorded)
 		c.Serves = HasReached(c.ID, record, ctl.PhaseServing)
 	}
 	return c
+}
+
+// RootOf returns Cluster.Root for the cluster id, whose file ctl.Begun has a value, or is missing.
+func RootOf(id string, begun []byte) string {
+	record, ok := ctl.ParseBegun(begun)
+	if !ok {
+		return id
+	}
+	return record.Root
 }
 
 // HasReached reports whether the cluster id has reached a phase, by the founding record in its

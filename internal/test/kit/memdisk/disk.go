@@ -38,8 +38,7 @@ type Disk struct {
 	processes map[*Process]bool // those that live
 	capacity  int64
 	foreign   int64 // bytes that Fill has taken
-	mounts    map[string]bool
-	temps     int // the number of names that CreateTemp has tried
+	temps     int   // the number of names that CreateTemp has tried
 	faults    Faults
 	intercept func(Call) error
 }
@@ -68,7 +67,6 @@ func New(seed uint64) *Disk {
 		root:      newFolder(0o755),
 		processes: make(map[*Process]bool),
 		capacity:  defaultCapacity,
-		mounts:    make(map[string]bool),
 	}
 }
 
@@ -134,13 +132,6 @@ func (d *Disk) usedBytes() (used int64) {
 
 // wholeBlocks returns the space that a file of a size takes.
 func wholeBlocks(size int64) int64 { return (size + blockBytes - 1) / blockBytes * blockBytes }
-
-// SetMounted sets what IsMounted reports for a folder. It hides and shows no files.
-func (d *Disk) SetMounted(dir string, mounted bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.mounts[absolute(dir)] = mounted
-}
 
 // Empty removes all files and folders durably. Processes keep their open files and locks, as after
 // rm -r.

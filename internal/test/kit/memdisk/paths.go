@@ -272,11 +272,7 @@ func (p *Process) Space(dir string) (size, free int64, err error) {
 	return size, free, err
 }
 
-// IsMounted implements fsenv.FS: see Disk.SetMounted.
+// IsMounted implements fsenv.FS. A Disk has no mount points.
 func (p *Process) IsMounted(dir string) (mounted bool, err error) {
-	err = p.call(Stat, dir, func() error {
-		mounted = p.disk.mounts[absolute(dir)]
-		return nil
-	})
-	return mounted, err
+	return false, p.call(Stat, dir, func() error { return nil })
 }

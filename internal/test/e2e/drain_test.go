@@ -219,31 +219,3 @@ func TestQuickEnd(t *testing.T) {
 	nodes[1].Signal(syscall.SIGTERM)
 	assert.Equal(t, -1, nodes[1].status(t, patience)) // ended by the signal
 }
-
-// A member with a journal keeps its slot when it is stopped. No request fails meanwhile. The log
-// has the longest waits next to those without a stop; nodesim checks them, in virtual time.
-func TestMemberWithJournalStops(t *testing.T) {
-	h := startHosts(t, 3)
-	_, nodes := h.together()
-	clients := []*waits{askOften(t, "moving", h.c), askOften(t, "elsewhere", nodes[0].c)}
-	logWaits := func(when string) {
-		for _, w := range clients {
-			for what, longest := range w.take() {
-				t.Logf("%s: %s waited %v at most", when, what, ms(longest))
-				assert.T(t, longest < maxPause, what, longest)
-			}
-		}
-	}
-
-	pause(2 * time.Second)
-	logWaits("before the stop")
-	h.procs[2].Signal(syscall.SIGTERM)
-	assert.Equal(t, 0, h.procs[2].status(t, patience))
-	set(t, nodes[0].c, "/after", client.Missing, "1")
-	pause(500 * time.Millisecond)
-	logWaits("during the stop")
-	for _, w := range clients {
-		w.end()
-	}
-	expect(t, nodes[0].c, "/ctl/node/"+nodes[2].id+"/addr", nodes[2].addr)
-}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 
 // programPackages returns the packages of the programs under test.
 func programPackages() []string {
-	return []string{"../../../cmd/doozerd", "../../../cmd/doozer", "../../../cmd/doozer-backup", "../chaos"}
+	return []string{"../../../cmd/doozerd", "../../../cmd/doozer", "../../../cmd/doozer-backup"}
 }
 
 func TestTrackPrograms(t *testing.T) { testenv.TrackSources(t, programPackages()...) }

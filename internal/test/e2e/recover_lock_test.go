@@ -1,10 +1,7 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,101 +10,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
-
-// lockWatch checks that a lock has one holder at a time, and that its tokens increase.
-type lockWatch struct {
-	t *testing.T
-
-	mu    sync.Mutex
-	held  *client.Lock
-	token int64
-	won   int
-}
-
-// take notes a new holder.
-func (w *lockWatch) take(l *client.Lock) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.held != nil && w.held.Err() == nil && l.Err() == nil {
-		w.t.Errorf("the lock has two holders, with the tokens %d and %d", w.held.Token(), l.Token())
-	}
-	if l.Token() <= w.token {
-		w.t.Errorf("the token falls from %d to %d", w.token, l.Token())
-	}
-	w.held, w.token = l, l.Token()
-	w.won++
-}
-
-func (w *lockWatch) count() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.won
-}
-
-// contend takes the lock again and again, with a new session whenever one is lost.
-func (w *lockWatch) contend(ctx context.Context, c *client.Client) {
-	for ctx.Err() == nil {
-		s, err := c.NewSession(ctx)
-		for err == nil && ctx.Err() == nil {
-			var l *client.Lock
-			if l, err = s.Lock(ctx, "/lock"); err == nil {
-				w.take(l)
-				pause(5 * time.Millisecond)
-				_ = l.Unlock(ctx)
-			}
-		}
-		if s != nil {
-			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-			_ = s.Close(ending)
-			cancel()
-		}
-	}
-}
-
-// A lock has one holder at a time through power cuts, and each time it is soon granted again.
-//
-// Promise: Acquiring and releasing a lock are durable.
-func TestLockThroughPowerCuts(t *testing.T) {
-	testenv.SkipIfShort(t)
-	t.Parallel()
-	h := startHosts(t, 3)
-	id := h.clusterID(t)
-	w := &lockWatch{t: t}
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-
-	var contenders sync.WaitGroup
-	for range 3 {
-		c, err := client.Dial(timed(t), "doozer:?ca="+strings.Join(h.addrs, "&ca="))
-		assert.Equal(t, nil, err)
-		defer c.Close()
-		contenders.Go(func() { w.contend(ctx, c) })
-	}
-
-	granted := func() {
-		t.Helper()
-		began, before := time.Now(), w.count()
-		eventually(t, "the lock is granted again and again", func() error {
-			if w.count() < before+10 {
-				return context.DeadlineExceeded
-			}
-			return nil
-		})
-		t.Logf("granted ten times within %v", ms(time.Since(began)))
-	}
-
-	granted()
-	for range 3 {
-		h.cutPower(0, 1, 2)
-		for i := range 3 {
-			h.start(i)
-		}
-		id = h.continues(t, id)
-		granted()
-	}
-	stop()
-	contenders.Wait()
-}
 
 // An outage loses a release that no disk has. The client repeats the release until a disk has it,
 // so the lock is free although its session continues.

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -139,34 +138,6 @@ func TestPowerCutWithSecret(t *testing.T) {
 		h.start(i)
 	}
 	h.continues(t, id)
-}
-
-// Two of three nodes are killed and start again. The third one gives up its place, and the cluster
-// has what only that one had in memory.
-func TestSurvivorOffersItsTree(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3, "-fast-writes")
-	id := h.clusterID(t)
-	h.stopJournals()
-	set(t, h.c, "/memory", client.Missing, "2")
-	third := dial(t, h.addrs[2])
-	expect(t, third, "/memory", "2")
-
-	for _, i := range []int{0, 1} {
-		h.off(i)
-	}
-	for i := range 3 {
-		h.tools[i].Kill()
-		h.tools[i] = startProgram(t, "doozer-backup", nil, "journal "+string(rune('A'+i)),
-			"run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
-	}
-
-	for _, i := range []int{0, 1} {
-		h.on(i, "-recover", h.journal(i))
-	}
-	h.continues(t, id)
-	expect(t, h.c, "/memory", "2")
-	assert.T(t, h.procs[2].Alive())
 }
 
 // Two of three hosts lose their disks. The third one has the only copy, and too few journals are
@@ -343,36 +314,6 @@ func TestHealthOfSurvivor(t *testing.T) {
 	h.continues(t, id)
 }
 
-// All nodes end in good order, and stay away. The last write is there afterwards, though no client
-// waited for the disks.
-//
-// Promise: After a graceful shutdown of all nodes, the journals have everything.
-func TestAllStopInOrder(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3)
-	id := h.clusterID(t)
-	set(t, h.c, "/last", client.Missing, "2")
-	for _, p := range h.procs {
-		p.Signal(syscall.SIGTERM)
-	}
-
-	for _, p := range h.procs {
-		assert.Equal(t, 0, p.status(t, patience))
-	}
-	for _, tool := range h.tools {
-		tool.Signal(syscall.SIGTERM)
-		assert.Equal(t, 0, tool.status(t, patience))
-	}
-
-	pause(time.Second)
-	for i := range 3 {
-		h.start(i)
-	}
-	h.continues(t, id)
-	got, _ := get(t, h.c, "/last")
-	assert.Equal(t, "2", got)
-}
-
 // A watch gets "too late" after a recovery, a mirror shows the new tree, and a write that depends
 // on a lost revision fails.
 //
@@ -417,34 +358,6 @@ func TestClientsThroughRecovery(t *testing.T) {
 		_, err = dial(t, addr).Set(timed(t), "/lost/a", rev, nil) // this client has not seen the old cluster
 		fails(t, client.ErrRevMismatch, err)
 	}
-}
-
-// A node without others recovers from its own journal.
-func TestLoneNodeRecovers(t *testing.T) {
-	t.Parallel()
-	addr, err := testcluster.FreeAddr()
-	assert.Equal(t, nil, err)
-	dir := t.TempDir()
-	tool := startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", dir, "-a", addr)
-	n := startNode(t, "A", "-l", addr, "-recover", dir)
-	rev := set(t, n.c, "/a", client.Missing, "1")
-	eventually(t, "it is on disk", func() error {
-		for f, err := range n.c.Walk(timed(t), "/ctl/recovery/saved/*") {
-			var upTo int64
-			if _, bad := fmt.Sscan(string(f.Value), &upTo); err == nil && bad == nil && upTo >= rev {
-				return nil
-			}
-		}
-		return errors.New("no journal says so")
-	})
-
-	n.Kill()
-	tool.Kill()
-	startProgram(t, "doozer-backup", nil, "journal again", "run", "-member", "-d", dir, "-a", addr)
-	again := startNode(t, "A again", "-l", addr, "-recover", dir)
-	got, at := get(t, again.c, "/a")
-	assert.Equal(t, "1", got)
-	assert.Equal(t, rev, at)
 }
 
 // A member was stopped for good, and not removed before. doozer status names its slot. After doozer

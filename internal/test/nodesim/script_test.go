@@ -308,6 +308,8 @@ var scripts = []script{
 // Promise: A durable write survives a crash of all nodes, as long as a quorum of the journals is
 // left.
 //
+// Promise: Acquiring and releasing a lock are durable.
+//
 // Promise: A change has the same timestamp in all nodes, journals and backups.
 //
 // Promise: It is the median of the members' clocks, so one wrong clock among three or more has no

@@ -53,6 +53,8 @@ const fullSpeedWrites = 400
 
 // TestKill kills each of three members in turn under writes to all of them. No acknowledged write
 // is lost, the others continue soon, and a spare takes the free slot.
+//
+// Promise: When any member fails, the others continue after a short pause.
 func TestKill(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		quick := func(attach ...string) Config {

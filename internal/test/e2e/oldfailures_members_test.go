@@ -90,49 +90,6 @@ func TestReplacementOnSameAddress(t *testing.T) {
 	verify(t, l, r, live...)
 }
 
-// The first process is not special: each of the first three members is killed in turn, while
-// clients write to all others, and is replaced.
-//
-// Promise: When any member fails, the others continue after a short pause.
-func TestKillingTheFirstIsNoDifferent(t *testing.T) {
-	t.Parallel()
-	testenv.SkipIfShort(t)
-	short := []string{"-timeout", shortTimeout}
-	live := startCluster(t, 3, short...)
-	from := set(t, live[0].c, "/begin", client.Missing, "")
-	r := record(t, from+1, addrs(live)...)
-	l := newLoad(t, 2*time.Millisecond)
-	for _, n := range live {
-		l.through(n.addr, 4)
-		l.readThrough(n.addr)
-	}
-
-	for i := range 3 {
-		victim, rest := live[0], live[1:]
-		slot := slotOf(t, rest[0].c, victim.id)
-		before, _ := l.measure(500 * time.Millisecond)
-		killed := time.Now()
-		victim.Kill()
-		after := l.awaitWrites()
-		spare := startNode(t, string(rune('D'+i)), append(short, "-a", rest[0].addr)...)
-		r.also(spare.addr)
-		live = append(rest[:len(rest):len(rest)], spare)
-		expect(t, spare.c, slot, spare.id)
-		joined(t, spare.c, spare)
-		took := time.Since(killed)
-		l.through(spare.addr, 4)
-		l.readThrough(spare.addr)
-		again := l.awaitWrites()
-		_, longest := l.rate(killed, time.Now())
-		t.Logf("%s killed: longest pause of writes at the others %v; %d writes a second before, %d after; %s has %s after %v, then %d",
-			victim.Name, ms(longest), before, after, spare.Name, slot, ms(took), again)
-		assert.T(t, longest < maxPause, longest)
-		expect(t, spare.c, "/ctl/node/"+victim.id+"/addr", "")
-	}
-	survivorsKnow(t, l, live)
-	verify(t, l, r, live...)
-}
-
 // The last member is never removed: not for its silence while a spare waits for a slot, and not
 // when its slot is emptied or deleted.
 //

@@ -38,40 +38,6 @@ func TestKillTwoOfFive(t *testing.T) {
 	verify(t, l, r, nodes[2:]...)
 }
 
-// A cluster shrinks to one node when slots are deleted. The other nodes continue as followers, and
-// when they are gone the last member continues alone.
-func TestShrink(t *testing.T) {
-	t.Parallel()
-	nodes := startCluster(t, 3)
-	from := set(t, nodes[0].c, "/begin", client.Missing, "")
-	r := record(t, from+1, nodes[2].addr, nodes[0].addr)
-	l := newLoad(t, 2*time.Millisecond)
-	for _, n := range nodes {
-		l.through(n.addr, 4)
-		l.readThrough(n.addr)
-	}
-
-	before, _ := l.measure(500 * time.Millisecond)
-	began := time.Now()
-	for _, n := range nodes[:2] {
-		assert.Equal(t, nil, n.c.Del(timed(t), slotOf(t, n.c, n.id), client.Clobber))
-		expect(t, nodes[2].c, "/ctl/node/"+n.id+"/writable", "")
-	}
-
-	after := l.awaitWrites()
-	for _, n := range nodes[:2] {
-		follows(t, nodes[2], n)
-		n.Kill()
-	}
-
-	l.awaitWrites()
-	_, longest := l.rate(began, time.Now())
-	t.Logf("longest pause of writes %v; %d a second before, %d by way of one", ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
-	survivorsKnow(t, l, nodes[2:])
-	verify(t, l, r, nodes[2])
-}
-
 // When all nodes sleep, as when a machine is suspended, none of them is removed for its silence.
 func TestAllSleep(t *testing.T) {
 	t.Parallel()

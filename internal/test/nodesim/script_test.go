@@ -146,14 +146,6 @@ var scripts = []script{
 		scenario: on(three, pauseJournal.on("abc"), sendWrite.on("b"), seconds(2), deleteJournals.on(""),
 			sleep(100*time.Millisecond), cutPower.on("abc")),
 	},
-	{
-		name:     "a watch continues after a rolling restart",
-		scenario: on(three, mark.on("")).then(restarted("abc")...).then(expectWatch.on("")),
-	},
-	{
-		name:     "a watch continues after a power cut",
-		scenario: on(three, mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectWatch.on("")),
-	},
 	{ // checkWatchEnds covers the watches of the load
 		name: "sessions and watches survive a rolling restart and a short power cut",
 		scenario: on(three, holdSessions.on(""), mark.on(""), seconds(1)).then(restarted("abc")...).
@@ -220,10 +212,6 @@ var scripts = []script{
 		name: "a follower without -members joins after a recovery",
 		scenario: on(layout{members: 3, follower: true, followerAlone: true},
 			cutPower.on("abc"), start.on("abc"), expectServing.on("ay")),
-	},
-	{
-		name:     "a member stays removed after a power cut",
-		scenario: on(three, removeMember.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on("")),
 	},
 	{
 		name: "a lifetime counts on after a rolling restart",

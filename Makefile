@@ -24,6 +24,10 @@ SERIAL := $(SERIAL)|WatchModel|LogModel|IndexAsksFew|\w+AmongDeletedOnes|HoldsFo
 SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
 SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs|\w+OfAFleet
 
+# The same for the scripts of cmd/doozer, which start a process for each line. Those with signals, children or parallel requests stay.
+SERIAL_SCRIPTS := color|completion|deldir|exportplace|globs|import(consul|form|other)|jsonbytes|lifetime|local|log|manual
+SERIAL_SCRIPTS := $(SERIAL_SCRIPTS)|output|put_dash|read|room|savedtext|time|tree|txn|txnvalue|use|user|user_group|user_order|write
+
 # The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
 WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client|TrackPrograms
 
@@ -185,7 +189,7 @@ etcd-robustness:
 # So packages with many such timers get one thread. The store, the server and the executor of a node's loop get all threads.
 race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)'
 race:
-	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -cpu 1 -skip '^Test($(SERIAL))$$' $(RACY)
+	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -cpu 1 -skip '^Test($(SERIAL))$$|^Test(Scripts|Cluster)$$/^($(SERIAL_SCRIPTS))$$' $(RACY)
 	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -skip '^Test($(SERIAL))$$' ./store ./server
 	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -run '^Test(NoWorkIsLeftBehind|StopEndsTurns)$$' ./peer
 	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) -run '$(ETCD_RACY)' .

@@ -110,8 +110,9 @@ func (e *Error) Error() string {
 	return text + ": " + e.Detail
 }
 
-// Is reports whether target is an *Error with the same code and reason. If one of them has no
-// reason, it compares the details instead, provided that target has one: see [proto.HasDetail].
+// Is reports whether target is an *Error with the same code and cause. For the variables of this
+// package, and for a target without a detail, the reason decides. Any other target, and an error
+// without a reason, is compared by its detail: see [proto.HasDetail].
 // The refusal of a watch from before a recovery also matches [ErrOtherCluster].
 func (e *Error) Is(target error) bool {
 	switch target {
@@ -125,12 +126,22 @@ func (e *Error) Is(target error) bool {
 	switch {
 	case !ok || t.Code != e.Code:
 		return false
-	case t.Detail != "" && (t.Reason == "" || e.Reason == ""):
+	case t.Detail != "" && (e.Reason == "" || !t.standsForReason()):
 		return proto.HasDetail(e.Detail, t.Detail)
 	case t.Reason == proto.ReasonOutcomeUnknown && e.Reason == proto.ReasonNotDurable:
 		return true
 	}
 	return t.Reason == "" || t.Reason == e.Reason
+}
+
+// standsForReason reports whether e is the variable that matches all errors with its reason.
+func (e *Error) standsForReason() bool {
+	switch e {
+	case ErrOutcomeUnknown, ErrNotDurable, ErrNoQuorum, ErrFull, ErrQuota, ErrPermission, ErrNoJournals,
+		ErrValueTooLarge, errRecovered, errRightsChanged:
+		return true
+	}
+	return false
 }
 
 // FirstKept returns the lowest revision that the node could have read, or that a watch could have

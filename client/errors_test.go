@@ -40,6 +40,8 @@ func TestErrorsMatchByReason(t *testing.T) {
 			got := decodeRefusal(&a)
 			assert.Equal(t, sent.Reason, got.Reason)
 			assert.T(t, errors.Is(got, &Error{Code: got.Code, Detail: got.Detail}), "a program's own target", got)
+			narrow := &Error{Code: got.Code, Reason: got.Reason, Detail: got.Detail + ": one case"}
+			assert.T(t, !errors.Is(got, narrow), "a narrower target", got)
 			for _, target := range all {
 				want := target == sent || target == ErrOutcomeUnknown && sent == ErrNotDurable
 				assert.Equal(t, want, errors.Is(got, target), got, target)

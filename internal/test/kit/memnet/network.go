@@ -34,6 +34,9 @@ type Network struct {
 // way is one direction between two hosts.
 type way struct{ from, to *Host }
 
+// firstFreePort is the first choice for port 0. Tests use low ports for nodes that are absent.
+const firstFreePort = 10000
+
 // Connections come from these ports, in turn.
 const firstDialPort, dialPorts = 32768, 32768
 
@@ -106,7 +109,7 @@ func (p *Process) Listen(addr string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if port == "0" {
-		n.lastPort++
+		n.lastPort = max(n.lastPort+1, firstFreePort)
 		port = strconv.Itoa(n.lastPort)
 	}
 	switch {
@@ -172,7 +175,7 @@ func (p *Process) tryDial(addr string) (c *conn, retry chan struct{}, err error)
 	if l == nil || len(l.backlog) == maxBacklog {
 		return nil, nil, syscall.ECONNREFUSED
 	}
-	// The tests of a package may share a network, and make more connections than there are ports.
+	// A test may make more connections than there are ports.
 	from := address(fmt.Sprint(p.host.ip, ":", firstDialPort+n.accepted%dialPorts))
 	n.accepted++
 	mine, other := newPair(p, l.owner, from, l.addr)

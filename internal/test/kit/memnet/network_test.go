@@ -100,5 +100,5 @@ func TestDialsUseUpNoPorts(t *testing.T) {
 	l, err := netenv.Listen(ctx, "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	assert.Equal(t, "127.0.0.1:1", l.Addr().String())
+	assert.Equal(t, "127.0.0.1:10000", l.Addr().String())
 }

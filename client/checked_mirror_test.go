@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 var errBrokenTitle = errors.New("the title is broken")
@@ -34,7 +35,7 @@ func (s *shop) checkedMirror(check MirrorCheck[string]) (*CheckedMirror[string],
 }
 
 func TestCheckedMirrorShowsValidStates(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		m, err := NewCheckedMirror(t.Context(), s.admin, "/shop/**", parseTitle)
 		assert.Equal(t, nil, err)
@@ -57,7 +58,7 @@ func TestCheckedMirrorShowsValidStates(t *testing.T) {
 }
 
 func TestCheckedMirrorSavesValidStates(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/title")
 		m, err := s.checkedMirror(parseTitle)
 		assert.Equal(t, nil, err)
@@ -92,7 +93,7 @@ func TestCheckedMirrorSavesValidStates(t *testing.T) {
 
 // A copy keeps no file that its user may no longer read, even if the others do not pass the check.
 func TestCheckedMirrorDropsHiddenFiles(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		m, err := s.checkedMirror(parseTitle)
 		assert.Equal(t, nil, err)
@@ -111,7 +112,7 @@ func TestCheckedMirrorDropsHiddenFiles(t *testing.T) {
 
 // Without a check, a mirror shows an empty cluster. Only its own cluster can empty its copy.
 func TestSavedCopySurvivesEmptyCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		s.savedMirror().Close()
 		good := s.copyText()
@@ -131,14 +132,14 @@ func TestSavedCopySurvivesEmptyCluster(t *testing.T) {
 
 // An empty cluster at the same address has no users. Its refusal ends a mirror, but the copy stays.
 func TestSavedCopySurvivesRefusalByOtherCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s, other := newShop(t, "read /shop/**"), newShop(t, "")
 		assert.Equal(t, nil, other.admin.Del(t.Context(), rights.FilePath("web"), Clobber))
 		var isReplaced atomic.Bool
 		cfg := s.config()
 		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if isReplaced.Load() {
-				return dialNode(ctx, network, other.addr)
+				return virtual.Dialer(t)(ctx, network, other.addr)
 			}
 			return s.valve.dial(ctx, network, addr)
 		}

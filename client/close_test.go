@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // Programs end, also while there is no majority, and though they give no deadline: what is to be
 // given up goes with the session anyway.
 func TestCloseWithoutMajority(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "8s")
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		lost, s := newSession(t, c), newSession(t, c)
@@ -23,7 +25,7 @@ func TestCloseWithoutMajority(t *testing.T) {
 		assert.T(t, rev > 0 && err == nil, err)
 
 		for _, n := range nodes[1:] {
-			n.kill(t)
+			n.Kill(t)
 		}
 		waitForEnd(t, "a session", lost.Done())
 		begun := time.Now()

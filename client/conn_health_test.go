@@ -11,12 +11,14 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
 // A watch or WAIT without changes for a while can continue at a node that joined in the meantime.
 func TestQuietWatchOutlivesItsNode(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := []*testNode{startNode(t, steadyConfig())}
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		w, err := c.Watch(t.Context(), "/config/**", 0)
@@ -42,17 +44,17 @@ func TestQuietWatchOutlivesItsNode(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 		for _, r := range nodes {
-			waitUntil(t, "all are members", r.writable)
+			poll.Until(t, "all are members", r.Writable)
 		}
 		waitForNodes(t, c, 3)
 		first = max(nodes[1].Store.FirstKept(), nodes[2].Store.FirstKept())
-		waitUntil(t, "the watch is known to be done with what the new nodes do not have", func() bool {
+		poll.Until(t, "the watch is known to be done with what the new nodes do not have", func() bool {
 			w.stream.mu.Lock()
 			defer w.stream.mu.Unlock()
 			return w.stream.cursor.(*watchCursor).from > first
 		})
 		assert.Equal(t, nodes[0].Started.Addr, c.Addr())
-		nodes[0].kill(t)
+		nodes[0].Kill(t)
 		rev, err := nodes[1].pinnedClient(t).Set(shortContext(t), "/config/b", Missing, nil)
 		assert.Equal(t, nil, err)
 		ev, err = w.Next()
@@ -65,7 +67,7 @@ func TestQuietWatchOutlivesItsNode(t *testing.T) {
 // slowLink forwards connections to an address, at most rate bytes a second in
 // either direction. It returns its own address.
 func slowLink(t *testing.T, to string, rate int) (addr string) {
-	l, err := netenv.Listen(networkContext(t.Context()), "127.0.0.1:0")
+	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -74,7 +76,7 @@ func slowLink(t *testing.T, to string, rate int) (addr string) {
 			if err != nil {
 				return
 			}
-			out, err := dialNode(context.Background(), "tcp", to)
+			out, err := virtual.Dialer(t)(context.Background(), "tcp", to)
 			if err != nil {
 				in.Close()
 				continue
@@ -105,7 +107,7 @@ func copySlowly(to, from net.Conn, rate int) {
 // Large values get through a slow network, though each takes longer than a node
 // may be silent.
 func TestSlowNetwork(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		n := startNode(t, steadyConfig())
 		addr := slowLink(t, n.Started.Addr, 1<<20)
 		c := dialClient(t, Config{Pinned: true, Keepalive: 250 * time.Millisecond}, addr)

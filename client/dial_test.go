@@ -14,12 +14,13 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
 // listenAs listens, and answers all if it is alive.
 func listenAs(t *testing.T, alive bool) (addr string) {
-	l, err := netenv.Listen(networkContext(t.Context()), "127.0.0.1:0")
+	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,10 +55,11 @@ func closedAddr(t *testing.T) string {
 }
 
 func TestDialTakesWhoAnswers(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		alive, mute, none := listenAs(t, true), listenAs(t, false), closedAddr(t)
 		for range 3 {
-			c, err := Config{DialContext: dialNode}.Dial(shortContext(t), "doozer:?ca="+mute+"&ca="+none+"&ca="+alive)
+			c, err := Config{DialContext: virtual.Dialer(t)}.Dial(shortContext(t),
+				"doozer:?ca="+mute+"&ca="+none+"&ca="+alive)
 			assert.Equal(t, nil, err)
 			assert.Equal(t, alive, c.Addr())
 			c.Close()
@@ -66,9 +68,9 @@ func TestDialTakesWhoAnswers(t *testing.T) {
 }
 
 func TestDialUnreachable(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		a, b := closedAddr(t), closedAddr(t)
-		_, err := Config{DialContext: dialNode}.Dial(shortContext(t), "doozer:?ca="+a+"&ca="+b)
+		_, err := Config{DialContext: virtual.Dialer(t)}.Dial(shortContext(t), "doozer:?ca="+a+"&ca="+b)
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
 		assert.T(t, strings.Contains(err.Error(), a) && strings.Contains(err.Error(), b), err)
 		assert.T(t, !strings.Contains(err.Error(), "\n"), err)
@@ -76,7 +78,7 @@ func TestDialUnreachable(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(shortContext(t), dialStagger)
 		defer cancel()
-		_, err = Config{DialContext: dialNode}.Dial(ctx, listenAs(t, false))
+		_, err = Config{DialContext: virtual.Dialer(t)}.Dial(ctx, listenAs(t, false))
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
 		assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
 	})
@@ -84,9 +86,9 @@ func TestDialUnreachable(t *testing.T) {
 
 // The error for a server that is not a doozerd says so.
 func TestDialStranger(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		for _, greeting := range []string{"", "SSH-2.0-OpenSSH_9.9\r\n", "\x00\x00\x00\x02\xff\xff"} {
-			l, err := netenv.Listen(networkContext(t.Context()), "127.0.0.1:0")
+			l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 			assert.Equal(t, nil, err)
 			defer l.Close()
 			go func() {
@@ -95,7 +97,7 @@ func TestDialStranger(t *testing.T) {
 					nc.Close()
 				}
 			}()
-			_, err = Config{DialContext: dialNode}.Dial(shortContext(t), l.Addr().String())
+			_, err = Config{DialContext: virtual.Dialer(t)}.Dial(shortContext(t), l.Addr().String())
 			assert.T(t, errors.Is(err, ErrUnreachable), err)
 			assert.T(t, strings.HasSuffix(err.Error(), "(is that a doozerd?)"), err)
 		}
@@ -292,7 +294,7 @@ func nodeOfCluster(cluster string) func(*fakeMember) {
 // An address that the cluster left behind may be another cluster's now: nothing
 // is read there, nor written.
 func TestOtherCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		a := startNode(t, steadyConfig())
 		cfg := steadyConfig()
 		cfg.Cluster = "another"
@@ -303,7 +305,7 @@ func TestOtherCluster(t *testing.T) {
 		assert.Equal(t, nil, err)
 		c := dialClient(t, Config{}, a.Started.Addr)
 		waitForNodes(t, c, 2)
-		a.kill(t)
+		a.Kill(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // in which it notices the loss
 		defer cancel()
 

@@ -7,11 +7,13 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // Elections are won in turn; who looks on sees the leaders, and that there is none.
 func TestElection(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		e := c.Election("/leader")
@@ -37,7 +39,7 @@ func TestElection(t *testing.T) {
 			assert.Equal(t, nil, err)
 			second <- l
 		}()
-		waitUntil(t, "b stands", func() bool { return nodes[0].countWaiting("/leader") == 2 })
+		poll.Until(t, "b stands", func() bool { return nodes[0].countWaiting("/leader") == 2 })
 		l, err := e.Leader(shortContext(t))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, "a", string(l.Value))
@@ -59,7 +61,7 @@ func TestElection(t *testing.T) {
 
 // Run stands for office again however the term before ended, but for an error in office.
 func TestElectionRun(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		e := c.Election("/leader")

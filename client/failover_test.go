@@ -11,6 +11,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 )
 
@@ -24,7 +26,7 @@ func TestKillUnderFire(t *testing.T) {
 	nodes := startFireCluster(t)
 	scribe := nodes[2]
 	nodes = nodes[:2]
-	cfg := allBut(scribe.Started.Addr)
+	cfg := allBut(t, scribe.Started.Addr)
 	a := dialClient(t, cfg, nodes[0].Started.Addr)
 	b := dialClient(t, cfg, nodes[1].Started.Addr)
 	admin := scribe.pinnedClient(t)
@@ -37,11 +39,11 @@ func TestKillUnderFire(t *testing.T) {
 		f.goesOn(200)
 		victim, others := nodeOf(t, a, nodes)
 		spare := startNode(t, steadyConfig(), scribe.Started.Addr)
-		victim.kill(t)
+		victim.Kill(t)
 		f.goesOn(200)
 		assert.Equal(t, nil, outlastStall(f.machine, func() error { return removeMember(shortContext(t), admin, victim.ID) }))
 		nodes = append(others, spare)
-		f.calmly(func() { waitUntil(t, "the spare took the slot", spare.writable) })
+		f.calmly(func() { poll.Until(t, "the spare took the slot", spare.Writable) })
 	}
 	f.verify(admin)
 	a.Close()
@@ -66,19 +68,19 @@ func removeMember(ctx context.Context, c *Client, id string) error {
 
 // allBut is the configuration of clients that cannot reach one node: it lives
 // on, and has the history.
-func allBut(addr string) Config {
+func allBut(t *testing.T, addr string) Config {
 	return Config{DialContext: func(ctx context.Context, network, to string) (net.Conn, error) {
 		if to == addr {
 			return nil, errors.New(to + ": out of reach")
 		}
-		return dialNode(ctx, network, to)
+		return virtual.Dialer(t)(ctx, network, to)
 	}}
 }
 
 // A client that was dialed with one address finds the other nodes, and follows changes of the list.
 // The first address need not stay valid.
 func TestFindsNodes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		waitForNodes(t, c, 1)
@@ -86,7 +88,7 @@ func TestFindsNodes(t *testing.T) {
 		waitForNodes(t, c, 2)
 		_, err := c.Set(shortContext(t), "/ctl/cal/1", Missing, nil)
 		assert.Equal(t, nil, err)
-		waitUntil(t, "it is a member", nodes[1].writable)
+		poll.Until(t, "it is a member", nodes[1].Writable)
 		assert.Equal(t, 2, len(c.conns.nodes.dialOrder(nil)))
 		assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/node/none/addr", Clobber))
 		_, err = c.Set(shortContext(t), "/ctl/node/none/addr", Missing, []byte(closedAddr(t)))
@@ -100,7 +102,7 @@ func TestFindsNodes(t *testing.T) {
 // TOO_LATE comes after all that was missed is gone from every node, and there
 // is a way out.
 func TestTooLate(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := steadyConfig()
 		cfg.History = 64
 		nodes := startCluster(t, 3, cfg)
@@ -117,7 +119,7 @@ func TestTooLate(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 		victim, others := nodeOf(t, c, nodes)
-		victim.kill(t)
+		victim.Kill(t)
 		_, err = w.Next()
 		assert.T(t, errors.Is(err, ErrTooLate), err)
 		_, err = w.Next()
@@ -144,7 +146,7 @@ func TestTooLate(t *testing.T) {
 
 // A watch moves to another node if its own no longer has the history.
 func TestTooLateHereOnly(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		short := steadyConfig()
 		short.History = 64
 		nodes := startCluster(t, 3, steadyConfig())
@@ -176,10 +178,10 @@ func TestTooLateHereOnly(t *testing.T) {
 
 // With all nodes gone, contexts end calls, and nothing is left behind Close.
 func TestAllGone(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node := startNode(t, steadyConfig())
 		c := dialClient(t, Config{}, node.Started.Addr)
-		node.kill(t)
+		node.Kill(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // in which it notices the loss
 		defer cancel()
 		_, _, err := c.Get(ctx, "/a")
@@ -197,7 +199,7 @@ func TestAllGone(t *testing.T) {
 // A write that waits for a node is sent once there is one; so is all else. With
 // GiveUp calls do not wait for longer than that.
 func TestNodeComesBack(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		addr := closedAddr(t)
 		cfg := steadyConfig()
 		cfg.Addr = addr
@@ -206,7 +208,7 @@ func TestNodeComesBack(t *testing.T) {
 		patient := dialClient(t, Config{}, addr)
 		w, err := c.Watch(t.Context(), "/none", 0)
 		assert.Equal(t, nil, err)
-		node.kill(t)
+		node.Kill(t)
 		_, err = w.Next()
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
 		_, err = w.Next()
@@ -221,7 +223,7 @@ func TestNodeComesBack(t *testing.T) {
 
 		startNode(t, doozerd.Config{Addr: addr})
 		assert.Equal(t, nil, <-set)
-		waitUntil(t, "the impatient one is connected", func() bool {
+		poll.Until(t, "the impatient one is connected", func() bool {
 			v, _, err := c.Get(shortContext(t), "/a")
 			return err == nil && string(v) == "x"
 		})
@@ -230,13 +232,13 @@ func TestNodeComesBack(t *testing.T) {
 
 // A survivor without a majority says so, and does not hold up local reads.
 func TestNoMajority(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 3, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		waitForNodes(t, c, 3)
 		its, others := nodeOf(t, c, nodes)
-		its.kill(t)
-		others[0].kill(t)
+		its.Kill(t)
+		others[0].Kill(t)
 		_, _, err := c.Get(shortContext(t), "/ctl/name", Local())
 		assert.Equal(t, nil, err)
 		begun := time.Now()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 )
 
@@ -59,7 +60,7 @@ func startFireCluster(t *testing.T) []*testNode {
 		nodes = append(nodes, startNode(t, steadyConfig(), nodes[0].Started.Addr))
 	}
 	for _, r := range nodes {
-		waitUntil(t, "all are members", r.writable)
+		poll.Until(t, "all are members", r.Writable)
 	}
 	return nodes
 }
@@ -221,7 +222,7 @@ func (f *writeLoad) count() int {
 func (f *writeLoad) goesOn(n int) {
 	f.t.Helper()
 	begun := f.count()
-	waitUntil(f.t, "writes go on", func() bool { return f.count() >= begun+n || f.t.Failed() })
+	poll.Until(f.t, "writes go on", func() bool { return f.count() >= begun+n || f.t.Failed() })
 }
 
 // verify ends the load. It compares the changes from each watch, and the outcome of each write,

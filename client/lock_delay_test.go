@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -24,7 +25,7 @@ func TestLockDelay(t *testing.T) {
 		"waiter", "late successor", "waiter dies", "holder returns", "longer lease", "release",
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				secrets, err := access.New("the secret of the cluster", "")
 				assert.Equal(t, nil, err)
 				cfg := steadyConfig()

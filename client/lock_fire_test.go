@@ -11,6 +11,8 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // lockFight is programs that take a lock from one another, while something is done to their nodes,
@@ -120,7 +122,7 @@ func (b *lockFight) count() (won int) {
 func (b *lockFight) goesOn(times int) {
 	b.t.Helper()
 	end := b.count() + times
-	waitUntil(b.t, "the lock is passed on", func() bool { return b.count() >= end || b.t.Failed() })
+	poll.Until(b.t, "the lock is passed on", func() bool { return b.count() >= end || b.t.Failed() })
 }
 
 // verify checks that each write was made by the session that was first in the queue at that time.
@@ -167,7 +169,7 @@ func (b *lockFight) verify(survivor *Client, from int64) {
 // While the nodes of the holder and of waiting sessions are killed or stopped, the lock has one
 // holder at a time, is always passed on, and the writes under it never overlap.
 func TestLockUnderFire(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 3, quickConfig())
 		scribe := nodes[2]
 		only := scribe.pinnedClient(t)
@@ -193,26 +195,26 @@ func TestLockUnderFire(t *testing.T) {
 			networks[i].stall(its)
 			b.goesOn(20)
 			spare := startNode(t, quickConfig(), scribe.Started.Addr)
-			nodes[0].kill(t)
+			nodes[0].Kill(t)
 			b.goesOn(20)
 			networks[i].resume(its)
-			waitUntil(t, "the spare took the slot", spare.writable)
+			poll.Until(t, "the spare took the slot", spare.Writable)
 			nodes = []*testNode{nodes[1], spare}
 		}
 
-		waitUntil(t, "all have sessions", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
+		poll.Until(t, "all have sessions", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
 		addrs := nodeAddrs(t, only)
 		for _, addr := range addrs {
 			networks[0].stall(addr)
 		}
 
-		waitUntil(t, "one is lost", func() bool { return scribe.countWaiting(ctl.Sessions) == 3 })
+		poll.Until(t, "one is lost", func() bool { return scribe.countWaiting(ctl.Sessions) == 3 })
 		b.goesOn(20)
 		for _, addr := range addrs {
 			networks[0].resume(addr)
 		}
 
-		waitUntil(t, "it is back", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
+		poll.Until(t, "it is back", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
 		b.goesOn(20)
 		b.verify(only, from+1)
 		for _, c := range clients {
@@ -234,7 +236,7 @@ func nodeAddrs(t *testing.T, c *Client) (addrs []string) {
 // A holder that is cut off notices the loss of the lock before the next session gets it, and its
 // late writes are refused.
 func TestLockFences(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")
 		n := newNetwork(t)
 		a := dialClient(t, Config{DialContext: n.dial}, nodes[0].Started.Addr)
@@ -279,7 +281,7 @@ func writeUnderLock(t *testing.T, c *Client, rev int64) (l *Lock, newRev int64) 
 // A shorter lease ends sessions. Their programs notice that before another session gets their
 // locks.
 func TestLoweredLeaseHasOneHolder(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 3, steadyConfig())
 		n := newNetwork(t)
 		a := dialClient(t, Config{DialContext: n.dial}, nodes[0].Started.Addr)

@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // goroutinesIn is how many goroutines are in a function of this package.
@@ -22,7 +25,7 @@ func goroutinesIn(function string) int {
 // A program gives its locks up by the context of its request, which has ended by then. That works,
 // in the background, and costs nothing once the file is gone.
 func TestUnlockWithEndedContextLeavesNothing(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -34,8 +37,8 @@ func TestUnlockWithEndedContextLeavesNothing(t *testing.T) {
 			_ = l.Unlock(ended)
 		}
 
-		waitUntil(t, "all files are gone", func() bool { return !nodes[0].isDir("/l") })
-		waitUntil(t, "nobody is about them any more", func() bool {
+		poll.Until(t, "all files are gone", func() bool { return !nodes[0].isDir("/l") })
+		poll.Until(t, "nobody is about them any more", func() bool {
 			return s.wantedEntries() == 0 && goroutinesIn("(*Session).deleteUntilGone") == 0
 		})
 		assert.Equal(t, 0, goroutinesIn("(*Session).followFiles"), "no directory is swept")
@@ -56,7 +59,7 @@ func (r *testNode) isDir(path string) bool {
 
 // And it does not cost the session, however often it is done.
 func TestUnlockWithEndedContextKeepsSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -73,7 +76,7 @@ func TestUnlockWithEndedContextKeepsSession(t *testing.T) {
 
 // A session takes as many locks as leave it the streams that it needs, and says so.
 func TestManyLocksKeepSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -98,7 +101,7 @@ func TestManyLocksKeepSession(t *testing.T) {
 // A directory in which an outcome was unknown is swept for as long as the session lives; of many
 // the latest are.
 func TestSweepIsBounded(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -114,22 +117,22 @@ func TestSweepIsBounded(t *testing.T) {
 			}
 		}
 
-		waitUntil(t, "nothing is left of them", func() bool { return s.wantedEntries() == 0 })
-		waitUntil(t, "the latest are swept", func() bool {
+		poll.Until(t, "nothing is left of them", func() bool { return s.wantedEntries() == 0 })
+		poll.Until(t, "the latest are swept", func() bool {
 			return goroutinesIn("(*Session).followFiles") == maxSwept
 		})
 		p := late(fmt.Sprint("/l/", 2*maxSwept-1))
 		p.deleteInBackground()
-		waitUntil(t, "it is gone", func() bool { return s.wantedEntries() == 0 })
+		poll.Until(t, "it is gone", func() bool { return s.wantedEntries() == 0 })
 		_, err := s.Set(shortContext(t), p.file.Path, Missing, nil)
 		assert.Equal(t, nil, err)
-		waitUntil(t, "it is deleted", func() bool { return !nodes[0].hasFile(p.file.Path) })
+		poll.Until(t, "it is deleted", func() bool { return !nodes[0].hasFile(p.file.Path) })
 	})
 }
 
 // A lock that was lost because its file was overwritten does not block the queue.
 func TestWrittenLockFileBlocksNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		a, b := newSession(t, c), newSession(t, c)
@@ -145,7 +148,7 @@ func TestWrittenLockFileBlocksNobody(t *testing.T) {
 
 // When many call TryLock for a free lock at the same time, one of them gets it.
 func TestTryLockOfMany(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -24,7 +26,7 @@ func (r *testNode) countWaiting(path string) int {
 // A lock goes from one to the next, in the order in which they came, with tokens that go
 // up.
 func TestLock(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		const path = "/lock/x"
 		var tokens []int64
@@ -44,7 +46,7 @@ func TestLock(t *testing.T) {
 				assert.Equal(t, nil, err)
 				wins <- won{i, l}
 			}()
-			waitUntil(t, "it stands in line", func() bool { return nodes[0].countWaiting(path) == i+2 })
+			poll.Until(t, "it stands in line", func() bool { return nodes[0].countWaiting(path) == i+2 })
 		}
 
 		assert.Equal(t, nil, first.Err())
@@ -65,7 +67,7 @@ func TestLock(t *testing.T) {
 
 // A session that stops waiting leaves no file, and does not delay the sessions behind it.
 func TestLockGivenUp(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -77,14 +79,14 @@ func TestLockGivenUp(t *testing.T) {
 			_, err := s.Lock(ctx, "/l")
 			gaveUp <- err
 		}()
-		waitUntil(t, "the second stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
+		poll.Until(t, "the second stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
 		third := make(chan *Lock)
 		go func() {
 			l, err := s.Lock(shortContext(t), "/l")
 			assert.Equal(t, nil, err)
 			third <- l
 		}()
-		waitUntil(t, "the third stands in line", func() bool { return nodes[0].countWaiting("/l") == 3 })
+		poll.Until(t, "the third stands in line", func() bool { return nodes[0].countWaiting("/l") == 3 })
 		_, err = s.TryLock(shortContext(t), "/l")
 		assert.T(t, errors.Is(err, ErrLocked), err)
 		assert.Equal(t, 3, nodes[0].countWaiting("/l"))
@@ -92,7 +94,7 @@ func TestLockGivenUp(t *testing.T) {
 		cancel()
 		err = <-gaveUp
 		assert.T(t, errors.Is(err, context.Canceled), err)
-		waitUntil(t, "its file is gone", func() bool { return nodes[0].countWaiting("/l") == 2 })
+		poll.Until(t, "its file is gone", func() bool { return nodes[0].countWaiting("/l") == 2 })
 		assert.Equal(t, nil, held.Unlock(shortContext(t)))
 		l := <-third
 		assert.Equal(t, nil, l.Unlock(shortContext(t)))
@@ -118,7 +120,7 @@ func TestLockGivenUp(t *testing.T) {
 
 // When a session ends, its locks are free, and calls that wait with that session return.
 func TestLockOfEndedSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		a, b := newSession(t, c), newSession(t, c)
@@ -130,7 +132,7 @@ func TestLockOfEndedSession(t *testing.T) {
 			waited <- err
 		}()
 
-		waitUntil(t, "the second stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
+		poll.Until(t, "the second stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
 		next := make(chan *Lock)
 		go func() {
 			l, err := b.Lock(shortContext(t), "/l")
@@ -138,7 +140,7 @@ func TestLockOfEndedSession(t *testing.T) {
 			next <- l
 		}()
 
-		waitUntil(t, "the third stands in line", func() bool { return nodes[0].countWaiting("/l") == 3 })
+		poll.Until(t, "the third stands in line", func() bool { return nodes[0].countWaiting("/l") == 3 })
 		assert.Equal(t, nil, a.Close(shortContext(t)))
 		waitForEnd(t, "the lock", held.Done())
 		assert.T(t, errors.Is(held.Err(), ErrSessionClosed), held.Err())
@@ -153,7 +155,7 @@ func TestLockOfEndedSession(t *testing.T) {
 
 // An entry whose creation had an unknown outcome does not block the queue, however late it appears.
 func TestForsakenPlace(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -173,7 +175,7 @@ func TestForsakenPlace(t *testing.T) {
 // A waiting call returns the loss of its session, even if the queue shows it before the session's
 // own file does.
 func TestPlaceOfDeletedSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -213,7 +215,7 @@ func TestSessionGoneWhereNodeLags(t *testing.T) {
 // When a session is deleted, the holder of its lock gets the same reason, whether the session's
 // file or the lock's disappears first.
 func TestLockOfDeletedSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		for range 100 {
@@ -229,7 +231,7 @@ func TestLockOfDeletedSession(t *testing.T) {
 
 // The error that ends an iterator names its path.
 func TestLoopsSayWhatTheyWereAbout(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		c := dialClient(t, Config{}, startNode(t, steadyConfig()).Started.Addr)
 		for _, err := range c.Election("/a b").Observe(shortContext(t)) {
 			assert.T(t, errors.Is(err, ErrBadPath) && strings.HasPrefix(err.Error(), "election /a b: "), err)

@@ -17,6 +17,8 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -47,7 +49,7 @@ func viewContents(v *View) map[string]string {
 
 // A mirror shows existing files, new ones and deletions.
 func TestMirror(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node := startNode(t, steadyConfig())
 		c := node.pinnedClient(t)
 		setFile(t, c, "/m/a", "1")
@@ -91,7 +93,7 @@ func TestMirror(t *testing.T) {
 
 // A mirror ends with its client, and with its context.
 func TestMirrorEnds(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node := startNode(t, steadyConfig())
 		c := dialClient(t, Config{}, node.Started.Addr)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -139,7 +141,7 @@ func followUntil(t *testing.T, m *Mirror, until string) map[string]string {
 // A reader of a mirror sees every final state, even if the nodes lose the history that its watch
 // needs and its own node is killed.
 func TestMirrorTooLate(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := steadyConfig()
 		cfg.History = 64
 		nodes := startCluster(t, 3, cfg)
@@ -151,7 +153,7 @@ func TestMirrorTooLate(t *testing.T) {
 
 		its, others := nodeOf(t, c, nodes)
 		scribe := others[0].pinnedClient(t)
-		its.kill(t)
+		its.Kill(t)
 		final := make(map[string]string)
 		for i := range 400 { // more than the history holds, before the client is back for sure
 			path, value := fmt.Sprintf("/m/%d", rand.N(20)), fmt.Sprint(i)
@@ -237,7 +239,7 @@ func TestMirrorNeedsItsWatch(t *testing.T) {
 
 // A mirror reads large files with one request, and with one more if it was slower than the node.
 func TestMirrorLoadsInFewRequests(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node := startNode(t, steadyConfig())
 		admin := node.pinnedClient(t)
 		for i := range 100 {
@@ -245,7 +247,7 @@ func TestMirrorLoadsInFewRequests(t *testing.T) {
 		}
 		var writes atomic.Int64
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-			nc, err := dialNode(ctx, network, addr)
+			nc, err := virtual.Dialer(t)(ctx, network, addr)
 			return countedWrites{nc, &writes}, err
 		}
 		c := dialClient(t, Config{Pinned: true, DialContext: dial}, node.Started.Addr)
@@ -340,6 +342,7 @@ func TestViewModel(t *testing.T) {
 
 // valve is a network that can be shut, which ends all connections.
 type valve struct {
+	t     *testing.T
 	mu    sync.Mutex
 	shut  bool
 	conns []net.Conn
@@ -351,7 +354,7 @@ func (v *valve) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if v.shut {
 		return nil, errors.New("refused")
 	}
-	nc, err := dialNode(ctx, network, addr)
+	nc, err := virtual.Dialer(v.t)(ctx, network, addr)
 	if err == nil {
 		v.conns = append(v.conns, nc)
 	}
@@ -371,11 +374,11 @@ func (v *valve) turn(shut bool) {
 // A mirror that was cut off for longer than the history lasts reads all files again as soon as a
 // node answers. It asks no other node for older history. It does so each time.
 func TestMirrorReadsAnewAtOnce(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := steadyConfig()
 		cfg.History = 64
 		nodes := startCluster(t, 3, cfg)
-		v := new(valve)
+		v := &valve{t: t}
 		c := dialClient(t, Config{DialContext: v.dial}, nodes[0].Started.Addr)
 		waitForNodes(t, c, 3)
 		m := startMirror(t, c, "/m/*")
@@ -409,7 +412,7 @@ func TestMirrorReadsAnewAtOnce(t *testing.T) {
 
 // So who waits for a lock has it soon after it is free and there is a node.
 func TestLockIsPassedOnAfterOutages(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := steadyConfig()
 		cfg.History = 64
 		nodes := startCluster(t, 3, cfg)
@@ -417,7 +420,7 @@ func TestLockIsPassedOnAfterOutages(t *testing.T) {
 		setFile(t, other, ctl.Lease, "10m")
 		held, err := newSession(t, other).Lock(shortContext(t), "/l")
 		assert.Equal(t, nil, err)
-		v := new(valve)
+		v := &valve{t: t}
 		c := dialClient(t, Config{DialContext: v.dial}, nodes[0].Started.Addr)
 		waitForNodes(t, c, 3)
 		s := newSession(t, c)
@@ -428,7 +431,7 @@ func TestLockIsPassedOnAfterOutages(t *testing.T) {
 			got <- err
 		}()
 
-		waitUntil(t, "it stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
+		poll.Until(t, "it stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
 		outage := func() {
 			v.turn(true)
 			var last int64

@@ -9,16 +9,17 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 )
 
 // A client finds a cluster by its name, and finds it again after all of its nodes have moved.
 func TestNameService(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ns := startNode(t, doozerd.Config{Cluster: "names"})
 		scribe := ns.pinnedClient(t)
 		boot := "doozer:?ca=" + ns.Started.Addr
-		cfg := Config{DialContext: dialNode}
+		cfg := Config{DialContext: virtual.Dialer(t)}
 		cfg = cfg.WithEnv(func(key string) string { return map[string]string{"DOOZER_BOOT_URI": boot}[key] })
 
 		_, err := cfg.Dial(shortContext(t), "doozer:?cn=target")
@@ -34,7 +35,7 @@ func TestNameService(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, first.ID, id)
 
-		first.kill(t)
+		first.Kill(t)
 		second := startNode(t, doozerd.Config{Cluster: "target"})
 		setFile(t, scribe, "/ctl/ns/target/1", second.Started.Addr)
 		id, err = c.Self(shortContext(t))
@@ -52,15 +53,15 @@ func TestNameService(t *testing.T) {
 
 // Errors say what is missing or does not answer.
 func TestNameServiceErrors(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		_, err := Dial(shortContext(t), "doozer:?cn=x")
 		assert.T(t, errors.Is(err, ErrNoBoot), err)
 		assert.Equal(t, `bad address "doozer:?cn=x": `+ErrNoBoot.Error(), err.Error())
 		_, err = Config{Boot: "doozer:?cn=y"}.Dial(shortContext(t), "doozer:?cn=x")
 		assert.T(t, errors.Is(err, ErrNoBoot), err)
-		_, err = Config{Boot: closedAddr(t), DialContext: dialNode}.Dial(shortContext(t), "doozer:?cn=x")
+		_, err = Config{Boot: closedAddr(t), DialContext: virtual.Dialer(t)}.Dial(shortContext(t), "doozer:?cn=x")
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
-		_, err = Config{Boot: closedAddr(t), DialContext: dialNode}.Dial(shortContext(t), "doozer:?cn=../*")
+		_, err = Config{Boot: closedAddr(t), DialContext: virtual.Dialer(t)}.Dial(shortContext(t), "doozer:?cn=../*")
 		assert.T(t, errors.Is(err, ErrBadPath), err)
 		u, err := Config{Boot: "a"}.ParseURI("doozer:?cn=c")
 		assert.Equal(t, nil, err)
@@ -69,7 +70,7 @@ func TestNameServiceErrors(t *testing.T) {
 		silent := listenAs(t, false)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		_, err = Config{Boot: silent, DialContext: dialNode}.Dial(ctx, "doozer:?cn=x")
+		_, err = Config{Boot: silent, DialContext: virtual.Dialer(t)}.Dial(ctx, "doozer:?cn=x")
 		assert.T(t, errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded), err)
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	doozerd "github.com/ha/doozer/peer"
 	"github.com/ha/doozer/store"
 )
@@ -44,9 +45,9 @@ func testOutlivesCluster(t *testing.T, unsaved int) {
 		_, err := c.Wait(shortContext(t), "/f/*", last+1)
 		waited <- err
 	}()
-	waitUntil(t, "the node waits for the next revision", func() bool { return countRequests(c) == 3 })
+	poll.Until(t, "the node waits for the next revision", func() bool { return countRequests(c) == 3 })
 
-	old.kill(t)
+	old.Kill(t)
 	cfg := steadyConfig()
 	cfg.Addr = old.Started.Addr
 	cfg.Restore = &doozerd.Restore{Rev: 1 << 52, FromID: fileValue(old, "/ctl/id"), FromRev: upTo, Files: files}

@@ -18,6 +18,8 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -44,6 +46,7 @@ func newShop(t *testing.T, rules string) *shop {
 	cfg := steadyConfig()
 	cfg.Secrets = secrets
 	s := &shop{t: t, addr: startNode(t, cfg).Started.Addr, saved: SavedCopy{File: filepath.Join(t.TempDir(), "copy")}}
+	s.valve.t = t
 	s.admin = dialClient(t, Config{Secret: clusterSecret}, s.addr)
 	s.secret, err = rights.NewSecret("1", userSecret)
 	assert.Equal(t, nil, err)
@@ -95,7 +98,7 @@ func awaitContents(t *testing.T, m *Mirror, want map[string]string) {
 //
 // Promise: A mirror reloads when its user's read permissions change.
 func TestMirrorFollowsRights(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/title\nread /shop/keys/**")
 		m := startMirror(t, dialClient(t, s.config(), s.addr), "/shop/**")
 		setFile(t, s.admin, rights.FilePath("@db"), "read /shop/db/**")
@@ -108,7 +111,7 @@ func TestMirrorFollowsRights(t *testing.T) {
 		awaitContents(t, m, map[string]string{"/shop/title": "two", "/shop/db/host": "\xff"})
 		s.valve.turn(true)
 		setFile(t, s.admin, rights.FilePath("@db"), "")
-		waitUntil(t, "the mirror says so", func() bool { return errors.Is(m.Problem(), ErrUnreachable) })
+		poll.Until(t, "the mirror says so", func() bool { return errors.Is(m.Problem(), ErrUnreachable) })
 		s.valve.turn(false)
 		awaitContents(t, m, map[string]string{"/shop/title": "two"})
 		assert.Equal(t, 2, s.logged("begins anew"))
@@ -118,7 +121,7 @@ func TestMirrorFollowsRights(t *testing.T) {
 
 // A program starts with its copy while no node answers, knows its age, and becomes live.
 func TestSavedMirrorStartsWithoutCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		m := s.savedMirror()
 		_, old := m.View().Saved()
@@ -126,7 +129,7 @@ func TestSavedMirrorStartsWithoutCluster(t *testing.T) {
 		text := s.copyText()
 		assert.T(t, strings.Contains(text, `"one"`) && !strings.Contains(text, userSecret), text)
 		setFile(t, s.admin, "/shop/title", "two")
-		waitUntil(t, "the change is saved", func() bool { return strings.Contains(s.copyText(), `"two"`) })
+		poll.Until(t, "the change is saved", func() bool { return strings.Contains(s.copyText(), `"two"`) })
 
 		before, err := os.Stat(s.saved.File)
 		assert.Equal(t, nil, err)
@@ -164,18 +167,19 @@ func TestSavedMirrorStartsWithoutCluster(t *testing.T) {
 // A node without a majority confirms nothing, and gives a starting program no files. The mirror
 // says so.
 func TestSavedMirrorWithoutQuorum(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 2, steadyConfig())
 		saved := SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
 		start := func() *Mirror {
-			m, err := Config{DialContext: dialNode}.SavedMirror(t.Context(), nodes[0].Started.Addr, "/m/*", saved)
+			m, err := Config{DialContext: virtual.Dialer(t)}.SavedMirror(t.Context(),
+				nodes[0].Started.Addr, "/m/*", saved)
 			assert.Equal(t, nil, err)
 			t.Cleanup(m.Close)
 			return m
 		}
 		m := start()
 		assert.Equal(t, nil, m.Problem())
-		nodes[1].kill(t)
+		nodes[1].Kill(t)
 		time.Sleep(time.Minute)
 		assert.T(t, errors.Is(m.Problem(), ErrNoQuorum), m.Problem())
 		m.Close()
@@ -185,7 +189,7 @@ func TestSavedMirrorWithoutQuorum(t *testing.T) {
 }
 
 func TestSavedCopyIsOnlyForItsSource(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		s.savedMirror().Close()
 		s.valve.turn(true)
@@ -214,14 +218,14 @@ func TestSavedCopyIsOnlyForItsSource(t *testing.T) {
 
 // A secret of the cluster can look like that of a user.
 func TestSavedCopyHasNoPartOfSecret(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const secret = "first-part:and a long rest of the secret"
 		secrets, err := access.New(secret, "")
 		assert.Equal(t, nil, err)
 		cfg := steadyConfig()
 		cfg.Secrets = secrets
 		addr, saved := startNode(t, cfg).Started.Addr, SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
-		m, err := Config{Secret: secret, DialContext: dialNode}.SavedMirror(t.Context(), addr, "/m/*", saved)
+		m, err := Config{Secret: secret, DialContext: virtual.Dialer(t)}.SavedMirror(t.Context(), addr, "/m/*", saved)
 		assert.Equal(t, nil, err)
 		m.Close()
 		text, err := os.ReadFile(saved.File)
@@ -237,7 +241,7 @@ func TestRefusalDeletesSavedCopy(t *testing.T) {
 	} {
 		for _, when := range []string{"live", "disconnected", "old", "not running"} {
 			t.Run(fmt.Sprint(name, " while ", when), func(t *testing.T) {
-				inVirtualTime(t, func(t *testing.T) {
+				virtual.Run(t, func(t *testing.T) {
 					s := newShop(t, "read /shop/**")
 					m := s.savedMirror()
 					if when != "live" {
@@ -270,12 +274,12 @@ func TestRefusalDeletesSavedCopy(t *testing.T) {
 
 // One refusal counts, also while the client still waits for other nodes.
 func TestOneRefusalDeletesSavedCopy(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		cfg, uri := s.config(), s.addr+",silent:1,silent:2"
 		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr == s.addr {
-				return dialNode(ctx, network, addr)
+				return virtual.Dialer(t)(ctx, network, addr)
 			}
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -294,11 +298,11 @@ func TestOneRefusalDeletesSavedCopy(t *testing.T) {
 // The copy loses hidden files. If it cannot be written, the mirror says so, stays live, and tries
 // again.
 func TestSavedCopyFollowsTheMirror(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/**")
 		m := s.savedMirror()
 		s.setRules("read /shop/title")
-		waitUntil(t, "only the title is saved", func() bool {
+		poll.Until(t, "only the title is saved", func() bool {
 			text := s.copyText()
 			return strings.Contains(text, "/shop/title") && !strings.Contains(text, "/shop/keys")
 		})
@@ -306,10 +310,10 @@ func TestSavedCopyFollowsTheMirror(t *testing.T) {
 		dir := filepath.Dir(s.saved.File)
 		assert.Equal(t, nil, os.RemoveAll(dir))
 		setFile(t, s.admin, "/shop/title", "two")
-		waitUntil(t, "the mirror reports it", func() bool { return m.SaveErr() != nil })
+		poll.Until(t, "the mirror reports it", func() bool { return m.SaveErr() != nil })
 		awaitContents(t, m, map[string]string{"/shop/title": "two"})
 		assert.Equal(t, nil, os.Mkdir(dir, 0o700))
-		waitUntil(t, "a copy", func() bool { return m.SaveErr() == nil && strings.Contains(s.copyText(), `"two"`) })
+		poll.Until(t, "a copy", func() bool { return m.SaveErr() == nil && strings.Contains(s.copyText(), `"two"`) })
 	})
 }
 

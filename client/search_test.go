@@ -8,12 +8,13 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
 // TestSearch reads a directory in pages, while it changes.
 func TestSearch(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
 		ctx := shortContext(t)
 		_, err := c.Set(ctx, "/ctl/format", Clobber, []byte("1"))

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // Three registrations begin during an outage. One is listed afterwards, and drains. One is closed
 // before, and one is refused.
 func TestRegisterInBackground(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node, n := startNode(t, steadyConfig()), newNetwork(t)
 		addr, c := node.Started.Addr, node.pinnedClient(t)
 		setFile(t, c, "/file", "x")
@@ -77,7 +79,7 @@ func (c triggerConn) Write(p []byte) (int, error) {
 
 // The first write of a registration arrives after its session has expired.
 func TestRegisterAfterEarlyExpiry(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node, n := startNode(t, steadyConfig()), newNetwork(t)
 		delay := sync.OnceFunc(func() {
 			n.stall(node.Started.Addr)

@@ -16,6 +16,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // switchedCheck is a health check whose result the test sets: "" is success.
@@ -48,7 +50,7 @@ func registerChecked(t *testing.T, c *Client, id, value string, check HealthChec
 // is no file.
 func expectFiles(t *testing.T, n *testNode, id, value, reason string) {
 	t.Helper()
-	waitUntil(t, fmt.Sprintf("%s has %q and %q", id, value, reason), func() bool {
+	poll.Until(t, fmt.Sprintf("%s has %q and %q", id, value, reason), func() bool {
 		v := n.Store.View()
 		listed, _ := v.Get("/services/web/" + id)
 		why, _ := v.Get(ctl.Unhealthy + "/services/web/" + id)
@@ -58,12 +60,12 @@ func expectFiles(t *testing.T, n *testNode, id, value, reason string) {
 
 // The files of a service with a check say so in their notes, which the page reads.
 func TestRegisterCheckedWritesNotes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		n := startCluster(t, 1, steadyConfig())[0]
 		c := dialClient(t, Config{}, n.Started.Addr)
 		expectNote := func(path, want string) {
 			t.Helper()
-			waitUntil(t, fmt.Sprintf("%s has the note %q", path, want), func() bool {
+			poll.Until(t, fmt.Sprintf("%s has the note %q", path, want), func() bool {
 				f, _ := n.Store.View().File(path)
 				return f.Rev > 0 && string(Note(f.Fields)) == want
 			})
@@ -88,7 +90,7 @@ func TestRegisterCheckedWritesNotes(t *testing.T) {
 // A service is listed only while it is healthy. Lost sessions and damaged files change nothing
 // about that.
 func TestRegisterChecked(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		n := nodes[0]
 		c := dialClient(t, Config{}, n.Started.Addr)
@@ -108,8 +110,8 @@ func TestRegisterChecked(t *testing.T) {
 		first := owner()
 		assert.T(t, first != "")
 		assert.Equal(t, nil, c.Del(shortContext(t), ctl.Sessions+"/"+first, Clobber))
-		waitUntil(t, "another session has the reason", func() bool { return owner() != first && owner() != "" })
-		waitUntil(t, "what the first one left is gone", func() bool { return !n.hasFile("/ctl/gone/" + first) })
+		poll.Until(t, "another session has the reason", func() bool { return owner() != first && owner() != "" })
+		poll.Until(t, "what the first one left is gone", func() bool { return !n.hasFile("/ctl/gone/" + first) })
 		expectFiles(t, n, "a", "", "its disk is full")
 		assert.Equal(t, nil, c.Del(shortContext(t), ctl.Unhealthy+"/services/web/a", Clobber))
 		expectFiles(t, n, "a", "", "its disk is full")
@@ -141,7 +143,7 @@ func TestRegisterChecked(t *testing.T) {
 // The last program that registers under an id gets it, whichever of them are healthy, and with or
 // without checks.
 func TestCheckedIsReplaced(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		n := nodes[0]
 		c := dialClient(t, Config{}, n.Started.Addr)

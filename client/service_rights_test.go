@@ -8,6 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -15,7 +17,7 @@ import (
 // back after the loss of their sessions, with and without health checks, and an unhealthy one is
 // not listed.
 func TestServicesOfUser(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		secrets, err := access.New("the secret of the cluster", "")
 		assert.Equal(t, nil, err)
 		cfg := steadyConfig()
@@ -36,7 +38,7 @@ func TestServicesOfUser(t *testing.T) {
 			t.Helper()
 			owner, _ := n.Store.View().Get(ctl.Links + path)
 			assert.Equal(t, nil, admin.Del(shortContext(t), ctl.Sessions+"/"+string(owner), Clobber))
-			waitUntil(t, "another session has "+path, func() bool {
+			poll.Until(t, "another session has "+path, func() bool {
 				now, _ := n.Store.View().Get(ctl.Links + path)
 				return len(now) > 0 && string(now) != string(owner)
 			})

@@ -8,6 +8,8 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // expectServices follows a service, and waits until that many are as expected.
@@ -40,7 +42,7 @@ func registerService(t *testing.T, c *Client, id, value string) *Registration {
 
 // A registration creates its file, restores it after any damage, and deletes it with Close.
 func TestRegistry(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		expectServices(t, c, "/services/web")
@@ -50,7 +52,7 @@ func TestRegistry(t *testing.T) {
 		_, rev, err := c.Get(shortContext(t), "/services/web/a")
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, c.Del(shortContext(t), "/services/web/a", Clobber))
-		waitUntil(t, "it is made anew", func() bool {
+		poll.Until(t, "it is made anew", func() bool {
 			_, now := nodes[0].Store.View().Get("/services/web/a")
 			return now > rev
 		})
@@ -64,12 +66,12 @@ func TestRegistry(t *testing.T) {
 		}
 		assert.Equal(t, nil, c.Del(shortContext(t), ctl.Links+"/services/web/b", Clobber))
 		setFile(t, c, "/services/web/b", "10.0.0.2") // a file of no session, as in a tree that was imported
-		waitUntil(t, "it is tied to a session again", func() bool { return owner() != "" })
+		poll.Until(t, "it is tied to a session again", func() bool { return owner() != "" })
 		assert.Equal(t, nil, b.Err())
 		first := owner()
 		assert.Equal(t, nil, c.Del(shortContext(t), ctl.Sessions+"/"+first, Clobber))
-		waitUntil(t, "it has another session", func() bool { return owner() != first && owner() != "" })
-		waitUntil(t, "what the first one left is gone", func() bool { return !nodes[0].hasFile("/ctl/gone/" + first) })
+		poll.Until(t, "it has another session", func() bool { return owner() != first && owner() != "" })
+		poll.Until(t, "what the first one left is gone", func() bool { return !nodes[0].hasFile("/ctl/gone/" + first) })
 		expectServices(t, c, "/services/web", "a 10.0.0.3", "b 10.0.0.2")
 
 		other := registerService(t, c, "b", "10.0.0.9")
@@ -96,7 +98,7 @@ func TestRegistry(t *testing.T) {
 // A program that was cut off for longer than its session lives registers again when it is
 // back, unless another one has taken its place.
 func TestRegistrationHeals(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		n := newNetwork(t)
 		addr := nodes[0].Started.Addr
@@ -121,7 +123,7 @@ func TestRegistrationHeals(t *testing.T) {
 
 // A session that was lost before it had the file does not make a stranger of the one that had it.
 func TestRegistrationLosesTwoSessions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		first, second := newSession(t, c), newSession(t, c)
@@ -140,7 +142,7 @@ func TestRegistrationLosesTwoSessions(t *testing.T) {
 		second.stop(ErrSessionLost)
 		ended := make(chan error)
 		go func() { ended <- r.keepFile() }()
-		waitUntil(t, "a third session has it", func() bool {
+		poll.Until(t, "a third session has it", func() bool {
 			v, _ := nodes[0].Store.View().Get(ctl.Links + r.paths[listed])
 			return string(v) != first.name && string(v) != ""
 		})
@@ -155,7 +157,7 @@ func TestRegistrationLosesTwoSessions(t *testing.T) {
 // A registration that needs a lost revision reads the file again. It does not move the whole client
 // to another node.
 func TestRegistrationMovesNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := steadyConfig()
 		cfg.History = 64
 		nodes := startCluster(t, 3, cfg)
@@ -186,7 +188,7 @@ func TestRegistrationMovesNobody(t *testing.T) {
 // A registration whose session is lost after it wrote the file, but before it has seen that, is no
 // stranger to it.
 func TestRegistrationKnowsWhatItWrote(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		first, second := newSession(t, c), newSession(t, c)
@@ -205,7 +207,7 @@ func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 		second.stop(ErrSessionLost)
 		ended := make(chan error, 1)
 		go func() { ended <- r.keepFile() }()
-		waitUntil(t, "a third session has it", func() bool {
+		poll.Until(t, "a third session has it", func() bool {
 			v, _ := nodes[0].Store.View().Get(ctl.Links + r.paths[listed])
 			return len(ended) > 0 || string(v) != second.name
 		})
@@ -220,7 +222,7 @@ func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 // When a registration has ended its file is gone, even if the reason was a refused value or another
 // program.
 func TestRegistrationEndsWithItsFile(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		r := registerService(t, c, "a", "x")
@@ -228,7 +230,7 @@ func TestRegistrationEndsWithItsFile(t *testing.T) {
 		waitForEnd(t, "the registration", r.Done())
 		assert.T(t, errors.Is(r.Err(), ErrValueTooLarge), r.Err())
 		assert.Equal(t, 0, nodes[0].countWaiting(ctl.Sessions), "sessions")
-		waitUntil(t, "its file is gone", func() bool { return !nodes[0].hasFile("/services/web/a") })
+		poll.Until(t, "its file is gone", func() bool { return !nodes[0].hasFile("/services/web/a") })
 
 		first := registerService(t, c, "b", "x")
 		registerService(t, c, "b", "y")

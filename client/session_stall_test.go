@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -23,7 +24,7 @@ func TestManySessionsThroughStalls(t *testing.T) {
 		"very long": proto.DefaultLease * 4 / 3,
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				const count = 600
 				lost := stallSessions(t, rand.New(rand.NewPCG(1, 1)), count, longest)
 				t.Logf("%d of %d sessions are lost", lost, count)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
 // A doubt that is over at once still ends the lock. Its file stays for the rest of the lease, so
 // that the holder can stop its work.
 func TestShortDoubt(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node, n := startNode(t, steadyConfig()), newNetwork(t)
 		c := dialClient(t, Config{DialContext: n.dial, Persistent: true, Pinned: true}, node.Started.Addr)
 		s, err := c.NewSession(t.Context())
@@ -40,7 +41,7 @@ func TestShortDoubt(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.T(t, again.Token() > l.Token())
 
-		node.kill(t) // a pinned client would never leave the doubt
+		node.Kill(t) // a pinned client would never leave the doubt
 		time.Sleep(proto.DefaultLease)
 		expectChange(SessionInDoubt, SessionEnded)
 		assert.Equal(t, ErrSessionLost, s.Err())

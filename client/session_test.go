@@ -15,6 +15,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -32,7 +34,7 @@ func clusterWithLease(t *testing.T, n int, lease string) []*testNode {
 func awaitRenewals(t *testing.T, r *testNode, s *Session, n int) {
 	t.Helper()
 	begun := countRenewals(r, s)
-	waitUntil(t, "the session is renewed, or lost", func() bool {
+	poll.Until(t, "the session is renewed, or lost", func() bool {
 		return s.Err() != nil || countRenewals(r, s) >= begun+n
 	})
 	assert.Equal(t, nil, s.Err())
@@ -66,7 +68,7 @@ func waitForEnd(t *testing.T, what string, done <-chan struct{}) {
 
 // A session lives for as long as its program wants.
 func TestSessionIsRenewed(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		awaitRenewals(t, nodes[0], newSession(t, dialClient(t, Config{}, nodes[0].Started.Addr)), 10)
 	})
@@ -74,7 +76,7 @@ func TestSessionIsRenewed(t *testing.T) {
 
 // The files of a session exist until it ends.
 func TestSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -92,7 +94,7 @@ func TestSession(t *testing.T) {
 		assert.T(t, errors.Is(s.Err(), ErrSessionClosed), s.Err())
 		_, err = s.Set(shortContext(t), "/e/g", Missing, nil)
 		assert.T(t, errors.Is(err, ErrSessionClosed), err)
-		waitUntil(t, "its file goes", func() bool { return !nodes[0].hasFile("/e/f") })
+		poll.Until(t, "its file goes", func() bool { return !nodes[0].hasFile("/e/f") })
 		assert.Equal(t, nil, s.Close(shortContext(t)))
 
 		s = newSession(t, c)
@@ -123,7 +125,7 @@ func countRenewals(r *testNode, s *Session) (n int) {
 
 // After Close a new session can create the same files at once.
 func TestCloseClears(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 3, steadyConfig())
 		c, other := nodes[0].pinnedClient(t), nodes[1].pinnedClient(t)
 		for range 30 {
@@ -139,7 +141,7 @@ func TestCloseClears(t *testing.T) {
 
 // When a session is deleted, its program notices at once.
 func TestSessionDeleted(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "1h")
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -161,7 +163,7 @@ func (c tappedConn) Read(p []byte) (int, error) { return io.TeeReader(c.Conn, c.
 
 // A session does not receive its own renewals as changes, which would double the messages of each.
 func TestSessionReceivesNoRenewals(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		n, received := newNetwork(t), new(bytes.Buffer)
 		c := dialClient(t, Config{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -181,7 +183,7 @@ func TestSessionReceivesNoRenewals(t *testing.T) {
 // Promise: The Go client gives up its locks before the members can give them
 // to another process.
 func TestSessionOfTheCutOff(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")
 		n := newNetwork(t)
 		c := dialClient(t, Config{DialContext: n.dial}, nodes[0].Started.Addr)
@@ -197,7 +199,7 @@ func TestSessionOfTheCutOff(t *testing.T) {
 		}
 
 		assert.T(t, errors.Is(s.Err(), ErrSessionLost), s.Err())
-		waitUntil(t, "the cluster ends it", func() bool { return !nodes[0].hasFile(s.filePath()) })
+		poll.Until(t, "the cluster ends it", func() bool { return !nodes[0].hasFile(s.filePath()) })
 		for _, r := range nodes {
 			n.resume(r.Started.Addr)
 		}
@@ -207,7 +209,7 @@ func TestSessionOfTheCutOff(t *testing.T) {
 // When a node stops without closing its connections, the session is renewed through another one,
 // long before the connection counts as lost.
 func TestSessionOutlivesItsNode(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")
 		n := newNetwork(t)
 		c := dialClient(t, Config{DialContext: n.dial, Keepalive: time.Hour}, nodes[0].Started.Addr)
@@ -219,14 +221,14 @@ func TestSessionOutlivesItsNode(t *testing.T) {
 		assert.Equal(t, its.ID, c.conns.current.Load().id)
 
 		n.resume(its.Started.Addr)
-		its.kill(t)
+		its.Kill(t)
 		awaitRenewals(t, others[0], s, 4)
 	})
 }
 
 // Sessions that are late share a connection. One for each would overload a client that has many.
 func TestLateSessionsShareConnection(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")
 		n := newNetwork(t)
 		var dials atomic.Int64
@@ -256,16 +258,18 @@ func TestLateSessionsShareConnection(t *testing.T) {
 
 // An outage of less than half a lease is borne, also one that begins just before a renewal.
 func TestSessionOutlivesShortOutage(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		n := newNetwork(t)
 		c := dialClient(t, Config{DialContext: n.dial}, nodes[0].Started.Addr)
 		s := newSession(t, c)
-		waitUntil(t, "it is about to be renewed", func() bool {
+		poll.Until(t, "it is about to be renewed", func() bool {
 			return s.age().until(renewAfter) < 30*time.Millisecond
 		})
 		n.stall(nodes[0].Started.Addr)
-		waitUntil(t, "seven tenths of its lease are over", func() bool { return s.age().Duration > s.age().lease*7/10 })
+		poll.Until(t, "seven tenths of its lease are over", func() bool {
+			return s.age().Duration > s.age().lease*7/10
+		})
 		assert.T(t, nodes[0].hasFile(s.filePath()), "the cluster has it")
 		n.resume(nodes[0].Started.Addr)
 		awaitRenewals(t, nodes[0], s, 3)
@@ -274,7 +278,7 @@ func TestSessionOutlivesShortOutage(t *testing.T) {
 
 // A session is also renewed when the client's connection has no streams left.
 func TestSessionWithoutStreams(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "6s")
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
@@ -329,7 +333,7 @@ func TestLateAnswerKeepsShorterLease(t *testing.T) {
 
 // A session is lost by a shorter lease, before the next check that the longer one has planned.
 func TestShorterLeaseEndsSessionInTime(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "1m")
 		s := newSession(t, dialClient(t, Config{Pinned: true}, nodes[0].Started.Addr))
 		time.Sleep(time.Millisecond)
@@ -363,18 +367,18 @@ func TestNewerLeaseCounts(t *testing.T) {
 
 // A lease that is changed is in force from the next renewal on.
 func TestSessionLease(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "24s")
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		s := newSession(t, c)
 		assert.Equal(t, 24*time.Second, s.age().lease)
 		setFile(t, c, ctl.Lease, "12s\n")
 		assert.Equal(t, 24*time.Second, s.age().lease)
-		waitUntil(t, "it has the new lease, or is lost", func() bool {
+		poll.Until(t, "it has the new lease, or is lost", func() bool {
 			return s.Err() != nil || s.age().lease == 12*time.Second
 		})
 		assert.Equal(t, nil, c.Del(shortContext(t), ctl.Lease, Clobber))
-		waitUntil(t, "it has the default lease, or is lost", func() bool {
+		poll.Until(t, "it has the default lease, or is lost", func() bool {
 			return s.Err() != nil || s.age().lease == proto.DefaultLease
 		})
 		assert.Equal(t, nil, s.Err())
@@ -392,7 +396,7 @@ func TestSessionLeaseIsChecked(t *testing.T) {
 
 // The session's end is judged by the clock when it is asked about, before any timer has run.
 func TestSessionLooksAtTheClock(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		s := newSession(t, dialClient(t, Config{}, nodes[0].Started.Addr))
 		assert.Equal(t, nil, s.Err())

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -57,7 +59,7 @@ func TestSettle(t *testing.T) {
 
 // One file shows the outcome of a whole transaction, whichever step fails.
 func TestSettleCommit(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		node := startNode(t, steadyConfig())
 		c := node.pinnedClient(t)
 		txn := new(Txn).Check("/guard", Missing).Set("/f", Missing, []byte("ours")).Del("/old", Clobber)
@@ -181,7 +183,7 @@ func TestSettleWithEndedContext(t *testing.T) {
 func TestSettleWithoutConnection(t *testing.T) {
 	c, p := pipeClient(t)
 	p.nc.Close()
-	waitUntil(t, "the connection is lost", func() bool { return c.conns.current.Load().endReason() != nil })
+	poll.Until(t, "the connection is lost", func() bool { return c.conns.current.Load().endReason() != nil })
 	_, err := c.Settle(shortContext(t), "/f", 7, []byte("x"))
 	assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 }
@@ -213,7 +215,7 @@ func TestSettleOfTheImpossible(t *testing.T) {
 
 // The file of a session that was lost may have been there before.
 func TestSettleOfALostSession(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
 		s := newSession(t, c)
 		assert.Equal(t, nil, s.Close(shortContext(t)))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // network connects clients to nodes through proxies. A proxy can stop forwarding, as if the node
@@ -43,7 +45,7 @@ func newNetwork(t *testing.T) *network {
 
 // dial is for Config.DialContext.
 func (n *network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return dialNode(ctx, network, n.proxy(addr).Addr().String())
+	return virtual.Dialer(n.t)(ctx, network, n.proxy(addr).Addr().String())
 }
 
 func (n *network) proxy(addr string) *proxy {
@@ -51,13 +53,13 @@ func (n *network) proxy(addr string) *proxy {
 	defer n.mu.Unlock()
 	p := n.proxies[addr]
 	if p == nil {
-		l, err := netenv.Listen(networkContext(context.Background()), "127.0.0.1:0")
+		l, err := netenv.Listen(virtual.Context(n.t), "127.0.0.1:0")
 		if err != nil {
 			n.t.Fatal(err)
 		}
 		p = &proxy{Listener: l, to: addr}
 		n.proxies[addr] = p
-		go p.serve()
+		go p.serve(n.t)
 	}
 	return p
 }
@@ -81,13 +83,13 @@ func (n *network) resume(addr string) {
 	}
 }
 
-func (p *proxy) serve() {
+func (p *proxy) serve(t *testing.T) {
 	for {
 		in, err := p.Accept()
 		if err != nil {
 			return
 		}
-		out, err := dialNode(context.Background(), "tcp", p.to)
+		out, err := virtual.Dialer(t)(context.Background(), "tcp", p.to)
 		if err != nil {
 			in.Close()
 			continue
@@ -149,7 +151,7 @@ func TestStallUnderFire(t *testing.T) {
 		f.goesOn(200)
 		its, _ := nodeOf(t, c, nodes)
 		net.stall(its.Started.Addr)
-		waitUntil(t, "the client went elsewhere", func() bool { return c.conns.current.Load().id != its.ID })
+		poll.Until(t, "the client went elsewhere", func() bool { return c.conns.current.Load().id != its.ID })
 		f.goesOn(200)
 		net.resume(its.Started.Addr)
 	}
@@ -159,7 +161,7 @@ func TestStallUnderFire(t *testing.T) {
 
 // All nodes stall: contexts end calls, and Close does not wait for anybody.
 func TestAllStalled(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 3, steadyConfig())
 		net := newNetwork(t)
 		c := dialClient(t, Config{Keepalive: 50 * time.Millisecond, DialContext: net.dial}, nodes[0].Started.Addr)

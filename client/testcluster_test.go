@@ -2,40 +2,24 @@ package client
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"log/slog"
-	"net"
 	"runtime"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/sys/netenv"
-	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/internal/test/kit/memcluster"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 )
 
 // patience is the time that a test waits for an expected event.
 const patience = time.Minute
 
-// waitUntil polls until cond is true, and fails the test if that takes too long. It polls less
-// often the longer it has waited.
-func waitUntil(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	for begun := time.Now(); !cond(); {
-		waited := time.Since(begun)
-		if waited > patience {
-			t.Fatalf("waited %v for: %s", patience, what)
-		}
-		time.Sleep(min(2*time.Millisecond+waited/20, 20*time.Millisecond))
-	}
-}
-
-// logBuffer is what a node logs.
+// logBuffer is what a client logs.
 type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -47,91 +31,14 @@ func (l *logBuffer) Write(p []byte) (int, error) {
 	return l.buf.Write(p)
 }
 
-// memory is the network of the nodes and clients in virtual time.
-var memory memnet.Network
-
-// inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
-// time to wait for a lease, and the speed of the machine has no effect. Nodes and clients use a
-// network in memory.
-func inVirtualTime(t *testing.T, test func(t *testing.T)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		// time ends with the test, and goroutines that sleep have to see the end of their context
-		t.Cleanup(func() { time.Sleep(time.Minute) })
-		test(t)
-	})
-}
-
-// networkContext returns a context for the network of a test: that in memory if the caller runs in
-// virtual time, which begins in the year 2000.
-func networkContext(ctx context.Context) context.Context {
-	if time.Now().Year() < 2020 {
-		return netenv.With(ctx, &memory)
-	}
-	return ctx
-}
-
-// dialNode connects to an address in the network of the test.
-func dialNode(ctx context.Context, network, addr string) (net.Conn, error) {
-	return netenv.Dial(networkContext(ctx), network, addr)
-}
-
 // testNode is a real node inside of the test.
-type testNode struct {
-	doozerd.Started
-	stop context.CancelFunc
-	done chan error
-}
+type testNode struct{ *memcluster.Node }
 
 // startNode starts a node; the test ends it.
 func startNode(t testing.TB, cfg doozerd.Config, attach ...string) *testNode {
 	t.Helper()
-	var l logBuffer
-	ready := make(chan doozerd.Started, 1)
 	cfg.Attach = attach
-	cfg.Log = slog.New(slog.NewTextHandler(&l, nil))
-	cfg.Ready = func(s doozerd.Started) { ready <- s }
-	if cfg.Addr == "" {
-		cfg.Addr = "127.0.0.1:0"
-	}
-
-	ctx, stop := context.WithCancel(networkContext(context.Background()))
-	r := &testNode{stop: stop, done: make(chan error, 1)}
-	go func() { r.done <- doozerd.Run(ctx, cfg) }()
-	select {
-	case r.Started = <-ready:
-	case err := <-r.done:
-		t.Fatal(err)
-	}
-
-	t.Cleanup(func() {
-		r.kill(t)
-		if t.Failed() {
-			t.Logf("node %s, %s:\n%s", r.ID, r.Started.Addr, l.buf.String())
-		}
-	})
-	return r
-}
-
-// kill ends a node.
-func (r *testNode) kill(t testing.TB) {
-	t.Helper()
-	r.stop()
-	select {
-	case err := <-r.done:
-		if err != nil {
-			t.Errorf("a node ended with %v", err)
-		}
-		r.done <- nil
-	case <-time.After(patience):
-		t.Fatal("a node does not end")
-	}
-}
-
-// writable reports whether a node takes writes itself, by its own tree.
-func (r *testNode) writable() bool {
-	v, _ := r.Store.View().Get("/ctl/node/" + r.ID + "/writable")
-	return string(v) == "true"
+	return &testNode{memcluster.StartNode(t, cfg)}
 }
 
 // pinnedClient returns a client of this node alone.
@@ -144,10 +51,10 @@ func (r *testNode) pinnedClient(t testing.TB) *Client {
 func dialClient(t testing.TB, cfg Config, uri string) *Client {
 	t.Helper()
 	if cfg.DialContext == nil && cfg.TLS == (Files{}) {
-		cfg.DialContext = dialNode
+		cfg.DialContext = virtual.Dialer(t)
 	}
 	ctx := shortContext(t)
-	cfg.Patient = cfg.Patient || netenv.IsReal(networkContext(ctx))
+	cfg.Patient = cfg.Patient || virtual.Network(t) == nil
 	c, err := cfg.Dial(ctx, uri)
 	if err != nil {
 		t.Fatal(err)
@@ -165,16 +72,9 @@ func steadyConfig() doozerd.Config { return doozerd.Config{Alpha: 512, Timeout: 
 // startCluster starts n members.
 func startCluster(t *testing.T, n int, cfg doozerd.Config) []*testNode {
 	t.Helper()
-	nodes := []*testNode{startNode(t, cfg)}
-	c := nodes[0].pinnedClient(t)
-	defer c.Close()
-	for i := 1; i < n; i++ {
-		nodes = append(nodes, startNode(t, cfg, nodes[0].Started.Addr))
-		_, err := c.Set(shortContext(t), fmt.Sprintf("/ctl/cal/%d", i), Missing, nil)
-		assert.Equal(t, nil, err)
-	}
-	for _, r := range nodes {
-		waitUntil(t, "all are members", r.writable)
+	var nodes []*testNode
+	for _, node := range memcluster.Start(t, n, cfg) {
+		nodes = append(nodes, &testNode{node})
 	}
 	return nodes
 }
@@ -182,7 +82,7 @@ func startCluster(t *testing.T, n int, cfg doozerd.Config) []*testNode {
 // waitForNodes waits until a client has found that many nodes.
 func waitForNodes(t testing.TB, c *Client, n int) {
 	t.Helper()
-	waitUntil(t, fmt.Sprintf("the client knows %d nodes", n), func() bool {
+	poll.Until(t, fmt.Sprintf("the client knows %d nodes", n), func() bool {
 		c.conns.nodes.mu.Lock()
 		defer c.conns.nodes.mu.Unlock()
 		return len(c.conns.nodes.found) == n
@@ -210,26 +110,19 @@ func nodeOf(t testing.TB, c *Client, nodes []*testNode) (its *testNode, others [
 // closed.
 func noneLeft(t testing.TB) {
 	t.Helper()
-	var stacks string
-	gone := func() bool {
+	poll.UntilNil(t, "the goroutines of clients end", func() error {
 		buf := make([]byte, 1<<20)
-		stacks = string(buf[:runtime.Stack(buf, true)])
+		stacks := string(buf[:runtime.Stack(buf, true)])
 		for _, kind := range []string{
 			"Client", "connManager", "conn", "dialer", "race", "stream", "Watch", "Mirror", "Session", "Registration",
 			"Lock", "queueEntry",
 		} {
 			if strings.Contains(stacks, "doozer/client.(*"+kind+")") {
-				return false
+				return fmt.Errorf("some are left:\n%s", stacks)
 			}
 		}
-		return true
-	}
-
-	for end := time.Now().Add(patience); !gone(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("goroutines are left:\n%s", stacks)
-		}
-	}
+		return nil
+	})
 }
 
 // withoutOrigin returns an event without its author and time, after it has checked that both are

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -35,7 +36,7 @@ func TestTLS(t *testing.T) {
 		first := startNode(t, configWithTLS(t, ca, "target"))
 		setFile(t, scribe, "/ctl/ns/target/1", first.Started.Addr)
 		c := dialClient(t, cfg, "doozer:?cn=target")
-		first.kill(t)
+		first.Kill(t)
 		second := startNode(t, configWithTLS(t, ca, "target"))
 		setFile(t, scribe, "/ctl/ns/target/1", second.Started.Addr)
 		id, err := c.Self(shortContext(t))
@@ -49,7 +50,7 @@ func TestTLS(t *testing.T) {
 
 // Errors say why a TLS connection fails.
 func TestTLSErrors(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
 		safe, plain := startNode(t, configWithTLS(t, ours, "")), startNode(t, doozerd.Config{})
 		for _, c := range []struct {
@@ -63,10 +64,11 @@ func TestTLSErrors(t *testing.T) {
 			{safe.Started.Addr, Files{CA: "no such"}, "open no such: "},
 			{safe.Started.Addr, Files{Cert: "x", Key: "x"}, "tlsca: "},
 		} {
-			_, err := Config{TLS: c.files, DialContext: dialNode}.Dial(shortContext(t), c.addr)
+			_, err := Config{TLS: c.files, DialContext: virtual.Dialer(t)}.Dial(shortContext(t), c.addr)
 			assert.T(t, err != nil && strings.Contains(err.Error(), c.says), c.says, err)
 		}
-		_, err := Config{TLS: Files{CA: others.File()}, DialContext: dialNode}.Dial(shortContext(t), safe.Started.Addr)
+		_, err := Config{TLS: Files{CA: others.File()}, DialContext: virtual.Dialer(t)}.Dial(shortContext(t),
+			safe.Started.Addr)
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
 		noneLeft(t)
 	})

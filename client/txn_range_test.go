@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 func TestTxnOfRanges(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
 		_, err := c.Set(shortContext(t), "/ctl/format", Clobber, []byte("1"))
 		assert.Equal(t, nil, err)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 func TestTxn(t *testing.T) {
@@ -52,7 +54,7 @@ func TestTxn(t *testing.T) {
 
 // A persistent file survives its session.
 func TestSetPersistent(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
 		assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
 		for _, path := range []string{"/a", "/b"} {
@@ -79,7 +81,7 @@ func TestSetPersistent(t *testing.T) {
 }
 
 func TestSessionCalls(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
 		assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
 		err := c.Checkin(shortContext(t), "s", Missing)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -197,7 +199,7 @@ func TestNodeErrors(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		alone, err := startNode(t, steadyConfig()).pinnedClient(t).Status(shortContext(t))
 		assert.T(t, err == nil && alone.Quorum == 1 && alone.LeaseMS == -1, alone)
 		nodes := startCluster(t, 3, steadyConfig())
@@ -212,14 +214,14 @@ func TestStatus(t *testing.T) {
 		assert.T(t, s.Member && s.Writable && s.Quorum == 2 && s.Sessions == 1 && s.Clients >= 1, s)
 		assert.T(t, s.Rev >= rev && s.Applied >= s.Rev && s.FirstKept >= 1, s)
 		assert.Equal(t, 3, len(s.Members))
-		waitUntil(t, "each member has said whom it hears", func() bool { // by a heartbeat
+		poll.Until(t, "each member has said whom it hears", func() bool { // by a heartbeat
 			s, err := c.Status(shortContext(t))
 			return err == nil && !slices.ContainsFunc(s.Members, func(m MemberStatus) bool {
 				return m.Links != 3 || m.Suspect || m.HeardMS < 0 || m.HeardMS >= 5000
 			})
 		})
 
-		waitUntil(t, "it holds leases", func() bool {
+		poll.Until(t, "it holds leases", func() bool {
 			s, err := c.Status(shortContext(t))
 			return err == nil && s.LeaseMS > 0 && s.LeaseMS < 1000
 		})

@@ -9,6 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/server"
 )
@@ -31,10 +33,10 @@ func TestLimitsFitOpenFiles(t *testing.T) {
 
 // A program that sends nonsense to the port of clients does not fill the disk with log lines.
 func TestNonsenseLogsLittle(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		for range 5 * handshake.LogLines {
-			nc, err := dialContext(t.Context(), "tcp", r.Started.Addr)
+			nc, err := virtual.Dialer(t)(t.Context(), "tcp", r.Started.Addr)
 			assert.Equal(t, nil, err)
 			_, err = io.WriteString(nc, "GET / HTTP/1.1\r\n\r\n")
 			assert.Equal(t, nil, err)
@@ -57,13 +59,13 @@ func TestFullNodeTakesNodes(t *testing.T) {
 	}
 
 	var err error
-	until(t, "the node answers one more client", func() bool { // a stall of the machine can outlast an attempt
+	poll.Until(t, "the node answers one more client", func() bool { // a stall of the machine can outlast an attempt
 		_, err = client.Config{Pinned: true}.Dial(t.Context(), first.Started.Addr)
 		return err == nil || !strings.Contains(err.Error(), "no answer within")
 	})
 	assert.T(t, errors.Is(err, client.ErrFull), err)
 	second := start(t, testConfig(first.Started.Addr))
-	until(t, "they are linked", func() bool { return first.logs.count("msg=linked node="+second.ID) == 1 })
+	poll.Until(t, "they are linked", func() bool { return first.logs.count("msg=linked node="+second.ID) == 1 })
 	st, err := first.Started.Local.Status(t.Context())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []int{1 + 16, 1, 0, 2}, []int{st.Clients, st.MaxClients, st.Streams, st.MaxStreams})

@@ -9,6 +9,8 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
@@ -29,16 +31,16 @@ func TestTimesOfWrites(t *testing.T) {
 
 // A node takes the time of writes and of some reads, under a lease and without one.
 func TestTimesAreTaken(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		r := nodes[1]
 		before := r.Counts.Writes.Load().N()
 		c := r.dial(t)
 		_, err := c.Set(t.Context(), "/x", -1, []byte("1"))
 		assert.Equal(t, nil, err)
-		until(t, "a write is timed", func() bool { return r.Counts.Writes.Load().N() > before })
+		poll.Until(t, "a write is timed", func() bool { return r.Counts.Writes.Load().N() > before })
 		reads := r.Counts.Reads.Load().N()
-		until(t, "a read is timed", func() bool {
+		poll.Until(t, "a read is timed", func() bool {
 			_, _, err := c.Get(t.Context(), "/x")
 			assert.Equal(t, nil, err)
 			return r.Counts.Reads.Load().N() > reads
@@ -53,7 +55,7 @@ func TestTimesAreTaken(t *testing.T) {
 // the turn that takes it.
 func TestLoneNodeMeasuresWrites(t *testing.T) {
 	r := start(t, testConfig())
-	until(t, "it takes writes", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
+	poll.Until(t, "it takes writes", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
 	pauseLoops(t, r)
 	r.loop.runOnce() // answers what was under way
 	before, w := r.Counts.Writes.Load(), newPipeliner(t, "/x")
@@ -77,7 +79,7 @@ func (r slowReader) ReadReady(err error) {
 func TestLoneNodeMeasuresReads(t *testing.T) {
 	r := start(t, testConfig())
 	before := r.Counts.Reads.Load()
-	until(t, "a read is measured", func() bool {
+	poll.Until(t, "a read is measured", func() bool {
 		r.node.Read(slowReader{new(counted)})
 		r.node.Hurry()
 		return r.Counts.Reads.Load().Since(before).N() > 0
@@ -88,17 +90,17 @@ func TestLoneNodeMeasuresReads(t *testing.T) {
 // Traffic to other nodes is counted. A write that no majority accepts is shown as being in
 // progress.
 func TestOthersAreCounted(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		counts := nodes[0].Counts
-		until(t, "both snapshots were taken", func() bool { return counts.Snapshots.Load() >= 2 })
+		poll.Until(t, "both snapshots were taken", func() bool { return counts.Snapshots.Load() >= 2 })
 		assert.T(t, counts.Nodes.Received.Load() > 0 && counts.Nodes.Sent.Load() > 0)
 		nodes[1].kill(t)
 		nodes[2].kill(t)
 		mutation, err := store.EncodeSet("/x", nil, store.Clobber)
 		assert.Equal(t, nil, err)
 		go nodes[0].Local.Commit(t.Context(), mutation)
-		until(t, "it is proposed", func() bool {
+		poll.Until(t, "it is proposed", func() bool {
 			st, err := nodes[0].Local.Status(t.Context())
 			return err == nil && st.Proposed > 0 && st.Waiting == 0
 		})

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // cutLink ends the link between two nodes whenever there is one, until ctx ends.
@@ -35,7 +36,7 @@ func cutLink(ctx context.Context, a, b *running) {
 // While the link between two members is cut, the third hears both. So neither is removed, however
 // long this lasts, and all of them take writes.
 func TestCutLinkRemovesNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := func(attach ...string) Config {
 			cfg := testConfig(attach...)
 			cfg.Timeout = 700 * time.Millisecond

@@ -8,13 +8,15 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
 // The members delete the entries of a spare that died after the timeout. A spare that is alive
 // stays, though its pulse is slower than that.
 func TestDeadSpareIsForgotten(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		quick := func(attach ...string) Config {
 			cfg := testConfig(attach...)
 			cfg.Timeout, cfg.Pulse = 700*time.Millisecond, time.Minute
@@ -25,12 +27,14 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 		lives := start(t, quick(nodes[0].Started.Addr))
 		dies := start(t, quick(nodes[1].Started.Addr))
 		for _, r := range []*running{lives, dies} {
-			until(t, "it is registered", func() bool { return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 6 })
+			poll.Until(t, "it is registered", func() bool {
+				return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 6
+			})
 		}
 
 		began := time.Now()
 		dies.kill(t)
-		until(t, "nothing is left of it", func() bool {
+		poll.Until(t, "nothing is left of it", func() bool {
 			v := nodes[0].Store.View()
 			ids, err := v.Entries(ctl.Nodes, 0)
 			assert.Equal(t, nil, err)
@@ -43,7 +47,7 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 		forgot := func() int {
 			return nodes[0].logs.count("forgot a node that is gone") + nodes[1].logs.count("forgot a node that is gone")
 		}
-		until(t, "it was told", func() bool { return forgot() > 0 }) // after the deletion
+		poll.Until(t, "it was told", func() bool { return forgot() > 0 }) // after the deletion
 		assert.Equal(t, 1, forgot())
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
@@ -41,7 +42,7 @@ func (h *journalHost) save(ctx context.Context, c *client.Client, begun chan<- s
 // In the durable mode, each node shows a write as soon as another one has acknowledged it. That
 // does not wait for reports in the tree.
 func TestReadsInDurableMode(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
 		var clients []*client.Client
 		var begun []chan struct{}
@@ -51,13 +52,13 @@ func TestReadsInDurableMode(t *testing.T) {
 
 		for _, h := range hosts {
 			h.await()
-			tool, err := client.Config{Pinned: true, Journal: h.journal, DialContext: dialContext}.Dial(t.Context(),
-				h.cfg.Addr)
+			asJournal := client.Config{Pinned: true, Journal: h.journal, DialContext: virtual.Dialer(t)}
+			tool, err := asJournal.Dial(t.Context(), h.cfg.Addr)
 			assert.Equal(t, nil, err)
 			defer tool.Close()
 			begun = append(begun, make(chan struct{}))
 			go h.save(t.Context(), tool, begun[len(begun)-1])
-			c, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
+			c, err := client.Config{Pinned: true, DialContext: virtual.Dialer(t)}.Dial(t.Context(), h.cfg.Addr)
 			assert.Equal(t, nil, err)
 			defer c.Close()
 			clients = append(clients, c)

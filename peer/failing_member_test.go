@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
@@ -30,7 +32,7 @@ func TestHealthyMemberIsNeverKicked(t *testing.T) {
 		"another is heard now and then": {8 * time.Second, heardNowAndThen, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				nodes := cluster(t, 3, withTimeout(c.timeout))
 				before := membershipRevs(t, nodes[0], nodes[:c.staying])
 				endLoad := startCheckedLoad(t, nodes[0], nodes[1])
@@ -120,7 +122,7 @@ func startAgain(t *testing.T, healthy, other *running) {
 	cfg := withTimeout(other.node.cfg.Timeout)(healthy.Started.Addr)
 	cfg.Addr = other.Started.Addr
 	again := start(t, cfg)
-	until(t, "the new node has the slot, and takes writes", func() bool {
+	poll.Until(t, "the new node has the slot, and takes writes", func() bool {
 		return healthy.file(slot.Path) == again.ID && healthy.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
 	})
 }
@@ -165,7 +167,7 @@ func TestBrieflyHeardMemberStays(t *testing.T) {
 	const timeout = 8 * time.Second // the regular checks are 400 ms apart
 	for phase := time.Duration(0); phase < 400*time.Millisecond; phase += 100 * time.Millisecond {
 		t.Run(phase.String(), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				nodes := cluster(t, 3, withTimeout(timeout))
 				before := membershipRevs(t, nodes[0], nodes)
 				time.Sleep(phase)
@@ -178,7 +180,7 @@ func TestBrieflyHeardMemberStays(t *testing.T) {
 				time.Sleep(time.Second)
 				began := time.Now()
 				nodes[2].kill(t)
-				until(t, "the silent member is removed", func() bool { return len(nodes[0].members()) == 2 })
+				poll.Until(t, "the silent member is removed", func() bool { return len(nodes[0].members()) == 2 })
 				took := time.Since(began)
 				assert.Tf(t, took >= timeout && took < 2*timeout,
 					"removed after %v, want a little over %v", took, timeout)

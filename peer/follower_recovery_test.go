@@ -9,13 +9,14 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
 // A follower without a journal and without Members keeps its tree while the members are gone, and
 // joins each cluster that they recover. It finds one that has moved to another of its addresses.
 func TestFollowerJoinsRecoveredCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
 		member, moved, follower := hosts[0], hosts[1], hosts[2]
 		member.cfg.Attach, member.cfg.Members = nil, 0
@@ -45,7 +46,7 @@ func TestFollowerJoinsRecoveredCluster(t *testing.T) {
 			assert.Equal(t, recovery.ClusterOf(now.Store.View()), recovery.ClusterOf(following.Store.View()))
 		}
 
-		c, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), following.Addr)
+		c, err := client.Config{Pinned: true, DialContext: virtual.Dialer(t)}.Dial(t.Context(), following.Addr)
 		assert.Equal(t, nil, err)
 		defer c.Close()
 		_, _, err = c.Get(t.Context(), ctl.ID)
@@ -58,7 +59,7 @@ func TestFollowerJoinsRecoveredCluster(t *testing.T) {
 func TestFollowerRejoinsNoOtherCluster(t *testing.T) {
 	for _, other := range []string{"older", "empty"} {
 		t.Run(other, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) { testRejoinsNoOtherCluster(t, other == "older") })
+			virtual.Run(t, func(t *testing.T) { testRejoinsNoOtherCluster(t, other == "older") })
 		})
 	}
 }

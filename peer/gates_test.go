@@ -9,6 +9,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -16,14 +18,14 @@ import (
 // The quick look passes the writes of most clients, without an allocation. It passes none that a
 // gate would refuse, change or park.
 func TestOrdinaryWrites(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		recovered, err := store.Restore(store.Config{}, 1, 1, func(yield func(store.File) bool) {
 			yield(store.File{Path: ctl.Lost, Value: []byte("10 20\n"), Rev: 1})
 		})
 		assert.Equal(t, nil, err)
 		n := start(t, testConfig(), func(n *node) { n.lost = lineage.LostIn(recovered.View()) }).node
-		until(t, "locks are granted", n.granting.Load)
-		until(t, "the tree has fields", func() bool { return n.st.View().Format() > 0 })
+		poll.Until(t, "locks are granted", n.granting.Load)
+		poll.Until(t, "the tree has fields", func() bool { return n.st.View().Format() > 0 })
 		set := func(path string, rev int64) store.Step {
 			return store.Step{Kind: store.Set, Path: path, Value: []byte("v"), Rev: rev}
 		}

@@ -10,13 +10,14 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
 // Renewals on schedule wait for each other if there are many sessions. No other write waits.
 func TestRenewalsAreGathered(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		n := cluster(t, 1, testConfig)[0]
 		a, b := n.dial(t), n.dial(t)

@@ -9,6 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -17,7 +19,7 @@ import (
 // host is a listener that a node may be led to; it serves one caller.
 func host(t *testing.T, serve func(v *visitor)) string {
 	t.Helper()
-	l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0")
+	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	served := make(chan struct{})
 	t.Cleanup(func() {
@@ -73,7 +75,7 @@ func (v *visitor) gone() {
 // meets has a node dial an address, and returns why it does not want who is there.
 func (r *running) meets(t *testing.T, addr string) string {
 	t.Helper()
-	conn, hello, err := handshake.Dial(nodeContext(t), addr, r.node.me, r.node.me.Hello())
+	conn, hello, err := handshake.Dial(virtual.Context(t), addr, r.node.me, r.node.me.Hello())
 	assert.T(t, err != nil, hello)
 	assert.T(t, conn == nil)
 	return err.Error()
@@ -89,7 +91,7 @@ func listenerHello() *proto.Hello {
 // A node with a secret accepts no peer that does not know it. It gives its own proof only to a node
 // that has sent a nonce.
 func TestListenerWithoutSecret(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		assert.T(t, strings.Contains(r.meets(t, host(t, func(v *visitor) {
 			v.request()
@@ -107,7 +109,7 @@ func TestListenerWithoutSecret(t *testing.T) {
 
 // Nor does it help to send its own proof back to it, or none, or one of another secret.
 func TestListenerWithoutProof(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		for name, proof := range map[string]func(of []byte) []byte{
 			"none":      func([]byte) []byte { return nil },
@@ -131,7 +133,7 @@ func TestListenerWithoutProof(t *testing.T) {
 
 // A proof for a hello is none for another one: what is not proven cannot be put in its place.
 func TestListenersHelloIsProven(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		for name, change := range map[string]func(*proto.Hello){
 			"nothing":  nil,
@@ -157,7 +159,7 @@ func TestListenersHelloIsProven(t *testing.T) {
 				assert.T(t, strings.Contains(r.meets(t, addr), "the secrets differ"), name)
 				continue
 			}
-			conn, _, err := handshake.Dial(nodeContext(t), addr, r.node.me, r.node.me.Hello())
+			conn, _, err := handshake.Dial(virtual.Context(t), addr, r.node.me, r.node.me.Hello())
 			assert.Equal(t, nil, err)
 			conn.Close()
 		}
@@ -169,7 +171,7 @@ func TestListenersHelloIsProven(t *testing.T) {
 func between(t *testing.T, addr string) (string, <-chan [][]byte) {
 	said := make(chan [][]byte, 1)
 	return host(t, func(v *visitor) {
-		nc, err := dialContext(t.Context(), "tcp", addr)
+		nc, err := virtual.Dialer(t)(t.Context(), "tcp", addr)
 		if err != nil {
 			t.Error(err)
 			return
@@ -213,7 +215,7 @@ func (m frameOf) MarshalToSizedBufferVT(b []byte) (int, error) { return copy(b, 
 
 // A node that is led back to itself finds out, and so does the other end of it.
 func TestReflectionToItself(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		addr, said := between(t, r.Started.Addr)
 		why := r.meets(t, addr)
@@ -226,15 +228,15 @@ func TestReflectionToItself(t *testing.T) {
 // The messages by which a node proved itself are worthless a second time, at the same node and at
 // another one.
 func TestReplay(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := guardedConfig(t, "rw", "ro")
 		caller, first, second := start(t, cfg()), start(t, cfg()), start(t, cfg())
 		addr, taped := between(t, first.Started.Addr)
-		conn, _, err := handshake.Dial(nodeContext(t), addr, caller.node.me, caller.node.me.Hello())
+		conn, _, err := handshake.Dial(virtual.Context(t), addr, caller.node.me, caller.node.me.Hello())
 		assert.Equal(t, nil, err) // so it was worth something once
 		conn.Close()
 		said := <-taped
-		until(t, "the caller was linked", func() bool { return first.logs.count("msg=linked") == 1 })
+		poll.Until(t, "the caller was linked", func() bool { return first.logs.count("msg=linked") == 1 })
 
 		for _, r := range []*running{first, second} {
 			v := visit(t, r.Started.Addr)

@@ -13,6 +13,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
@@ -46,7 +48,7 @@ func (r *running) enter(t *testing.T, secret string) *client.Client {
 // Nodes that know the secret are a cluster like any other. The node that a client asks decides what
 // the client may do, even if it forwards the write. Values may be large.
 func TestGuardedCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		large := strings.Repeat("x", proto.LargestValue)
 		cfg := guardedConfig(t, "rw", "ro")
 		first := start(t, cfg())
@@ -54,7 +56,7 @@ func TestGuardedCluster(t *testing.T) {
 		c := first.enter(t, "rw")
 		_, err := c.Set(t.Context(), ctl.SlotFile("1"), client.Missing, nil)
 		assert.Equal(t, nil, err)
-		until(t, "the second is a member", func() bool {
+		poll.Until(t, "the second is a member", func() bool {
 			return nodes[1].file(ctl.NodeFile(nodes[1].ID, ctl.Writable)) == "true"
 		})
 		nodes = append(nodes, start(t, cfg(nodes[1].Started.Addr))) // no member
@@ -78,7 +80,7 @@ func TestGuardedCluster(t *testing.T) {
 // Two nodes with different secrets, or of which one has none, do not attach to each other. Both
 // operators can read why.
 func TestSecretsDiffer(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		for _, c := range []struct{ there, here, why string }{
 			{"rw", "", "has none"},
 			{"rw", "other", "does not know that of"},
@@ -87,12 +89,12 @@ func TestSecretsDiffer(t *testing.T) {
 			there := start(t, guardedConfig(t, c.there, "")())
 			cfg := guardedConfig(t, c.here, "")(there.Started.Addr)
 			cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), time.Hour // it does not try again
-			err := Run(nodeContext(t), cfg)
+			err := Run(virtual.Context(t), cfg)
 			assert.T(t, errors.Is(err, handshake.ErrRefused), err)
 			assert.T(t, strings.Contains(err.Error(), "the secrets differ (DOOZER_RWSECRET)"), err)
 			assert.T(t, strings.Contains(err.Error(), c.why), err)
 			assert.T(t, !strings.Contains(err.Error(), "\n"), err)
-			until(t, "it is logged", func() bool { return there.logs.count("refused a peer") == 1 })
+			poll.Until(t, "it is logged", func() bool { return there.logs.count("refused a peer") == 1 })
 			assert.Equal(t, 1, there.logs.count("the secrets differ"))
 			assert.Equal(t, 1, there.logs.count(c.why))
 			assert.Equal(t, int64(1), there.node.counts.WrongSecrets.Load())
@@ -115,7 +117,7 @@ type visitor struct {
 
 func visit(t *testing.T, addr string) *visitor {
 	t.Helper()
-	nc, err := dialContext(t.Context(), "tcp", addr)
+	nc, err := virtual.Dialer(t)(t.Context(), "tcp", addr)
 	assert.Equal(t, nil, err)
 	v := &visitor{t, proto.NewConn(nc, proto.ConnConfig{})}
 	v.conn.SetReadDeadline(time.Now().Add(patience))
@@ -199,7 +201,7 @@ func unlinked(t *testing.T, r *running) {
 // Promise: A program that poses as a node, without the read-write secret, sees no data and does not
 // influence the cluster.
 func TestCallerWithoutSecret(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		for _, spoil := range []func(*proto.Hello){
 			func(h *proto.Hello) {},
@@ -223,7 +225,7 @@ func TestCallerWithoutSecret(t *testing.T) {
 // A caller gets a challenge that does not describe the cluster. Without the right proof it gets
 // nothing else: no link, and no snapshot.
 func TestCallerWithoutProof(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		s, other := r.node.me.Secrets, secrets(t, "ro", "")
 		for name, proof := range map[string]func(said, challenge []byte) []byte{
@@ -267,7 +269,7 @@ func TestCallerWithoutProof(t *testing.T) {
 // The other way round, the proof does let in, and the listener gives its own: else the tests above
 // would prove nothing.
 func TestCallerWithProof(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		s := r.node.me.Secrets
 		v := visit(t, r.Started.Addr)
@@ -283,13 +285,13 @@ func TestCallerWithProof(t *testing.T) {
 		bare, err := hello.MarshalVT()
 		assert.Equal(t, nil, err)
 		assert.T(t, s.Proves(proof, access.Listener, said, challenge, bare))
-		until(t, "the visitor is linked", func() bool { return r.logs.count("msg=linked") == 1 })
+		poll.Until(t, "the visitor is linked", func() bool { return r.logs.count("msg=linked") == 1 })
 	})
 }
 
 // A caller that knows the secret learns which other setting differs.
 func TestCallerWithProofOfAnotherCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		v := visit(t, r.Started.Addr)
 		h := callerHello()
@@ -306,7 +308,7 @@ func TestCallerWithProofOfAnotherCluster(t *testing.T) {
 
 // Messages that come before the proof are not taken, nor do those after a wrong one count.
 func TestMessagesBeforeTheProof(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		v := visit(t, r.Started.Addr)
 		f, _ := wire.NextFrame([]consensus.Message{{Kind: consensus.Follow, Lo: 1}})
@@ -327,7 +329,7 @@ func TestMessagesBeforeTheProof(t *testing.T) {
 
 // A caller that keeps its proof to itself is not waited for.
 func TestSilentCaller(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		v := visit(t, r.Started.Addr)
 		v.say(callerHello())
@@ -343,7 +345,7 @@ func TestSilentCaller(t *testing.T) {
 // A node of the next release, which speaks a version more, links as any other; one that gave up
 // this one's does not.
 func TestNextReleaseLinks(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion + 1 })
 		assert.Equal(t, nil, err)

@@ -14,22 +14,14 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
 
 // patience is how long a test waits for a condition.
 const patience = time.Minute
-
-// until waits until a condition holds.
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !cond(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited %v for: %s", patience, what)
-		}
-	}
-}
 
 // logs collects what nodes log.
 type logs struct {
@@ -74,7 +66,7 @@ func testConfig(attach ...string) Config {
 // start starts a node; the test ends it. prepare may change the node before its goroutines run.
 func start(t *testing.T, cfg Config, prepare ...func(*node)) *running {
 	t.Helper()
-	return startIn(nodeContext(t), t, cfg, prepare...)
+	return startIn(virtual.Context(t), t, cfg, prepare...)
 }
 
 // startIn is start on the network of a context.
@@ -143,7 +135,8 @@ func (r *running) dial(t *testing.T) *client.Client {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c, err := client.Config{Pinned: true, Patient: !isVirtual(), DialContext: dialContext}.Dial(ctx, r.Started.Addr)
+	cfg := client.Config{Pinned: true, Patient: virtual.Network(t) == nil, DialContext: virtual.Dialer(t)}
+	c, err := cfg.Dial(ctx, r.Started.Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	return c
@@ -170,7 +163,7 @@ func cluster(t *testing.T, n int, cfg func(attach ...string) Config) []*running 
 	}
 
 	for _, r := range nodes {
-		until(t, "all are members that take writes", func() bool {
+		poll.Until(t, "all are members that take writes", func() bool {
 			return len(r.members()) == n && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
@@ -17,7 +18,7 @@ const pulseStep = 6
 
 // Three nodes without load log nothing, and their pulse is all that they agree on.
 func TestIdleClusterOnlyPulses(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const pulse, span = 500 * time.Millisecond, 10 * time.Second
 		nodes := cluster(t, 3, func(attach ...string) Config {
 			cfg := testConfig(attach...)

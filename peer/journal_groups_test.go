@@ -12,6 +12,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
@@ -37,7 +39,7 @@ func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 		secret = "rw"
 	}
 
-	c, err := client.Config{Pinned: true, Journal: id, Secret: secret, DialContext: dialContext}.Dial(t.Context(),
+	c, err := client.Config{Pinned: true, Journal: id, Secret: secret, DialContext: virtual.Dialer(t)}.Dial(t.Context(),
 		r.Started.Addr)
 	assert.Equal(t, nil, err)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -88,7 +90,7 @@ func recoverableCluster(t *testing.T, drain time.Duration) (nodes []*running, id
 	}
 
 	for _, r := range nodes {
-		until(t, "all journals count, and all members take writes", func() bool {
+		poll.Until(t, "all journals count, and all members take writes", func() bool {
 			groups, _ := recovery.GroupsOf(r.Store.View())
 			return len(groups) == 1 && len(groups[0]) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 		})
@@ -115,7 +117,7 @@ func stopTogether(t *testing.T, nodes []*running) {
 //
 // Promise: After a graceful shutdown of all nodes, the journals have everything.
 func TestStopTogetherWithJournals(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 20*time.Second)
 		c := nodes[1].dial(t)
 		_, err := c.Set(t.Context(), "/last", client.Clobber, []byte("1"))
@@ -143,7 +145,7 @@ func TestStopTogetherWithJournals(t *testing.T) {
 
 // A member that stops alone keeps its slot, and the next node with its journal takes that over.
 func TestRestartWithJournal(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 2*time.Second)
 		cfg := *nodes[2].node.cfg
 		cfg.Attach = []string{nodes[0].Started.Addr}
@@ -153,7 +155,7 @@ func TestRestartWithJournal(t *testing.T) {
 		assert.Equal(t, nodes[2].Started.Addr, nodes[0].file(ctl.NodeFile(nodes[2].ID, ctl.Addr)))
 		r := start(t, cfg)
 		reportSaved(t, r, ids[2])
-		until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
+		poll.Until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
 		groups, _ := recovery.GroupsOf(r.Store.View())
 		assert.Equal(t, 1, len(groups))
 
@@ -161,7 +163,7 @@ func TestRestartWithJournal(t *testing.T) {
 		spare := start(t, none)
 		_, err := nodes[0].dial(t).Set(t.Context(), ctl.SlotFile("3"), store.Missing, nil)
 		assert.Equal(t, nil, err)
-		until(t, "it says why it is no member", func() bool {
+		poll.Until(t, "it says why it is no member", func() bool {
 			return strings.Contains(spare.node.members.Reason(), "no journal")
 		})
 		_, err = nodes[0].dial(t).Set(t.Context(), ctl.SlotFile("3"), client.Clobber, []byte(spare.ID))
@@ -182,13 +184,13 @@ func TestRestartWithJournal(t *testing.T) {
 
 // A client that sends nothing moves to another node, too, before a member ends in its slot.
 func TestIdleClientLeavesStoppedMember(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, _ := recoverableCluster(t, 10*time.Second)
 		stopped := nodes[2]
 		var c *client.Client
 		for at := ""; at != stopped.ID; {
 			var err error
-			c, err = client.Config{DialContext: dialContext}.Dial(t.Context(), stopped.Started.Addr)
+			c, err = client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), stopped.Started.Addr)
 			assert.Equal(t, nil, err)
 			defer c.Close()
 			time.Sleep(time.Second) // until it follows the list of nodes
@@ -208,13 +210,13 @@ func TestIdleClientLeavesStoppedMember(t *testing.T) {
 // A node does not join while a member runs with a copy of its journal, also if it does not know
 // the address of that member.
 func TestNodeWithCopiedJournalGivesUp(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 0)
 		h := newJournalHosts(t, 1)[0]
 		h.cfg.Attach, h.cfg.Members, h.cfg.Recover = []string{nodes[0].Started.Addr}, 3, t.TempDir()
 		assert.Equal(t, nil, journal.KeepID(h.cfg.Recover, ids[2], 0o700))
 		h.on()
-		until(t, "it waits", func() bool { return h.logs.count("has the same one") > 0 })
+		poll.Until(t, "it waits", func() bool { return h.logs.count("has the same one") > 0 })
 		assert.Equal(t, 0, h.logs.count("msg=registered"))
 		assert.T(t, slices.Contains(nodes[0].members(), nodes[2].ID))
 	})
@@ -223,7 +225,7 @@ func TestNodeWithCopiedJournalGivesUp(t *testing.T) {
 // The files that say which journals count stay when a session ends that owns them. Their deletion
 // would be refused, and hold up that of all other files.
 func TestSessionOwnsJournalEntry(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 0)
 		r, entry := nodes[0], ctl.NodeFile(nodes[1].ID, ctl.Journal)
 		c := r.dial(t)
@@ -231,7 +233,7 @@ func TestSessionOwnsJournalEntry(t *testing.T) {
 			_, err := c.Set(t.Context(), f[0], client.Missing, []byte(f[1]))
 			assert.Equal(t, nil, err)
 		}
-		until(t, "the session has ended, and nothing is left of it", func() bool {
+		poll.Until(t, "the session has ended, and nothing is left of it", func() bool {
 			_, ended := r.Store.View().Get(ctl.Ended)
 			return r.file(ctl.Links+entry) == "" && ended == store.Missing
 		})

@@ -14,6 +14,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 )
@@ -56,7 +58,7 @@ const fullSpeedWrites = 400
 //
 // Promise: When any member fails, the others continue after a short pause.
 func TestKill(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		quick := func(attach ...string) Config {
 			cfg := testConfig(attach...)
 			cfg.Timeout = 700 * time.Millisecond
@@ -107,14 +109,14 @@ func killUnderWrites(t *testing.T, nodes []*running, name string, deed func()) [
 
 	rev := func() int64 { return nodes[1].Store.View().Rev() }
 	begun := rev()
-	until(t, "writes before", func() bool { return rev() > begun+200 })
+	poll.Until(t, "writes before", func() bool { return rev() > begun+200 })
 	for _, w := range writers { // two alone may bring so many
-		until(t, "a write of each", w.begun.Load)
+		poll.Until(t, "a write of each", w.begun.Load)
 	}
 
 	deed()
 	begun = rev()
-	until(t, "writes after", func() bool { return rev() > begun+200 })
+	poll.Until(t, "writes after", func() bool { return rev() > begun+200 })
 	stop()
 	wg.Wait()
 	return writers
@@ -125,12 +127,12 @@ func killUnderWrites(t *testing.T, nodes []*running, name string, deed func()) [
 func replaced(t *testing.T, nodes []*running, gone string) {
 	t.Helper()
 	for _, r := range nodes {
-		until(t, "the spare took the slot", func() bool {
+		poll.Until(t, "the spare took the slot", func() bool {
 			members := r.members()
 			return len(members) == 3 && !slices.Contains(members, gone) &&
 				r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 		})
-		until(t, "nothing is registered of the dead", func() bool {
+		poll.Until(t, "nothing is registered of the dead", func() bool {
 			_, err := r.Store.View().Entries(ctl.Nodes+"/"+gone, 0)
 			return err != nil
 		})
@@ -140,7 +142,7 @@ func replaced(t *testing.T, nodes []*running, gone string) {
 // TestFellBehind stops a spare's loop until no log has the entries that it lacks. It fetches a
 // snapshot, and continues.
 func TestFellBehind(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		short := func(attach ...string) Config {
 			cfg := testConfig(attach...)
 			cfg.LogSeqns = 2000
@@ -149,7 +151,7 @@ func TestFellBehind(t *testing.T) {
 
 		nodes := cluster(t, 3, short)
 		spare := start(t, short(nodes[0].Started.Addr))
-		until(t, "the spare is registered", func() bool {
+		poll.Until(t, "the spare is registered", func() bool {
 			return nodes[0].file(ctl.NodeFile(spare.ID, ctl.Addr)) != ""
 		})
 		release := make(chan struct{})
@@ -171,8 +173,8 @@ func TestFellBehind(t *testing.T) {
 		close(release)
 		rev, err := c.Set(t.Context(), "/last", client.Clobber, nil)
 		assert.Equal(t, nil, err)
-		until(t, "the spare caught up", func() bool { return spare.Store.View().Applied() >= rev })
-		until(t, "it says how", func() bool { return spare.logs.count("took a snapshot") > 0 })
+		poll.Until(t, "the spare caught up", func() bool { return spare.Store.View().Applied() >= rev })
+		poll.Until(t, "it says how", func() bool { return spare.logs.count("took a snapshot") > 0 })
 		d := spare.dial(t)
 		_, err = d.Set(t.Context(), "/by/spare", client.Missing, nil)
 		assert.Equal(t, nil, err)
@@ -182,7 +184,7 @@ func TestFellBehind(t *testing.T) {
 // TestRemovedAlive takes away the slot of a live member. It continues as a follower, registers
 // again and takes a free slot under the same id.
 func TestRemovedAlive(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		c := nodes[0].dial(t)
 		victim := nodes[2]
@@ -196,8 +198,10 @@ func TestRemovedAlive(t *testing.T) {
 
 		assert.Equal(t, nil, c.Del(t.Context(), slot, client.Clobber))
 		assert.Equal(t, nil, c.Del(t.Context(), ctl.NodeFile(victim.ID, ctl.Addr), client.Clobber))
-		until(t, "it registered again", func() bool { return victim.file(ctl.NodeFile(victim.ID, ctl.Addr)) != "" })
-		until(t, "it says that it takes no writes", func() bool {
+		poll.Until(t, "it registered again", func() bool {
+			return victim.file(ctl.NodeFile(victim.ID, ctl.Addr)) != ""
+		})
+		poll.Until(t, "it says that it takes no writes", func() bool {
 			return victim.file(ctl.NodeFile(victim.ID, ctl.Writable)) == ""
 		})
 		d := victim.dial(t)
@@ -205,7 +209,7 @@ func TestRemovedAlive(t *testing.T) {
 		assert.Equal(t, nil, err)
 		_, err = c.Set(t.Context(), slot, client.Missing, nil)
 		assert.Equal(t, nil, err)
-		until(t, "it is a member again", func() bool {
+		poll.Until(t, "it is a member again", func() bool {
 			return len(victim.members()) == 3 && victim.file(ctl.NodeFile(victim.ID, ctl.Writable)) == "true"
 		})
 		_, err = d.Set(t.Context(), "/as/member", client.Missing, nil)
@@ -215,7 +219,7 @@ func TestRemovedAlive(t *testing.T) {
 
 // A node that begins where a dead member was does not upset the others' links.
 func TestSameAddress(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, func(attach ...string) Config {
 			cfg := testConfig(attach...)
 			cfg.Addr = freeAddrs(t, 1)[0]
@@ -228,7 +232,7 @@ func TestSameAddress(t *testing.T) {
 		cfg.Addr = addr
 		again := start(t, cfg)
 		for _, r := range nodes[:2] {
-			until(t, "it is registered", func() bool { return r.file(ctl.NodeFile(again.ID, ctl.Addr)) == addr })
+			poll.Until(t, "it is registered", func() bool { return r.file(ctl.NodeFile(again.ID, ctl.Addr)) == addr })
 		}
 
 		conn, err := stranger(t, again, handshake.NewID(), func(h *proto.Hello) { h.Want = nodes[2].ID })
@@ -250,7 +254,7 @@ func TestSameAddress(t *testing.T) {
 
 // At most the first writes after a fault wait for the member. It keeps its slot throughout.
 func TestWritesDoNotWaitForFailedMember(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, processes := startOnHosts(t, 3)
 		c := dialFrom(t, processes[1], nodes[1])
 		before := timeOfWrites(t, c)

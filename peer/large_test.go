@@ -12,6 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -19,10 +21,10 @@ import (
 // A spare node gets more in large writes at once than a link's queue holds:
 // none is lost on the way to the member.
 func TestLargeWritesThroughFollower(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		a := start(t, testConfig())
 		b := start(t, testConfig(a.Started.Addr))
-		until(t, "b registered", func() bool { return a.file(ctl.NodeFile(b.ID, ctl.Addr)) != "" })
+		poll.Until(t, "b registered", func() bool { return a.file(ctl.NodeFile(b.ID, ctl.Addr)) != "" })
 		value := make([]byte, store.LargestValue)
 		var ps []server.Proposal
 		var ws []waiter
@@ -40,7 +42,7 @@ func TestLargeWritesThroughFollower(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 		for i := range ws {
-			until(t, "the member has the file", func() bool { return here(a, fmt.Sprint("/f", i)) })
+			poll.Until(t, "the member has the file", func() bool { return here(a, fmt.Sprint("/f", i)) })
 		}
 	})
 }

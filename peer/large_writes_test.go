@@ -7,15 +7,17 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
 // A small write passes the large ones of another client, and these all succeed.
 func TestSmallWritePassesLargeOnes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		n := start(t, testConfig())
-		until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
 		pauseLoops(t, n)
 		careless := &pipeliner{mutation: mustSet(t, "/large", string(make([]byte, 1<<20)))}
 		polite := newPipeliner(t, "/small")

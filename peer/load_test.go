@@ -10,11 +10,12 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // One node lists the clients of another one, and names that node once it has ended.
 func TestClientsOfAllNodes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ctx, nodes := t.Context(), guardedCluster(t, 2)
 		admin := nodes[0].enter(t, "rw")
 		c := nodes[1].enterAsUser(t, setUser(t, admin, "cron", "read /**", "write /app/**"))
@@ -43,7 +44,7 @@ func TestClientsOfAllNodes(t *testing.T) {
 }
 
 func TestAuditLog(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ctx, r := t.Context(), guardedCluster(t, 2)[0]
 		admin := r.enter(t, setUser(t, r.enter(t, "rw"), "ann", "admin"))
 		c, value := r.enter(t, setUser(t, admin, "intern", "write /web/**")), []byte("treasure")

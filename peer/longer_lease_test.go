@@ -9,12 +9,13 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // The lease becomes longer only when that is on disk. Otherwise an outage could undo it, and
 // clients would believe in their locks for too long. Until then sessions keep the old lease.
 func TestLongerLeaseWaitsForDisks(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease, longer = 8 * time.Second, 20 * time.Second
 		hosts := newJournalHosts(t, 3)
 		for _, h := range hosts {
@@ -25,7 +26,7 @@ func TestLongerLeaseWaitsForDisks(t *testing.T) {
 		for _, h := range hosts {
 			h.await()
 		}
-		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), hosts[0].cfg.Addr)
+		c, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), hosts[0].cfg.Addr)
 		assert.Equal(t, nil, err)
 		defer c.Close()
 		setLease(t, c, lease)

@@ -8,6 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -48,10 +50,10 @@ func (p *pipeliner) keep(n int, to *node) {
 // TestOverload: beside many who want more than the node can do, one who does one thing at a time is
 // served at once, and all of the many get their share.
 func TestOverload(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const turns, each = 400, 8
 		n := start(t, testConfig())
-		until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
 		l := n.loop
 		pauseLoops(t, n) // all turns are the test's
 		light := newPipeliner(t, "/light")
@@ -88,9 +90,9 @@ func TestOpenLimitFor(t *testing.T) {
 // TestWaitingGoesOn: what waits for its turn gets it as soon as there is room, though nothing else
 // comes.
 func TestWaitingGoesOn(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		n := start(t, testConfig())
-		until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
 		l := n.loop
 		pauseLoops(t, n)
 		p := newPipeliner(t, "/much")

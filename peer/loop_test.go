@@ -10,6 +10,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
@@ -23,7 +25,7 @@ func (c *counted) Flush()                        {}
 // TestNoTurnAfterTheLast: when a node has ended, no goroutine can run another turn. Requests in
 // progress got one answer each, and there is no read lease.
 func TestNoTurnAfterTheLast(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 2, testConfig)
 		nodes[1].kill(t) // the other one has no majority, and agrees on nothing
 		l, r := nodes[0].loop, new(counted)
@@ -44,11 +46,11 @@ func TestNoTurnAfterTheLast(t *testing.T) {
 // TestLongDeletionLeavesTheTurn deletes a directory that takes milliseconds. The goroutine that has
 // brought the deletion does not apply it.
 func TestLongDeletionLeavesTheTurn(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const files = maxQuickCost/store.EntryWeight + 1
 		n := start(t, testConfig())
 		c := n.dial(t)
-		until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })
+		poll.Until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })
 		for i := 0; i < files; {
 			txn := new(client.Txn)
 			for ; i < files && txn.Len() < store.MaxSteps; i++ {

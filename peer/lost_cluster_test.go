@@ -7,6 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // A survivor keeps its tree, which may be the last copy, though another cluster is ahead. That one
@@ -14,7 +16,7 @@ import (
 func TestSurvivorKeepsItsTree(t *testing.T) {
 	for what, restore := range map[string]*Restore{"empty": nil, "restored": {Rev: 1e15, Files: saved("/a")}} {
 		t.Run(what, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) { survivorKeepsItsTree(t, restore) })
+			virtual.Run(t, func(t *testing.T) { survivorKeepsItsTree(t, restore) })
 		})
 	}
 }
@@ -24,7 +26,7 @@ func survivorKeepsItsTree(t *testing.T, restore *Restore) {
 	survivor := nodes[2]
 	_, err := nodes[0].dial(t).Set(t.Context(), "/precious", client.Missing, []byte("data"))
 	assert.Equal(t, nil, err)
-	until(t, "all have it", func() bool { return survivor.file("/precious") == "data" })
+	poll.Until(t, "all have it", func() bool { return survivor.file("/precious") == "data" })
 	addr := nodes[0].Started.Addr
 	nodes[0].kill(t)
 	nodes[1].kill(t)
@@ -38,7 +40,7 @@ func survivorKeepsItsTree(t *testing.T, restore *Restore) {
 		assert.Equal(t, nil, err)
 	}
 
-	until(t, "it has asked there", func() bool { // which it does not while it takes the link for one that lives
+	poll.Until(t, "it has asked there", func() bool { // which it does not while it takes the link for one that lives
 		survivor.node.reattach(t.Context())
 		return survivor.logs.count("it is of another cluster") == 1
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -15,7 +16,7 @@ import (
 // A node that ends refuses all writes. While recovery is on, it still takes the reports for which
 // it waits.
 func TestRefuseClients(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		write := func(path, value string) error {
 			m, err := store.EncodeSet(path, []byte(value), client.Clobber)

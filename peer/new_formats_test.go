@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/store"
 )
@@ -27,7 +29,7 @@ func upgradedConfig(attach ...string) Config {
 // The first writes that need a new format wait until the cluster uses it. A cluster that needs none
 // can go back to the release before.
 func TestFirstNewNames(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, upgradedConfig)
 		_, err := nodes[0].dial(t).Set(t.Context(), "/plain", client.Clobber, nil)
 		assert.Equal(t, nil, err)
@@ -46,7 +48,7 @@ func TestFirstNewNames(t *testing.T) {
 
 		writers.Wait()
 		for _, r := range nodes {
-			until(t, "all nodes have the files", func() bool {
+			poll.Until(t, "all nodes have the files", func() bool {
 				return r.file("/größe") == "/größe" && r.file("/host/10.0.0.1:80") != "" && r.file(ctl.Format) == "1"
 			})
 			assert.T(t, !r.node.me.AcceptsVersion(6))
@@ -59,7 +61,7 @@ func TestFirstNewNames(t *testing.T) {
 // While a node does not know a new format, the error names it. Clients cannot write the format
 // themselves.
 func TestOldNodesAreNamed(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 2, upgradedConfig)
 		const oldAddr = "127.0.0.1:9"
 		c, old := nodes[0].dial(t), handshake.NewID() // it registers as an older release does

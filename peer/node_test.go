@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
@@ -39,22 +41,22 @@ func TestOneNode(t *testing.T) {
 	assert.Equal(t, r.Started.Addr, r.file(ctl.NodeFile(r.ID, ctl.Addr)))
 	assert.Equal(t, "v1", r.file(ctl.NodeFile(r.ID, ctl.Version)))
 	assert.NotEqual(t, "", r.file(ctl.NodeFile(r.ID, ctl.Hostname)))
-	until(t, "writable", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
+	poll.Until(t, "writable", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
 	first := ""
-	until(t, "a pulse", func() bool { first = r.file(ctl.NodeFile(r.ID, ctl.Applied)); return first != "" })
-	until(t, "another pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != first })
+	poll.Until(t, "a pulse", func() bool { first = r.file(ctl.NodeFile(r.ID, ctl.Applied)); return first != "" })
+	poll.Until(t, "another pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != first })
 	applied, err := strconv.ParseInt(first, 10, 64)
 	assert.Equal(t, nil, err)
 	assert.T(t, applied >= 512)
 
 	c.Close()
 	r.kill(t)
-	until(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
+	poll.Until(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
 }
 
 // A quiet cluster's log stands still but for the pulse.
 func TestQuiet(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		quiet := func(attach ...string) Config {
 			cfg := testConfig(attach...)
 			cfg.Pulse = time.Hour
@@ -64,7 +66,7 @@ func TestQuiet(t *testing.T) {
 		nodes := cluster(t, 3, quiet)
 		rev := func() int64 { return nodes[0].Store.View().Rev() }
 		before := int64(0)
-		until(t, "the log to stand still", func() bool {
+		poll.Until(t, "the log to stand still", func() bool {
 			last := before
 			before = rev()
 			time.Sleep(100 * time.Millisecond)
@@ -74,7 +76,7 @@ func TestQuiet(t *testing.T) {
 }
 
 func TestThreeNodes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		before := runtime.NumGoroutine()
 		nodes := cluster(t, 3, testConfig)
 		var clients []*client.Client
@@ -100,13 +102,13 @@ func TestThreeNodes(t *testing.T) {
 		for _, r := range nodes {
 			r.kill(t)
 		}
-		until(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
+		poll.Until(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
 	})
 }
 
 // A node that is no member passes writes on, and reads what all acknowledged.
 func TestSpare(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		spare := start(t, testConfig(nodes[1].Started.Addr, nodes[2].Started.Addr))
 		c, other := spare.dial(t), nodes[0].dial(t)
@@ -134,7 +136,7 @@ func TestSpare(t *testing.T) {
 
 // A new node gets the tree. Only the others have the history before it.
 func TestAttachAfterTrim(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.History = 10
 		first := start(t, cfg)

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // Each change of a client has a time and an author, from the first write to a new cluster.
@@ -43,7 +44,7 @@ func TestOriginOfChanges(t *testing.T) {
 	assert.Equal(t, "", next().Author)
 	// The test runs in real time, because clients on memnet have no address as an author. So a
 	// stall of the machine can outlast the time limit for this change.
-	until(t, "the format changes in time", func() bool {
+	poll.Until(t, "the format changes in time", func() bool {
 		_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
 		return err == nil || !strings.Contains(err.Error(), "could not change in time")
 	})

@@ -13,6 +13,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -55,7 +57,7 @@ func fill(t *testing.T, nodes []*running, dir string, size int) (made int64) {
 // Writers at three members and a follower fill the store. Then it only takes writes that do not
 // make it larger, and those of the cluster itself. It takes all writes again when there is room.
 func TestFull(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, small)
 		nodes = append(nodes, start(t, small(nodes[0].Started.Addr)))
 		const size = 10_000
@@ -85,7 +87,7 @@ func TestFull(t *testing.T) {
 			assert.T(t, errors.Is(err, client.ErrQuota), err)
 			assert.Equal(t, nil, s.Close(t.Context()))
 			pulse := r.file(ctl.NodeFile(r.ID, ctl.Applied))
-			until(t, "a pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != pulse })
+			poll.Until(t, "a pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != pulse })
 		}
 
 		c := nodes[3].dial(t)
@@ -104,7 +106,7 @@ func TestFull(t *testing.T) {
 // Promise: A write that is refused with "over quota" changes nothing. Deletions, and writes that
 // add nothing, are never refused for space.
 func TestQuota(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		c := nodes[0].dial(t)
 		set := func(path, value string) error {
@@ -117,7 +119,7 @@ func TestQuota(t *testing.T) {
 			assert.Equal(t, nil, set("/ctl/quota/config", size))
 			for _, r := range nodes {
 				assert.Equal(t, nil, r.Local.Sync(t.Context()))
-				until(t, "it is counted", func() bool { return len(r.Store.Quotas()) == 1 })
+				poll.Until(t, "it is counted", func() bool { return len(r.Store.Quotas()) == 1 })
 			}
 		}
 
@@ -136,7 +138,7 @@ func TestQuota(t *testing.T) {
 		assert.T(t, set("/ctl/quota/config", "as much as you like") != nil)
 		assert.T(t, errors.Is(set("/config/new", "xy"), client.ErrQuota)) // the quota is still in force
 		nodes[0].writeUnchecked(t, "/ctl/quota/config", "as much as you like")
-		until(t, "a complaint", func() bool { return nodes[1].logs.count("as much as you like") > 0 })
+		poll.Until(t, "a complaint", func() bool { return nodes[1].logs.count("as much as you like") > 0 })
 		fill := strings.Repeat("x", 100_000)
 		assert.Equal(t, nil, set("/config/new", fill))
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/quota/config", client.Clobber))
@@ -197,26 +199,26 @@ func maxBytes(r *running) int64 { return r.Store.Sizes().MaxBytes }
 // All nodes go by the member that has the least room, and released members, which announce nothing,
 // do not matter.
 func TestSmallestMemberBoundsTheTree(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Members, cfg.MaxBytes, cfg.Pulse = 2, 3e6, 20*time.Millisecond
 		first := start(t, cfg)
 		other := testConfig(first.Started.Addr)
 		other.MaxBytes = 1e6
 		second := start(t, other)
-		until(t, "both know", func() bool { return maxBytes(first) == 1e6 && maxBytes(second) == 1e6 })
+		poll.Until(t, "both know", func() bool { return maxBytes(first) == 1e6 && maxBytes(second) == 1e6 })
 
 		spare := testConfig(first.Started.Addr)
 		spare.MaxBytes = 10
 		third := start(t, spare)
-		until(t, "a follower's own does not count", func() bool { return maxBytes(third) == 1e6 })
+		poll.Until(t, "a follower's own does not count", func() bool { return maxBytes(third) == 1e6 })
 
-		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), first.Started.Addr)
+		c, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), first.Started.Addr)
 		assert.Equal(t, nil, err)
 		defer c.Close()
 		_, err = c.Set(t.Context(), ctl.NodeFile(second.ID, ctl.MaxBytes), client.Clobber, nil)
 		assert.Equal(t, nil, err)
-		until(t, "it is announced again", func() bool {
+		poll.Until(t, "it is announced again", func() bool {
 			value, _, err := c.Get(t.Context(), ctl.NodeFile(second.ID, ctl.MaxBytes))
 			return err == nil && string(value) == "1000000"
 		})

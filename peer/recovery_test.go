@@ -18,6 +18,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -77,7 +79,7 @@ func newJournalHosts(t *testing.T, n int) (hosts []*journalHost) {
 
 // on starts the process.
 func (h *journalHost) on() {
-	ctx, stop := context.WithCancel(nodeContext(h.t))
+	ctx, stop := context.WithCancel(virtual.Context(h.t))
 	h.stop = stop
 	h.running.Go(func() {
 		if err := Run(ctx, h.cfg); err != nil {
@@ -114,7 +116,8 @@ func (h *journalHost) report() {
 
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			c, err := client.Config{Pinned: true, Journal: h.journal, DialContext: dialContext}.Dial(ctx, h.cfg.Addr)
+			c, err := client.Config{Pinned: true, Journal: h.journal, DialContext: virtual.Dialer(h.t)}.Dial(ctx,
+				h.cfg.Addr)
 			if err != nil {
 				continue
 			}
@@ -158,7 +161,7 @@ func TestNextPause(t *testing.T) {
 // Two of three nodes lose their memory. The third one gives up its cluster, and nothing is left of
 // it but the tree. Clients see that when the journals have it.
 func TestSurvivorContinuesCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
 		var first []Started
 		for _, h := range hosts {
@@ -173,15 +176,15 @@ func TestSurvivorContinuesCluster(t *testing.T) {
 			// 0: this system has none
 			return countRoutines("peer.(*executor).run") == 3 && (pollers == 3*perNode || pollers == 0)
 		}
-		until(t, "three nodes run", onlyThreeNodes)
-		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), hosts[2].cfg.Addr)
+		poll.Until(t, "three nodes run", onlyThreeNodes)
+		c, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), hosts[2].cfg.Addr)
 		assert.Equal(t, nil, err)
 		defer c.Close()
 		_, err = c.Set(t.Context(), ctl.Durable, client.Clobber, []byte(ctl.DurableOffNow))
 		assert.Equal(t, nil, err)
 		rev, err := c.Set(t.Context(), "/a", client.Missing, []byte("1"))
 		assert.Equal(t, nil, err)
-		until(t, "the survivor has it", func() bool { _, at := first[2].Store.View().Get("/a"); return at == rev })
+		poll.Until(t, "the survivor has it", func() bool { _, at := first[2].Store.View().Get("/a"); return at == rev })
 
 		for _, h := range hosts[:2] {
 			h.off()
@@ -216,13 +219,13 @@ func TestSurvivorContinuesCluster(t *testing.T) {
 		assert.Equal(t, rev, at)
 		_, err = c.Set(t.Context(), "/a", at, []byte("2"))
 		assert.Equal(t, nil, err)
-		until(t, "nothing is left of the earlier nodes", onlyThreeNodes)
+		poll.Until(t, "nothing is left of the earlier nodes", onlyThreeNodes)
 	})
 }
 
 // awaitRefusals waits until all nodes wait for the journals, and checks that they refuse clients.
 func awaitRefusals(t *testing.T, hosts []*journalHost) {
-	until(t, "all wait for the journals", func() bool {
+	poll.Until(t, "all wait for the journals", func() bool {
 		for _, h := range hosts {
 			if h.logs.count("refusing clients") == 0 {
 				return false
@@ -232,7 +235,7 @@ func awaitRefusals(t *testing.T, hosts []*journalHost) {
 	})
 	for _, h := range hosts {
 		assert.Equal(t, 0, len(h.served))
-		pinned, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
+		pinned, err := client.Config{Pinned: true, DialContext: virtual.Dialer(t)}.Dial(t.Context(), h.cfg.Addr)
 		assert.Equal(t, nil, err)
 		_, _, err = pinned.Get(t.Context(), "/a")
 		assert.T(t, errors.Is(err, client.ErrReadonly), err)
@@ -271,7 +274,7 @@ func (h *journalHost) saveTree(v store.View, changes map[string]string) {
 // of both journal groups. The one next to the lost journal is removed when the cluster serves, and
 // so is its slot.
 func TestRecoverDuringReplacement(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
 		for _, h := range hosts {
 			h.on()
@@ -306,12 +309,12 @@ func TestRecoverDuringReplacement(t *testing.T) {
 		}
 
 		for _, h := range hosts {
-			until(t, "the slots are as before", func() bool {
+			poll.Until(t, "the slots are as before", func() bool {
 				v := served[h].Store.View()
 				groups, _ := recovery.GroupsOf(v)
 				return len(groups) == 1 && len(registry.Slots(v)) == 3 && len(registry.Members(v)) == 3
 			})
-			pinned, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
+			pinned, err := client.Config{Pinned: true, DialContext: virtual.Dialer(t)}.Dial(t.Context(), h.cfg.Addr)
 			assert.Equal(t, nil, err)
 			_, err = pinned.Rev(t.Context())
 			assert.Equal(t, nil, err)
@@ -323,14 +326,14 @@ func TestRecoverDuringReplacement(t *testing.T) {
 // Two nodes with one journal would count as two members that have ended. The second one waits for
 // the first.
 func TestSecondNodeWithJournal(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		first := newJournalHosts(t, 1)[0]
 		first.on()
 		first.await()
 		second := newJournalHosts(t, 1)[0]
 		second.cfg.Recover = first.cfg.Recover
 		second.on()
-		until(t, "it says why", func() bool { return second.logs.count(journal.ErrClaimed.Error()) > 0 })
+		poll.Until(t, "it says why", func() bool { return second.logs.count(journal.ErrClaimed.Error()) > 0 })
 		assert.Equal(t, 0, len(second.served))
 		first.off()
 		second.await()
@@ -351,7 +354,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 		"fast, format 1": {true, map[string]string{ctl.Format: "1"}, proto.DefaultLease},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				hosts := newJournalHosts(t, 3)
 				var v store.View
 				for _, h := range hosts {
@@ -381,7 +384,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 					}
 
 					served := time.Now()
-					c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), s.Addr)
+					c, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), s.Addr)
 					assert.Equal(t, nil, err)
 					defer c.Close()
 
@@ -407,7 +410,7 @@ func TestParkedGrants(t *testing.T) {
 	assert.Equal(t, nil, err)
 	_, err = s.Set(t.Context(), "/old", client.Missing, nil)
 	assert.Equal(t, nil, err)
-	until(t, "locks are granted", r.node.granting.Load)
+	poll.Until(t, "locks are granted", r.node.granting.Load)
 
 	v := r.Store.View()
 	id := r.file(ctl.ID)
@@ -443,7 +446,7 @@ func TestParkedGrants(t *testing.T) {
 		_, err := c.Set(t.Context(), "/lock/2011", client.Missing, []byte(s.Name()))
 		granted <- err
 	}()
-	until(t, "both are held", func() bool {
+	poll.Until(t, "both are held", func() bool {
 		held.mu.Lock()
 		defer held.mu.Unlock()
 		return len(held.waiting) == 2
@@ -460,14 +463,14 @@ func TestParkedGrants(t *testing.T) {
 // A member was cut off before recovery was turned on, and the others have recovered the cluster
 // since. It gives up its tree when it meets one of them.
 func TestCutOffBeforeRecovery(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 2)
 		cfg := seekerConfig(seeds[0], seeds, 2)
 		cfg.Log = slog.New(slog.DiscardHandler)
 		gaveUp, served := make(chan error, 1), make(chan Started, 1)
 		cfg.GivesUp = func(why error) { gaveUp <- why }
 		cfg.Ready = func(s Started) { served <- s }
-		life, stop := context.WithCancel(nodeContext(t))
+		life, stop := context.WithCancel(virtual.Context(t))
 		ended := make(chan error, 1)
 		go func() { ended <- Run(life, cfg) }()
 		defer func() {
@@ -477,10 +480,10 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 
 		other := start(t, seekerConfig(seeds[1], seeds, 2))
 		<-served
-		until(t, "both are members", func() bool { return len(other.members()) == 2 })
+		poll.Until(t, "both are members", func() bool { return len(other.members()) == 2 })
 		root := other.file(ctl.ID)
 		other.kill(t)
-		l, err := netenv.Listen(nodeContext(t), seeds[1])
+		l, err := netenv.Listen(virtual.Context(t), seeds[1])
 		assert.Equal(t, nil, err)
 		defer l.Close()
 

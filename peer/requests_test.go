@@ -6,11 +6,12 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
 func TestLocal(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		set := func(r *running, value string, rev int64) (int64, error) {
 			mutation, err := store.EncodeSet("/x", []byte(value), rev)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/store"
 )
@@ -34,7 +36,7 @@ func saved(paths ...string) iter.Seq2[store.File, error] {
 func TestRestoredCluster(t *testing.T) {
 	for _, rev := range []int64{1, 1e15, store.MaxRev - 2*512} {
 		t.Run(fmt.Sprint(rev), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) { restoredCluster(t, rev) })
+			virtual.Run(t, func(t *testing.T) { restoredCluster(t, rev) })
 		})
 	}
 }
@@ -127,7 +129,7 @@ func TestRestoredSessionsEnded(t *testing.T) {
 	cfg := testConfig()
 	cfg.Restore = &Restore{Rev: 1000, FromID: handshake.NewID(), FromRev: 999, Files: files}
 	r := start(t, cfg)
-	until(t, "what the session left is deleted", func() bool {
+	poll.Until(t, "what the session left is deleted", func() bool {
 		return !here(r, "/e/f") && !here(r, "/lock/l") && !here(r, "/ctl/link") && !here(r, "/ctl/gone")
 	})
 	assert.Equal(t, "other", r.file("/lock/m"))
@@ -136,7 +138,7 @@ func TestRestoredSessionsEnded(t *testing.T) {
 
 // An operator who restores a cluster finds out at once that it is still there.
 func TestRestoreFindsACluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Restore = &Restore{Rev: 1000, Files: saved("/a")}
 		cfg.Locate = func(context.Context, string, string) ([]string, error) { return []string{"127.0.0.1:1"}, nil }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -16,7 +18,7 @@ import (
 // The page writes without a connection. A member refuses these writes, too, before it chooses the
 // revision that the journals must have.
 func TestStoppedMemberRefusesLocalWrites(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, _ := recoverableCluster(t, 10*time.Second)
 		stopped := nodes[2]
 		mutation, err := store.EncodeSet("/a", nil, store.Clobber)
@@ -37,12 +39,12 @@ func TestStoppedMemberRefusesLocalWrites(t *testing.T) {
 // Programs parse the address of a member, and an outage can leave any revision in the journals. So
 // each revision has the whole address of a member that sends its clients away.
 func TestStoppedMemberKeepsItsAddress(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes, _ := recoverableCluster(t, 10*time.Second)
 		st, stopped := nodes[0].Store, nodes[2]
 		from := st.View().Rev()
 		stopped.stop()
-		until(t, "it has stopped", func() bool { return registry.HasStopped(st.View(), stopped.ID) })
+		poll.Until(t, "it has stopped", func() bool { return registry.HasStopped(st.View(), stopped.ID) })
 
 		for rev := from; rev <= st.View().Rev(); rev++ {
 			v, err := st.At(rev)

@@ -15,7 +15,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -61,16 +63,16 @@ func seekerConfig(addr string, seeds []string, members int) Config {
 
 // Three nodes with the same configuration found one cluster, and all become members.
 func TestSeedsFound(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := seekers(t, freeAddrs(t, 3), 3)
 		for i, r := range nodes {
-			until(t, "all are members that take writes", func() bool {
+			poll.Until(t, "all are members that take writes", func() bool {
 				return len(r.members()) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 			})
 			assert.Equal(t, nodes[0].file(ctl.ID), r.file(ctl.ID))
 			_, err := r.dial(t).Set(t.Context(), fmt.Sprint("/from/", i), client.Missing, nil)
 			assert.Equal(t, nil, err)
-			until(t, "it is registered", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Version)) != "" })
+			poll.Until(t, "it is registered", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Version)) != "" })
 		}
 	})
 }
@@ -78,13 +80,13 @@ func TestSeedsFound(t *testing.T) {
 // The same with TLS, where each has to have a certificate for the address that it finds to be its
 // own.
 func TestSeedsSecure(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
 		nodes := startAll(t, seeds, func(addr string) Config {
 			return withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
 		})
 		for _, r := range nodes {
-			until(t, "all are members that take writes", func() bool {
+			poll.Until(t, "all are members that take writes", func() bool {
 				return len(r.members()) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 			})
 		}
@@ -94,7 +96,7 @@ func TestSeedsSecure(t *testing.T) {
 // A member that restarts has its slot again at once, and the cluster has no trace of its
 // predecessor.
 func TestSeedsReturn(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
 		nodes := seekers(t, seeds, 3)
 		for range 3 {
@@ -105,11 +107,11 @@ func TestSeedsReturn(t *testing.T) {
 				r.kill(t)
 				again := start(t, seekerConfig(addr, seeds, 3))
 				nodes[i] = again
-				until(t, "it is back in its slot", func() bool {
+				poll.Until(t, "it is back in its slot", func() bool {
 					return slices.Contains(again.members(), again.ID) &&
 						again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
 				})
-				until(t, "what it was is forgotten", func() bool {
+				poll.Until(t, "what it was is forgotten", func() bool {
 					return again.file(ctl.NodeFile(r.ID, ctl.Addr)) == ""
 				})
 				assert.Equal(t, 3, len(again.members()))
@@ -137,7 +139,7 @@ func answerHellos(l net.Listener, me *handshake.Identity) {
 
 // A cluster that lost its majority before it began is abandoned, and another one begins.
 func TestSeedsNeverBegan(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 2)
 		slices.Sort(seeds)
 		cfg := seekerConfig(seeds[0], seeds, 2)
@@ -146,7 +148,7 @@ func TestSeedsNeverBegan(t *testing.T) {
 		cfg.Ready = func(s Started) { served <- s }
 		// Another node answers for the second seed until the cluster is founded, and dies then.
 		dead := seekerConfig(seeds[1], seeds, 2)
-		l, err := netenv.Listen(nodeContext(t), seeds[1])
+		l, err := netenv.Listen(virtual.Context(t), seeds[1])
 		assert.Equal(t, nil, err)
 		other := &handshake.Identity{
 			ID:      handshake.NewID(),
@@ -161,10 +163,10 @@ func TestSeedsNeverBegan(t *testing.T) {
 		answered := make(chan struct{})
 		go func() { answerHellos(l, other); close(answered) }()
 
-		life, stop := context.WithCancel(nodeContext(t))
+		life, stop := context.WithCancel(virtual.Context(t))
 		ended := make(chan error, 1)
 		go func() { ended <- Run(life, cfg) }()
-		until(t, "the cluster is founded", func() bool {
+		poll.Until(t, "the cluster is founded", func() bool {
 			me := &handshake.Identity{
 				ID:      handshake.NewID(),
 				Cluster: DefaultCluster,
@@ -174,7 +176,7 @@ func TestSeedsNeverBegan(t *testing.T) {
 			}
 			mine := me.Hello()
 			mine.Want = handshake.NoLink
-			conn, hello, err := handshake.Dial(nodeContext(t), seeds[0], me, mine)
+			conn, hello, err := handshake.Dial(virtual.Context(t), seeds[0], me, mine)
 			if err != nil {
 				return false
 			}
@@ -186,7 +188,7 @@ func TestSeedsNeverBegan(t *testing.T) {
 		second := start(t, seekerConfig(seeds[1], seeds, 2))
 		first := <-served
 		assert.Equal(t, []string{seeds[0], seeds[1]}, []string{first.Addr, second.Started.Addr})
-		until(t, "both are members", func() bool {
+		poll.Until(t, "both are members", func() bool {
 			return slices.Contains(second.members(), first.ID) && slices.Contains(second.members(), second.ID)
 		})
 		stop()
@@ -197,7 +199,7 @@ func TestSeedsNeverBegan(t *testing.T) {
 // A cluster that lives on with spare nodes alone is found by the seeds when they are started again,
 // all at once.
 func TestSeedsFindSpares(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
 		config := func(addr string) Config {
 			cfg := seekerConfig(addr, seeds, 3)
@@ -213,7 +215,7 @@ func TestSeedsFindSpares(t *testing.T) {
 			spare := start(t, cfg)
 			spares = append(spares, spare)
 			nodes[i].kill(t)
-			until(t, "the spare is a member", func() bool {
+			poll.Until(t, "the spare is a member", func() bool {
 				return spare.file(ctl.NodeFile(spare.ID, ctl.Writable)) == "true"
 			})
 		}
@@ -229,14 +231,14 @@ func TestSeedsFindSpares(t *testing.T) {
 // A node that starts a cluster alone, for example to restore it, has room for the nodes that look
 // for the cluster there.
 func TestSeedsJoinOne(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
 		alone := testConfig()
 		alone.Addr, alone.Members = seeds[0], 3
 		first := start(t, alone)
 		seekersAt := func(addr string) Config { return seekerConfig(addr, seeds, 3) }
 		for _, r := range startAll(t, seeds[1:], seekersAt) {
-			until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
+			poll.Until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
 		}
 		assert.Equal(t, 3, len(first.members()))
 	})
@@ -245,8 +247,8 @@ func TestSeedsJoinOne(t *testing.T) {
 // A machine that is switched off does not answer. A node that has found the cluster does not wait
 // for it.
 func TestSeedsOneSilent(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0") // it accepts, and says nothing
+	virtual.Run(t, func(t *testing.T) {
+		l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0") // it accepts, and says nothing
 		assert.Equal(t, nil, err)
 		defer l.Close()
 		first := start(t, testConfig())
@@ -260,7 +262,7 @@ func TestSeedsOneSilent(t *testing.T) {
 // With TLS and a secret it is the same, and a node that does not know that is none to found a
 // cluster with.
 func TestSeedsSecured(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
 		config := func(addr string) Config {
 			cfg := withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
@@ -273,7 +275,7 @@ func TestSeedsSecured(t *testing.T) {
 		stranger.Log = slog.New(slog.DiscardHandler)
 		waits := make(chan string, 100)
 		stranger.Waiting = func(whom string) { waits <- whom }
-		ctx, stop := context.WithCancel(nodeContext(t))
+		ctx, stop := context.WithCancel(virtual.Context(t))
 		ended := make(chan error, 1)
 		go func() { ended <- Run(ctx, stranger) }()
 		others := make(chan []*running)
@@ -287,7 +289,7 @@ func TestSeedsSecured(t *testing.T) {
 		assert.Equal(t, (<-others)[0].file(ctl.ID), third.file(ctl.ID))
 		third.kill(t)
 		again := start(t, config(seeds[2]))
-		until(t, "it is back in its slot", func() bool {
+		poll.Until(t, "it is back in its slot", func() bool {
 			return again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
 		})
 		assert.Equal(t, 0, again.logs.count("refused a peer"))

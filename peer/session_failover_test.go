@@ -8,6 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -16,7 +18,7 @@ func TestFailoverTakesOneLease(t *testing.T) {
 	for i := range 6 {
 		victim, isSilent := i%3, i >= 3
 		t.Run(fmt.Sprint(victim, " silent=", isSilent), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				nodes, processes := startOnHosts(t, 3)
 				other := (victim + 1) % 3
 				c := dialFrom(t, processes[other], nodes[other])
@@ -32,7 +34,7 @@ func TestFailoverTakesOneLease(t *testing.T) {
 					nodes[victim].kill(t)
 				}
 
-				until(t, "the session ends", func() bool { return !here(nodes[other], "/ctl/sess/dead") })
+				poll.Until(t, "the session ends", func() bool { return !here(nodes[other], "/ctl/sess/dead") })
 				assert.T(t, time.Since(begun) < proto.DefaultLease+time.Second/2, time.Since(begun))
 				assert.T(t, here(nodes[other], "/ctl/sess/living"))
 			})

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -56,7 +58,7 @@ func ephemeralCluster(t *testing.T, members, n int, linksOnly bool, file func(in
 func TestManySessionsExpireAtOnce(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) { expireMany(t, members) })
+			virtual.Run(t, func(t *testing.T) { expireMany(t, members) })
 		})
 	}
 }
@@ -77,7 +79,7 @@ func expireMany(t *testing.T, members int) {
 	})
 
 	begun, left := time.Now(), n
-	until(t, "all have ended", func() bool {
+	poll.Until(t, "all have ended", func() bool {
 		if now, _ := nodes[0].Store.View().Stat("/ctl/sess"); now < left {
 			left = now
 			t.Log(left, "left after", time.Since(begun).Round(time.Millisecond))
@@ -86,7 +88,7 @@ func expireMany(t *testing.T, members int) {
 	})
 
 	took := time.Since(begun)
-	until(t, "all is cleared", func() bool { return !here(nodes[0], "/ctl/gone") && !here(nodes[0], "/e") })
+	poll.Until(t, "all is cleared", func() bool { return !here(nodes[0], "/ctl/gone") && !here(nodes[0], "/e") })
 	t.Logf("ended after %v, cleared after %v", took, time.Since(begun))
 	assert.T(t, took < 3*lease, took)
 }
@@ -118,7 +120,7 @@ func TestExpiryWhileClearing(t *testing.T) {
 
 	assert.Equal(t, nil, nodes[0].dial(t).Checkin(t.Context(), "silent", client.Missing))
 	begun := time.Now()
-	until(t, "the silent session ends", func() bool { return !here(nodes[0], "/ctl/sess/silent") })
+	poll.Until(t, "the silent session ends", func() bool { return !here(nodes[0], "/ctl/sess/silent") })
 	took := time.Since(begun)
 	stop()
 	busy.Wait()
@@ -128,7 +130,7 @@ func TestExpiryWhileClearing(t *testing.T) {
 // A short history ends the members' own watches of the sessions; that must not keep silent sessions
 // alive.
 func TestShortHistoryExpiresSessions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease = 2 * time.Second
 		nodes := cluster(t, 1, func(attach ...string) Config {
 			cfg := testConfig(attach...)
@@ -159,7 +161,7 @@ func TestShortHistoryExpiresSessions(t *testing.T) {
 
 		assert.Equal(t, nil, c.Checkin(t.Context(), "silent", client.Missing))
 		begun := time.Now()
-		until(t, "the silent session ends", func() bool { return !here(nodes[0], "/ctl/sess/silent") })
+		poll.Until(t, "the silent session ends", func() bool { return !here(nodes[0], "/ctl/sess/silent") })
 		took := time.Since(begun)
 		stop()
 		busy.Wait()
@@ -170,14 +172,14 @@ func TestShortHistoryExpiresSessions(t *testing.T) {
 // A client that checks in again on each answer, as the protocol says, keeps its session when the
 // session time becomes shorter.
 func TestShorterLeaseLosesNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 1, testConfig) // 6 s
 		c := nodes[0].dial(t)
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
 		ctx, stop := context.WithCancel(t.Context())
 		lost := make(chan error, 1)
 		go func() { lost <- alive(ctx, c, "s") }()
-		until(t, "it is prolonged", func() bool { return nodes[0].file("/ctl/sess/s") != "" })
+		poll.Until(t, "it is prolonged", func() bool { return nodes[0].file("/ctl/sess/s") != "" })
 		time.Sleep(100 * time.Millisecond)
 		_, err := c.Set(t.Context(), ctl.Lease, store.Clobber, []byte("1s"))
 		assert.Equal(t, nil, err)
@@ -193,19 +195,19 @@ func TestShorterLeaseLosesNobody(t *testing.T) {
 
 // A directory under /ctl/sess is not a session. Deleting a file in it must not block a name.
 func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 1, 300*time.Millisecond)
 		c := nodes[0].dial(t)
 		_, err := c.Set(t.Context(), "/ctl/sess/a/b", client.Clobber, nil)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/a/b", client.Clobber))
-		until(t, "the name a is free", func() bool { return !here(nodes[0], "/ctl/gone/a") })
+		poll.Until(t, "the name a is free", func() bool { return !here(nodes[0], "/ctl/gone/a") })
 	})
 }
 
 // While one member deletes leftovers, the others do not. They would only add writes that fail, and
 // each of those takes a revision and a place in the history.
-func TestOneMemberClears(t *testing.T) { inVirtualTime(t, oneMemberClears) }
+func TestOneMemberClears(t *testing.T) { virtual.Run(t, oneMemberClears) }
 
 func oneMemberClears(t *testing.T) {
 	const files = 20_000 / slowdown
@@ -225,7 +227,7 @@ func oneMemberClears(t *testing.T) {
 
 	assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))
 	failed := 0
-	until(t, "it is cleared", func() bool {
+	poll.Until(t, "it is cleared", func() bool {
 		events, err := w.Next(nil, 1<<20)
 		assert.Equal(t, nil, err)
 		failed += len(events)
@@ -238,7 +240,7 @@ func oneMemberClears(t *testing.T) {
 // The note of a session's end stays until all files of the session are deleted, even if a client
 // tied the note to the session.
 func TestNoteOutlivesWhatIsLeft(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 1, testConfig)
 		c := nodes[0].dial(t)
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
@@ -250,7 +252,7 @@ func TestNoteOutlivesWhatIsLeft(t *testing.T) {
 			return // it is refused
 		}
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))
-		until(t, "the note is gone", func() bool { return !here(nodes[0], "/ctl/gone/s") })
+		poll.Until(t, "the note is gone", func() bool { return !here(nodes[0], "/ctl/gone/s") })
 		n, _ := nodes[0].Store.View().Stat("/e")
 		assert.Equal(t, 0, n)
 	})
@@ -259,7 +261,7 @@ func TestNoteOutlivesWhatIsLeft(t *testing.T) {
 // A client can give the members' own files to a session, or a lifetime. They stay, and all others
 // end as usual.
 func TestMembersFilesHaveNoEnd(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 1, testConfig)
 		c := nodes[0].dial(t)
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
@@ -278,7 +280,7 @@ func TestMembersFilesHaveNoEnd(t *testing.T) {
 		}
 
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))
-		until(t, "the others are gone", func() bool {
+		poll.Until(t, "the others are gone", func() bool {
 			return !here(nodes[0], "/ctl/gone") && !here(nodes[0], "/ctl/link") && !here(nodes[0], "/a") &&
 				!here(nodes[0], "/b")
 		})
@@ -289,13 +291,13 @@ func TestMembersFilesHaveNoEnd(t *testing.T) {
 // A session that begins again after a restart of its whole lease is not taken for silent: what a
 // member saw of an earlier session of that name does not count.
 func TestNewSessionOfOldName(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease = 400 * time.Millisecond
 		nodes := leased(t, 3, lease)
 		c := nodes[1].dial(t)
 		for i := range 30 {
 			var begun time.Time // before the session
-			until(t, "the name is free", func() bool {
+			poll.Until(t, "the name is free", func() bool {
 				begun = time.Now()
 				return c.Checkin(t.Context(), "s", client.Missing) == nil
 			})
@@ -312,7 +314,7 @@ func TestNewSessionOfOldName(t *testing.T) {
 // Sessions that are renewed all the time, through any member that runs, outlive members that stop
 // and continue.
 func TestStoppedMembersExpireNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease, n = 500 * time.Millisecond, 20
 		nodes := leased(t, 3, lease)
 		g, err := store.CompileGlob("/ctl/gone/*")
@@ -355,21 +357,21 @@ func TestStoppedMembersExpireNobody(t *testing.T) {
 // of its client's is on its way. Of the sleep two looks may count, a quarter of the lease each: one
 // that fell into it, and the one after it.
 func TestSessionOutlivesSleep(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease = 1200 * time.Millisecond
 		for _, stopped := range []int{2, 3} {
 			nodes := leased(t, 3, lease)
 			begun := time.Now()
 			assert.Equal(t, nil, nodes[0].dial(t).Checkin(t.Context(), "s", client.Missing))
 			for _, r := range nodes {
-				until(t, "all have it", func() bool { return here(r, "/ctl/sess/s") })
+				poll.Until(t, "all have it", func() bool { return here(r, "/ctl/sess/s") })
 			}
 			resume := pauseLoops(t, nodes[:stopped]...)
 			slept := time.Now()
 			time.Sleep(2 * lease)
 			woke := time.Now()
 			resume()
-			until(t, "the session ends", func() bool { return !here(nodes[1], "/ctl/sess/s") })
+			poll.Until(t, "the session ends", func() bool { return !here(nodes[1], "/ctl/sess/s") })
 			awake := time.Since(woke) + slept.Sub(begun)
 			t.Logf("%d stopped: it ended %v after they woke, awake for %v", stopped, time.Since(woke), awake)
 			assert.T(t, awake >= lease/2, stopped, awake)

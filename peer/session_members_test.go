@@ -12,6 +12,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -53,7 +55,7 @@ func here(r *running, path string) bool {
 // Promise: A session that is not renewed ends after one lease. Each failed member can add a
 // quarter of a lease, and overloaded machines more.
 func TestSessionExpires(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease = 1500 * time.Millisecond
 		nodes := leased(t, 3, time.Hour)
 		c := nodes[1].dial(t)
@@ -82,10 +84,10 @@ func TestSessionExpires(t *testing.T) {
 
 		begun := time.Now()
 		assert.Equal(t, nil, c.Checkin(t.Context(), "left", client.Clobber))
-		until(t, "the session ends", func() bool { return !here(nodes[2], "/ctl/sess/left") })
+		poll.Until(t, "the session ends", func() bool { return !here(nodes[2], "/ctl/sess/left") })
 		took := time.Since(begun)
 		assert.T(t, took >= lease, took)
-		until(t, "what it left goes", func() bool { return !here(nodes[2], "/ctl/gone") })
+		poll.Until(t, "what it left goes", func() bool { return !here(nodes[2], "/ctl/gone") })
 		t.Logf("ended %v after it was prolonged, cleared after %v", took, time.Since(begun))
 		v := nodes[2].Store.View()
 		for path, want := range map[string]int{"/e": 1, "/e/kept": 300, "/lock": 1, "/ctl/link/e": 1, "/ctl/sess": 1} {
@@ -100,7 +102,7 @@ func TestSessionExpires(t *testing.T) {
 // Promise: The files of an ended session are deleted, and no others. A later session with the same
 // name does not get them.
 func TestMemberDiesWhileClearing(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		c := nodes[1].dial(t)
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
@@ -124,7 +126,7 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 			}
 		}
 
-		until(t, "it is begun", func() bool {
+		poll.Until(t, "it is begun", func() bool {
 			n, _ := nodes[1].Store.View().Stat("/e")
 			return n < files
 		})
@@ -132,7 +134,7 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 		first.kill(t)
 		for _, r := range nodes {
 			if r != first {
-				until(t, "it is ended", func() bool {
+				poll.Until(t, "it is ended", func() bool {
 					return !here(r, "/e") && !here(r, "/ctl/gone") && !here(r, "/ctl/link")
 				})
 			}
@@ -145,10 +147,10 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 // Promise: The cluster expires no session while it has no quorum. Afterwards each has a full lease
 // again.
 func TestNoMajorityExpiresNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease = 800 * time.Millisecond
 		nodes := leased(t, 3, lease)
-		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), nodes[0].Started.Addr)
+		c, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), nodes[0].Started.Addr)
 		assert.Equal(t, nil, err)
 		defer c.Close()
 
@@ -180,14 +182,14 @@ func TestNoMajorityExpiresNobody(t *testing.T) {
 // Promise: A session that is renewed within its lease stays, even if members crash, pause or
 // restart, and whatever the wall clocks show.
 func TestSessionOutlivesItsNodes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 5, 900*time.Millisecond)
 		uri := "doozer:?"
 		for _, r := range nodes {
 			uri += "&ca=" + r.Started.Addr
 		}
 
-		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), uri)
+		c, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), uri)
 		assert.Equal(t, nil, err)
 		defer c.Close()
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
@@ -213,13 +215,13 @@ func TestSessionOutlivesItsNodes(t *testing.T) {
 		}
 		stop()
 		assert.Equal(t, nil, <-lost)
-		until(t, "it ends when nobody keeps it", func() bool { return !here(nodes[0], "/ctl/sess/s") })
+		poll.Until(t, "it ends when nobody keeps it", func() bool { return !here(nodes[0], "/ctl/sess/s") })
 	})
 }
 
 // The deadlines in the files of sessions, which depend on wall clocks, do not matter.
 func TestWallClocksDoNotMatter(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		const lease = 600 * time.Millisecond
 		nodes := leased(t, 3, lease)
 		c := nodes[0].dial(t)
@@ -230,7 +232,7 @@ func TestWallClocksDoNotMatter(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 
-		until(t, "all end", func() bool { return !here(nodes[0], "/ctl/sess") })
+		poll.Until(t, "all end", func() bool { return !here(nodes[0], "/ctl/sess") })
 		took := time.Since(begun)
 		assert.T(t, took >= lease, took)
 		v := nodes[0].Store.View()
@@ -245,10 +247,10 @@ func TestWallClocksDoNotMatter(t *testing.T) {
 
 // A text that is not a valid session time is logged once.
 func TestBadLeaseIsLogged(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 1, time.Second)
 		nodes[0].writeUnchecked(t, ctl.Lease, "5")
-		until(t, "it is logged", func() bool { return nodes[0].logs.count(`\"5\" is not a lease`) > 0 })
+		poll.Until(t, "it is logged", func() bool { return nodes[0].logs.count(`\"5\" is not a lease`) > 0 })
 		time.Sleep(time.Minute) // many looks later
 		assert.Equal(t, 1, nodes[0].logs.count(`\"5\" is not a lease`))
 	})
@@ -257,7 +259,7 @@ func TestBadLeaseIsLogged(t *testing.T) {
 // A session ends when its client is silent, and is cleared away, also when it is the first one for
 // a while.
 func TestOneSessionAfterAnother(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 3, proto.MinLease)
 		c := nodes[1].dial(t)
 		for range 3 {
@@ -265,7 +267,7 @@ func TestOneSessionAfterAnother(t *testing.T) {
 			_, err := c.SetEphemeral(t.Context(), "/e", client.Missing, nil, "s")
 			assert.Equal(t, nil, err)
 			for _, r := range nodes {
-				until(t, "nothing is left", func() bool {
+				poll.Until(t, "nothing is left", func() bool {
 					return !here(r, "/ctl/sess") && !here(r, "/e") && !here(r, "/ctl/gone")
 				})
 			}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // A slow link delivers so many bytes of a connection in steps, and the rest at once.
@@ -21,7 +23,7 @@ const (
 
 // slowLink forwards connections to a node. It calls meanwhile before each step of the answer.
 func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
-	l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0")
+	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -30,7 +32,7 @@ func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
 			if err != nil {
 				return
 			}
-			up, err := dialContext(t.Context(), "tcp", to)
+			up, err := virtual.Dialer(t)(t.Context(), "tcp", to)
 			if err != nil {
 				down.Close()
 				continue
@@ -66,14 +68,14 @@ func (s *slow) Write(b []byte) (int, error) {
 
 // While a tree arrives, twice as much is written as the log keeps. The new node still
 // follows without a second snapshot.
-func TestAttachByASlowLink(t *testing.T) { inVirtualTime(t, attachByASlowLink) }
+func TestAttachByASlowLink(t *testing.T) { virtual.Run(t, attachByASlowLink) }
 
 func attachByASlowLink(t *testing.T) {
 	cfg := testConfig()
 	cfg.Addr, cfg.LogSeqns = freeAddrs(t, 1)[0], 10_000
 	cfg.Restore = &Restore{Rev: 1000, Files: manyFiles(30_000)}
 	write := func() (rev int64) {
-		c, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), cfg.Addr)
+		c, err := client.Config{Pinned: true, DialContext: virtual.Dialer(t)}.Dial(t.Context(), cfg.Addr)
 		if err != nil {
 			return 0 // the test is over
 		}
@@ -95,7 +97,7 @@ func attachByASlowLink(t *testing.T) {
 	second := start(t, testConfig(first.Started.Addr))
 	last := write()
 	assert.T(t, last > 0)
-	until(t, "the new node to have all", func() bool { return second.Store.View().Applied() >= last })
+	poll.Until(t, "the new node to have all", func() bool { return second.Store.View().Applied() >= last })
 	assert.Equal(t, 0, first.logs.count("transfer was aborted"))
 	assert.Equal(t, 0, second.logs.count("fell behind"))
 }

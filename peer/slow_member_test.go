@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // slowMembers returns the members that the status of a node calls slow.
@@ -25,7 +26,7 @@ func slowMembers(t *testing.T, r *running) (ids []string) {
 }
 
 // Members and followers name a slow member in their status and log, until it is quick again.
-func TestSlowMemberShows(t *testing.T) { inVirtualTime(t, slowMemberShows) }
+func TestSlowMemberShows(t *testing.T) { virtual.Run(t, slowMemberShows) }
 
 func slowMemberShows(t *testing.T) {
 	nodes, processes := startOnHosts(t, 4)

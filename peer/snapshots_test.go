@@ -14,6 +14,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
@@ -44,7 +46,7 @@ func underWrites(t *testing.T, r *running, deed func()) {
 
 // While a snapshot arrives and becomes a tree, more is written than the log keeps. The receiver can
 // continue nevertheless.
-func TestSnapshotOutlastsTheLog(t *testing.T) { inVirtualTime(t, snapshotOutlastsTheLog) }
+func TestSnapshotOutlastsTheLog(t *testing.T) { virtual.Run(t, snapshotOutlastsTheLog) }
 
 func snapshotOutlastsTheLog(t *testing.T) {
 	cfg := testConfig()
@@ -56,12 +58,14 @@ func snapshotOutlastsTheLog(t *testing.T) {
 	buildSlowly := func(tree *snapshot.Tree) (*store.Store, error) {
 		begun = tree.Applied
 		st, err := store.Restore(store.Config{}, begun, tree.Rev, tree.Files())
-		until(t, "the log to have moved on", func() bool { return r.Store.View().Applied() > begun+2*cfg.LogSeqns })
+		poll.Until(t, "the log to have moved on", func() bool {
+			return r.Store.View().Applied() > begun+2*cfg.LogSeqns
+		})
 		return st, err
 	}
 
 	underWrites(t, r, func() {
-		s, err := snapshot.Fetch(nodeContext(t), r.Started.Addr, &me, 0, nil, buildSlowly)
+		s, err := snapshot.Fetch(virtual.Context(t), r.Started.Addr, &me, 0, nil, buildSlowly)
 		assert.Equal(t, nil, err)
 		applied := s.Consensus.Applied
 		assert.Equal(t, applied, s.Store.View().Applied())
@@ -72,7 +76,7 @@ func snapshotOutlastsTheLog(t *testing.T) {
 
 // A node that fell behind takes a large tree, and its loop continues: it runs turns while another
 // goroutine builds the tree.
-func TestLoopGoesOnWhileBehind(t *testing.T) { inVirtualTime(t, loopGoesOnWhileBehind) }
+func TestLoopGoesOnWhileBehind(t *testing.T) { virtual.Run(t, loopGoesOnWhileBehind) }
 
 func loopGoesOnWhileBehind(t *testing.T) {
 	var behind atomic.Pointer[running]
@@ -97,7 +101,7 @@ func loopGoesOnWhileBehind(t *testing.T) {
 	spare := start(t, testConfig(first.Started.Addr))
 	fallBehind(t, first, spare)
 	behind.Store(spare)
-	until(t, "the spare to catch up", func() bool { return spare.logs.count("took a snapshot") > 0 })
+	poll.Until(t, "the spare to catch up", func() bool { return spare.logs.count("took a snapshot") > 0 })
 	assert.Tf(t, turns.Load() > 0, "the loop ran no turn while the tree was built, want some")
 }
 
@@ -125,7 +129,7 @@ func fallBehind(t *testing.T, writer, sleeper *running) {
 	sleeper.node.inbox.call(func(*loop) { <-release })
 	lacking := sleeper.Store.View().Applied() + writer.node.cfg.Alpha // no message with a later entry has reached it
 	underWrites(t, writer, func() {
-		until(t, "the log to move on", func() bool {
+		poll.Until(t, "the log to move on", func() bool {
 			return !keeps(t, writer, lacking)
 		})
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // After a stall of one, two or all members, a write at each member succeeds within half a second.
@@ -20,7 +21,7 @@ func TestWritesContinueAfterStalls(t *testing.T) {
 	const soon = 500 * time.Millisecond
 	for stalled := 1; stalled <= 3; stalled++ {
 		t.Run(fmt.Sprint(stalled, " of 3"), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
 				nodes := cluster(t, 3, testConfig)
 				var clients []*client.Client
 				for _, r := range nodes {

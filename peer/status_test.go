@@ -5,24 +5,27 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // TestReadLeasesFollowReads: a node has read leases while clients read there, although the machine
 // does not see these reads. A status says whether the node gets one.
 func TestReadLeasesFollowReads(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		node, c := nodes[1].loop.node, nodes[1].dial(t)
 		leased := func() bool { return node.now() < node.lease.Load() }
-		until(t, "the read leases to end", func() bool { return !leased() })
-		until(t, "a status with a read lease", func() bool {
+		poll.Until(t, "the read leases to end", func() bool { return !leased() })
+		poll.Until(t, "a status with a read lease", func() bool {
 			s, err := c.Status(t.Context())
 			assert.Equal(t, nil, err)
 			return s.LeaseMS > 0
 		})
 
 		begun := time.Now()
-		until(t, "read leases for longer than after a single read", func() bool {
+		poll.Until(t, "read leases for longer than after a single read", func() bool {
 			if !leased() {
 				begun = time.Now()
 			}
@@ -30,6 +33,6 @@ func TestReadLeasesFollowReads(t *testing.T) {
 			assert.Equal(t, nil, err)
 			return time.Since(begun) > 1500*time.Millisecond
 		})
-		until(t, "the read leases to end", func() bool { return !leased() })
+		poll.Until(t, "the read leases to end", func() bool { return !leased() })
 	})
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
@@ -26,7 +28,7 @@ import (
 )
 
 func TestAttachRefused(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Cluster = "red"
 		first := start(t, cfg)
@@ -35,7 +37,7 @@ func TestAttachRefused(t *testing.T) {
 			cfg.Cluster, cfg.Log = "red", slog.New(slog.DiscardHandler)
 			change(&cfg)
 			cfg.AttachTimeout = time.Hour // it does not try again
-			err := Run(nodeContext(t), cfg)
+			err := Run(virtual.Context(t), cfg)
 			assert.T(t, errors.Is(err, handshake.ErrRefused), err)
 			assert.T(t, !strings.Contains(err.Error(), "\n"))
 			return err.Error()
@@ -45,20 +47,20 @@ func TestAttachRefused(t *testing.T) {
 		assert.T(t, strings.Contains(text, `cluster "blue"`) && strings.Contains(text, `of "red"`), text)
 		text = refused(func(c *Config) { c.Alpha = 1024 })
 		assert.T(t, strings.Contains(text, "alpha 1024") && strings.Contains(text, "has 512"), text)
-		until(t, "both refusals are logged", func() bool { return first.logs.count("refused a peer") == 2 })
+		poll.Until(t, "both refusals are logged", func() bool { return first.logs.count("refused a peer") == 2 })
 	})
 }
 
 func TestAttachToNobody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		addr := freeAddrs(t, 1)[0]
 		cfg := testConfig(addr)
 		cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), 300*time.Millisecond
-		err := Run(nodeContext(t), cfg)
+		err := Run(virtual.Context(t), cfg)
 		assert.NotEqual(t, nil, err)
 		assert.T(t, strings.Contains(err.Error(), "no tree from "+addr+" within 300ms"), err)
 		assert.T(t, strings.Contains(err.Error(), "without -members, a cluster must run there already"), err)
-		ctx, stop := context.WithCancel(nodeContext(t))
+		ctx, stop := context.WithCancel(virtual.Context(t))
 		cfg.AttachTimeout = time.Hour
 		time.AfterFunc(50*time.Millisecond, stop)
 		assert.Equal(t, nil, Run(ctx, cfg))
@@ -80,7 +82,7 @@ const strangerAddr = "127.0.0.2:1"
 // stranger opens a connection and sends a hello with the given id.
 func stranger(t *testing.T, r *running, id string, change func(*proto.Hello)) (*proto.Conn, error) {
 	t.Helper()
-	nc, err := dialContext(t.Context(), "tcp", r.Started.Addr)
+	nc, err := virtual.Dialer(t)(t.Context(), "tcp", r.Started.Addr)
 	assert.Equal(t, nil, err)
 	return greetAs(t, nc, id, change)
 }
@@ -124,7 +126,7 @@ func ended(t *testing.T, conn *proto.Conn) {
 }
 
 func TestHelloRefused(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		for what, change := range map[string]func(*proto.Hello){
 			fmt.Sprint("version ",
@@ -184,14 +186,14 @@ func TestGarbage(t *testing.T) {
 	lines := r.logs.count("ended a link")
 	windows := 2 + int(time.Since(begun)/handshake.LogWindow) // the first and the last one in part
 	assert.T(t, lines > 0 && lines <= windows*handshake.LogLines, lines, windows)
-	until(t, "memory to be given back", func() bool { return heap() < before+4<<20 })
+	poll.Until(t, "memory to be given back", func() bool { return heap() < before+4<<20 })
 	_, err := r.dial(t).Set(t.Context(), "/still", client.Missing, nil)
 	assert.Equal(t, nil, err)
 }
 
 // A stranger's messages, well formed, change nothing.
 func TestStrangersMessages(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		conn, err := stranger(t, r, handshake.NewID(), func(*proto.Hello) {})
 		assert.Equal(t, nil, err)
@@ -225,7 +227,7 @@ func TestStrangersMessages(t *testing.T) {
 
 // A snapshot is only fetched from a registered node.
 func TestSnapshotAddress(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 2, testConfig)
 		stray := handshake.NewID()
 		ask := func(id string) string {
@@ -236,23 +238,27 @@ func TestSnapshotAddress(t *testing.T) {
 
 		_, err := stranger(t, nodes[0], stray, func(*proto.Hello) {})
 		assert.Equal(t, nil, err)
-		until(t, "the stranger is linked", func() bool { return nodes[0].logs.count("msg=linked node="+stray) == 1 })
+		poll.Until(t, "the stranger is linked", func() bool {
+			return nodes[0].logs.count("msg=linked node="+stray) == 1
+		})
 		assert.Equal(t, nodes[1].Started.Addr, ask(nodes[1].ID))
 		assert.Equal(t, "", ask(stray))
 		assert.Equal(t, "", ask("nobody"))
 		nodes[1].kill(t)
-		until(t, "nobody else is linked", func() bool { return ask(stray) == strangerAddr })
+		poll.Until(t, "nobody else is linked", func() bool { return ask(stray) == strangerAddr })
 	})
 }
 
 // An address counts as taken only if a registered node with a link is there.
 func TestTakenAddress(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 2, testConfig)
 		stray := handshake.NewID()
 		_, err := stranger(t, nodes[0], stray, func(*proto.Hello) {})
 		assert.Equal(t, nil, err)
-		until(t, "the stranger is linked", func() bool { return nodes[0].logs.count("msg=linked node="+stray) == 1 })
+		poll.Until(t, "the stranger is linked", func() bool {
+			return nodes[0].logs.count("msg=linked node="+stray) == 1
+		})
 		taken := func(addr string) bool {
 			answer := make(chan bool, 1)
 			assert.T(t, nodes[0].node.inbox.call(func(l *loop) { answer <- l.addressTaken(addr) }))
@@ -263,14 +269,14 @@ func TestTakenAddress(t *testing.T) {
 		assert.T(t, taken(nodes[1].Started.Addr))
 		assert.T(t, taken(nodes[0].Started.Addr))
 		nodes[1].kill(t)
-		until(t, "the link is lost", func() bool { return !taken(nodes[1].Started.Addr) })
+		poll.Until(t, "the link is lost", func() bool { return !taken(nodes[1].Started.Addr) })
 	})
 }
 
 // Any program may listen at the address to attach to.
 func TestAttachToSomethingElse(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0")
+	virtual.Run(t, func(t *testing.T) {
+		l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 		assert.Equal(t, nil, err)
 		defer l.Close()
 		go func() {
@@ -286,7 +292,7 @@ func TestAttachToSomethingElse(t *testing.T) {
 
 		cfg := testConfig(l.Addr().String())
 		cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), 100*time.Millisecond
-		err = Run(nodeContext(t), cfg)
+		err = Run(virtual.Context(t), cfg)
 		assert.T(t, err != nil && strings.Contains(err.Error(), "does not answer as a doozerd"), err)
 	})
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -30,7 +32,7 @@ func withKeys(t *testing.T, files secure.Files, cfg Config) Config {
 
 func dialTLS(t *testing.T, r *running, cfg client.Config) *client.Client {
 	t.Helper()
-	cfg.DialContext = dialContext
+	cfg.DialContext = virtual.Dialer(t)
 	c, err := cfg.Dial(t.Context(), r.Started.Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
@@ -43,7 +45,7 @@ func dialTLS(t *testing.T, r *running, cfg client.Config) *client.Client {
 // Promise: With TLS, an attacker on the network can interrupt connections, but not read or change
 // the traffic, or pose as a node.
 func TestSecureCluster(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ca := securetest.New(t, "ca")
 		cfg := client.Config{TLS: client.Files{CA: ca.File()}}
 		nodes := []*running{start(t, withKeys(t, ca.Node(t), testConfig()))}
@@ -56,14 +58,14 @@ func TestSecureCluster(t *testing.T) {
 			_, err := c.Set(t.Context(), ctl.SlotFile(fmt.Sprint(i)), client.Missing, nil)
 			assert.Equal(t, nil, err)
 			r := start(t, withKeys(t, ca.Node(t), testConfig(nodes[0].Started.Addr)))
-			until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
+			poll.Until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
 			nodes = append(nodes, r)
 		}
 
 		spare := dialTLS(t, start(t, withKeys(t, ca.Node(t), testConfig(nodes[1].Started.Addr))),
 			client.Config{Pinned: true, TLS: cfg.TLS})
 		nodes[0].kill(t)
-		until(t, "the spare node passes writes on", func() bool { // the first one may have gone to the dead node
+		poll.Until(t, "the spare node passes writes on", func() bool { // the first one may have gone to the dead node
 			_, err := spare.Set(t.Context(), "/spare", client.Clobber, nil)
 			return err == nil
 		})
@@ -79,7 +81,7 @@ func TestSecureCluster(t *testing.T) {
 func attaches(t *testing.T, cfg Config) string {
 	t.Helper()
 	cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), 500*time.Millisecond
-	err := Run(nodeContext(t), cfg)
+	err := Run(virtual.Context(t), cfg)
 	assert.NotEqual(t, nil, err)
 	return err.Error()
 }
@@ -87,7 +89,7 @@ func attaches(t *testing.T, cfg Config) string {
 // A node with TLS does not connect to a node without, or to one whose certificate is from another
 // authority. The error and the other node's log say why.
 func TestStrangersAndTLS(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
 		stranger := others.Node(t)
 		guest := stranger
@@ -116,7 +118,7 @@ func TestStrangersAndTLS(t *testing.T) {
 			c.cfg.Attach = []string{c.at.Started.Addr}
 			told := attaches(t, c.cfg)
 			assert.T(t, strings.Contains(told, c.told), told)
-			until(t, c.logged, func() bool { return c.at.logs.count(c.logged) > 0 })
+			poll.Until(t, c.logged, func() bool { return c.at.logs.count(c.logged) > 0 })
 		}
 		_, err := secure.Open(guest)
 		assert.NotEqual(t, nil, err) // others would not take it for a node
@@ -128,7 +130,7 @@ func TestStrangersAndTLS(t *testing.T) {
 //
 // Promise: With TLS, nobody joins as a node without a server certificate from your CA.
 func TestPeerNeedsCertificate(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
 		r := start(t, withKeys(t, ours.Node(t), testConfig()))
 		stranger := others.Node(t)
@@ -146,7 +148,7 @@ func TestPeerNeedsCertificate(t *testing.T) {
 				Secrets: access.Open(),
 			}
 
-			nc, err := me.Connect(nodeContext(t), r.Started.Addr)
+			nc, err := me.Connect(virtual.Context(t), r.Started.Addr)
 			assert.Equal(t, nil, err)
 			nc, err = files.Call(t.Context(), nc, r.Started.Addr)
 			assert.Equal(t, nil, err)
@@ -158,7 +160,7 @@ func TestPeerNeedsCertificate(t *testing.T) {
 				errors.Is(err, handshake.ErrRefused) &&
 					strings.Contains(err.Error(), "a node needs a certificate for servers: ") &&
 					strings.Contains(err.Error(), want), err)
-			until(t, "it is logged", func() bool { return r.logs.count(want) > 0 })
+			poll.Until(t, "it is logged", func() bool { return r.logs.count(want) > 0 })
 		}
 	})
 }
@@ -166,7 +168,7 @@ func TestPeerNeedsCertificate(t *testing.T) {
 // A node whose certificate does not name its address does not start, because no other node could
 // dial it.
 func TestCertificateForAnotherAddress(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		ca := securetest.New(t, "ca")
 		cfg := withKeys(t, ca.Node(t), testConfig())
 		cfg.Addr = "127.0.0.2:0"

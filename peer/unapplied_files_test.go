@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
@@ -37,7 +39,7 @@ func TestMutationsThatAllReadsWaitFor(t *testing.T) {
 
 // While a write is under way, only the reads that it can change wait for it.
 func TestReadPassesWriteOfOtherFile(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
 		n, c := nodes[0], nodes[0].dial(t)
 		for _, path := range []string{"/written", "/other", "/another"} {
@@ -50,7 +52,7 @@ func TestReadPassesWriteOfOtherFile(t *testing.T) {
 			_, _, err := c.Get(ctx, path)
 			return err != nil && ctx.Err() != nil
 		}
-		until(t, "a read lease", func() bool {
+		poll.Until(t, "a read lease", func() bool {
 			_, err := c.Rev(t.Context())
 			synctest.Wait()
 			return err == nil && n.node.now()+int64(10*time.Millisecond) < n.node.lease.Load()

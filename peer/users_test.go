@@ -14,6 +14,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
@@ -43,7 +45,7 @@ func setUser(t *testing.T, admin *client.Client, name string, rules ...string) s
 
 // TestUserReadsAndWritesByRules tries one allowed and one forbidden request of each kind.
 func TestUserReadsAndWritesByRules(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		admin := r.enter(t, "rw")
 		for _, path := range []string{"/app/a", "/app/keys/k", "/other/x"} {
@@ -96,7 +98,7 @@ func second[T, U any](_ T, _ U, err error) error { return err }
 // TestUserLocks checks that the recipes of the Go client work for a user that may write their
 // files.
 func TestUserLocks(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())
 		admin := r.enter(t, "rw")
 		c := r.enter(t, setUser(t, admin, "deploy", "write /app/**"))
@@ -118,7 +120,7 @@ func TestUserLocks(t *testing.T) {
 
 // TestRulesHoldAtOnce changes the rules at one node, while connections to another one are open.
 func TestRulesHoldAtOnce(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := guardedCluster(t, 2)
 		admin := nodes[0].enter(t, "rw")
 		_, err := admin.Set(t.Context(), "/app/a", client.Missing, nil)
@@ -141,7 +143,7 @@ func TestRulesHoldAtOnce(t *testing.T) {
 			_, _, err = c.Get(t.Context(), "/app/a")
 			assert.T(t, errors.Is(err, client.ErrPermission), err)
 			setUser(t, admin, "deploy", "write /app/**")
-			until(t, "the other node has applied the new right", func() bool {
+			poll.Until(t, "the other node has applied the new right", func() bool {
 				_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
 				return err == nil
 			})
@@ -161,7 +163,7 @@ func TestRulesHoldAtOnce(t *testing.T) {
 func (r *running) enterAsUser(t *testing.T, credential string) *client.Client {
 	t.Helper()
 	name, _, _ := strings.Cut(credential, ":")
-	until(t, "the node knows the user", func() bool { return r.file(rights.FilePath(name)) != "" })
+	poll.Until(t, "the node knows the user", func() bool { return r.file(rights.FilePath(name)) != "" })
 	return r.enter(t, credential)
 }
 
@@ -176,7 +178,7 @@ func guardedCluster(t *testing.T, n int) []*running {
 		assert.Equal(t, nil, err)
 	}
 	for _, r := range nodes {
-		until(t, "all are members", func() bool { return len(r.members()) == n })
+		poll.Until(t, "all are members", func() bool { return len(r.members()) == n })
 	}
 	return nodes
 }
@@ -184,7 +186,7 @@ func guardedCluster(t *testing.T, n int) []*running {
 // TestWritesGoOnWhileRulesChange changes the file of a user again and again. No write of the user
 // fails, and none is applied by rules that no longer hold.
 func TestWritesGoOnWhileRulesChange(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := guardedCluster(t, 2)
 		admin := nodes[0].enter(t, "rw")
 		credential := setUser(t, admin, "deploy", "write /app/**")
@@ -218,7 +220,7 @@ func TestWritesGoOnWhileRulesChange(t *testing.T) {
 }
 
 func TestUsersNeedASecret(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		_, err := r.dial(t).Set(t.Context(), rights.FilePath("deploy"), client.Clobber, []byte("read /a"))
 		assert.T(t, err != nil && strings.Contains(err.Error(), "DOOZER_RWSECRET"), err)
@@ -228,12 +230,14 @@ func TestUsersNeedASecret(t *testing.T) {
 // A change of the members can wait for the journals. If the rights of its author end meanwhile, it
 // is not applied.
 func TestMemberChangeFollowsRules(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg, mine := journalConfig(t, 0)
 		cfg.Secrets, cfg.FastWrites = secrets(t, "rw", "ro"), true
 		r := start(t, cfg)
 		stopSaving := reportSaved(t, r, mine)
-		until(t, "recovery is on", func() bool { return r.file(ctl.Journals) != "" && recovery.IsOn(r.Store.View()) })
+		poll.Until(t, "recovery is on", func() bool {
+			return r.file(ctl.Journals) != "" && recovery.IsOn(r.Store.View())
+		})
 		cfg, id := journalConfig(t, 0, r.Started.Addr)
 		cfg.Secrets = secrets(t, "rw", "ro")
 		spare := start(t, cfg)
@@ -241,7 +245,7 @@ func TestMemberChangeFollowsRules(t *testing.T) {
 
 		admin := r.enter(t, "rw")
 		ann := r.enter(t, setUser(t, admin, "ann", "admin"))
-		until(t, "the new node is registered with its journal", func() bool {
+		poll.Until(t, "the new node is registered with its journal", func() bool {
 			return r.file(ctl.NodeFile(spare.ID, ctl.Journal)) != ""
 		})
 		stopSaving()
@@ -292,7 +296,7 @@ func TestUsersHaveLimits(t *testing.T) {
 // Users at two nodes have a group. A change of its file is a change of their rights at once: for
 // reads, writes and watches that are open.
 func TestGroupRulesHoldAtOnce(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		nodes := guardedCluster(t, 2)
 		admin := nodes[0].enter(t, "rw")
 		setGroup := func(text string) {
@@ -331,7 +335,7 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 
 			setGroup("write /app/**")
 			for name, c := range users {
-				until(t, "its node has applied the new right of "+name, func() bool {
+				poll.Until(t, "its node has applied the new right of "+name, func() bool {
 					_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
 					return err == nil
 				})
@@ -350,7 +354,7 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 
 // While a node does not know groups, the error names it. Users without a group work.
 func TestGroupsNeedNewNodes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		cfg := guardedConfig(t, "rw", "ro")()
 		cfg.Restore = &Restore{Rev: 1, Files: saved("/from/before")}
 		r := start(t, cfg)

@@ -75,7 +75,7 @@ func startMembers(b *testing.B, n int) string {
 }
 
 func dialBench(b *testing.B, addr string) *client.Client {
-	c, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(b.Context(), addr)
+	c, err := client.Config{Pinned: true}.Dial(b.Context(), addr)
 	if err != nil {
 		b.Fatal(err)
 	}

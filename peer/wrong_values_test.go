@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -27,7 +28,7 @@ func (r *running) writeUnchecked(t *testing.T, path, value string) {
 // TestRefusesWrongValues tries each way of a client to write a quota. Other writes in the same
 // batch succeed.
 func TestRefusesWrongValues(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
 		c := r.dial(t)
 		rev, err := c.Set(t.Context(), "/ctl/quota/a", client.Missing, []byte("10MB"))

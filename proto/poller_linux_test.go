@@ -16,6 +16,8 @@ import (
 
 	"github.com/bmizerany/assert"
 	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // A read ends at TCP's urgent data, although there is more input after it.
@@ -142,8 +144,8 @@ func TestChurn(t *testing.T) {
 	p, stop := startPoller(t, idle)
 	before := descriptors(t)
 	churnBeside(t, p, workers, rounds)
-	until(t, "all descriptors are closed", func() bool { return descriptors(t) <= before })
-	until(t, "all numbers are free", func() bool { // a handler notices the end first
+	poll.Until(t, "all descriptors are closed", func() bool { return descriptors(t) <= before })
+	poll.Until(t, "all numbers are free", func() bool { // a handler notices the end first
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return len(p.entries) == len(p.free)

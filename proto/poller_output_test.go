@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // jam fills the buffers of the connection. It does not read the echo.
 func (h *echo) jam(t *testing.T, other net.Conn, wire []byte) {
 	go other.Write(wire) // it may not end before the test does
-	until(t, "as much output waits as may", func() bool { return h.c.Pending() >= defaultSoftLimit })
+	poll.Until(t, "as much output waits as may", func() bool { return h.c.Pending() >= defaultSoftLimit })
 }
 
 // If a client does not read, the server stops reading from it when the output reaches the soft

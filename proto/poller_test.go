@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // TestPolledEcho uses many connections, and sends frames of all sizes in pieces of all sizes.
@@ -321,16 +323,6 @@ func descriptors(t *testing.T) int {
 	return len(all)
 }
 
-// until waits for a condition that other goroutines fulfil.
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("did not come about: " + what)
-		}
-	}
-}
-
 // The poller takes over a connection as soon as it can, and no data is lost.
 func TestAddWhileOutputIsWritten(t *testing.T) {
 	p, _ := startPoller(t, idle)
@@ -502,7 +494,7 @@ func TestAfter(t *testing.T) {
 	for range 100 {
 		before := calls.Load()
 		expectEcho(t, other, "hello")
-		until(t, "more calls, up to the last", func() bool {
+		poll.Until(t, "more calls, up to the last", func() bool {
 			n := calls.Load()
 			return n > before && n%5 == 0
 		})
@@ -566,7 +558,7 @@ func TestPollerForgets(t *testing.T) {
 		runtime.AddCleanup(h.c, func(int) { freed.Add(1) }, 0)
 	}
 
-	until(t, "all are freed", func() bool {
+	poll.Until(t, "all are freed", func() bool {
 		runtime.GC()
 		return freed.Load() == conns
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -25,13 +26,13 @@ const localReserve = 16
 // expectClients waits until there are n clients.
 func (h *testServer) expectClients(t *testing.T, n int) {
 	t.Helper()
-	until(t, "clients", func() bool { return h.srv.limits.Usage().Clients == n })
+	poll.Until(t, "clients", func() bool { return h.srv.limits.Usage().Clients == n })
 }
 
 // expectPending waits until there are n pending connections.
 func (h *testServer) expectPending(t *testing.T, n int) {
 	t.Helper()
-	until(t, "pending connections", func() bool { return h.srv.limits.Usage().Pending[api.TCP] == n })
+	poll.Until(t, "pending connections", func() bool { return h.srv.limits.Usage().Pending[api.TCP] == n })
 }
 
 // A full node refuses the next client, and ends its connection. It continues to serve the others,
@@ -121,7 +122,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 
 	first.expectEnd()
 	h.expectPending(t, 10)
-	until(t, "who says to be a node makes room, too", func() bool { return liar.Err() != nil })
+	poll.Until(t, "who says to be a node makes room, too", func() bool { return liar.Err() != nil })
 	assert.Equal(t, nil, node.Err())
 	client.expectQuiet()
 	dial(t, h).expectQuiet()
@@ -134,7 +135,7 @@ func TestStreamsInAll(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxAllStreams = 3 })
 	one, two := dial(t, h), dial(t, h)
 	one.send(a(watch).tag(1).path("/**"), a(wait).tag(2).path("/**").rev(100), a(get).tag(3).path("/a").rev(100))
-	until(t, "all three count", func() bool { return h.srv.limits.Usage().Watches == 3 })
+	poll.Until(t, "all three count", func() bool { return h.srv.limits.Usage().Watches == 3 })
 	two.send(a(watch).tag(4).path("/**"), a(wait).tag(5).path("/**").rev(100))
 	two.expect("tag 4 "+full, "tag 5 "+full)
 	assert.T(t, strings.Contains(fmt.Sprint(h.log.all()), "node full: 3 watches (-max-watches)"), h.log.all())
@@ -146,7 +147,7 @@ func TestStreamsInAll(t *testing.T) {
 	two.expectQuiet()
 	two.in.Close()
 	one.in.Close()
-	until(t, "none is left", func() bool { return h.srv.limits.Usage().Watches == 0 })
+	poll.Until(t, "none is left", func() bool { return h.srv.limits.Usage().Watches == 0 })
 }
 
 // Watches keep out neither the node's journal nor the renewal of a session.
@@ -162,7 +163,7 @@ func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
 	h.node.write(t, set(t, ctl.Sessions+"/s", ""))
 	begun := h.srv.cfg.Store.View().Applied()
 	dial(t, h).send(a(checkin).path("s").rev(-1))
-	until(t, "the session is renewed, or refused", func() bool {
+	poll.Until(t, "the session is renewed, or refused", func() bool {
 		_, rev := h.srv.cfg.Store.View().Stat(ctl.Sessions + "/s")
 		return rev > begun || h.srv.limits.Usage().Refused > 0
 	})
@@ -192,7 +193,7 @@ func TestClientsOfOneHost(t *testing.T) {
 	late.send(a(self).tag(7))
 	late.expect("tag 7 " + full)
 	late.expectEnd()
-	until(t, "the log tells why", func() bool {
+	poll.Until(t, "the log tells why", func() bool {
 		return strings.Contains(fmt.Sprint(h.log.all()), "node full: 2 clients of 127.0.0.2")
 	})
 	from("127.0.0.3").expectQuiet()
@@ -247,7 +248,7 @@ func TestStrangersFramesAreSmall(t *testing.T) {
 	c.send(a(present).value("wrong"))
 	c.expect(denied)
 	c.expectTooBig(maxPendingFrame + 1)
-	until(t, "a log line for each, the refusal and the wrong secret", func() bool { return len(h.log.all()) == 4 })
+	poll.Until(t, "a log line for each, the refusal and the wrong secret", func() bool { return len(h.log.all()) == 4 })
 }
 
 // A client with access may send large frames, even directly after the secret.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -89,7 +90,7 @@ type client struct {
 }
 
 func dial(tb testing.TB, h *testServer) *client {
-	conn, err := netenv.Dial(networkContext(), "tcp", h.addr)
+	conn, err := netenv.Dial(virtual.Context(tb), "tcp", h.addr)
 	if err != nil {
 		tb.Fatal(err)
 	}

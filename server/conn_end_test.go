@@ -9,12 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -60,7 +61,7 @@ func TestHalfClosedIsAnswered(t *testing.T) {
 		assert.T(t, !answers[1000])
 		assert.Equal(t, io.EOF, c.in.Read())
 	}
-	until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
+	poll.Until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
 }
 
 // TestHalfClosedWatches: a half-closed connection ends when only streams are left.
@@ -71,7 +72,7 @@ func TestHalfClosedWatches(t *testing.T) {
 	c.expectSlots(h, 3)
 	c.closeWrite()
 	assert.Equal(t, io.EOF, c.in.Read())
-	until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
+	poll.Until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
 }
 
 // TestResetEndsAtOnce: a reset connection ends, even with requests outstanding.
@@ -83,7 +84,7 @@ func TestResetEndsAtOnce(t *testing.T) {
 	c.expectSlots(h, 2)
 	c.conn.(*net.TCPConn).SetLinger(0)
 	c.conn.Close()
-	until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
+	poll.Until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
 }
 
 // TestHalfClosedAndNeverReads: such a connection is ended, whether or not the server has read all
@@ -99,7 +100,7 @@ func TestHalfClosedAndNeverReads(t *testing.T) {
 		}
 
 		c.closeWrite()
-		until(t, "both are stuck", func() bool {
+		poll.Until(t, "both are stuck", func() bool {
 			n := 0
 			for sc := range h.conns() {
 				if sc.pc.Stuck() {
@@ -109,13 +110,13 @@ func TestHalfClosedAndNeverReads(t *testing.T) {
 			return n == 2
 		})
 
-		until(t, "one is given up", func() bool {
+		poll.Until(t, "one is given up", func() bool {
 			r.endStalled()
 			return len(h.conns()) == 1
 		})
 		open.recv()
 		open.in.Close()
-		until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
+		poll.Until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
 	}
 }
 
@@ -146,12 +147,12 @@ func TestHalfClosedWalks(t *testing.T) {
 	}
 	assert.Equal(t, files*walks, entries)
 	assert.Equal(t, io.EOF, c.in.Read())
-	until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
+	poll.Until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
 }
 
 // A new connection has to make a whole request in time. After that it may be silent without limit.
 func TestNoFirstRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		h := start(t, func(cfg *Config) { cfg.FirstRequest = 5 * time.Second })
 		quick := dial(t, h)
 		quick.expectQuiet()
@@ -212,11 +213,11 @@ func TestHalfRequests(t *testing.T) {
 		return n
 	}
 
-	until(t, "all but one owe something", func() bool { return owing() == 4 })
+	poll.Until(t, "all but one owe something", func() bool { return owing() == 4 })
 	h.node.set(func() { h.node.hold = false })
-	until(t, "one does not read", func() bool { return stuck() == 1 })
+	poll.Until(t, "one does not read", func() bool { return stuck() == 1 })
 	deaf.raw(append(another[7:], header...))
-	until(t, "what came from who does not read is not looked at", func() bool { return owing() == 3 })
+	poll.Until(t, "what came from who does not read is not looked at", func() bool { return owing() == 3 })
 	r.endStalled()
 	assert.Equal(t, 5, len(h.conns()))
 	progress := func() (sum uint64) {
@@ -229,9 +230,9 @@ func TestHalfRequests(t *testing.T) {
 	before := progress()
 	dripping.raw([]byte("x"))
 	steady.raw(make([]byte, minProgress))
-	until(t, "all of that has come", func() bool { return progress() >= before+minProgress+1 })
+	poll.Until(t, "all of that has come", func() bool { return progress() >= before+minProgress+1 })
 	r.endStalled()
-	until(t, "two are given up", func() bool { return len(h.conns()) == 3 })
+	poll.Until(t, "two are given up", func() bool { return len(h.conns()) == 3 })
 	slow.expectEnd()
 	dripping.expectEnd()
 	assert.Equal(t, int64(2), h.srv.cfg.Counts.Ended.Slow.Load())
@@ -260,7 +261,7 @@ func TestUnreadAnswersOfAll(t *testing.T) {
 	for _, c := range []*client{deaf, reads} {
 		c.send(times(40, a(get).path("/big"))...)
 	}
-	until(t, "both are stuck", func() bool {
+	poll.Until(t, "both are stuck", func() bool {
 		n := 0
 		for c := range h.conns() {
 			if c.pc.Stuck() {
@@ -277,7 +278,7 @@ func TestUnreadAnswersOfAll(t *testing.T) {
 		for range 5 {
 			reads.recv()
 		}
-		until(t, "the client that reads makes progress", func() bool {
+		poll.Until(t, "the client that reads makes progress", func() bool {
 			for c := range h.conns() {
 				if !served[c] && c.pc.Progress() < r.samples[c].progress+minProgress {
 					return false
@@ -320,7 +321,7 @@ func TestRelieve(t *testing.T) {
 	}
 
 	r.endSlowReaders(slices.Clone(all[:3])) // the one with 400 reads
-	until(t, "two had to go", func() bool { return len(h.conns()) == 2 })
+	poll.Until(t, "two had to go", func() bool { return len(h.conns()) == 2 })
 	left := h.conns()
 	assert.T(t, left[all[0]] && left[all[3]])
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -127,7 +128,7 @@ func TestDurableWritesOfEndedConnections(t *testing.T) {
 	gone.expect("flags 3 rev 4")
 	gone.conn.(*net.TCPConn).SetLinger(0) // a reset: otherwise the client could still read
 	gone.conn.Close()
-	until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 0 })
+	poll.Until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 0 })
 	done.send(a(write).path("/a").rev(-1).durable(), a(write).path("/b").rev(-1))
 	done.expect("flags 3 rev 6")
 	done.closeWrite()

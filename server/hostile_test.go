@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -40,7 +41,7 @@ func TestBadFramesEndTheConnectionWithOneLine(t *testing.T) {
 			c := dial(t, h)
 			c.raw([]byte(bytes))
 			c.expectEnd()
-			until(t, "a log line", func() bool { return len(h.log.all()) > 0 })
+			poll.Until(t, "a log line", func() bool { return len(h.log.all()) > 0 })
 			h.expectServes(t)
 			assert.Equal(t, 1, len(h.log.all()), h.log.all())
 			assert.T(t, strings.Contains(h.log.all()[0], c.conn.LocalAddr().String()))
@@ -76,7 +77,7 @@ func TestHalfFramesAndSilence(t *testing.T) {
 		h.expectServes(t)
 		c.conn.Close()
 	}
-	until(t, "all connections ended", func() bool { return len(h.conns()) <= 4 })
+	poll.Until(t, "all connections ended", func() bool { return len(h.conns()) <= 4 })
 	assert.Equal(t, 0, len(h.log.all()))
 }
 
@@ -92,7 +93,7 @@ func TestHeadersReserveNothing(t *testing.T) {
 	for range n {
 		dial(t, h).raw(append(binary.BigEndian.AppendUint32(nil, proto.MaxFrame), "some"...))
 	}
-	until(t, "all connections", func() bool { return len(h.conns()) == n })
+	poll.Until(t, "all connections", func() bool { return len(h.conns()) == n })
 	h.expectServes(t)
 	runtime.ReadMemStats(&after)
 	grown := after.TotalAlloc - before.TotalAlloc
@@ -164,7 +165,7 @@ func TestShutdownEndsEverything(t *testing.T) {
 
 		release := h.hold()
 		dial(t, h).send(a(write).path("/a").rev(-1), a(get).path("/a"))
-		until(t, "a held read", func() (is bool) {
+		poll.Until(t, "a held read", func() (is bool) {
 			h.node.set(func() { is = len(h.node.reads) > 0 })
 			return is
 		})
@@ -177,7 +178,7 @@ func TestShutdownEndsEverything(t *testing.T) {
 		_, err := net.Dial("tcp", h.addr)
 		assert.T(t, err != nil)
 	})
-	until(t, "no goroutine is left", func() bool { return runtime.NumGoroutine() <= before })
+	poll.Until(t, "no goroutine is left", func() bool { return runtime.NumGoroutine() <= before })
 }
 
 func TestServeAfterShutdown(t *testing.T) {

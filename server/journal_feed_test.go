@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 )
 
@@ -79,7 +80,7 @@ func TestJournalFeedOfTwoConnections(t *testing.T) {
 	}
 
 	newer.conn.Close()
-	until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 1 })
+	poll.Until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 1 })
 	write("/a", "3")
 	older.expect(`flags 5 rev 10 path /a value "3"`)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -42,7 +43,7 @@ func TestLogFollowsNewRules(t *testing.T) {
 	c.expect("flags 3")
 
 	c.send(a(proto.Request_LOG).path("/b"))
-	until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
+	poll.Until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
 	setRule("read /c")
 	close(j.answers)
 	c.expect("flags 3 OTHER (permission denied)")
@@ -53,7 +54,7 @@ func TestLogsTakeTurns(t *testing.T) {
 	j := silentJournal{newPast(t, time.Now()), make(chan struct{})}
 	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past = j.Store, past.New(j.Store, j) }))
 	c.send(a(proto.Request_LOG).tag(1).path("/b"))
-	until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
+	poll.Until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
 	c.send(a(proto.Request_LOG).tag(2).path("/a/x")) // the history has this page
 	for range 100 {
 		c.send(a(get).path("/b"))
@@ -73,7 +74,7 @@ func TestLogRestsAmongHiddenChanges(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	w.user.send(a(proto.Request_LOG).tag(1).path("/**"))
-	until(t, "the user has to rest", func() bool { return !w.pace().Begin(ended) })
+	poll.Until(t, "the user has to rest", func() bool { return !w.pace().Begin(ended) })
 	w.user.send(a(cancel).tag(2).otherTag(1))
 	w.user.expect("tag 2 flags 3")
 }

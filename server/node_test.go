@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
-	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -232,7 +232,7 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 		h.srv.verbs = h.verbs
 	}
 
-	l, err := netenv.Listen(networkContext(), "127.0.0.1:0")
+	l, err := netenv.Listen(virtual.Context(tb), "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -250,18 +250,6 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 			tb.Errorf("Serve returned %v", err)
 		}
 	})
-}
-
-// memory is the network of the tests in virtual time.
-var memory memnet.Network
-
-// networkContext returns a context for the network of a test: that in memory if the caller runs in
-// virtual time, which begins in the year 2000.
-func networkContext() context.Context {
-	if time.Now().Year() < 2020 {
-		return netenv.With(context.Background(), &memory)
-	}
-	return context.Background()
 }
 
 // polling reports whether pollers read the connections.
@@ -289,7 +277,7 @@ func runOnce(t *testing.T) {
 func pollers(tb testing.TB) []*proto.Poller {
 	var ps []*proto.Poller
 	for range 2 {
-		if !polling || !netenv.IsReal(networkContext()) {
+		if !polling || virtual.Network(tb) != nil {
 			break
 		}
 		p, err := proto.NewPoller(func() bool { return false })
@@ -336,17 +324,6 @@ func (l *logLines) all() []string {
 
 // patience is how long a test waits for an expected event.
 const patience = time.Minute
-
-// until waits until a condition is true.
-func until(tb testing.TB, what string, is func() bool) {
-	tb.Helper()
-	for end := time.Now().Add(patience); !is(); {
-		if time.Now().After(end) {
-			tb.Fatal("did not come about: " + what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-}
 
 var _ Node = (*testNode)(nil)
 var _ proto.Marshaler = (*proto.Request)(nil)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 )
 
@@ -90,7 +91,7 @@ func TestCancel(t *testing.T) {
 // requests.
 func (c *client) expectSlots(h *testServer, n int) {
 	c.tb.Helper()
-	until(c.tb, fmt.Sprint(n, " outstanding"), func() bool {
+	poll.Until(c.tb, fmt.Sprint(n, " outstanding"), func() bool {
 		for sc := range h.conns() {
 			if sc.pc.RemoteAddr().String() == c.conn.LocalAddr().String() {
 				return sc.cfg.MaxOutstanding-sc.freeRequests() == n
@@ -150,7 +151,7 @@ func TestOutstandingLimit(t *testing.T) {
 		return n
 	}
 
-	until(t, "all that may be are outstanding", func() bool { return proposed() == limit })
+	poll.Until(t, "all that may be are outstanding", func() bool { return proposed() == limit })
 	release()
 	for tag := range all {
 		c.expect(fmt.Sprintf("tag %d flags 3", tag))
@@ -184,7 +185,7 @@ func TestWritingLimit(t *testing.T) {
 		return bytes
 	}
 
-	until(t, "so many bytes wait", func() bool { return waiting() >= limit })
+	poll.Until(t, "so many bytes wait", func() bool { return waiting() >= limit })
 	most := waiting()
 	release()
 	for i := range all {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -57,18 +58,18 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 	idle := func() bool { return w.busyWorkers() == 0 }
 	for name, search := range longSearches() {
 		w.user.send(search.tag(1))
-		until(t, name+" begins", func() bool { return !idle() })
+		poll.Until(t, name+" begins", func() bool { return !idle() })
 		w.user.send(a(cancel).tag(2).otherTag(1))
 		w.user.expect("tag 2 flags 3")
-		until(t, name+" was cancelled", idle)
+		poll.Until(t, name+" was cancelled", idle)
 	}
 
 	w.user.send(a(self).tag(3))
 	w.user.expect(`tag 3 flags 3 value "0123456789abcdef"`) // and nothing of the searches
 	w.user.send(a(walk).path("/**").limit(5))
-	until(t, "the last one begins", func() bool { return !idle() })
+	poll.Until(t, "the last one begins", func() bool { return !idle() })
 	w.user.in.Close()
-	until(t, "the client has left", func() bool { return len(w.all.conns()) == 0 })
+	poll.Until(t, "the client has left", func() bool { return len(w.all.conns()) == 0 })
 }
 
 // A client that has closed its sending half gets no response to a search that has ended early. An
@@ -80,12 +81,12 @@ func TestHalfClosedSearches(t *testing.T) {
 		c.send(a(present).value("u:" + plainSecret))
 		c.expect("flags 3")
 		c.send(search)
-		until(t, name+" begins", func() bool { return w.busyWorkers() > 0 })
+		poll.Until(t, name+" begins", func() bool { return w.busyWorkers() > 0 })
 		c.closeWrite()
 		if err := c.in.Read(); err != io.EOF {
 			t.Errorf("%s: the response is %s, error %v", name, show(c.recv()), err)
 		}
-		until(t, name+" has ended", func() bool { return w.busyWorkers() == 0 })
+		poll.Until(t, name+" has ended", func() bool { return w.busyWorkers() == 0 })
 	}
 }
 
@@ -106,16 +107,16 @@ func TestSearchesWithoutRestsCount(t *testing.T) {
 		for ; w.pace().Begin(ended); searches++ {
 			w.user.send(search(fmt.Sprintf("/hidden/%d", 1+searches)))
 			w.user.recv()
-			until(t, name+" has ended", func() bool { return w.busyWorkers() == 0 })
+			poll.Until(t, name+" has ended", func() bool { return w.busyWorkers() == 0 })
 		}
 		assert.Equal(t, rights.SearchPart/proto.MaxSteps, searches, name)
 	}
 
 	w := withLongSearches(t)
 	w.user.send(a(walk).path("/**").tag(1))
-	until(t, "the walk begins", func() bool { return w.busyWorkers() > 0 })
+	poll.Until(t, "the walk begins", func() bool { return w.busyWorkers() > 0 })
 	w.user.send(a(cancel).tag(2).otherTag(1))
-	until(t, "the walk was cancelled", func() bool { return w.busyWorkers() == 0 })
+	poll.Until(t, "the walk was cancelled", func() bool { return w.busyWorkers() == 0 })
 	assert.T(t, !w.pace().Begin(ended))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -60,12 +61,12 @@ func TestHalfLargeRequestsMakeRoom(t *testing.T) {
 		c := dial(t, h)
 		c.raw(large[:len(large)-1000])
 		half = append(half, c)
-		until(t, "it has arrived", func() bool {
+		poll.Until(t, "it has arrived", func() bool {
 			return h.srv.cfg.Counts.Clients.Received.Load() == (i+1)*int64(len(large)-1000)
 		})
 	}
 
-	until(t, "the first ones have ended", func() bool { return h.srv.cfg.Counts.Ended.Crowded.Load() == 2 })
+	poll.Until(t, "the first ones have ended", func() bool { return h.srv.cfg.Counts.Ended.Crowded.Load() == 2 })
 	whole := dial(t, h)
 	whole.raw(large)
 	whole.expect("flags 3 rev 1")
@@ -87,7 +88,7 @@ func TestSilentClientsHoldLittle(t *testing.T) {
 			c.recv()
 		}
 	}
-	until(t, "their memory is given back", func() bool { return heap() < before+clients*proto.LargestValue/4 })
+	poll.Until(t, "their memory is given back", func() bool { return heap() < before+clients*proto.LargestValue/4 })
 	runtime.KeepAlive(large) // it counts in before
 }
 

@@ -5,11 +5,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -75,14 +76,14 @@ func TestSessions(t *testing.T) {
 
 // A renewal takes effect at once. Its response arrives after half the session time.
 func TestCheckinIsHeld(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
 		h := start(t, nil)
 		const lease = 5 * time.Second
 		h.node.write(t, set(t, "/ctl/lease", lease.String()), set(t, "/ctl/sess/s", ""))
 		c := dial(t, h)
 		begun := time.Now()
 		c.send(a(checkin).tag(1).path("s").rev(-1))
-		until(t, "it is prolonged", func() bool {
+		poll.Until(t, "it is prolonged", func() bool {
 			_, rev := h.node.store.View().Get("/ctl/sess/s")
 			return rev == 3
 		})
@@ -117,7 +118,7 @@ func TestHeldCheckinsEnd(t *testing.T) {
 	for server = range h.conns() {
 	}
 	c.conn.Close()
-	until(t, "nothing is left", func() bool {
+	poll.Until(t, "nothing is left", func() bool {
 		server.mu.Lock()
 		defer server.mu.Unlock()
 		return server.closed && server.requests.used == 0 && server.streams == 0
@@ -175,7 +176,7 @@ func TestHeldCheckinsAtRandom(t *testing.T) {
 		})
 	}
 	all.Wait()
-	until(t, "nothing is left", func() bool { return h.srv.limits.Usage().Clients == 0 })
+	poll.Until(t, "nothing is left", func() bool { return h.srv.limits.Usage().Clients == 0 })
 }
 
 // ESET refuses the same requests as SET, with the same errors.

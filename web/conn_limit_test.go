@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
@@ -68,7 +69,7 @@ func TestOldestConnMakesRoom(t *testing.T) {
 	w.set("/a", "2")
 	p.until(t, map[string]string{"/a": "2 2"})
 	assert.Equal(t, "2", next().id)
-	waitUntil(t, "the others have ended", func() bool { return s.conns.count() == 1+4+8 })
+	poll.Until(t, "the others have ended", func() bool { return s.conns.count() == 1+4+8 })
 	assert.Equal(t, int64(2+21+1-13), s.conns.evicted.Load())
 }
 

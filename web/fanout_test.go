@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
 
@@ -107,7 +108,7 @@ func TestWatchOfClientThatPauses(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	s, url := start(t, Config{Store: w.Store})
 	next, value, revs := watch(t, url, ""), strings.Repeat("x", maxCopied/2), 0
-	waitUntil(t, "a write waits", func() bool {
+	poll.Until(t, "a write waits", func() bool {
 		for range 100 {
 			revs = int(w.set("/a", value))
 		}

@@ -259,13 +259,3 @@ func (n lone) Sync(context.Context) error { return nil }
 func (n lone) Status(context.Context) (*proto.Status, error) {
 	return &proto.Status{ID: "lone", Applied: n.View().Applied()}, nil
 }
-
-// waitUntil waits until a condition holds.
-func waitUntil(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
 
@@ -203,7 +204,7 @@ func TestElections(t *testing.T) {
 // waitForFile waits until a file exists.
 func waitForFile(t *testing.T, w *writer, path string) {
 	t.Helper()
-	waitUntil(t, "there is "+path, func() bool {
+	poll.Until(t, "there is "+path, func() bool {
 		_, rev := w.View().Stat(path)
 		return rev > 0
 	})
@@ -212,7 +213,7 @@ func waitForFile(t *testing.T, w *writer, path string) {
 // waitForWaiter waits until one request waits for a lock, or for another holder.
 func waitForWaiter(t *testing.T, s *Server) {
 	t.Helper()
-	waitUntil(t, "a request waits", func() bool { return s.limits.Usage().HTTPStreams == 1 })
+	poll.Until(t, "a request waits", func() bool { return s.limits.Usage().HTTPStreams == 1 })
 }
 
 // A request that may not wait, because too many do, leaves nothing in the queue.

@@ -31,6 +31,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
@@ -75,9 +76,12 @@ func startParent(t *testing.T, cfg client.Config, flags ...string) *parentNode {
 // await waits until a condition holds.
 func (n *parentNode) await(what string, holds func() bool) {
 	n.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
-		assert.T(n.t, time.Now().Before(end), what, n.Stderr.String())
-	}
+	poll.Limit(patience).UntilNil(n.t, what, func() error {
+		if !holds() {
+			return fmt.Errorf("the node logged:\n%s", n.Stderr.Tail())
+		}
+		return nil
+	})
 }
 
 // awaitStatus waits until the state of the node's child meets a condition.

@@ -13,6 +13,8 @@ import (
 	"github.com/bmizerany/assert"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // TestMajority lets a cluster lose its majority, in virtual time.
@@ -83,7 +85,7 @@ func TestMaintenanceWithoutMajority(t *testing.T) {
 
 	nodes[1].Kill()
 	nodes[2].Kill()
-	await(t, func() bool {
+	poll.Limit(patience).Until(t, "there is no leader", func() bool {
 		is, err = c.Status(ctx, addr)
 		assert.Equal(t, nil, err)
 		return is.Leader == 0

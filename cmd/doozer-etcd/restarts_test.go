@@ -19,6 +19,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
@@ -53,7 +54,7 @@ func startJournaled(t *testing.T, n int, secret string) *journaled {
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { j.admin.Close() })
 	first := j.set("/first", "")
-	await(t, func() bool { return j.status().Durable >= first })
+	poll.Limit(patience).Until(t, "the first write is durable", func() bool { return j.status().Durable >= first })
 	return j
 }
 
@@ -111,7 +112,7 @@ func (j *journaled) cutPower() {
 
 // set writes a file until that is acknowledged.
 func (j *journaled) set(path, value string) (rev int64) {
-	await(j.t, func() bool {
+	poll.Limit(patience).Until(j.t, "the write is acknowledged", func() bool {
 		var err error
 		rev, err = j.admin.Set(j.t.Context(), path, client.Clobber, []byte(value))
 		return err == nil
@@ -125,14 +126,6 @@ func (j *journaled) status() *proto.RecoveryStatus {
 		return new(proto.RecoveryStatus)
 	}
 	return s.Recovery
-}
-
-// await waits until a condition holds.
-func await(t *testing.T, holds func() bool) {
-	t.Helper()
-	for ctx := patientContext(t); !holds(); time.Sleep(10 * time.Millisecond) {
-		assert.Equal(t, nil, ctx.Err())
-	}
 }
 
 // pythonWatcher has a session with a file, and prints the changes of /etcd/*.
@@ -205,7 +198,7 @@ func startWatchers(t *testing.T, j *journaled, etcd *clientv3.Client) *watchers 
 
 // linesUpTo returns the lines of each watcher, when all have received a value.
 func (w *watchers) linesUpTo(t *testing.T, value string) (lines []string) {
-	await(t, func() bool {
+	poll.Limit(patience).Until(t, "all watchers have the value", func() bool {
 		select {
 		case err := <-w.ended:
 			t.Fatal(err)
@@ -270,7 +263,7 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	} {
 		fault()
 		goal := count.Load() + 50
-		await(t, func() bool { return count.Load() >= goal })
+		poll.Limit(patience).Until(t, "writes continue", func() bool { return count.Load() >= goal })
 	}
 	stopWriting()
 
@@ -330,7 +323,9 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 			assert.Equal(t, nil, err)
 			if mode == ctl.DurableOff {
 				j.set(ctl.Durable, mode)
-				await(t, func() bool { return j.status().Mode == proto.ModeFast }) // before the journal stops
+				poll.Limit(patience).Until(t, "the mode is fast", func() bool { // before the journal stops
+					return j.status().Mode == proto.ModeFast
+				})
 			}
 			answers := etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
 			assert.T(t, (<-answers).Created)
@@ -343,7 +338,10 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 			if mode == ctl.DurableOffNow {
 				j.set(ctl.Durable, mode)
 			}
-			await(t, func() bool { _, err = etcd.Put(ctx, "/a", "lost"); return err == nil })
+			poll.Limit(patience).Until(t, "a write succeeds", func() bool {
+				_, err = etcd.Put(ctx, "/a", "lost")
+				return err == nil
+			})
 			lost := (<-answers).Events[0].Kv.ModRevision
 			j.cutPower()
 			j.startAll()
@@ -380,7 +378,7 @@ func TestKeysStandInForHistory(t *testing.T) {
 	c, err := client.Dial(ctx, node)
 	assert.Equal(t, nil, err)
 	defer c.Close()
-	await(t, func() bool {
+	poll.Limit(patience).Until(t, "the history is trimmed", func() bool {
 		_, err := c.Set(ctx, "/other", client.Clobber, nil)
 		status, _ := c.Status(ctx)
 		return err == nil && status != nil && status.FirstKept > revs["/busy"]

@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	nodeserver "github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -160,7 +161,7 @@ func TestKeysStandInForHistoryOfUser(t *testing.T) {
 
 	put, err := app.Put(ctx, "/app/a", "old")
 	assert.Equal(t, nil, err)
-	await(t, func() bool {
+	poll.Limit(patience).Until(t, "the history is trimmed", func() bool {
 		_, err := admin.Set(ctx, "/other", client.Clobber, nil)
 		status, _ := admin.Status(ctx)
 		return err == nil && status != nil && status.FirstKept > put.Header.Revision

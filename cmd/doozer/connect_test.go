@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // readerFunc is an input that a function returns.
@@ -65,13 +66,26 @@ func TestWriteStaysInItsCluster(t *testing.T) {
 	c := startTwoClusters(t)
 	var errs strings.Builder
 	inv := newPatientInvocation(nil, io.Discard, &errs)
+	reading, input, ended := make(chan struct{}), make(chan string), make(chan int, 1)
+	defer close(input)
 	inv.in = readerFunc(func() string {
-		c.replace()
-		await(t, "the client has moved to the second cluster", func() bool { return inv.client.Addr() == c.second })
-		return "late"
+		close(reading)
+		return <-input
 	})
-	status, _ := inv.run([]string{"-a", c.first + "," + c.second, "set", "/x", "-1"})
-	assert.Equal(t, 5, status)
+	go func() {
+		status, _ := inv.run([]string{"-a", c.first + "," + c.second, "set", "/x", "-1"})
+		ended <- status
+	}()
+	select {
+	case <-reading:
+	case status := <-ended:
+		t.Fatalf("doozer ended with status %d before it read the value: %s", status, &errs)
+	}
+
+	c.replace()
+	poll.Until(t, "the client has moved to the second cluster", func() bool { return inv.client.Addr() == c.second })
+	input <- "late"
+	assert.Equal(t, 5, <-ended)
 	assert.Equal(t, "doozer: set /x: "+c.explanation()+"\n", errs.String())
 	assert.Equal(t, 22, run([]string{"-a", c.second, "get", "/x"}, nil, io.Discard, io.Discard))
 }

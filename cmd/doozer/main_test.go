@@ -182,16 +182,6 @@ func checkStatus(ts *testscript.TestScript, command []string, err error, status 
 // awaitLimit is how long a test waits for an expected event.
 const awaitLimit = time.Minute
 
-// await waits until a condition holds. It may be called from any goroutine.
-func await(t *testing.T, what string, holds func() bool) {
-	for end := time.Now().Add(awaitLimit); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Errorf("waited %v in vain until %s", awaitLimit, what)
-			return
-		}
-	}
-}
-
 // until <regexp> <command...>: runs a command until its output matches.
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want := regexp.MustCompile("(?m)" + args[0])

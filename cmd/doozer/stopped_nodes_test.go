@@ -1,18 +1,16 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"regexp"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer"
 )
 
@@ -20,41 +18,15 @@ import (
 
 // virtualCluster has three members and a spare, in this order. The first is at virtualAddr.
 type virtualCluster struct {
-	network   *memnet.Network
-	processes []*memnet.Process
-	ids       []string
+	network *memnet.Network
+	nodes   []*memcluster.Node
 }
 
 func startVirtualCluster(t *testing.T) *virtualCluster {
-	c := &virtualCluster{network: new(memnet.Network)}
-	ctx, cancel := context.WithCancel(t.Context())
-	var nodes sync.WaitGroup
-	t.Cleanup(func() {
-		cancel()
-		nodes.Wait()
-		time.Sleep(time.Minute) // time ends with the test, and sleeping goroutines have to end before
-	})
-
-	for i := range 4 {
-		ip := fmt.Sprint("10.0.0.", i+1)
-		process := c.network.AddHost(ip).Start()
-		started := make(chan peer.Started, 1)
-		cfg := peer.Config{
-			Addr: ip + ":8046", Log: slog.New(slog.DiscardHandler),
-			Ready: func(s peer.Started) { started <- s },
-		}
-		if i == 0 {
-			cfg.Members = 3
-		} else {
-			cfg.Attach = []string{virtualAddr}
-		}
-		nodes.Go(func() {
-			_ = peer.Run(netenv.With(ctx, process), cfg) // doozer status shows a node that has ended
-			close(started)
-		})
-		c.processes, c.ids = append(c.processes, process), append(c.ids, (<-started).ID)
-		time.Sleep(time.Second) // it takes the next slot
-	}
+	members := memcluster.Start(t, 3, peer.Config{Addr: virtualAddr})
+	spare := memcluster.StartNode(t, peer.Config{Addr: "10.0.0.4:8046", Attach: []string{virtualAddr}})
+	c := &virtualCluster{network: virtual.Network(t), nodes: append(members, spare)}
+	time.Sleep(time.Second) // the spare registers
 	c.checkQuorum(t, 3)
 	return c
 }
@@ -89,15 +61,15 @@ const oneAnswers = `^no quorum; 3 members, 1 of them answering; 0 sessions$`
 func TestStatusWithTwoStopped(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.processes[1].SetPaused(true)
-		c.processes[2].SetPaused(true)
+		c.nodes[1].Process.SetPaused(true)
+		c.nodes[2].Process.SetPaused(true)
 		out, o := c.run("status")
 		assert.Equal(t, 127, o.Status)
-		assertMatches(t, out, `^`+c.ids[0]+` .* yes$`, oneAnswers)
+		assertMatches(t, out, `^`+c.nodes[0].ID+` .* yes$`, oneAnswers)
 		assertMatches(t, o.Stderr, `^doozer: 1 of 3 members answer: .*no quorum$`)
 
-		c.processes[1].SetPaused(false)
-		c.processes[2].SetPaused(false)
+		c.nodes[1].Process.SetPaused(false)
+		c.nodes[2].Process.SetPaused(false)
 		time.Sleep(time.Second)
 		c.checkQuorum(t, 3)
 	})
@@ -106,28 +78,28 @@ func TestStatusWithTwoStopped(t *testing.T) {
 func TestStatusWithOneDeadAndOneStopped(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.processes[1].Kill()
+		c.nodes[1].Kill(t)
 		c.checkQuorum(t, 2)
 
-		c.processes[2].SetPaused(true)
+		c.nodes[2].Process.SetPaused(true)
 		time.Sleep(2 * defaultTimeouts().silence)
 		out, o := c.run("status")
 		assert.Equal(t, 127, o.Status)
 		assertMatches(t, o.Stderr, `\Adoozer: down: .* has lost quorum`,
 			`^doozer: 1 of 3 members answer: no answer within 2s: no quorum\n\z`)
 		assertMatches(t, out, oneAnswers,
-			`^`+c.ids[0]+` +\S+ +member +\d+ +\d+ +no +no .* yes$`,
-			`^`+c.ids[2]+` .* - .* no: no answer within 2s$`)
+			`^`+c.nodes[0].ID+` +\S+ +member +\d+ +\d+ +no +no .* yes$`,
+			`^`+c.nodes[2].ID+` .* - .* no: no answer within 2s$`)
 
 		out, o = c.run("members")
 		assert.Equal(t, 127, o.Status)
-		assertMatches(t, out, `^2 +`+c.ids[2])
+		assertMatches(t, out, `^2 +`+c.nodes[2].ID)
 		out, o = c.run("members", "add", "3")
 		assert.Equal(t, 127, o.Status)
 		assert.Equal(t, "", out)
 		assertMatches(t, o.Stderr, `\Adoozer: .*no quorum\n\z`)
 
-		c.processes[2].SetPaused(false)
+		c.nodes[2].Process.SetPaused(false)
 		time.Sleep(5 * time.Second)
 		c.checkQuorum(t, 2)
 	})

@@ -8,13 +8,13 @@ import (
 	"os/signal"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -66,7 +66,7 @@ func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	unused := make(chan os.Signal, 1)
 	signal.Notify(unused, os.Interrupt)
 	signal.Stop(unused)
-	synctest.Test(t, test)
+	virtual.Run(t, test)
 }
 
 // eachInVirtualTime calls test for each command line, in a subtest.

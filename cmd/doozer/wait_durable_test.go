@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -70,7 +71,7 @@ func TestWaitDurableStaysInItsCluster(t *testing.T) {
 
 	observer, err := client.Config{Pinned: true}.Dial(t.Context(), c.first) // it opens no stream
 	assert.Equal(t, nil, err)
-	await(t, "the command waits at the first cluster", func() bool {
+	poll.Until(t, "the command waits at the first cluster", func() bool {
 		says, err := observer.Status(t.Context())
 		assert.Equal(t, nil, err)
 		return says.Streams == 2 // the other one follows the list of nodes

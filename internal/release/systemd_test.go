@@ -18,6 +18,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -148,11 +149,7 @@ func (b *booted) showUnit(unit, properties string) string {
 
 func (b *booted) until(what string, cond func() bool) {
 	b.t.Helper()
-	for end := time.Now().Add(3 * time.Minute); !cond(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			b.t.Fatalf("waited in vain until %s", what)
-		}
-	}
+	poll.Limit(3*time.Minute).Until(b.t, what, cond)
 }
 
 // systemd restarts a node that panicked or hangs, but not one with wrong settings. It also lets a

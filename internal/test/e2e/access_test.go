@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto"
 )
@@ -254,7 +255,7 @@ func TestGuardedBackup(t *testing.T) {
 	b := startProgram(t, "doozer-backup", secrets("", "ro"), "the backup", "run", "-d", dir, "-a", uri(nodes[1:]...))
 	has := func(rev int64) {
 		t.Helper()
-		eventually(t, "the backup has it", func() error {
+		poll.UntilNil(t, "the backup has it", func() error {
 			a, err := journal.Read(dir)
 			if err != nil {
 				return err

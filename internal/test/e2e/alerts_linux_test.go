@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure"
@@ -254,16 +255,10 @@ func (m *monitored) get(path, secret string) string {
 	return string(body)
 }
 
-// await is eventually for conditions that take more than a minute.
+// await waits for conditions that take more than a minute.
 func (m *monitored) await(what string, try func() error) {
 	m.t.Helper()
-	deadline := time.Now().Add(90*time.Second + patience)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			m.t.Fatalf("%s: %v", what, err)
-		}
-		pause(500 * time.Millisecond)
-	}
+	poll.Limit(90*time.Second+patience).UntilNil(m.t, what, try)
 }
 
 // findEverywhere returns the first node's finding with a cause, if all places show its words.

@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -35,7 +36,7 @@ func TestAttachUnderLoad(t *testing.T) {
 	after := l.awaitWrites()
 	t.Logf("a member %v after its start; longest pause of writes meanwhile %v; %d writes a second before, %d with it",
 		ms(took), ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	nodes = append(nodes, d)
 	survivorsKnow(t, l, nodes)
 	verify(t, l, r, nodes...)

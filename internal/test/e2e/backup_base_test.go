@@ -10,6 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/journal"
 )
 
@@ -40,7 +42,7 @@ func TestBackupNoRoomForBase(t *testing.T) {
 	dir := filepath.Join(smallDisk(t, 1024), "j")
 	b := startBackup(t, dir, n.addr)
 	const failed = "cannot begin with a snapshot"
-	eventually(t, "it was tried twice", func() error {
+	poll.UntilNil(t, "it was tried twice", func() error {
 		set(t, n.c, "/small", client.Clobber, "x")
 		if tries := strings.Count(b.Stderr.String(), failed); tries < 2 {
 			return fmt.Errorf("%d times", tries)
@@ -50,7 +52,7 @@ func TestBackupNoRoomForBase(t *testing.T) {
 
 	a, err := journal.Read(dir)
 	if err != nil {
-		fails(t, journal.ErrNotJournal, err)
+		require.ErrorIs(t, err, journal.ErrNotJournal)
 		a = new(journal.Archive)
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -57,7 +58,7 @@ func TestBackupDiskFull(t *testing.T) {
 	}
 	b.logged(t, "cannot write to the disk; trying again")
 	b.logged(t, "no space left on device")
-	eventually(t, "the status tells of it", func() error {
+	poll.UntilNil(t, "the status tells of it", func() error {
 		_, errs, status := shell(t, n.addr, "doozer-backup status -d "+journal)
 		if status != 65 || !strings.Contains(errs, "no space left") {
 			return fmt.Errorf("status %d: %s", status, errs)

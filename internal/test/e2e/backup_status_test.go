@@ -10,12 +10,13 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // unwell waits until the status of a backup contains a text, with exit status 65.
 func unwell(t *testing.T, dir, text string) {
 	t.Helper()
-	eventually(t, "the status tells of: "+text, func() error {
+	poll.UntilNil(t, "the status tells of: "+text, func() error {
 		_, errs, status := shell(t, "", "doozer-backup status -d "+dir)
 		if status != 65 || !strings.Contains(errs, text) {
 			return fmt.Errorf("status %d: %s", status, errs)
@@ -27,7 +28,7 @@ func unwell(t *testing.T, dir, text string) {
 // well waits until the status reports no problem.
 func well(t *testing.T, dir string) {
 	t.Helper()
-	eventually(t, "the backup is well", func() error {
+	poll.UntilNil(t, "the backup is well", func() error {
 		if _, errs, status := shell(t, "", "doozer-backup status -d "+dir); status != 0 {
 			return fmt.Errorf("status %d: %s", status, errs)
 		}

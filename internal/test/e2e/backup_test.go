@@ -17,6 +17,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
 )
@@ -37,7 +38,7 @@ func uri(nodes ...*node) string { return "doozer:?ca=" + strings.Join(addrs(node
 // durable waits until the backup reports that a revision is on disk.
 func durable(t *testing.T, c *client.Client, rev int64) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("revision %d is durable", rev), func() error {
+	poll.UntilNil(t, fmt.Sprintf("revision %d is durable", rev), func() error {
 		value, _, err := c.Get(timed(t), report)
 		if err != nil {
 			return err
@@ -175,7 +176,7 @@ func TestBackupUnderFire(t *testing.T) {
 	}
 
 	const enough = 50
-	eventually(t, "enough transactions", func() error {
+	poll.UntilNil(t, "enough transactions", func() error {
 		if n := rounds.Load(); n < enough {
 			return fmt.Errorf("%d rounds", n)
 		}
@@ -269,7 +270,7 @@ func TestBackupsSideBySide(t *testing.T) {
 // expectFile waits until a file exists.
 func expectFile(t *testing.T, c *client.Client, path string) {
 	t.Helper()
-	eventually(t, path+" is there", func() error {
+	poll.UntilNil(t, path+" is there", func() error {
 		_, rev, err := c.Get(timed(t), path)
 		if err == nil && rev == client.Missing {
 			err = errors.New("it is not")

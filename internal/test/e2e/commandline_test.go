@@ -12,6 +12,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -27,7 +29,7 @@ func TestSignals(t *testing.T) {
 		defer page.Body.Close()
 		l := newLoad(t, time.Millisecond)
 		l.through(n.addr, 2)
-		eventually(t, "writes", func() error { _, _, err := n.c.Get(timed(t), "/load/shared"); return err })
+		poll.UntilNil(t, "writes", func() error { _, _, err := n.c.Get(timed(t), "/load/shared"); return err })
 		began := time.Now()
 		n.Signal(s)
 		assert.Equal(t, 0, n.status(t, patience))
@@ -66,7 +68,7 @@ func fullPipe(t *testing.T) *os.File {
 		return true
 	})
 	assert.Equal(t, nil, err)
-	fails(t, syscall.EAGAIN, full)
+	require.ErrorIs(t, full, syscall.EAGAIN)
 	return w
 }
 
@@ -78,7 +80,7 @@ func TestSecondSignal(t *testing.T) {
 	cmd := exec.Command("doozerd", "-l", addr, "-w", "false")
 	cmd.Stderr = fullPipe(t)
 	p := startCommand(t, "A", cmd)
-	eventually(t, "it listens", func() error {
+	poll.UntilNil(t, "it listens", func() error {
 		c, err := net.Dial("tcp", addr)
 		if err == nil {
 			c.Close()
@@ -89,7 +91,7 @@ func TestSecondSignal(t *testing.T) {
 	p.Signal(syscall.SIGTERM)
 	pause(200 * time.Millisecond)
 	assert.T(t, p.Alive())
-	eventually(t, "another signal ends it", func() error {
+	poll.UntilNil(t, "another signal ends it", func() error {
 		// two signals count as one if they arrive before it handles the first
 		p.Signal(syscall.SIGTERM)
 		if p.Alive() {
@@ -176,7 +178,7 @@ func TestPagePortTaken(t *testing.T) {
 
 	taken(t, host+":8080")
 	p := start(t, "A", "-l", host+":0")
-	eventually(t, "the page's address is logged", func() error {
+	poll.UntilNil(t, "the page's address is logged", func() error {
 		assert.T(t, p.Alive(), p.Stderr.String())
 		if !strings.Contains(p.Stderr.String(), "web=http://"+host+":8081/") {
 			return net.ErrClosed

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -44,7 +45,7 @@ const (
 // which is not in others.
 func answersOnly(t *testing.T, addr, want string, others ...string) {
 	t.Helper()
-	eventually(t, addr+" answers "+want, func() error {
+	poll.UntilNil(t, addr+" answers "+want, func() error {
 		got := askDNS(t, addr)
 		if got == want {
 			return nil
@@ -84,7 +85,7 @@ func TestDNSWhileClusterRecovers(t *testing.T) {
 	assert.Equal(t, hasWeb, askDNS(t, addr))
 	h.start(0)
 	h.start(1)
-	eventually(t, "another cluster serves", func() error {
+	poll.UntilNil(t, "another cluster serves", func() error {
 		assert.Equal(t, hasWeb, askDNS(t, addr))
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()

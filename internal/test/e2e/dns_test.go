@@ -19,6 +19,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -60,7 +61,7 @@ func TestDNSWithoutMajority(t *testing.T) {
 		n.Kill()
 	}
 
-	eventually(t, "web.doozer has its address", func() error {
+	poll.UntilNil(t, "web.doozer has its address", func() error {
 		if got := dig(t, dns, "web.doozer"); !slices.Equal([]string{"10.0.0.1"}, got) {
 			return fmt.Errorf("it has %v", got)
 		}
@@ -106,7 +107,7 @@ func (s *webServer) stop(t *testing.T, gone func()) {
 // awaitServers sends requests to a proxy until exactly these servers answer them.
 func awaitServers(t *testing.T, url string, want ...string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%v answer", want), func() error {
+	poll.UntilNil(t, fmt.Sprintf("%v answer", want), func() error {
 		seen := make(map[string]bool)
 		for range 12 {
 			id, err := fetch(url)
@@ -219,7 +220,7 @@ func TestDnsmasqForwardsQueries(t *testing.T) {
 	conf := "no-resolv\nno-hosts\nuser=\nbind-interfaces\nlisten-address=127.0.0.1\nport=" + port + "\n" + servers
 	startCommand(t, "dnsmasq", exec.Command("dnsmasq", "--keep-in-foreground", "--pid-file",
 		"--conf-file="+writeConfig(t, conf)))
-	eventually(t, "dnsmasq has the address", func() error {
+	poll.UntilNil(t, "dnsmasq has the address", func() error {
 		out, err := exec.CommandContext(timed(t), "dig", "+short", "+tries=1", "+time=1", "@127.0.0.1", "-p", port,
 			"web.doozer").CombinedOutput()
 		if err == nil && strings.TrimSpace(string(out)) != "10.0.0.1" {
@@ -242,7 +243,7 @@ func TestPrometheusFollowsServices(t *testing.T) {
 		"--web.listen-address="+front))
 	await := func(url string, want bool) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("Prometheus asks %s: %v", url, want), func() error {
+		poll.UntilNil(t, fmt.Sprintf("Prometheus asks %s: %v", url, want), func() error {
 			targets, err := fetch("http://" + front + "/api/v1/targets?state=active")
 			if err == nil && strings.Contains(targets, url) != want {
 				err = errors.New(targets)

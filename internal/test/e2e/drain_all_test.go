@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -89,7 +90,7 @@ func TestRestartWithoutThird(t *testing.T) {
 			m, id := begun(t, 3, append(fail.args, "-drain", longDrain)...)
 			m.procs[2].Signal(fail.signal)
 			if fail.args != nil {
-				eventually(t, "the third member is removed", func() error {
+				poll.UntilNil(t, "the third member is removed", func() error {
 					if !strings.Contains(m.procs[0].Stderr.String()+m.procs[1].Stderr.String(),
 						"removed an unreachable member") {
 						return errors.New("it is not")

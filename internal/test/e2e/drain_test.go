@@ -12,6 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -106,7 +108,7 @@ func restartAll(t *testing.T, nodes []*node) {
 		for _, w := range []*waits{moving, elsewhere} {
 			for what, longest := range w.take() {
 				t.Logf("%s left within %v: %s waited %v at most", leaver.Name, ms(took), what, ms(longest))
-				assert.T(t, longest < maxPause, what, longest)
+				require.Less(t, longest, maxPause, what)
 			}
 		}
 
@@ -163,7 +165,7 @@ func TestTwoLeaveAtOnce(t *testing.T) {
 	nodes[0].Signal(syscall.SIGTERM)
 	nodes[1].Signal(syscall.SIGTERM)
 	var first, second *node
-	eventually(t, "one of the two ends", func() error {
+	poll.UntilNil(t, "one of the two ends", func() error {
 		for i := range 2 {
 			if !nodes[i].Alive() {
 				first, second = nodes[i], nodes[1-i]

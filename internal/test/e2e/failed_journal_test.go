@@ -16,6 +16,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
@@ -128,7 +129,7 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			}
 			shows := func(where, text string, ask func() string) {
 				t.Helper()
-				eventually(t, where+" shows "+text, func() error {
+				poll.UntilNil(t, where+" shows "+text, func() error {
 					if got := ask(); !strings.Contains(got, text) {
 						return fmt.Errorf("it shows %s", got)
 					}
@@ -152,7 +153,7 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			shows("the readiness", c.reason, readiness)
 
 			before := beats.Load()
-			eventually(t, "the watchdog hears the node", func() error {
+			poll.UntilNil(t, "the watchdog hears the node", func() error {
 				if n := beats.Load() - before; n < 10 {
 					return fmt.Errorf("%d times", n)
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
@@ -275,7 +276,7 @@ func awaitJournals(t *testing.T, dir string) {
 	dirs, err := filepath.Glob(filepath.Join(dir, "*", "id"))
 	assert.Equal(t, nil, err)
 	for _, id := range dirs {
-		eventually(t, id+" is of a journal without a program", func() error {
+		poll.UntilNil(t, id+" is of a journal without a program", func() error {
 			if journal.InUse(filepath.Dir(id)) {
 				return errors.New("a program writes it")
 			}

@@ -14,6 +14,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
@@ -33,12 +35,12 @@ func TestNewNamesAfterUpgrade(t *testing.T) {
 	const name = "/größe/10.0.0.1:80"
 	for i := range u.members {
 		_, err := u.members[i].c.Set(timed(t), name, client.Clobber, nil)
-		fails(t, client.ErrBadPath, err) // the answer of the previous release
+		require.ErrorIs(t, err, client.ErrBadPath) // the answer of the previous release
 		u.replace(i, "doozerd", fmt.Sprint("new", i))
 		if i < 2 {
 			refusesName(t, u.members[i], name, u.members[2].addr)
 			_, err := u.members[i].c.Set(timed(t), "/large", client.Clobber, make([]byte, store.MaxValue+1))
-			fails(t, client.ErrOther, err)
+			require.ErrorIs(t, err, client.ErrOther)
 		}
 		sameTrees(t, u.members)
 	}
@@ -93,7 +95,7 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 	n := startNode(t, "new", "-a", first.addr)
 	set(t, n.c, "/ctl/cal/1", client.Missing, "")
 	joined(t, n.c, n) // before the old node leaves
-	eventually(t, "the error names the old node", func() error {
+	poll.UntilNil(t, "the error names the old node", func() error {
 		_, errs, status := shell(t, n.addr, string(line[1]))
 		assert.NotEqual(t, 0, status)
 		if !strings.Contains(errs, "too old") || !strings.Contains(errs, first.addr) {
@@ -135,7 +137,7 @@ func TestGroupsAfterUpgrade(t *testing.T) {
 	set(t, n.c, "/ctl/user/one", client.Missing, "read /a")
 
 	for path, text := range map[string]string{"/ctl/user/@web": "read /web/**", "/ctl/user/two": "@web"} {
-		eventually(t, "the error names the old node", func() error {
+		poll.UntilNil(t, "the error names the old node", func() error {
 			_, err := n.c.Set(timed(t), path, client.Missing, []byte(text))
 			if err == nil {
 				t.Fatalf("%s was set", path)
@@ -146,7 +148,7 @@ func TestGroupsAfterUpgrade(t *testing.T) {
 			return nil
 		})
 		_, err := first.c.Set(timed(t), path, client.Missing, []byte(text))
-		fails(t, client.ErrOther, err)
+		require.ErrorIs(t, err, client.ErrOther)
 	}
 
 	first.Signal(syscall.SIGTERM)
@@ -172,7 +174,7 @@ func refusesRelease(t *testing.T, old string, n *node, env ...string) {
 // refusesName checks that a node refuses to set a file, and says which node is too old.
 func refusesName(t *testing.T, n *node, path, old string) {
 	t.Helper()
-	eventually(t, "the error names "+old, func() error {
+	poll.UntilNil(t, "the error names "+old, func() error {
 		_, err := n.c.Set(timed(t), path, client.Clobber, nil)
 		if err == nil {
 			t.Fatalf("%s: %s was set", n.Name, path)

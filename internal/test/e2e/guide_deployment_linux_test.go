@@ -17,6 +17,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -63,7 +64,7 @@ func TestDeploymentGuide(t *testing.T) {
 	for range 2 {
 		port := newPort()
 		servers = append(servers, shell("doozer register", asServer, "PORT="+port))
-		eventually(t, "the server is listed", func() error {
+		poll.UntilNil(t, "the server is listed", func() error {
 			return exec.CommandContext(timed(t), "doozer", "-client-file", callerFile,
 				"stat", "/services/web/127.0.0.1:"+port).Run()
 		})
@@ -81,7 +82,7 @@ func TestDeploymentGuide(t *testing.T) {
 		}
 		return nil
 	}
-	eventually(t, "nginx has a server", call)
+	poll.UntilNil(t, "nginx has a server", call)
 
 	library, err := filepath.Abs("../../../client/python/src")
 	assert.Equal(t, nil, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -24,7 +25,7 @@ type shownChange struct {
 func changesOn(t *testing.T, page, path string, count int) []shownChange {
 	t.Helper()
 	var log struct{ Changes []shownChange }
-	eventually(t, "the page has the history of "+path, func() error {
+	poll.UntilNil(t, "the page has the history of "+path, func() error {
 		body, err := fetch("http://" + page + "/v1/changes?glob=" + path)
 		if err == nil {
 			log.Changes = nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/journal"
 )
@@ -41,7 +42,7 @@ func (n *loneNode) writer() int { return journalWriter(n.t, n.dir) }
 
 func journalWriter(t *testing.T, dir string) (pid int) {
 	t.Helper()
-	eventually(t, "the journal has a writer", func() error {
+	poll.UntilNil(t, "the journal has a writer", func() error {
 		text, err := os.ReadFile(filepath.Join(dir, "status.json"))
 		if err != nil {
 			return err
@@ -71,7 +72,7 @@ func (n *loneNode) saved(path, value string) {
 	}
 
 	expect(n.t, n.c, ctl.Durable, ctl.DurableOn)
-	eventually(n.t, "the write to "+path+" is on disk", func() error {
+	poll.UntilNil(n.t, "the write to "+path+" is on disk", func() error {
 		got, rev, err := n.c.Get(timed(n.t), path)
 		if err == nil && (rev == before || string(got) != value) {
 			err = fmt.Errorf("it is %q at revision %d", got, rev)
@@ -113,7 +114,7 @@ func TestKilledNodeLosesNothing(t *testing.T) {
 	first := set(t, n.c, "/first", client.Missing, "1")
 	id, err := journal.ReadID(dir)
 	assert.Equal(t, nil, err)
-	eventually(t, "the tree says that the mode is on disk, so writes no longer wait for that", func() error {
+	poll.UntilNil(t, "the tree says that the mode is on disk, so writes no longer wait for that", func() error {
 		text, _ := get(t, n.c, ctl.Saved+"/"+id)
 		var rev int64
 		if _, err := fmt.Sscan(text, &rev); err != nil || rev < first {
@@ -157,7 +158,7 @@ func TestJournalIsRestarted(t *testing.T) {
 		writer := n.writer()
 		assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGKILL))
 		n.saved("/a", fmt.Sprint(i))
-		eventually(t, "the status is of the next process", func() error {
+		poll.UntilNil(t, "the status is of the next process", func() error {
 			if n.writer() == writer {
 				return errors.New("it is still the old one")
 			}
@@ -184,7 +185,7 @@ func TestOwnJournalTakesOver(t *testing.T) {
 		own.Signal([]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[i])
 		<-own.Ended()
 		n.saved("/b", fmt.Sprint(i))
-		eventually(t, "the child continues", func() error {
+		poll.UntilNil(t, "the child continues", func() error {
 			if pid := n.writer(); pid != child {
 				return fmt.Errorf("process %d writes", pid)
 			}

@@ -6,9 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/bmizerany/assert"
-
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 )
 
 // maxPause limits how long writes at all other nodes may pause after a member is killed. The usual
@@ -73,7 +72,7 @@ func TestKillAtFullLoad(t *testing.T) {
 	_, longest := l.rate(killed, time.Now())
 	t.Logf("A killed under full load: longest pause %v; %d writes a second before, %d after",
 		ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	survivorsKnow(t, l, nodes[1:])
 	set(t, follower.c, "/after", client.Missing, "")
 	verify(t, l, r, nodes[1], nodes[2], follower)

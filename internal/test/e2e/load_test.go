@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 )
 
@@ -219,7 +220,7 @@ func (l *load) awaitWrites() (perSecond int) {
 	const want = 500
 	from := time.Now()
 	pause(500 * time.Millisecond)
-	eventually(l.t, "writes continue", func() error {
+	poll.UntilNil(l.t, "writes continue", func() error {
 		if got := l.countAcked(from); got < want {
 			return fmt.Errorf("%d of %d are acknowledged", got, want)
 		}

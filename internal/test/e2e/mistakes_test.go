@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/proto"
 )
 
@@ -107,7 +108,7 @@ func TestImpostor(t *testing.T) {
 	after := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause %v; %d writes a second before, %d after", ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	survivorsKnow(t, l, nodes)
 	verify(t, l, r, nodes...)
 }

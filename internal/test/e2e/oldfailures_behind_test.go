@@ -9,6 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 )
 
 // A member that falls behind catches up and does not hang. It sleeps until the others have dropped
@@ -46,7 +48,7 @@ func TestLaggardCatchesUp(t *testing.T) {
 		got++
 	}
 
-	fails(t, client.ErrTooLate, err)
+	require.ErrorIs(t, err, client.ErrTooLate)
 	assert.T(t, got < writes, got)
 	sleeper.logged(t, "took a snapshot") // the others no longer had all changes
 	assert.Equal(t, slot, joined(t, nodes[0].c, sleeper))
@@ -67,7 +69,7 @@ func TestNewcomerJoinsLongAfterTrim(t *testing.T) {
 	r := record(t, from+1, a.addr)
 	l := newLoad(t, 0)
 	l.through(a.addr, 16)
-	eventually(t, "much was written", func() error {
+	poll.UntilNil(t, "much was written", func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if len(l.acked) < 5000 {
@@ -78,7 +80,7 @@ func TestNewcomerJoinsLongAfterTrim(t *testing.T) {
 
 	l.end()
 	_, _, err := a.c.Get(timed(t), "/first", client.At(first))
-	fails(t, client.ErrTooLate, err)
+	require.ErrorIs(t, err, client.ErrTooLate)
 	b := startNode(t, "B", "-a", a.addr, "-hist", "500")
 	c := startNode(t, "C", "-a", b.addr, "-hist", "500") // through a follower
 	for i, n := range []*node{b, c} {

@@ -11,6 +11,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -92,7 +94,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 // them for much longer than a lease.
 func unleased(t *testing.T, n *node) {
 	t.Helper()
-	eventually(t, n.Name+" has no lease", func() error {
+	poll.UntilNil(t, n.Name+" has no lease", func() error {
 		s, err := n.c.Status(timed(t))
 		if err != nil {
 			return err
@@ -194,7 +196,7 @@ func TestEmptySlotWithoutSpareChangesNothing(t *testing.T) {
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes after a slot was set: %v; %d writes a second before, %d in the second that follows, then %d",
 		ms(longest), before, after, again)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	got, _ := get(t, nodes[1].c, "/ctl/cal/4")
 	assert.Equal(t, "", got)
 	survivorsKnow(t, l, nodes)

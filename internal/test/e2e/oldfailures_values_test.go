@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 )
@@ -31,7 +32,7 @@ func TestValuesOf3KBAnd1MB(t *testing.T) {
 			}
 		}
 		_, err := n.c.Set(timed(t), "/large", client.Clobber, []byte(most))
-		fails(t, client.ErrValueTooLarge, err)
+		require.ErrorIs(t, err, client.ErrValueTooLarge)
 	}
 }
 

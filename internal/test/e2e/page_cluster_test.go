@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // told holds the fields of /v1/cluster that this test uses.
@@ -26,7 +28,7 @@ var ofSlow = regexp.MustCompile(`^at risk: [^;]* (is|are) slow`)
 // returns the ids of the silent nodes.
 func untilTold(t *testing.T, n *node, summary string) (silent []string) {
 	t.Helper()
-	eventually(t, n.Name+" tells: "+summary, func() error {
+	poll.UntilNil(t, n.Name+" tells: "+summary, func() error {
 		var c told
 		assert.Equal(t, nil, json.NewDecoder(request(t, n.web+"v1/cluster").Body).Decode(&c))
 		silent = nil

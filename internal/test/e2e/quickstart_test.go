@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
 )
@@ -78,7 +79,7 @@ func TestQuickStartWatch(t *testing.T) {
 	assert.T(t, lines.Scan(), lines.Err())
 	assert.T(t, strings.HasPrefix(lines.Text(), "/message ") && strings.HasSuffix(lines.Text(), " del 0"), lines.Text())
 	n.Kill()
-	eventually(t, "the watch says that it waits for the cluster", func() error {
+	poll.UntilNil(t, "the watch says that it waits for the cluster", func() error {
 		if !strings.Contains(said.String(), "the cluster is unreachable; waiting") {
 			return errors.New(said.String())
 		}

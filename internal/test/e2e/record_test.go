@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // recorder is a watch of all changes from a revision on. When its node is gone, it continues at
@@ -107,7 +108,7 @@ func (r *recorder) take(addr string, ev client.Event) {
 // upTo waits until all changes up to a revision have arrived, and returns them.
 func (r *recorder) upTo(rev int64) (events []client.Event) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("the watch brings revision %d", rev), func() error {
+	poll.UntilNil(r.t, fmt.Sprintf("the watch brings revision %d", rev), func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.next <= rev {

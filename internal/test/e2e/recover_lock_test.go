@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -27,7 +28,7 @@ func TestUnlockThroughPowerCut(t *testing.T) {
 	h.stopJournals()
 	released := make(chan error, 1)
 	go func() { released <- l.Unlock(timed(t)) }()
-	eventually(t, "the nodes have the release", func() error {
+	poll.UntilNil(t, "the nodes have the release", func() error {
 		for f, err := range h.c.Walk(timed(t), "/lock/*") {
 			return fmt.Errorf("%s is there, %w", f.Path, err)
 		}

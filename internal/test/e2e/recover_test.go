@@ -14,6 +14,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/journal"
 )
@@ -85,7 +87,7 @@ func (h *hosts) stopJournals() {
 func (h *hosts) writeToDisks(t *testing.T, path, value string) {
 	t.Helper()
 	rev := set(t, h.c, path, client.Clobber, value)
-	eventually(t, path+" is on all disks", func() error {
+	poll.UntilNil(t, path+" is on all disks", func() error {
 		saved := 0
 		for f, err := range h.c.Walk(timed(t), "/ctl/recovery/saved/*") {
 			if err != nil {
@@ -110,7 +112,7 @@ func (h *hosts) continues(t *testing.T, before string) (id string) {
 	began := time.Now()
 	assert.Equal(t, "1", getAfterOutage(t, h.c, "/kept"))
 	t.Logf("serves %v later", ms(time.Since(began)))
-	eventually(t, "another cluster serves", func() error {
+	poll.UntilNil(t, "another cluster serves", func() error {
 		// until its read lease ends, a survivor serves the one before
 		if id = getAfterOutage(t, h.c, "/ctl/id"); id == before {
 			return fmt.Errorf("it is still %s", id)
@@ -286,7 +288,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 		return resp.StatusCode
 	}
 
-	eventually(t, "it is ready", func() error {
+	poll.UntilNil(t, "it is ready", func() error {
 		if code := status("/readyz"); code != http.StatusOK {
 			return fmt.Errorf("status %d", code)
 		}
@@ -296,7 +298,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 	h.cutPower(0, 1)
 	becomes := func(ready bool) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("it is ready: %t", ready), func() error {
+		poll.UntilNil(t, fmt.Sprintf("it is ready: %t", ready), func() error {
 			checkLivez(t, "http://"+page)
 			if code := status("/readyz"); (code == http.StatusOK) != ready {
 				return fmt.Errorf("status %d", code)
@@ -341,7 +343,7 @@ func TestClientsThroughRecovery(t *testing.T) {
 	}
 	h.continues(t, id)
 	_, err = w.Next()
-	fails(t, client.ErrTooLate, err)
+	require.ErrorIs(t, err, client.ErrTooLate)
 	for v, err := range m.Views(timed(t)) {
 		assert.Equal(t, nil, err)
 		_, lost := v.Get("/lost/a")
@@ -356,7 +358,7 @@ func TestClientsThroughRecovery(t *testing.T) {
 		// a node refuses all writes while it waits for its cluster
 		h.awaitMember(i)
 		_, err = dial(t, addr).Set(timed(t), "/lost/a", rev, nil) // this client has not seen the old cluster
-		fails(t, client.ErrRevMismatch, err)
+		require.ErrorIs(t, err, client.ErrRevMismatch)
 	}
 }
 

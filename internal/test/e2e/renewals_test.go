@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -42,7 +43,7 @@ func TestUpgradeLeavesRenewalsOut(t *testing.T) {
 
 		renewed := set(t, nodes[i].c, session, client.Clobber, "seen")
 		later := set(t, nodes[i].c, "/later", client.Clobber, "")
-		eventually(t, "the journal follows", func() error {
+		poll.UntilNil(t, "the journal follows", func() error {
 			tree, err := archive(t, filepath.Join(dir, fmt.Sprint(i))).At(later, nil)
 			saved = err == nil && tree.Files[session].Rev == renewed
 			return err
@@ -55,7 +56,7 @@ func TestUpgradeLeavesRenewalsOut(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "too old"), err)
 	assert.T(t, restart(1) && restart(2))
 
-	eventually(t, "the format is raised", func() error {
+	poll.UntilNil(t, "the format is raised", func() error {
 		_, err := nodes[0].c.Set(timed(t), "/ctl/format", client.Clobber, []byte("3"))
 		return err
 	})
@@ -69,7 +70,7 @@ func TestUpgradeLeavesRenewalsOut(t *testing.T) {
 		start(i)
 	}
 	_, nodes = m.together()
-	eventually(t, "the session is renewed", func() error {
+	poll.UntilNil(t, "the session is renewed", func() error {
 		txn := new(client.Txn).Check(session, client.Clobber).Set(session, client.Clobber, nil)
 		_, err := nodes[1].c.Commit(timed(t), txn)
 		return err

@@ -11,6 +11,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -32,7 +34,7 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 	startProgram(t, "doozer-backup", env, "backup", "run", "-d", backup)
 	untilInBackup := func(path string) {
 		t.Helper()
-		eventually(t, path+" is in the backup", func() error {
+		poll.UntilNil(t, path+" is in the backup", func() error {
 			if out, errs, _ := runs(t, nil, "", "doozer-backup", "export", "-d", backup); !strings.Contains(out, path) {
 				return fmt.Errorf("%s%s", out, errs)
 			}
@@ -77,9 +79,9 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 	expect(t, web, "/app/port", "80")
 	set(t, web, "/app/later", client.Missing, "")
 	_, err = web.Set(timed(t), "/other", client.Missing, nil)
-	fails(t, client.ErrPermission, err)
+	require.ErrorIs(t, err, client.ErrPermission)
 	_, err = web.Set(timed(t), "/app/large", client.Missing, make([]byte, 2000))
-	fails(t, client.ErrQuota, err)
+	require.ErrorIs(t, err, client.ErrQuota)
 	untilInBackup("/app/later")
 
 	h.cutPower(0, 1, 2)

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -130,9 +131,9 @@ func TestChangeSecret(t *testing.T) {
 	t.Logf("%d writes, the slowest took %v", w.writes, ms(w.slowest))
 
 	_, err = forgotten.Set(timed(t), "/by/old", client.Clobber, nil)
-	fails(t, client.ErrPermission, err)
+	require.ErrorIs(t, err, client.ErrPermission)
 	_, err = dialAll("old")
-	fails(t, client.ErrPermission, err)
+	require.ErrorIs(t, err, client.ErrPermission)
 }
 
 // A node that was forgotten in the first step keeps others from joining without it. Both logs say
@@ -250,7 +251,7 @@ func TestChangeReadSecret(t *testing.T) {
 	}
 
 	assert.Equal(t, nil, read("old"))
-	fails(t, client.ErrPermission, read("new"))
+	require.ErrorIs(t, read("new"), client.ErrPermission)
 	for i, settings := range secretSettings(t) {
 		env := []string{"DOOZER_RWSECRET=write"}
 		for _, line := range settings {
@@ -263,8 +264,8 @@ func TestChangeReadSecret(t *testing.T) {
 		}
 	}
 
-	fails(t, client.ErrPermission, read("old"))
-	fails(t, client.ErrPermission, read(""))
+	require.ErrorIs(t, read("old"), client.ErrPermission)
+	require.ErrorIs(t, read(""), client.ErrPermission)
 	assert.Equal(t, id, h.clusterID(t))
 	get(t, h.c, "/kept")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -99,7 +100,7 @@ func TestOneCommandLine(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer c.Close()
 	_, err = c.Set(timed(t), "/x", client.Clobber, nil)
-	fails(t, client.ErrReadonly, err)
+	require.ErrorIs(t, err, client.ErrReadonly)
 	assert.T(t, strings.HasSuffix(err.Error(), "the node waits for its cluster: see its log"), err)
 	m.on(0)
 	id, nodes := m.together()

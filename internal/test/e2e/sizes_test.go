@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 )
 
 // Five nodes continue without two of them.
@@ -33,7 +34,7 @@ func TestKillTwoOfFive(t *testing.T) {
 	after := l.awaitWrites()
 	_, longest := l.rate(killed, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d after", ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	survivorsKnow(t, l, nodes[2:])
 	verify(t, l, r, nodes[2:]...)
 }
@@ -67,7 +68,7 @@ func TestAllSleep(t *testing.T) {
 	after := l.awaitWrites()
 	_, longest := l.rate(woke, time.Now())
 	t.Logf("longest pause of writes after waking %v; %d a second before, %d after", ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 
 	for i, n := range nodes {
 		got, _ := get(t, nodes[0].c, fmt.Sprint("/ctl/cal/", i))

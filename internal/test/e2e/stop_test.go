@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -34,7 +35,7 @@ func TestSleepAtFullLoad(t *testing.T) {
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after",
 		ms(longest), before, asleep, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	survivorsKnow(t, l, []*node{nodes[0], nodes[2]}) // a snapshot may carry the sleeper past its own proposals
 	assert.Equal(t, slot, joined(t, nodes[0].c, nodes[1]))
 	verify(t, l, r, nodes...)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -69,7 +71,7 @@ func refused(t *testing.T, n *node, value []byte) {
 	assert.Equal(t, proto.Response_OTHER, resp.GetErrCode())
 	assert.NotEqual(t, "", resp.GetErrDetail())
 	ends(t, c)
-	eventually(t, "the refusal is logged", func() error {
+	poll.UntilNil(t, "the refusal is logged", func() error {
 		if countLines(n) == lines {
 			return errors.New("there is no new line")
 		}
@@ -144,7 +146,7 @@ func TestStrangersMessages(t *testing.T) {
 	after := l.awaitWrites()
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d after", ms(longest), before, after)
-	assert.T(t, longest < maxPause, longest)
+	require.Less(t, longest, maxPause)
 	for _, m := range nodes {
 		_, rev := get(t, m.c, "/evil")
 		assert.Equal(t, int64(client.Missing), rev)

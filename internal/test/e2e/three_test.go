@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/require"
 )
 
 // Three nodes start as in the README. Each of them accepts writes, and each shows them at once.
@@ -51,7 +52,7 @@ func follows(t *testing.T, member, n *node) {
 	assert.Equal(t, "by way of it", got)
 	assert.Equal(t, rev, at)
 	_, err = n.c.Set(timed(t), path, client.Missing, nil)
-	fails(t, client.ErrRevMismatch, err)
+	require.ErrorIs(t, err, client.ErrRevMismatch)
 	second := set(t, member.c, path, rev, "directly")
 	got, at = get(t, n.c, path)
 	assert.Equal(t, "directly", got)

@@ -17,6 +17,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -45,7 +46,7 @@ func TestSecurePrograms(t *testing.T) {
 		set(t, c, fmt.Sprintf("/ctl/cal/%d", i+1), client.Missing, "")
 		begin(name, ca.Node(t), "-a", first.addr)
 	}
-	eventually(t, "all are members", func() error {
+	poll.UntilNil(t, "all are members", func() error {
 		out, _, _ := runs(t, own.Environ(), "", "doozer", "-a", first.addr, "find", "/ctl/node/*/writable")
 		if strings.Count(out, "writable") != 3 {
 			return errors.New(out)
@@ -62,7 +63,7 @@ func TestSecurePrograms(t *testing.T) {
 	assert.T(t, !strings.Contains(first.Stderr.String(), "link lost"))
 
 	first.Kill()
-	eventually(t, "the client goes on", func() error {
+	poll.UntilNil(t, "the client goes on", func() error {
 		_, err := c.Set(timed(t), "/on", client.Clobber, nil)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
 )
@@ -49,7 +50,7 @@ func (h *hosts) followAsLogged(t *testing.T, i int) (snapshot string) {
 // awaitStatus waits until "doozer status" prints a text.
 func (h *hosts) awaitStatus(t *testing.T, text string) {
 	t.Helper()
-	eventually(t, "the status says "+text, func() error {
+	poll.UntilNil(t, "the status says "+text, func() error {
 		out, errs, _ := runs(t, h.env, "", "doozer", "-a", strings.Join(h.addrs, ","), "status")
 		if !strings.Contains(out+errs, text) {
 			return fmt.Errorf("%s%s", out, errs)
@@ -92,7 +93,7 @@ func TestForceQuorum(t *testing.T) {
 	h.cutPower(0)
 	h.expectRun(t, 0, "", "doozer", "put", "/missed", "paid")
 	_, rev := get(t, dial(t, h.addrs[1]), "/missed")
-	eventually(t, "the tree shows that the write is durable", func() error {
+	poll.UntilNil(t, "the tree shows that the write is durable", func() error {
 		s, err := h.c.Status(timed(t))
 		if err == nil && s.Recovery.Durable < rev {
 			err = fmt.Errorf("it shows %d", s.Recovery.Durable)

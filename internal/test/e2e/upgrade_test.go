@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -119,7 +120,7 @@ func upgradeAfterPowerCut(t *testing.T, old string) {
 			assert.Equal(t, want, rev)
 		}
 		path := fmt.Sprint("/round", round)
-		eventually(t, path+" is on disk", func() (err error) {
+		poll.UntilNil(t, path+" is on disk", func() (err error) {
 			written[path], err = nodes[0].c.Durable().Set(timed(t), path, client.Clobber, []byte(path))
 			return err
 		})

@@ -11,29 +11,12 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // patience limits the wait for anything that must happen. On an idle machine, all tests need only a
 // fraction of it.
 const patience = time.Minute
-
-// eventually calls try until it returns nil. It rests for longer after a try that takes long, as
-// one does that starts a program.
-func eventually(t *testing.T, what string, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
-		began := time.Now()
-		err := try()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s: %v", patience, what, err)
-		}
-		pause(min(10*time.Millisecond+5*time.Since(began), 250*time.Millisecond))
-	}
-}
 
 // pause waits. Tests use it only where the passing of time is what they test, or between two
 // checks.
@@ -113,7 +96,7 @@ func get(t *testing.T, c *client.Client, path string, opts ...client.ReadOption)
 func getAfterOutage(t *testing.T, c *client.Client, path string) string {
 	t.Helper()
 	var value []byte
-	eventually(t, "the cluster has a majority again", func() (err error) {
+	poll.UntilNil(t, "the cluster has a majority again", func() (err error) {
 		value, _, err = c.Get(timed(t), path)
 		if err != nil && !errors.Is(err, client.ErrNoQuorum) {
 			t.Fatalf("%s: %v", c.Addr(), err)
@@ -126,7 +109,7 @@ func getAfterOutage(t *testing.T, c *client.Client, path string) string {
 // expect waits until a file has a value.
 func expect(t *testing.T, c *client.Client, path, want string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s is %q", path, want), func() error {
+	poll.UntilNil(t, fmt.Sprintf("%s is %q", path, want), func() error {
 		got, _, err := c.Get(timed(t), path)
 		if err == nil && string(got) != want {
 			err = fmt.Errorf("it is %q", got)
@@ -140,14 +123,6 @@ func expect(t *testing.T, c *client.Client, path, want string) {
 func extendLeases(t *testing.T, c *client.Client) {
 	t.Helper()
 	set(t, c, "/ctl/lease", client.Missing, (2 * patience).String())
-}
-
-// fails checks that err is of a given kind.
-func fails(t *testing.T, want, err error) {
-	t.Helper()
-	if !errors.Is(err, want) {
-		t.Fatalf("got %v, want %v", err, want)
-	}
 }
 
 // ms rounds a duration for printing.

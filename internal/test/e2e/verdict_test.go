@@ -16,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
@@ -33,7 +34,7 @@ func TestCertificatesOfOtherNodes(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer c.Close()
 
-	eventually(t, "A has both chains, and the verdict names B", func() error {
+	poll.UntilNil(t, "A has both chains, and the verdict names B", func() error {
 		st, err := c.Status(timed(t))
 		if err != nil {
 			return err
@@ -59,7 +60,7 @@ func TestStatusNamesExpiredCertificate(t *testing.T) {
 	defer node.Close()
 
 	addr := node.Listener.Addr().String()
-	eventually(t, "the handshake ends in time", func() error {
+	poll.UntilNil(t, "the handshake ends in time", func() error {
 		_, errs, status := runs(t, nil, "", "doozer", "-a", addr, "-tlsca", files.CA, "status")
 		assert.Equal(t, 69, status)
 		if !strings.Contains(errs, "down: the certificate of "+addr+" expired at") {
@@ -87,7 +88,7 @@ func TestFailedLoginsLeaveClusterWell(t *testing.T) {
 		assert.NotEqual(t, nil, err)
 		assert.T(t, strings.Contains(health("wrong"), "permission denied"))
 	}
-	eventually(t, "the node reports in time", func() error {
+	poll.UntilNil(t, "the node reports in time", func() error {
 		text := health("monitor")
 		if strings.Contains(text, `"stuck"`) {
 			return errors.New(text)

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -286,20 +286,10 @@ func (n *testNode) serve(ctx context.Context, nc net.Conn) {
 	_ = snapshot.Send(conn, handshake.Version(hello), m, nothing, snapshot.NewCopies(func() int64 { return 1 }))
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(untilLimit); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 // untilTogether waits until all nodes are in one cluster that works, and returns its tree.
 func untilTogether(t *testing.T, nodes ...*testNode) store.View {
 	t.Helper()
-	until(t, "all are in one cluster", func() bool {
+	poll.Until(t, "all are in one cluster", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *testNode) bool {
 			return !n.hasQuorum() || n.cluster() != nodes[0].cluster()
 		})
@@ -307,5 +297,3 @@ func untilTogether(t *testing.T, nodes ...*testNode) store.View {
 	v, _ := nodes[0].view()
 	return v
 }
-
-const untilLimit = time.Minute

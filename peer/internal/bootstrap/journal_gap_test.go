@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -37,7 +38,7 @@ func TestRecoveredClusterBeginsAboveGap(t *testing.T) {
 	must(t, j.Close())
 
 	n := h.start(func(cfg *Config) { cfg.Attach, cfg.Members = nil, 0 })
-	until(t, "it continues", func() bool { return n.cluster() != "" })
+	poll.Until(t, "it continues", func() bool { return n.cluster() != "" })
 	v, _ := n.view()
 	assert.Equal(t, "before the gap", valueOf(v, "/user"))
 	assert.T(t, n.tree.FirstCommit > last, n.tree.FirstCommit, last)

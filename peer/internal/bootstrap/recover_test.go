@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -45,7 +47,7 @@ func TestRecoverAll(t *testing.T) {
 	var nodes []*testNode
 	for _, h := range all.list {
 		// the founder waits that long for a member that starts late
-		nodes = append(nodes, h.start(func(cfg *Config) { cfg.ReadersEnd = untilLimit }))
+		nodes = append(nodes, h.start(func(cfg *Config) { cfg.ReadersEnd = time.Minute }))
 	}
 
 	v := untilTogether(t, nodes...)
@@ -92,7 +94,7 @@ func TestRecoverMajority(t *testing.T) {
 	all := newHosts(t, 3)
 	newest := writeJournals(all, all.lastTree(3), 2)
 	b := all.list[1].start()
-	until(t, "it names what is missing", func() bool {
+	poll.Until(t, "it names what is missing", func() bool {
 		return b.waited("missing: ", all.list[0].addr+" ("+all.list[0].journal+")",
 			all.list[2].journal, all.list[0].addr+": connection refused",
 			"doozer help doc/recover.md#force-a-new-quorum")
@@ -114,7 +116,7 @@ func TestRecoverFromMemory(t *testing.T) {
 	writeJournals(all, st, 3)
 	set(t, st, "/user", "never on disk")
 	survivor := all.list[1].start(func(cfg *Config) { cfg.Memory = st })
-	until(t, "it warns", func() bool { return survivor.waited("missing: ", "do not stop this node") })
+	poll.Until(t, "it warns", func() bool { return survivor.waited("missing: ", "do not stop this node") })
 	other := all.list[0].start()
 	assert.Equal(t, "never on disk", valueOf(untilTogether(t, other, survivor), "/user"))
 	assert.Equal(t, false, other.waited("do not stop this node"))
@@ -128,9 +130,11 @@ func TestRecoverDamaged(t *testing.T) {
 	assert.Equal(t, nil, err)
 	must(t, os.Truncate(snaps[0], 100))
 	bad := all.list[0].start()
-	until(t, "it says so", func() bool { return bad.waited("a decision", "its journal does not count", "was durable") })
+	poll.Until(t, "it says so", func() bool {
+		return bad.waited("a decision", "its journal does not count", "was durable")
+	})
 	b := all.list[1].start()
-	until(t, "the other waits", func() bool { return b.waited("missing: ") })
+	poll.Until(t, "the other waits", func() bool { return b.waited("missing: ") })
 	c := all.list[2].start()
 	v := untilTogether(t, bad, b, c)
 	assert.Equal(t, newest, valueOf(v, "/user"))
@@ -146,7 +150,7 @@ func TestDamagedFoundsNothing(t *testing.T) {
 	assert.Equal(t, nil, err)
 	must(t, os.Truncate(snaps[0], 100))
 	a, b := all.list[0].start(), all.list[1].start()
-	until(t, "both wait", func() bool {
+	poll.Until(t, "both wait", func() bool {
 		return a.waited("does not count") && b.waited(all.list[0].addr, "its journal is not ready")
 	})
 	assert.Equal(t, "", a.cluster()+b.cluster())
@@ -160,7 +164,7 @@ func TestRecoverCopiedJournal(t *testing.T) {
 	must(t, os.RemoveAll(all.list[1].dir))
 	must(t, os.CopyFS(all.list[1].dir, os.DirFS(all.list[0].dir)))
 	a, b := all.list[0].start(), all.list[1].start()
-	until(t, "both wait", func() bool {
+	poll.Until(t, "both wait", func() bool {
 		const why = " have the same journal, "
 		return a.waited("missing: "+all.list[0].addr, why) && b.waited("missing: "+all.list[0].addr, why)
 	})
@@ -177,7 +181,9 @@ func TestRecoverStrangeJournal(t *testing.T) {
 	a, b := all.list[0].start(), all.list[1].start()
 	untilTogether(t, a, b)
 	c := all.list[2].start()
-	until(t, "it asks for a decision", func() bool { return c.waited("a decision: ", "the data of another cluster") })
+	poll.Until(t, "it asks for a decision", func() bool {
+		return c.waited("a decision: ", "the data of another cluster")
+	})
 	assert.Equal(t, "", c.cluster())
 	d := all.list[2]
 	c.kill()
@@ -190,10 +196,10 @@ func TestFounderDies(t *testing.T) {
 	all := newHosts(t, 3)
 	newest := writeJournals(all, all.lastTree(3), 3)
 	a, b := all.list[0].start(), all.list[1].start()
-	until(t, "the first one founds", func() bool { return a.cluster() != "" })
+	poll.Until(t, "the first one founds", func() bool { return a.cluster() != "" })
 	a.kill()
 	c := all.list[2].start()
-	until(t, "the second one has a tree", func() bool { return b.cluster() != "" })
+	poll.Until(t, "the second one has a tree", func() bool { return b.cluster() != "" })
 	if b.cluster() != a.cluster() { // otherwise it was fast, and its cluster continues with c if that is a member
 		assert.Equal(t, newest, valueOf(untilTogether(t, b, c), "/user"))
 	}
@@ -213,7 +219,7 @@ func TestTwoFounders(t *testing.T) {
 	knows := func(addrs ...string) func(*Config) { return func(cfg *Config) { cfg.Attach = addrs } }
 	nodes := []*testNode{a.start(knows(a.addr, c.addr)), b.start(knows(b.addr, c.addr))}
 	third := c.start()
-	until(t, "there is a majority", third.hasQuorum)
+	poll.Until(t, "there is a majority", third.hasQuorum)
 	v, _ := third.view()
 	assert.Equal(t, newest, valueOf(v, "/user"))
 	t.Log(nodes[0].cluster(), nodes[1].cluster(), third.cluster())
@@ -248,7 +254,7 @@ func TestRecoverWithoutJournal(t *testing.T) {
 	writeJournals(all, all.lastTree(2), 2)
 	none := func(cfg *Config) { cfg.Recover = "" }
 	b, plain := all.list[1].start(), all.list[2].start(none)
-	until(t, "it waits", func() bool { return plain.waited("missing: "+all.list[0].journal, "without -data-dir") })
+	poll.Until(t, "it waits", func() bool { return plain.waited("missing: "+all.list[0].journal, "without -data-dir") })
 	a := all.list[0].start()
 	v := untilTogether(t, a, b, plain)
 	assert.Equal(t, 2, membersIn(v, a, b, plain))
@@ -260,11 +266,13 @@ func TestJournalGrows(t *testing.T) {
 	st := all.lastTree(2)
 	must(t, os.Remove(all.list[0].dir+"/id"))
 	a := all.list[0].start()
-	until(t, "there is no journal", func() bool { return a.waited("there is none in", "until doozer-backup creates it") })
+	poll.Until(t, "there is no journal", func() bool {
+		return a.waited("there is none in", "until doozer-backup creates it")
+	})
 	must(t, os.WriteFile(all.list[0].dir+"/id", []byte(all.list[0].journal+"\n"), 0o600))
 	set(t, st, "/user", "1")
 	writeJournal(t, all.list[0].dir, st.View())
-	until(t, "it waits for the other", func() bool { return a.waited("missing: " + all.list[1].addr) })
+	poll.Until(t, "it waits for the other", func() bool { return a.waited("missing: " + all.list[1].addr) })
 	set(t, st, "/user", "2")
 	writeJournal(t, all.list[0].dir, st.View())
 	b := all.list[1].start()
@@ -308,7 +316,7 @@ func TestRecoverLone(t *testing.T) {
 		all := newHosts(t, 1)
 		h := all.list[0]
 		first := h.start(lone)
-		until(t, "it founds a cluster", func() bool { return first.cluster() != "" })
+		poll.Until(t, "it founds a cluster", func() bool { return first.cluster() != "" })
 		first.kill()
 		st := first.tree.Store
 		assert.Equal(t, 1, len(recovery.StateOf(st.View()).Groups))
@@ -320,7 +328,7 @@ func TestRecoverLone(t *testing.T) {
 		set(t, st, "/user", "x")
 		writeJournal(t, h.dir, st.View())
 		again := h.start(lone)
-		until(t, "it continues", func() bool { return again.cluster() != "" })
+		poll.Until(t, "it continues", func() bool { return again.cluster() != "" })
 		v, _ := again.view()
 		assert.Equal(t, "x", valueOf(v, "/user"))
 		assert.Equal(t, []recovery.JournalGroup{{h.journal}}, recovery.StateOf(v).Groups)
@@ -342,7 +350,7 @@ func TestRestoreNextToJournal(t *testing.T) {
 	}
 
 	first := h.start(restored)
-	until(t, "it restores the files", func() bool { return first.cluster() != "" })
+	poll.Until(t, "it restores the files", func() bool { return first.cluster() != "" })
 	first.kill()
 	v, _ := first.view()
 	assert.Equal(t, "/user", valueOf(v, "/user"))

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -102,21 +103,11 @@ func (r *rig) createTable(t *testing.T) {
 	assert.Equal(t, nil, err)
 }
 
-// await waits until done returns true.
-func await(t *testing.T, event string, done func() bool) {
-	t.Helper()
-	for start := time.Now(); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Since(start) > patience {
-			t.Fatalf("not within %v: %s", patience, event)
-		}
-	}
-}
-
 // primaryOf waits until one of the hosts has the primary, and returns it.
 func primaryOf(t *testing.T, hosts []*host) *host {
 	t.Helper()
 	found := -1
-	await(t, "a server is the primary", func() bool {
+	poll.Limit(patience).Until(t, "a server is the primary", func() bool {
 		found = slices.IndexFunc(hosts, func(h *host) bool { return h.state(t.Context()).isPrimary() })
 		return found >= 0
 	})
@@ -126,7 +117,7 @@ func primaryOf(t *testing.T, hosts []*host) *host {
 // awaitWrites waits until all servers run, and the primary accepts writes.
 func (r *rig) awaitWrites(t *testing.T) {
 	t.Helper()
-	await(t, "a primary and two replicas run", func() bool {
+	poll.Limit(patience).Until(t, "a primary and two replicas run", func() bool {
 		replicas, primaries, syncs := 0, 0, 0
 		for _, h := range r.hosts {
 			s := h.state(t.Context())
@@ -143,7 +134,7 @@ func (r *rig) awaitWrites(t *testing.T) {
 		return replicas == len(r.hosts)-1 && primaries == 1 && syncs == 1
 	})
 	before := len(r.accepted())
-	await(t, "the primary accepts writes", func() bool { return len(r.accepted()) > before })
+	poll.Limit(patience).Until(t, "the primary accepts writes", func() bool { return len(r.accepted()) > before })
 }
 
 // expectFailover disturbs the primary. Another server must take its place in time. Then repair lets

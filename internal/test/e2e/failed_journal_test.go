@@ -140,6 +140,7 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			shows("a metric", "\ndoozerd_own_journal_working 1\n", metrics)
 			// Only a failure after the journal has saved something is a warning.
 			shows("the readiness", "200 ok\n", func() string { return fmt.Sprintln(ask("/readyz")) })
+			noteFault(t)
 			c.spoil(t, bin, dir, addr)
 
 			shows("a metric", "\ndoozerd_own_journal_working 0\n", metrics)
@@ -161,7 +162,7 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			})
 			checkLivez(t, node.Web)
 			machine := stalls.Detect(t)
-			assert.Equal(t, nil, repeatExpired(time.Second, func() (bool, error) { // the limit of -alive
+			assert.Equal(t, nil, repeatExpired(t, time.Second, func() (bool, error) { // the limit of -alive
 				began := time.Now()
 				out, errs, status := shell(t, addr, "doozerd -alive -l "+addr)
 				if status != 0 || out != "ok\n" || errs != "" {

@@ -156,6 +156,7 @@ func TestJournalIsRestarted(t *testing.T) {
 	n := startLone(t, t.TempDir())
 	for i := range 3 {
 		writer := n.writer()
+		noteFault(t)
 		assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGKILL))
 		n.saved("/a", fmt.Sprint(i))
 		poll.UntilNil(t, "the status is of the next process", func() error {

@@ -214,7 +214,8 @@ func (l *load) measure(span time.Duration) (perSecond int, longest time.Duration
 }
 
 // awaitWrites lets the load run for half a second, and then until 500 writes that were sent after
-// the call are acknowledged. It returns their rate, which is only for the log.
+// the call are acknowledged. It returns their rate, which is only for the log: TestWriteRate in
+// package peer checks rates and pauses, in virtual time. A new caller needs a case there.
 func (l *load) awaitWrites() (perSecond int) {
 	l.t.Helper()
 	const want = 500

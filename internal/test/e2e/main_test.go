@@ -15,11 +15,19 @@ const atOnce = "8"
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if err := flag.Set("test.parallel", atOnce); err != nil {
+	exitOnError(flag.Set("test.parallel", atOnce))
+	stopMeter, err := excuses.stalls.Start()
+	exitOnError(err)
+	status := testenv.Programs{Tests: m, Packages: programPackages()}.Run()
+	exitOnError(stopMeter())
+	os.Exit(status)
+}
+
+func exitOnError(err error) {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		os.Exit(1)
 	}
-	os.Exit(testenv.Programs{Tests: m, Packages: programPackages()}.Run())
 }
 
 // programPackages returns the packages of the programs under test.

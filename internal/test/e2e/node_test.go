@@ -93,7 +93,7 @@ func joined(t *testing.T, c *client.Client, n *node) (slot string) {
 // slotOf returns the file in /ctl/cal that contains an id, or "".
 func slotOf(t *testing.T, c *client.Client, id string) (slot string) {
 	t.Helper()
-	err := repeatExpired(consensus.DefaultTimeout, func() (_ bool, err error) {
+	err := repeatExpired(t, consensus.DefaultTimeout, func() (_ bool, err error) {
 		slot, err = testcluster.SlotOf(timed(t), c, id)
 		return errors.Is(err, client.ErrNoQuorum), err
 	})

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,7 +16,10 @@ import (
 
 // process is a program that was started. It is killed at the end of its test. If the test failed,
 // its log is printed.
-type process struct{ *testcluster.Process }
+type process struct {
+	*testcluster.Process
+	test *testing.T
+}
 
 // start starts a doozerd. The name appears in messages of the test.
 func start(t *testing.T, name string, args ...string) *process {
@@ -44,7 +48,25 @@ func startCommand(t *testing.T, name string, cmd *exec.Cmd) *process {
 			t.Error(err)
 		}
 	})
-	return &process{p}
+	return &process{p, t}
+}
+
+// Signal sends a signal, which counts as a fault.
+func (p *process) Signal(s syscall.Signal) {
+	noteFault(p.test)
+	p.Process.Signal(s)
+}
+
+// Kill ends the process with SIGKILL, which counts as a fault.
+func (p *process) Kill() {
+	noteFault(p.test)
+	p.Process.Kill()
+}
+
+// Stop ends the process with SIGTERM, which counts as a fault.
+func (p *process) Stop() {
+	noteFault(p.test)
+	p.Process.Stop()
 }
 
 // logged waits until the log of a process contains a text.

@@ -65,6 +65,7 @@ func (h *hosts) start(i int, args ...string) {
 
 // cutPower ends both programs of hosts at once.
 func (h *hosts) cutPower(hosts ...int) {
+	noteFault(h.t)
 	for _, i := range hosts {
 		_ = h.procs[i].Cmd.Process.Kill()
 		_ = h.tools[i].Cmd.Process.Kill()
@@ -249,11 +250,12 @@ func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 }
 
 // checkLivez checks that a node is alive. The node answers 503 if its loop takes no turn for 0.8 s,
-// as on a busy machine. Service managers forgive some of these answers, and so does checkLivez.
+// as on a busy machine. Service managers forgive some of these answers, and so does checkLivez
+// if they have an excuse.
 func checkLivez(t *testing.T, page string) {
 	t.Helper()
 	began := time.Now()
-	assert.Equal(t, nil, repeatExpired(800*time.Millisecond, func() (bool, error) {
+	assert.Equal(t, nil, repeatExpired(t, 800*time.Millisecond, func() (bool, error) {
 		resp, err := http.Get(strings.TrimSuffix(page, "/") + "/livez")
 		if err != nil {
 			return false, err

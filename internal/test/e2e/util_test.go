@@ -39,12 +39,12 @@ func dial(t *testing.T, addr string) *client.Client {
 	return c
 }
 
-// set writes a file. On a busy machine a write can take longer than nodes wait for it, which is
-// 4.5 s. Then set continues as programs do: it settles an unknown outcome, and sends a write again
-// that had no effect. A refusal before that time is a failure.
+// set writes a file. If the node gives up on the write and has an excuse, set continues as programs
+// do: it settles an unknown outcome, and sends a write again that had no effect. A refusal before
+// the node's time limit is always a failure.
 func set(t *testing.T, c *client.Client, path string, rev int64, value string) int64 {
 	t.Helper()
-	ctx, send := timed(t), c.Set
+	ctx, send, first := timed(t), c.Set, time.Now()
 	for {
 		began := time.Now()
 		got, err := send(ctx, path, rev, []byte(value))
@@ -55,7 +55,10 @@ func set(t *testing.T, c *client.Client, path string, rev int64, value string) i
 			return got
 		case !unknown && !expired || ctx.Err() != nil:
 			t.Fatalf("%s: %v", c.Addr(), err)
-		case unknown && rev != client.Clobber:
+		}
+
+		requireExcuse(t, first, consensus.DefaultTimeout, err)
+		if unknown && rev != client.Clobber {
 			send = c.Settle
 			pause(10 * time.Millisecond)
 		}
@@ -63,25 +66,26 @@ func set(t *testing.T, c *client.Client, path string, rev int64, value string) i
 }
 
 // repeatExpired calls ask, and returns its error. It calls ask again only after a failure that came
-// when a node's time limit had passed, as on a busy machine. ask reports whether its error is the
-// documented answer for that case.
-func repeatExpired(limit time.Duration, ask func() (expired bool, err error)) error {
-	deadline := time.Now().Add(patience)
+// when a node's time limit had passed, and that has an excuse. ask reports whether its error is the
+// documented answer to that limit.
+func repeatExpired(t *testing.T, limit time.Duration, ask func() (expired bool, err error)) error {
+	t.Helper()
+	first := time.Now()
 	for {
 		began := time.Now()
 		expired, err := ask()
-		if !expired || time.Since(began) < limit || time.Now().After(deadline) {
+		if !expired || time.Since(began) < limit || time.Since(first) > patience {
 			return err
 		}
+		requireExcuse(t, first, limit, err)
 	}
 }
 
-// get reads a file. It asks again if the node found no majority within its time for a read. A
-// refusal before that time is a failure.
+// get reads a file. It repeats a read that found no majority, as far as repeatExpired allows.
 func get(t *testing.T, c *client.Client, path string, opts ...client.ReadOption) (_ string, rev int64) {
 	t.Helper()
 	var value []byte
-	err := repeatExpired(consensus.DefaultTimeout, func() (_ bool, err error) {
+	err := repeatExpired(t, consensus.DefaultTimeout, func() (_ bool, err error) {
 		value, rev, err = c.Get(timed(t), path, opts...)
 		return errors.Is(err, client.ErrNoQuorum), err
 	})

@@ -174,6 +174,7 @@ func TestNoMajorityExpiresNobody(t *testing.T) {
 		if err := <-lost; err != nil && !errors.Is(err, client.ErrOutcomeUnknown) {
 			t.Fatal(err)
 		}
+		poll.Until(t, "the session expires without renewals", func() bool { return !here(nodes[0], "/ctl/sess/s") })
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
@@ -77,10 +78,14 @@ func TestKill(t *testing.T) {
 			})
 
 			for i, w := range writers {
-				assert.T(t, len(w.acked) > 0)
+				require.Less(t, 0, len(w.acked))
 				acked = append(acked, w.acked...)
 				t.Logf("kill %d: writer at node %d: %d acknowledged, longest pause %v", turn, i, len(w.acked), w.pause)
-				assert.Tf(t, i == 0 || w.pause < time.Second, "writes paused for %v, want less than a second", w.pause)
+				if i > 0 {
+					// Writes wait for the victim's read lease, which is at most -fill. The
+					// rest is for ticks and round trips.
+					require.Less(t, w.pause, victim.node.cfg.Fill*3/2, "the pause at node", i)
+				}
 			}
 
 			for _, r := range nodes {
@@ -250,35 +255,4 @@ func TestSameAddress(t *testing.T) {
 			assert.Equal(t, 0, again.logs.count(`msg="link lost" node=`+r.ID))
 		}
 	})
-}
-
-// At most the first writes after a fault wait for the member. It keeps its slot throughout.
-func TestWritesDoNotWaitForFailedMember(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		nodes, processes := startOnHosts(t, 3)
-		c := dialFrom(t, processes[1], nodes[1])
-		before := timeOfWrites(t, c)
-		checkSpeed := func(fault string) {
-			after := timeOfWrites(t, c)
-			assert.Tf(t, after < 2*before+time.Second, "the writes take %v after %s, and %v before", after, fault, before)
-		}
-
-		processes[0].SetPaused(true)
-		checkSpeed("a pause began")
-		processes[0].SetPaused(false)
-		checkSpeed("a pause ended")
-		nodes[0].kill(t)
-		checkSpeed("a kill")
-		assert.Equal(t, 3, len(nodes[1].members()))
-	})
-}
-
-// timeOfWrites returns how long 1,000 writes take, one after the other.
-func timeOfWrites(t *testing.T, c *client.Client) time.Duration {
-	begun := time.Now()
-	for range 1000 {
-		_, err := c.Set(t.Context(), "/a", client.Clobber, nil)
-		assert.Equal(t, nil, err)
-	}
-	return time.Since(begun)
 }

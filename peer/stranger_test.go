@@ -191,27 +191,33 @@ func TestGarbage(t *testing.T) {
 	assert.Equal(t, nil, err)
 }
 
+// sendStrangersMessages sends all kinds of messages, in and far from the node's window, as a
+// stranger. Its link stays open.
+func sendStrangersMessages(t *testing.T, r *running) {
+	conn, err := stranger(t, r, handshake.NewID(), func(*proto.Hello) {})
+	assert.Equal(t, nil, err)
+	applied := r.Store.View().Applied()
+	var msgs []consensus.Message
+	for kind := range consensus.Kind(30) {
+		for _, at := range []int64{1, applied, applied + 1, applied + 100, 1 << 52, 1<<63 - 1, -5} {
+			msgs = append(msgs, consensus.Message{Kind: kind, Lo: at, Hi: at + 1, Round: 2, VRound: 1, Num: at},
+				consensus.Message{
+					Kind: kind, Lo: at, Hi: at + 1, Round: 1, Value: []byte("evil"), IDs: []string{"x"},
+				})
+		}
+	}
+
+	f, rest := wire.NextFrame(msgs)
+	assert.Equal(t, 0, len(rest))
+	assert.Equal(t, nil, conn.Queue(&f))
+	conn.Flush()
+}
+
 // A stranger's messages, well formed, change nothing.
 func TestStrangersMessages(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
-		conn, err := stranger(t, r, handshake.NewID(), func(*proto.Hello) {})
-		assert.Equal(t, nil, err)
-		applied := r.Store.View().Applied()
-		var msgs []consensus.Message
-		for kind := range consensus.Kind(30) {
-			for _, at := range []int64{1, applied, applied + 1, applied + 100, 1 << 52, 1<<63 - 1, -5} {
-				msgs = append(msgs, consensus.Message{Kind: kind, Lo: at, Hi: at + 1, Round: 2, VRound: 1, Num: at},
-					consensus.Message{
-						Kind: kind, Lo: at, Hi: at + 1, Round: 1, Value: []byte("evil"), IDs: []string{"x"},
-					})
-			}
-		}
-
-		f, rest := wire.NextFrame(msgs)
-		assert.Equal(t, 0, len(rest))
-		assert.Equal(t, nil, conn.Queue(&f))
-		conn.Flush()
+		sendStrangersMessages(t, r)
 		c := r.dial(t)
 		for range 10 {
 			_, err := c.Set(t.Context(), "/on", client.Clobber, nil)

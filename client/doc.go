@@ -183,3 +183,18 @@
 //	ErrTooManyLocks    the session has MaxLocks locks, elections and barriers
 //	ErrReplaced        another program registered under the same id
 package client
+
+// Reading order, for changes to this package:
+//
+//   - client.go, config.go, errors.go: the client, its settings and its errors.
+//   - verbs.go, request.go, call.go: one request, from the method to the answer, with its retries.
+//   - conn.go, conn_health.go, stream.go: one connection, its keepalive, and streamed answers.
+//   - conn_manager.go, conn_move.go, conn_spread.go, backoff.go: failover, with jitter and backoff.
+//   - uri.go, name_service.go, nodes.go, dial*.go: addresses, and hedged dials.
+//   - access.go, cluster.go, journal.go: authentication, and which nodes the client accepts.
+//   - near_*.go: the choice of a node by RTT.
+//   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
+//   - walk.go, search.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
+//   - file_list.go, view.go, *mirror.go, load.go, decode.go: local caches, built on watches.
+//   - session*.go, conn_aside.go, clock_*.go: sessions and their renewal.
+//   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.

@@ -42,6 +42,29 @@
 //     reader waits.
 //   - seen: the highest seqn at which a node nominated, voted for or learned a mutation.
 //
+// # Slow and distant members
+//
+// A member's base RTT is the minimum of its last 16 heartbeat round trips. Its nearest quorum is
+// the one that answers first. These states affect only latency, never safety. The times are those
+// for the default fill; pace.go and distance.go have the rules.
+//
+//	x is      condition                                effect
+//
+//	far       at another member, its base RTT exceeds  x skips its slots ahead of use
+//	          the median RTT of the nearest quorum
+//	          by an eighth plus 2 ms
+//	awaited   it is far from a member that writes      also, x gets no read lease
+//	slow      its median RTT exceeds that limit, and   also, x forwards its writes if
+//	          its base RTT does not explain it         that lasts
+//	outlying  a majority reports it as far, awaited    nodes prefer to forward their writes
+//	          or slow                                  to other members
+//	distant   the base RTT to its own nearest quorum   x shares its votes, and sends fewer
+//	          exceeds 9 ms                             heartbeats; read leases are longer
+//	remote    it is distant and outlying, and is not   x forwards its writes
+//	          the main writer
+//
+// With Config.PreferReads no member is far, awaited or remote.
+//
 // # One log entry
 //
 // An acceptor begins with a promise for round 1, and no vote.

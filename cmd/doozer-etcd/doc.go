@@ -48,4 +48,17 @@
 // compacted these. A watch continues if the keys show what it has missed: see watch_older.go. A
 // Compact also writes its revision to a file next to the keys, and all doozer-etcd refuse earlier
 // revisions from then on. Watches that have begun continue.
+//
+// # Reading order
+//
+//   - main.go, server.go, services.go: the start, and etcd's gRPC services.
+//   - key_name.go, keys.go, view.go: keys as files, and reads.
+//   - kv.go, validation.go, proposal.go, evaluation.go: a transaction, from request to answer.
+//   - feed.go, watch*.go: watches.
+//   - lease*.go: leases.
+//   - logins.go, user*.go, range_rights.go: authentication and permissions.
+//   - connections.go, admission.go, sender.go, gateway*.go: connections, limits and the JSON API.
+//   - cluster.go, siblings.go, majority.go: the member list, and the loss of quorum.
+//   - child.go, load_report.go, monitoring.go, processors.go: supervision, metrics and CPU use.
+//   - import*.go, snapshot.go: migration from etcd, and back.
 package main

@@ -9,7 +9,8 @@
 //   - journal: a copy of the tree on disk. doozer-backup writes it, and follows only the node next
 //     to it.
 //   - journal group, or group: the journals of the members, a line in /ctl/recovery/journals. While
-//     it changes there are two, S and S': a joint configuration.
+//     it changes there are two, S and S': a joint configuration, as in Raft. A quorum is then a
+//     majority of each.
 //   - durable: a majority of each group has reported that it has the entry on disk. The nodes next
 //     to the journals send these reports to each other: at once to nodes whose clients wait, and to
 //     others with the next message. About once a second they are also in the log.

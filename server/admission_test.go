@@ -172,12 +172,7 @@ func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
 
 // The clients of one address have a limit of their own.
 func TestClientsOfOneHost(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.3:0")
-	if err != nil {
-		testenv.SkipWithout(t, "a second loopback address")
-	}
-	l.Close()
-
+	testenv.NeedsLoopbackRange(t)
 	h := start(t, func(cfg *Config) { cfg.MaxHostClients = 2 })
 	from := func(ip string) *client {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/scriptcmd"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
 )
@@ -34,6 +35,7 @@ func TestScripts(t *testing.T) {
 		Dir:   "testdata",
 		Setup: setup,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"modes": scriptcmd.Modes,
 			"fails": fails,
 			"flip":  flip,
 			"cut":   cut,

@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/scriptcmd"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/access"
 )
@@ -33,6 +34,9 @@ func TestCluster(t *testing.T) {
 			return errors.Join(reserveAddr(env, "NOBODY"), reserveAddr(env, "DOOZER_URI"))
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"modes":     scriptcmd.Modes,
+			"timestamp": scriptcmd.Timestamp,
+
 			"fails":  fails,
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"passes": passes,

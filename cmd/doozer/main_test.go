@@ -25,6 +25,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/scriptcmd"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
@@ -112,6 +113,7 @@ func TestScripts(t *testing.T) {
 			return errors.Join(reserveAddr(env, "NOBODY"), reserveAddr(env, "NOBODY2"))
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"modes":  scriptcmd.Modes,
 			"fails":  fails,
 			"passes": passes,
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // startOnTerminal starts a command as the leader of a session on a new terminal. It returns the
@@ -105,6 +106,7 @@ func TestCtrlC(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			testenv.NeedsTool(t, "bash")
 			cmd := exec.Command("bash", "-c", c.script)
 			cmd.Dir = t.TempDir()
 			cmd.Env = append(os.Environ(), "DOOZER_URI="+addr)

@@ -35,7 +35,8 @@ func inContainer(t *testing.T) []string {
 	testenv.NeedsTool(t, "unshare")
 	unshare := []string{"unshare", "--user", "--map-root-user", "--pid", "--fork", "--mount-proc"}
 	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("no process namespace can be made here: %v: %s", err, out)
+		t.Logf("%v: %s", err, out)
+		testenv.SkipWithout(t, "the right to make namespaces")
 	}
 	return unshare
 }

@@ -74,6 +74,7 @@ func TestJoinedCluster(t *testing.T) {
 }
 
 func startJoined(t *testing.T) *joinedCluster {
+	testenv.NeedsLoopbackRange(t)
 	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"}
 	addrs, err := testcluster.FreeAddrs(hosts...)
 	assert.Equal(t, nil, err)

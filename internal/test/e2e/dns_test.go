@@ -180,6 +180,7 @@ func TestHAProxyFollowsServices(t *testing.T) {
 // nginx follows A records, with the configuration in the manual, if all servers have the same port.
 func TestNginxFollowsServices(t *testing.T) {
 	testenv.NeedsTool(t, "nginx")
+	testenv.NeedsLoopbackRange(t)
 	t.Parallel()
 	n, dns := startDNS(t)
 	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}

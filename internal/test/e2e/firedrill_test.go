@@ -227,6 +227,7 @@ func typeDrill(t *testing.T, y *typist) {
 func TestFireDrill(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
+	testenv.NeedsTool(t, "bash")
 	y := &typist{t: t, dir: t.TempDir(), ports: map[string]string{}}
 	t.Cleanup(func() { awaitJournals(t, y.dir) })
 	bin, err := exec.LookPath("doozerd")

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
 )
 
@@ -175,6 +176,7 @@ func TestOnlyCopyStaysReadable(t *testing.T) {
 // Two of three hosts lose power, and return with other addresses. Their journals show the third one
 // that both members have ended. So it does not wait for them, in the fast mode either.
 func TestTwoOfThreeMove(t *testing.T) {
+	testenv.NeedsLoopbackRange(t)
 	t.Parallel()
 	h := startHosts(t, 3)
 	h.setMode(t, "false")

@@ -33,9 +33,7 @@ type machines struct {
 // which some systems lack.
 func newMachines(t *testing.T, n int) *machines {
 	t.Helper()
-	if _, err := testcluster.FreeAddrs("127.0.0.2"); err != nil {
-		testenv.SkipWithout(t, "a second loopback address")
-	}
+	testenv.NeedsLoopbackRange(t)
 	var hosts []string
 	for i := range n {
 		hosts = append(hosts, fmt.Sprintf("127.0.0.%d", i+1))

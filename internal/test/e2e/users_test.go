@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // The commands about users and groups in the manual work as printed, with the output that is
@@ -21,6 +23,7 @@ func TestUsersByHand(t *testing.T) {
 // checkSection runs the commands of a section about security, of which there are this many at
 // least.
 func checkSection(t *testing.T, heading string, commands int) {
+	testenv.NeedsTool(t, "bash")
 	env := []string{"DOOZER_RWSECRET=write", "DOOZER_ROSECRET=read"}
 	n := startNodeOf(t, "doozerd", env, "a")
 	_, section, _ := strings.Cut("\n"+readPage(t, "security.md").section(t, heading), "\n    $ ")

@@ -9,12 +9,16 @@ import (
 // StartEtcd starts an etcd with its data in dir, as a cluster of its own. It returns when etcd
 // serves at addr. The machine needs the program etcd. The flags take precedence over its own.
 func StartEtcd(ctx context.Context, dir string, flags ...string) (p *Process, addr string, err error) {
-	addrs, err := FreeAddrs("127.0.0.1", "127.0.0.2")
+	addrs, err := FreeAddrs("127.0.0.1")
+	if err != nil {
+		return nil, "", err
+	}
+	peerAddrs, err := FreeAddrs("127.0.0.1")
 	if err != nil {
 		return nil, "", err
 	}
 
-	clients, peers := "http://"+addrs[0], "http://"+addrs[1]
+	clients, peers := "http://"+addrs[0], "http://"+peerAddrs[0]
 	p, err = Start("etcd",
 		exec.Command("etcd", append([]string{"--data-dir", dir, "--unsafe-no-fsync", "--log-level", "error",
 			"--listen-client-urls", clients, "--advertise-client-urls", clients,

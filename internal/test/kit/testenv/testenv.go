@@ -5,6 +5,7 @@ package testenv
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"testing"
@@ -40,6 +41,17 @@ func HasTool(t testing.TB, name string) bool {
 		recordSkipped(t, name)
 	}
 	return err == nil
+}
+
+// NeedsLoopbackRange skips the test if 127.0.0.1 is the only loopback address, as on macOS.
+func NeedsLoopbackRange(t testing.TB) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.3:0")
+	if err != nil {
+		SkipWithout(t, "a second loopback address")
+		return
+	}
+	l.Close()
 }
 
 // SkipIfShort leaves a test to `make test-rest`: it takes seconds of processor time, and

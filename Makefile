@@ -76,17 +76,20 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product chaos-program run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 
-build: product
+build: product chaos-program
 	$(GO) -C $(BENCH) build -o $(CURDIR)/bin/ .
 	$(GO) -C $(ETCD) build -ldflags '$(STAMP)' -o $(CURDIR)/bin/ .
 
-# All programs except doozer-bench and doozer-etcd.
+# A node, the writer of its journal, and the command line.
 product:
-	$(GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/... ./internal/test/chaos
+	$(GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/doozerd ./cmd/doozer-backup ./cmd/doozer
+
+chaos-program:
+	$(GO) build -o bin/ ./internal/test/chaos
 
 # One node, which keeps its data in the folder DATA. http://localhost:8080 shows its tree.
 run: product
@@ -200,7 +203,7 @@ e2e:
 
 # Test real processes under a storm of faults, each host in a network namespace of its own. That needs
 # Linux and root; otherwise there are fewer faults. Options go into CHAOS, as in CHAOS="-seed 1 -nodes 3".
-chaos: product
+chaos: product chaos-program
 	./bin/chaos $(CHAOS)
 
 shortchaos:
@@ -209,7 +212,7 @@ shortchaos:
 	./bin/test/chaos -doozerd ./bin/test/doozerd -recoveries 5 -round 3 -longest 1s -bound 30s
 
 # Outages that cost a majority of the nodes their memory, for half an hour. The second run has a larger tree.
-outages: product
+outages: product chaos-program
 	./bin/chaos -recoveries 200 $(CHAOS)
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 

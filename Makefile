@@ -2,7 +2,7 @@
 
 GO      ?= go
 STATIC  := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
-RACY    := ./internal/api ./internal/dnsserver ./internal/journaling/... ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer/... ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
+VULN    := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 SIMTIME ?= 20s
 DATA    ?= data
 
@@ -12,11 +12,18 @@ SHORT ?=
 # With REST=1, only the tests run that SHORT leaves out or shortens.
 REST ?=
 
+# A command that runs its arguments without the privileges of root, for `make unit`.
+UNPRIVILEGED ?=
+
 # The arguments for `go test` that select the tests in the folders $(1), by REST.
 tests_in = $(if $(REST),$$($(GO) run ./internal/test/longtests $(1) || echo -no-tests),$(1))
 
 # Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
 TEST := test -vet=off -timeout 30m
+
+# The packages that the race detector runs with one thread. The slowest ones come first, so that none is left to run alone.
+RACY := ./cmd/doozer/... ./client ./peer ./internal/journaling/... ./web ./cmd/doozer-backup ./cmd/doozerd ./internal/api ./internal/dnsserver
+RACY += ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./internal/test/kit/testenv
 
 # Long tests in which one goroutine works at a time. The race detector finds nothing in them, and `make unit` runs them.
 SERIAL := Model|ModelCrowded|ModelRanges|IndexModel|Arrivals|ListingsFollowChanges|Fork|GlobRandom|FileList|HandOverSimulated
@@ -36,8 +43,9 @@ ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWitho
 
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
-PARTS      := lint unit e2e browser sim
-REST_PARTS := api race modules robustness e2e packages unit browser shortchaos mutants sim
+PARTS      := lint unit e2e browser sim kubernetes
+REST_PARTS := api race modules robustness e2e packages unit browser kubernetes darwin shortchaos mutants sim
+ALL_PARTS  := lint race unit e2e packages modules browser sim kubernetes darwin mutants robustness shortchaos api
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl postgresql prometheus python3 python3-etcd3 python3-pytest rpm shellcheck spin systemd zsh
@@ -45,12 +53,12 @@ TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish 
 # The checkers and tools that Debian lacks, and the folder in which `make tools` installs them.
 RUFF         := ruff==0.16.9
 NPM_CHECKERS := @biomejs/biome@2.6.11 typescript@5.9.3 @types/node@20.19.0
-KUBERNETES   := kubernetes-helm==4.2.0 kubernetes-server==1.34.3 kubernetes-client==1.34.3
+CONDA_TOOLS  := actionlint==1.7.12 kubernetes-helm==4.2.0 kubernetes-server==1.34.3 kubernetes-client==1.34.3
 CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
-$(PARTS) $(REST_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+$(ALL_PARTS) soak fuzz: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The released commits.
 RELEASED := e4814d0 98bc8ec3 41324522 d319c6ce
@@ -76,7 +84,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product chaos-program run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 
@@ -108,21 +116,30 @@ test-rest: export REST = 1
 test-rest:
 	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(REST_PARTS)
 
-test-all: test test-rest
+# The tests of both targets, each once.
+test-all: export SHORT =
+test-all: export REST =
+test-all:
+	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
 
-# Install the tools that some tests need, on Debian, as root. ruff comes from conda-forge if micromamba is there, and otherwise by pip.
-# helm, kubectl and kube-apiserver come only from conda-forge.
+test-rest test-all: export NODE_SIMTIME = 1s
+
+# Install the tools that some tests need, on Debian, as root. Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
+# A file notes the installed versions, since micromamba can take minutes to load its index.
 tools:
 	dpkg -s $(TOOLS) >/dev/null 2>&1 || { apt-get update -q && \
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(TOOLS); }
 	command -v npm >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends npm
 	npm install --global --prefix $(CHECKERS) --ignore-scripts --no-audit --no-fund $(NPM_CHECKERS)
-	if command -v micromamba >/dev/null; then micromamba create -q -y -p $(CHECKERS)/ruff -c conda-forge --no-deps $(RUFF); \
-	else apt-get install -y -q python3-venv && python3 -m venv $(CHECKERS)/ruff && $(CHECKERS)/ruff/bin/pip install -q $(RUFF); fi
-	ln -sf ../ruff/bin/ruff $(CHECKERS)/bin/ruff
-	if command -v micromamba >/dev/null; then micromamba create -q -y -p $(CHECKERS)/kubernetes -c conda-forge --no-deps $(KUBERNETES) && \
-		ln -sf ../kubernetes/bin/helm ../kubernetes/bin/kubectl ../kubernetes/bin/kube-apiserver $(CHECKERS)/bin/; \
-	else echo 'The tests of the Helm chart need helm, kubectl and kube-apiserver. Install micromamba, and run make tools again.' >&2; fi
+	set -e; cd $(CHECKERS); if command -v micromamba >/dev/null; then \
+		grep -qsxF '$(RUFF) $(CONDA_TOOLS)' conda/versions || \
+			micromamba create -q -y -p "$$PWD/conda" -c conda-forge --no-deps $(RUFF) $(CONDA_TOOLS); \
+		echo '$(RUFF) $(CONDA_TOOLS)' >conda/versions; \
+		for tool in ruff actionlint helm kubectl kube-apiserver; do ln -sf ../conda/bin/$$tool bin/; done; \
+	else \
+		apt-get install -y -q python3-venv; python3 -m venv venv; venv/bin/pip install -q $(RUFF); ln -sf ../venv/bin/ruff bin/; \
+		echo 'Some tests need actionlint, helm, kubectl and kube-apiserver. Install micromamba, and run make tools again.' >&2; \
+	fi
 
 # Check the Go code of the main module, and the files in other languages.
 lint:
@@ -131,10 +148,18 @@ lint:
 	$(GO) run $(STATIC) ./...
 	$(GO) run ./internal/test/lint
 
-# With SHORT this is the longest part. Many tests wait for nodes, so more packages then run at a time than there are cores.
-unit: AT_ONCE = $(if $(SHORT),-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
+# Many tests wait for nodes, so more packages run at a time than there are cores. The long tests of REST mostly compute.
+unit: AT_ONCE = $(if $(REST),,-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 unit:
-	$(GO) $(TEST) $(SHORT) $(AT_ONCE) $(call tests_in,$$($(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /nodesim -e /e2e))
+	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(AT_ONCE) $(call tests_in,$$($(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /nodesim -e /e2e -e /kubernetes))
+
+# Test the Helm chart. Its pods need root.
+kubernetes:
+	$(GO) $(TEST) $(SHORT) $(call tests_in,./doc/kubernetes)
+
+# Check that the code and its tests compile for macOS.
+darwin:
+	GOOS=darwin $(GO) vet ./...
 
 # Test the web page in Chromium.
 browser:
@@ -160,11 +185,28 @@ modules:
 api:
 	for commit in $(RELEASED); do internal/release/api.sh $$commit || exit 1; done
 
-# Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones. With REST,
-# whole nodes get new seeds for only a second.
+# Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones.
 sim:
 	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./consensus/sim) -simtime $(SIMTIME)
-	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) $(if $(REST),,-simtime $(SIMTIME))
+	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) -simtime $(or $(NODE_SIMTIME),$(SIMTIME))
+
+# Give each simulator fresh seeds for SIMTIME.
+soak: sim
+	$(GO) $(TEST) -count=1 ./peer/internal/recovery -run RecoverySimulated -simtime $(SIMTIME)
+
+# Run each fuzz test for FUZZTIME. Go saves a failing input in the package's testdata/fuzz.
+fuzz: FUZZTIME ?= 10s
+fuzz:
+	@tests=$$(git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | sed 's/:func /:/') && [ -n "$$tests" ] || exit; \
+	status=0; for test in $$tests; do \
+		echo "$$test"; \
+		$(GO) -C "$${test%/*}" $(TEST) -run '^$$' -fuzz "^$${test#*:}\$$" -fuzztime $(FUZZTIME) || status=1; \
+	done; exit $$status
+
+# Check the two modules of a release for known vulnerabilities. This needs the network.
+vuln:
+	$(GO) run $(VULN) ./...
+	$(GO) -C $(ETCD) run $(VULN) ./...
 
 # Check that the simulator finds planted bugs.
 mutants:

@@ -21,6 +21,7 @@ const (
 	python
 	javaScript // and TypeScript
 	shell
+	workflow // of GitHub Actions
 )
 
 // file is a file of the repository. Its path begins at the top.
@@ -38,6 +39,10 @@ func languageOf(name, firstLine string) language {
 		return javaScript
 	case ".sh", ".bash":
 		return shell
+	case ".yml", ".yaml":
+		if path.Dir(name) == ".github/workflows" {
+			return workflow
+		}
 	}
 
 	if interpreter, ok := strings.CutPrefix(firstLine, "#!"); ok {
@@ -73,6 +78,7 @@ func checkers() []checker {
 		{"biome", javaScript, false, command("biome", "lint", "--error-on-warnings", "--colors=off")},
 		{"tsc", javaScript, true, checkScriptTypes},
 		{"shellcheck", shell, false, command("shellcheck")},
+		{"actionlint", workflow, false, command("actionlint")},
 	}
 }
 

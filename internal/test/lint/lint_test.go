@@ -36,13 +36,15 @@ const (
 
 func TestEachCheckerFindsAFault(t *testing.T) {
 	testenv.SkipIfShort(t)
-	testenv.NeedsTool(t, "ruff", "mypy", "biome", "tsc", "shellcheck")
+	testenv.NeedsTool(t, "ruff", "mypy", "biome", "tsc", "shellcheck", "actionlint")
 	faults := map[string]string{
 		"tests/unused.py":    "import os\n",
 		"untyped.py":         untypedPython,
 		"tests/debugger.mjs": "debugger;\n",
 		"untyped.js":         untypedScript,
 		"no-ending":          badShell,
+
+		".github/workflows/no-jobs.yml": "on: push\n",
 	}
 	enterRepository(t, faults)
 
@@ -52,7 +54,7 @@ func TestEachCheckerFindsAFault(t *testing.T) {
 	for _, c := range checkers() {
 		assert.Tf(t, strings.Contains(err.Error(), c.program+":"), "%s has found nothing: %v", c.program, err)
 	}
-	for _, path := range []string{"unused.py", "untyped.py", "debugger.mjs", "untyped.js", "no-ending"} {
+	for _, path := range []string{"unused.py", "untyped.py", "debugger.mjs", "untyped.js", "no-ending", "no-jobs.yml"} {
 		assert.Tf(t, strings.Contains(out.String(), path), "the findings do not name %s:\n%s", path, &out)
 	}
 }

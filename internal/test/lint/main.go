@@ -1,4 +1,4 @@
-// Lint runs the checkers for Python, TypeScript, JavaScript and shell on the files of the
+// Lint runs the checkers for Python, TypeScript, JavaScript, shell and workflows on the files of the
 // repository, except those in exempt.txt. Run it at the top of the repository, as `make lint` does.
 //
 // A checker that is not installed counts as a skipped test, if it has files to check.

@@ -1,0 +1,36 @@
+# Checks that can fail without a new commit, and `make test` as a contributor runs it: without root
+# and without `make tools`.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [soak, fuzz, vuln, test]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true # govulncheck also checks the standard library
+      - run: make ${{ matrix.target }} SIMTIME=10m FUZZTIME=2m
+      - name: Keep the failing inputs
+        if: failure() && matrix.target == 'fuzz'
+        uses: actions/upload-artifact@v5
+        with:
+          name: fuzz-inputs
+          path: "**/testdata/fuzz"

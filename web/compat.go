@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
@@ -86,4 +87,11 @@ func auditOf(node Node, warn func(string, ...any)) *audit.Log {
 		return audited.Audit()
 	}
 	return &audit.Log{Warn: warn}
+}
+
+// reasonInDetail returns the reason of an error from a program that embeds this server. Such a
+// program can name a reason only by the detail, as in release 1.1.0.
+func reasonInDetail(code proto.Response_Err, detail string) proto.Reason {
+	detail, _, _ = strings.Cut(detail, ";")
+	return proto.ReasonInDetail(code, detail)
 }

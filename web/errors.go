@@ -61,6 +61,7 @@ type problem struct {
 // problemOf returns an error in the form that the client receives.
 func problemOf(err error) problem {
 	p, reason := api.Describe(err)
+	reason = cmp.Or(reason, reasonInDetail(p.Code, p.Detail))
 	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), string(reason), p.Status}
 }
 

@@ -80,7 +80,7 @@ func TestReasonsOfRefusals(t *testing.T) {
 	for _, err := range []error{errPermission, errOnlyReads, errOnlyMetrics, errOnlyAdmins, errRules, errWholeTree} {
 		assert.Equal(t, "PERMISSION_DENIED", problemOf(err).Reason, err)
 	}
-	for _, err := range []error{errHost, errForeign, forbidden("permission denied")} {
+	for _, err := range []error{errHost, errForeign} {
 		assert.Equal(t, "", problemOf(err).Reason, err)
 	}
 }

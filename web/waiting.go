@@ -145,7 +145,7 @@ func (w *Waiting) For(whom string) { w.Show(health.WaitInWords(whom)) }
 // follow.
 func (w *Waiting) Serve(ctx context.Context, l net.Listener) {
 	if err := w.http.Serve(l); ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
-		w.log.Error("the web page ended", "err", err)
+		w.log.Error("the HTTP server stopped", "err", err)
 	}
 }
 

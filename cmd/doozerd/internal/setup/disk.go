@@ -43,7 +43,7 @@ func (m *Machine) Read(isBackup bool) error {
 
 // Write writes the files of a plan that differ from those on disk, and returns their names.
 func (m *Machine) Write(p *Plan) (changed []string, err error) {
-	err = cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)))
+	err = cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)), m.createDataDir())
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +66,15 @@ func (m *Machine) Write(p *Plan) (changed []string, err error) {
 		changed = append(changed, name)
 	}
 	return changed, nil
+}
+
+// createDataDir creates the default data directory where no package does. Only the first join does
+// so: later, a missing one is a fault that an empty one would hide.
+func (m *Machine) createDataDir() error {
+	if m.Group >= 0 || m.DataDir != m.Path("data") || m.texts[caFile] != "" {
+		return nil
+	}
+	return os.MkdirAll(m.DataDir, 0o700)
 }
 
 // replaceFile writes a file atomically and durably.

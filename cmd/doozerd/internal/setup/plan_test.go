@@ -74,6 +74,17 @@ func TestJoinCanBeRepeated(t *testing.T) {
 	}
 }
 
+func TestOnlyFirstJoinCreatesDataDir(t *testing.T) {
+	m, text := newMachine(t, "db1"), newText(t)
+	for _, creates := range []bool{true, false} {
+		assert.Equal(t, nil, os.RemoveAll(m.DataDir))
+		_, _, err := join(m, text, "")
+		assert.Equal(t, nil, err)
+		_, err = os.ReadDir(m.DataDir)
+		assert.Equal(t, creates, err == nil, err)
+	}
+}
+
 func TestJoinLeavesOtherClustersAlone(t *testing.T) {
 	text := newText(t)
 	for name, content := range map[string]string{

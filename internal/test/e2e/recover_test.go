@@ -378,7 +378,7 @@ func TestForgottenSlot(t *testing.T) {
 
 	out, errs, status := runs(t, nil, "", "doozer", "-a", h.addrs[0], "status")
 	assert.Equal(t, 0, status, errs)
-	assert.T(t, strings.Contains(out, "take it away by doozer members remove "+slot+"\n"), out)
+	require.Contains(t, out, "take it away by doozer members remove "+slot+"\n")
 	_, errs, status = runs(t, nil, "", "doozer", "-a", h.addrs[0], "members", "remove", slot)
 	assert.Equal(t, 0, status, errs)
 

@@ -61,7 +61,7 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 
 	h.start(0) // the others may start before or after
 	_, errs = must(append([]string{"doozerd"}, restore...)...)
-	assert.T(t, strings.Contains(errs, "also: 1 user, 1 group, 1 quota, /ctl/lease\n"), errs)
+	require.Contains(t, errs, "also: 1 user, 1 group, 1 quota, /ctl/lease\n")
 	assert.Equal(t, 1, strings.Count(errs, "removed or replaced since the backup work again"), errs)
 	h.start(1)
 	h.start(2)
@@ -71,7 +71,7 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 	}
 
 	told, _ := must("doozer", "status")
-	assert.T(t, strings.Contains(told, "whose later writes are missing"), told)
+	require.Contains(t, told, "whose later writes are missing")
 	expect(t, h.c, "/ctl/lease", "7s")
 	web, err := client.Config{Secret: strings.TrimSpace(credential)}.Dial(timed(t), h.addrs[2])
 	assert.Equal(t, nil, err)
@@ -116,12 +116,12 @@ func TestRestoreJournalFromSnapshot(t *testing.T) {
 	assert.Equal(t, nil, os.RemoveAll(h.journal(0)))
 	errs, status = restore(h.journal(0))
 	assert.T(t, status == 0 && strings.Contains(errs, ": 2 files, 200001 bytes\nalso: 0 users, 0 groups, 1 quota"), errs)
-	assert.T(t, strings.Contains(errs, "left out: members, sessions"), errs)
+	require.Contains(t, errs, "left out: members, sessions")
 	h.start(0)
 	h.continues(t, id)
 	savedAt := regexp.MustCompile(`revision \d+ of (\S+): 2 files`).FindStringSubmatch(errs)[1]
 	told, _, _ := runs(t, env, "", "doozer", "status")
-	assert.T(t, strings.Contains(told, "later writes are missing: all after "+savedAt), told)
+	require.Contains(t, told, "later writes are missing: all after "+savedAt)
 	set(t, h.c, "/ctl/backup/a", client.Missing, fmt.Sprint(set(t, h.c, "/app/later", client.Missing, "")))
 	_, errs, status = runs(t, env, "", "doozer", "wait-durable", fmt.Sprint(lost))
 	assert.T(t, status == 4 && strings.Contains(errs, "was lost"), status, errs)

@@ -54,9 +54,6 @@ func TestDeploymentGuide(t *testing.T) {
 	asCaller := "DOOZER_CLIENT_FILE=" + callerFile
 
 	settings := "http {\nproxy_next_upstream off;\n"
-	for _, name := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		settings += name + "_temp_path " + name + ";\n"
-	}
 	template := strings.NewReplacer("listen 8000", "listen "+front, "http {", settings).Replace(block("listen 8000"))
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { assert.Equal(t, nil, signalByPidFile(dir+"/nginx.pid", syscall.SIGTERM)) })
@@ -83,6 +80,10 @@ func TestDeploymentGuide(t *testing.T) {
 		return nil
 	}
 	poll.UntilNil(t, "nginx has a server", call)
+	leak, err := web.Get("http://" + front + "/server.client")
+	assert.Equal(t, nil, err)
+	leak.Body.Close()
+	assert.Equal(t, http.StatusNotFound, leak.StatusCode, "the servers publish their secret")
 
 	library, err := filepath.Abs("../../../client/python/src")
 	assert.Equal(t, nil, err)

@@ -31,14 +31,14 @@ func page(t *testing.T, path string) string {
 	return read(t, filepath.Join(root, path))
 }
 
-// files returns the paths of all files with an ending, except in hidden directories.
+// files returns the paths of all files with an ending, except in hidden directories and node_modules.
 func files(t *testing.T, ending string) (paths []string) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case e.IsDir() && path != root && strings.HasPrefix(e.Name(), "."):
+		case e.IsDir() && path != root && (strings.HasPrefix(e.Name(), ".") || e.Name() == "node_modules"):
 			return filepath.SkipDir
 		case strings.HasSuffix(path, ending):
 			paths = append(paths, path)

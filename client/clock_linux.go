@@ -54,7 +54,8 @@ func (m moment) age() time.Duration {
 
 // addSleep returns the time since m, given that time by Go's monotonic clock and by the wall clock.
 // The kernel adds each sleep to the wall clock, too. So the system calls of timeSlept are needed
-// only if the two differ, to tell a sleep from a clock that was set.
+// only if the two differ, to tell a sleep from a clock that was set. This assumes that the wall
+// clock is not set back by the length of a sleep, to the millisecond.
 func (m moment) addSleep(awake, wall time.Duration, read func(clock uintptr) time.Duration) time.Duration {
 	if (wall - awake).Abs() <= maxSleepError {
 		return awake

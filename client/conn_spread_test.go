@@ -299,6 +299,21 @@ func TestCrowdRenewsLessUnderLoad(t *testing.T) {
 	}
 }
 
+// A lock ends the longer pause between two renewals, since it has to survive the promised outage.
+func TestLockEndsPatience(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, s, delay := sessionInCrowd(t, true)
+		defer s.client.Close()
+		delay.Store(int64(400 * time.Millisecond))
+		before := w.got("a:1", proto.Request_TXN)
+		time.Sleep(2*renewAfter(proto.DefaultLease) + 100*time.Millisecond)
+		assert.Equal(t, before+1, w.got("a:1", proto.Request_TXN))
+		s.grantLock(nil)
+		time.Sleep(10 * time.Millisecond)
+		assert.Equal(t, before+2, w.got("a:1", proto.Request_TXN))
+	})
+}
+
 // sessionInCrowd returns a session at a node with many clients, and the delay of its answers.
 func sessionInCrowd(t *testing.T, persistent bool) (*fakeCluster, *Session, *atomic.Int64) {
 	w := newWorld(t, "a:1", "b:1")

@@ -67,6 +67,7 @@ type Session struct {
 
 	persistent bool          // see Config.Persistent
 	shortened  chan struct{} // cap 1: the lease has become shorter
+	granted    chan struct{} // cap 1: the session has got a lock
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
@@ -101,6 +102,7 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		label:     cfg.SessionLabel,
 		own:       cfg.SessionLease,
 		shortened: make(chan struct{}, 1),
+		granted:   make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),
 

@@ -107,7 +107,11 @@ func (s *Session) keepRenewing() {
 		a := s.age()
 		if next := a.until(renewAfter) + extra; next > 0 {
 			round = 0
-			if !sleep(s.ctx, next) {
+			select {
+			case <-time.After(next):
+			case <-s.granted:
+				extra = 0
+			case <-s.ctx.Done():
 				return
 			}
 			continue

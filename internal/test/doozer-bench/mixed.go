@@ -114,15 +114,19 @@ func (s *system) readAroundBurst(ctx context.Context, burst load, round int) (go
 	})
 
 	var cpu [burstPhases]time.Duration
-	for p := range burstPhases {
-		begun, before := time.Now(), s.cpuTime()
-		if p == duringBurst {
-			_, err = burst.measure(g.ctx)
-		} else {
-			_ = pauseFor(g.ctx, quietPhaseTime) // the group returns the cause
-		}
-		got[p].span, cpu[p] = time.Since(begun), s.cpuTime()-before
-		phase.Add(1)
+	begun, before := time.Now(), s.cpuTime()
+	endPhase := func() {
+		p := phase.Add(1) - 1
+		now, used := time.Now(), s.cpuTime()
+		got[p].span, cpu[p] = now.Sub(begun), used-before
+		begun, before = now, used
+	}
+	_ = pauseFor(g.ctx, quietPhaseTime) // the group returns the cause
+	burst.onEdge = endPhase             // the quick reads while it connects must not count as under load
+	_, err = burst.measure(g.ctx)
+	for burstPhase(phase.Load()) < burstPhases {
+		_ = pauseFor(g.ctx, quietPhaseTime-time.Since(begun))
+		endPhase()
 	}
 	err = errors.Join(err, g.wait())
 

@@ -30,7 +30,7 @@ var undoCases = []undoCase{
 	},
 	{
 		name:    "large-push",
-		history: `files 1 500 good | doozer import - $D; files 401 1000 bad | doozer import -f -delete - $D`,
+		history: `files 1 500 good | doozer import - $D; files 401 1000 bad | doozer import -f -delete -trust-lines - $D`,
 		says:    "the whole import",
 		want:    []map[string]int{{"good": 500}, {"bad": 600}},
 	},

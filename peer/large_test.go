@@ -46,3 +46,18 @@ func TestLargeWritesThroughFollower(t *testing.T) {
 		}
 	})
 }
+
+// Each member and a follower write the largest value at the first attempt.
+func TestLargestValueThroughEachNode(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		follower := start(t, testConfig(nodes[0].Started.Addr))
+		poll.Until(t, "the follower registered", func() bool {
+			return follower.file(ctl.NodeFile(follower.ID, ctl.Addr)) != ""
+		})
+		for i, n := range append(nodes, follower) {
+			_, err := n.dial(t).Set(t.Context(), fmt.Sprint("/f", i), store.Missing, make([]byte, store.LargestValue))
+			assert.Equal(t, nil, err, "node", i)
+		}
+	})
+}

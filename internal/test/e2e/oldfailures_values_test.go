@@ -13,13 +13,16 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Values of 3 KB, 1 MB and the maximum of 1 MiB work through every node. One byte more is a clear
+// Values of 3 KB, 1 MB and the maximum size work through every node. One byte more is a clear
 // error, and the connection stays open.
 func TestValuesOf3KBAnd1MB(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
 	nodes := startCluster(t, 3)
 	nodes = append(nodes, startNode(t, "F", "-a", nodes[1].addr))
+	// On a busy machine these values overload the nodes. The meter of stalls does not see that,
+	// since the scheduler prefers a probe that mostly sleeps.
+	noteFault(t)
 	most := string(noise(rand.New(rand.NewPCG(3, 4)), proto.LargestValue+1))
 	for _, n := range nodes {
 		for _, size := range []int{3_000, 1_000_000, proto.LargestValue} {

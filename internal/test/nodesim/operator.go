@@ -49,6 +49,8 @@ func (w *world) beginChange(s step) error {
 		change = w.removeSurplus
 	case replaceMember:
 		change = w.replaceMember
+	case replaceEarly:
+		change = func() error { return w.replaceEarly(w.hosts[rune(s.hosts[0])]) }
 	default:
 		change = func() error { return w.setMode(s.action == useFastMode) }
 	}
@@ -134,12 +136,25 @@ func (w *world) replaceMember() error {
 			if err != nil {
 				return err
 			}
-			if !slices.Contains(m.members, id) {
+			if !slices.Contains(m.members, id) && m.entry(id, ctl.Addr) != "" {
 				_, err = c.Set(ctx, m.slots[0], m.files[m.slots[0]].Rev, []byte(id))
 				return err
 			}
 		}
 		return errors.New("there is no spare")
+	})
+}
+
+// replaceEarly writes the id of the node on a host into the first slot, as a script can. Unlike
+// "doozer members replace" it does not wait until that node has registered.
+func (w *world) replaceEarly(h *host) error {
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		id, err := w.idOf(h)
+		if err != nil {
+			return err
+		}
+		_, err = c.Set(ctx, ctl.SlotFile("0"), client.Clobber, []byte(id))
+		return err
 	})
 }
 

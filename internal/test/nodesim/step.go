@@ -108,7 +108,8 @@ const (
 	addSlot        action = "add a slot"
 	removeMember   action = "remove a member" // the last one, with its slot
 	removeSlotOf   action = "remove the member on"
-	replaceMember  action = "replace a member" // the first one, by a spare
+	replaceMember  action = "replace a member"               // the first one, by a spare
+	replaceEarly   action = "give the first slot at once to" // a node that may not have registered yet
 	useFastMode    action = "turn the fast mode on"
 	useDurableMode action = "turn the durable mode on"
 	awaitChange    action = "await the change" // that runs in the background
@@ -215,7 +216,7 @@ func (w *world) do(s step) error {
 	case awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding:
 		w.awaitMoment(s)
 
-	case addSlot, removeMember, replaceMember, useFastMode, useDurableMode:
+	case addSlot, removeMember, replaceMember, replaceEarly, useFastMode, useDurableMode:
 		return w.beginChange(s)
 	case awaitChange:
 		return w.awaitChange()

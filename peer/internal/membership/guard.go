@@ -42,8 +42,8 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: wri
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
 //   - While recovery is on, the journal groups decide which nodes may be members: see
 //     recovery.NextStep. A write that changes the members is correct for the tree that its author
-//     saw. So it becomes a transaction which fails if the journal groups or a slot have changed
-//     since.
+//     saw. So it becomes a transaction which fails if the journal groups or the members have
+//     changed since: see membersChecks.
 
 // GroupsError says why the members cannot change yet.
 type GroupsError struct {
@@ -92,7 +92,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		if err := checkMembers(v, steps); err != nil {
 			return nil, false, err
 		}
-		checks = append(checks, membersChecks(v)...)
+		checks = append(checks, membersChecks(v, steps)...)
 	}
 	if len(checks) == 0 {
 		return mutation, false, nil
@@ -257,13 +257,32 @@ func stepError(v store.View, s store.Step) error {
 	return nil
 }
 
-// membersChecks returns the checks that a change of the members needs: that the journal groups and
-// all slots are as in v.
-func membersChecks(v store.View) []store.Step {
-	_, rev := v.Get(ctl.Journals)
-	checks := []store.Step{{Kind: store.Check, Path: ctl.Journals, Rev: max(rev, store.Missing)}}
+// membersChecks returns the checks that the steps of a change of the members need: that the journal
+// groups, all slots, and the addresses and journals of the nodes that are or will be in them are as
+// in v. A node that registers meanwhile could otherwise become a member with any journal.
+func membersChecks(v store.View, steps []store.Step) []store.Step {
+	paths := []string{ctl.Journals}
+	var ids []consensus.ID
 	for _, slot := range registry.Slots(v) {
-		checks = append(checks, store.Step{Kind: store.Check, Path: slot.Path, Rev: slot.Rev})
+		paths, ids = append(paths, slot.Path), append(ids, slot.ID)
+	}
+	for _, s := range steps {
+		if top, _ := ctl.CutTop(s.Path); top == ctl.Slots && changesMembers(s) {
+			ids = append(ids, string(s.Value))
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if handshake.ValidID(id) {
+			paths = append(paths, ctl.NodeFile(id, ctl.Addr), ctl.NodeFile(id, ctl.Journal))
+		}
+	}
+
+	var checks []store.Step
+	for _, path := range paths {
+		if _, rev := v.Get(path); rev != store.Dir {
+			checks = append(checks, store.Step{Kind: store.Check, Path: path, Rev: rev})
+		}
 	}
 	return checks
 }

@@ -173,3 +173,53 @@ func TestOnlyDeletedSlotsShrinkGroups(t *testing.T) {
 	assert.Equal(t, recovery.AddGroup, stepFor(g.del(ctl.SlotFile("D"))))
 	assert.Equal(t, nil, treeOfMembers(t, "A B D").set(ctl.SlotFile("D"), ""), "the group allows two members")
 }
+
+// Of two concurrent writes that the groups allow only one at a time, the later one fails.
+func TestConcurrentChangesOfMembers(t *testing.T) {
+	id := func(letter string) string { return strings.Repeat(letter, 16) }
+	set := func(path, value string) store.Step {
+		return store.Step{Kind: store.Set, Path: path, Value: []byte(value), Rev: store.Clobber}
+	}
+	unregister := func(letter string) []store.Step {
+		return []store.Step{{Kind: store.Del, Path: ctl.NodeFile(id(letter), ctl.Addr), Rev: store.Clobber}}
+	}
+	register := func(journal string) []store.Step {
+		return []store.Step{
+			set(ctl.NodeFile(id("N"), ctl.Addr), "h:2"), set(ctl.NodeFile(id("N"), ctl.Journal), journal),
+		}
+	}
+	giveSlot := []store.Step{set(ctl.SlotFile("A"), id("N"))}
+
+	for name, c := range map[string]struct{ before, one, other []store.Step }{
+		"a node registers with a member's journal": {nil, giveSlot, register("B")},
+		"a node registers with a foreign journal":  {nil, giveSlot, register("X")},
+		"a node registers without a journal":       {nil, giveSlot, register("")[:1]},
+		"a spare gets another journal":             {register("A"), giveSlot, register("X")[1:]},
+		"two members are unregistered":             {nil, unregister("A"), unregister("B")},
+		"a slot is freed, and a member unregistered": {
+			nil, []store.Step{set(ctl.SlotFile("A"), "")}, unregister("B"),
+		},
+	} {
+		for _, order := range [][2][]store.Step{{c.one, c.other}, {c.other, c.one}} {
+			t.Run(name, func(t *testing.T) {
+				g := treeOfMembers(t, "A B C")
+				for _, s := range c.before {
+					assert.Equal(t, nil, g.write(s))
+				}
+				var own, guarded [2][]byte
+				var err error
+				for i, steps := range order {
+					own[i], err = store.EncodeTxn(steps)
+					assert.Equal(t, nil, err)
+					guarded[i], _, err = GuardWrite(g.st.View(), own[i])
+					assert.Equal(t, nil, err)
+				}
+
+				assert.Equal(t, nil, g.apply(guarded[0]))
+				assert.Equal(t, errChanged, ownError(g.apply(guarded[1]), own[1]))
+				_, _, err = GuardWrite(g.st.View(), own[1])
+				assert.T(t, errors.As(err, new(*GroupsError)), err)
+			})
+		}
+	}
+}

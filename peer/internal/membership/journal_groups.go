@@ -231,10 +231,10 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 	return nil
 }
 
-// writeChecked writes steps in a transaction that fails if the journal groups or a slot are not as
-// in v.
+// writeChecked writes steps in a transaction that fails if the journal groups or the members are not
+// as in v.
 func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.Step) error {
-	mutation, err := k.encodeSteps(append(steps, membersChecks(v)...))
+	mutation, err := k.encodeSteps(append(steps, membersChecks(v, steps)...))
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
 )
 
 var membersVerb = verb{
@@ -75,16 +76,20 @@ func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string)
 	}
 
 	ch.inv = inv
-	ch.cluster, err = inv.surveyNodes(ctx, inv.timeouts.node)
-	switch {
-	case err != nil:
-		return err
-	case change == nil:
-		return inv.printMembers(ch.cluster)
-	case ch.quorum != nil:
-		return ch.quorum
+	for {
+		ch.cluster, err = inv.surveyNodes(ctx, inv.timeouts.node)
+		switch {
+		case err != nil:
+			return err
+		case change == nil:
+			return inv.printMembers(ch.cluster)
+		case ch.quorum != nil:
+			return ch.quorum
+		}
+		if err := change(ctx, args[1:]); !errors.Is(err, errSlotsChanged) {
+			return err
+		}
 	}
-	return change(ctx, args[1:])
 }
 
 func (inv *invocation) printMembers(cl *cluster) error {
@@ -130,6 +135,11 @@ type memberChange struct {
 	*cluster
 	inv   *invocation
 	force bool
+
+	// What the first attempt has chosen. A later one must neither remove a member that has taken the
+	// slot meanwhile, nor bring back one that was just replaced.
+	target *slot
+	spare  string
 }
 
 // errRefused is a change that would cost the quorum.
@@ -185,8 +195,54 @@ func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 	}
 }
 
+// findTarget is findSlot, and returns the same slot and revision in each attempt.
+func (ch *memberChange) findTarget(word string) *slot {
+	ch.target = cmp.Or(ch.target, ch.findSlot(word))
+	return ch.target
+}
+
+// errSlotsChanged says that nothing was written, and that the change has to be decided again.
+var errSlotsChanged = errors.New("the slots have changed")
+
+// writeSlot gives a slot to a node, or deletes the slot if next is nil. It returns errSlotsChanged
+// if another slot of the survey has changed: the node may have taken that one, or the quorum may
+// now depend on this one.
+func (ch *memberChange) writeSlot(ctx context.Context, sl *slot, next *node) (int64, error) {
+	var txn client.Txn
+	path, verb := ctl.SlotFile(sl.Name), "set"
+	if next == nil {
+		verb = "del"
+		txn.Del(path, sl.rev)
+	} else {
+		txn.Set(path, sl.rev, []byte(next.ID))
+	}
+	for _, other := range ch.slots {
+		if other.Name != sl.Name {
+			txn.Check(ctl.SlotFile(other.Name), other.rev)
+		}
+	}
+
+	rev, err := ch.inv.client.Commit(ctx, &txn)
+	if err == nil {
+		return rev, nil
+	}
+	step, inStep := client.FailedStep(err)
+	if step > 0 && errors.Is(err, client.ErrRevMismatch) {
+		return 0, errSlotsChanged
+	}
+
+	// The user has asked for one write, so the error names that, and no transaction.
+	cause := cmp.Or(errors.Unwrap(err), err)
+	if refusal, ok := errors.AsType[*client.Error](err); ok && inStep {
+		plain := *refusal
+		_, plain.Detail = proto.CutStep(plain.Detail)
+		cause = &plain
+	}
+	return 0, fmt.Errorf("%s %s: %w", verb, path, cause)
+}
+
 func (ch *memberChange) remove(ctx context.Context, args []string) error {
-	sl := ch.findSlot(args[0])
+	sl := ch.findTarget(args[0])
 	if sl == nil {
 		return fmt.Errorf("there is no slot %s, nor a member of that id: %w", args[0], client.ErrNoEnt)
 	}
@@ -196,7 +252,7 @@ func (ch *memberChange) remove(ctx context.Context, args []string) error {
 		}
 	}
 
-	if err := ch.inv.client.Del(ctx, ctl.SlotFile(sl.Name), sl.rev); err != nil {
+	if _, err := ch.writeSlot(ctx, sl, nil); err != nil {
 		return err
 	}
 	if err := ch.awaitJournals(ctx, len(ch.slots)-1); err != nil {
@@ -212,20 +268,21 @@ func (ch *memberChange) remove(ctx context.Context, args []string) error {
 }
 
 func (ch *memberChange) replace(ctx context.Context, args []string) error {
-	sl := ch.findSlot(args[0])
+	sl := ch.findTarget(args[0])
 	if sl == nil || sl.ID == "" {
 		return fmt.Errorf("%s is no member's slot or id: %w", args[0], client.ErrNoEnt)
 	}
 
-	next, err := ch.nodeForSlot(argOr(args, 1, ""))
+	next, err := ch.nodeForSlot(argOr(args, 1, ch.spare))
 	if err != nil {
 		return err
 	}
+	ch.spare = next.ID
 	if err := ch.checkQuorum(append(ch.membersWithout(sl.ID), next)); err != nil {
 		return err
 	}
 
-	rev, err := ch.inv.client.Set(ctx, ctl.SlotFile(sl.Name), sl.rev, []byte(next.ID))
+	rev, err := ch.writeSlot(ctx, sl, next)
 	if err != nil {
 		return err
 	}

@@ -104,3 +104,54 @@ func TestStatusWithOneDeadAndOneStopped(t *testing.T) {
 		c.checkQuorum(t, 2)
 	})
 }
+
+// Two changes of the members are each allowed alone. Both commands read the slots, and then wait
+// for a node that does not answer, so they decide by the same slots.
+func TestConcurrentMemberChanges(t *testing.T) {
+	for _, verb := range []string{"replace", "remove"} {
+		t.Run(verb, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				c := startVirtualCluster(t)
+				if verb == "remove" { // four members with one stopped can lose one more
+					_, o := c.run("members", "add", "3")
+					assert.Equal(t, 0, o.Status, o)
+				}
+				c.nodes[2].Process.SetPaused(true)
+				defer c.nodes[2].Process.SetPaused(false)
+				time.Sleep(time.Second)
+
+				first := make(chan outcome)
+				go func() {
+					_, o := c.run("members", verb, c.nodes[1].ID)
+					first <- o
+				}()
+				time.Sleep(100 * time.Millisecond)
+				_, second := c.run("members", verb, c.nodes[0].ID)
+				o := <-first
+				assert.Equal(t, 0, o.Status, o)
+				assert.Equal(t, exitRefused, second.Status, second)
+			})
+		})
+	}
+}
+
+// Of two commands that replace the same slot, the later one changes nothing, and names the slot.
+func TestSlotIsReplacedOnce(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.nodes[2].Process.SetPaused(true)
+		defer c.nodes[2].Process.SetPaused(false)
+		time.Sleep(time.Second)
+
+		first := make(chan outcome)
+		go func() {
+			_, o := c.run("members", "replace", "1")
+			first <- o
+		}()
+		time.Sleep(100 * time.Millisecond)
+		_, second := c.run("members", "replace", "1")
+		assert.Equal(t, 0, (<-first).Status)
+		assert.Equal(t, 5, second.Status, second)
+		assertMatches(t, second.Stderr, `^doozer: set /ctl/cal/1: [^:(]+$`)
+	})
+}

@@ -137,7 +137,11 @@ func (w *world) replaceMember() error {
 				return err
 			}
 			if !slices.Contains(m.members, id) && m.entry(id, ctl.Addr) != "" {
-				_, err = c.Set(ctx, m.slots[0], m.files[m.slots[0]].Rev, []byte(id))
+				txn := new(client.Txn).Set(m.slots[0], m.files[m.slots[0]].Rev, []byte(id))
+				for _, other := range m.slots[1:] {
+					txn.Check(other, m.files[other].Rev)
+				}
+				_, err = c.Commit(ctx, txn)
 				return err
 			}
 		}

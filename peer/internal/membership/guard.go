@@ -257,9 +257,9 @@ func stepError(v store.View, s store.Step) error {
 	return nil
 }
 
-// membersChecks returns the checks that the steps of a change of the members need: that the journal
-// groups, all slots, and the addresses and journals of the nodes that are or will be in them are as
-// in v. A node that registers meanwhile could otherwise become a member with any journal.
+// membersChecks returns checks that these files are as in v: the journal groups, all slots, and the
+// address and journal of each node that has a slot before or after steps. A node that registers
+// meanwhile could otherwise become a member with any journal.
 func membersChecks(v store.View, steps []store.Step) []store.Step {
 	paths := []string{ctl.Journals}
 	var ids []consensus.ID

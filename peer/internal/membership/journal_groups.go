@@ -173,7 +173,7 @@ func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 	return time.Duration(k.groups.dueSince + at.Before*int64(groupsTurn) - info.Now)
 }
 
-// takeGroupsStep writes a step, if the journal groups and all slots are as in v. It adds a group
+// takeGroupsStep writes a step, if the journal groups and the members are as in v. It adds a group
 // only when probeJournals has shown that this works.
 func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery.Step, old consensus.ID) error {
 	if next.Do == recovery.AddGroup {

@@ -112,7 +112,9 @@ func (cm *connManager) moveFromLeavingNode(id string) {
 		return
 	}
 	cm.startBackground(func() {
-		if sleep(cm.ctx, from.pauseBeforeLeaving()) {
+		begun := time.Now()
+		from.refreshSpread(cm.ctx)
+		if sleep(cm.ctx, from.pauseBeforeLeaving()-time.Since(begun)) {
 			from.askProgress() // the next node may have started a moment ago, with no earlier history
 			cm.requestMove(from, &move{why: errNodeLeaves, urgent: true})
 		}

@@ -1,8 +1,11 @@
 package client
 
 import (
+	"context"
 	"math/rand/v2"
 	"time"
+
+	"github.com/ha/doozer/proto"
 )
 
 // The clients of a node that ends must not all arrive at the other nodes together: see
@@ -22,6 +25,19 @@ const (
 // noteSpread notes the spread in a node's answer to PROGRESS.
 func (c *conn) noteSpread(millis int32) {
 	c.spread.Store(int64(min(time.Duration(max(millis, 0))*time.Millisecond, maxSpread)))
+}
+
+// refreshSpread asks a node with many clients for its present spread. In a rolling restart the node
+// has just taken over the clients of another one, so its latest answer is too short.
+func (c *conn) refreshSpread(ctx context.Context) {
+	if c.spreadTime() == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.spreadTime())
+	defer cancel()
+	if r := c.roundTrip(ctx, newCall(proto.Request_PROGRESS)); r.err == nil {
+		c.noteSpread(r.len)
+	}
 }
 
 // spreadTime returns the spread that the node has named. It is 0 unless the node has many clients.

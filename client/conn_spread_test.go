@@ -86,10 +86,12 @@ func TestLossIsSpreadAsTheNodeAsks(t *testing.T) {
 	}
 }
 
+// The node's present spread counts, also if it has just gained clients.
 func TestLeavingIsSpreadAsTheNodeAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
-		clients := w.crowd(w.config(), 3000)
+		clients := w.crowd(w.config(), 1000)
+		w.do("a:1", namesSpread(3000))
 		w.expectSpread(t, 3*time.Second+leaveSpread, func() {
 			for _, c := range clients {
 				c.conns.moveFromLeavingNode("a:1")

@@ -18,6 +18,22 @@ import (
 type session struct {
 	Name    string `json:"session"`
 	LeaseMS int64  `json:"lease_ms"`
+
+	PatienceMS int64 `json:"patience_ms,omitempty"` // see patienceFor
+}
+
+// patienceFor returns how long a client in doubt should wait for each node of a cluster with so
+// many sessions, or 0 for its usual third of the lease.
+//
+// After an outage all clients queue at the nodes. If each gives up before its turn and queues again,
+// no answer arrives in time. A few clients must not wait longer, because they have only one lease to
+// get past the nodes that hang. Many clients extend the grace period for each other.
+func patienceFor(sessions int, lease time.Duration) time.Duration {
+	queue := time.Duration(sessions) * time.Millisecond
+	if queue <= lease/3 {
+		return 0
+	}
+	return min(queue, 2*lease/3)
 }
 
 // beginSession creates a session. Its name is random, so a client whose request may have been lost
@@ -54,7 +70,10 @@ func (rq *request) commitSession(name string, rev int64, lease time.Duration, la
 	if _, err := rq.commitSteps(api.SessionSteps(rq.cfg.Store.View(), name, rev, lease, label), false); err != nil {
 		return api.WithoutStep(err)
 	}
-	return rq.send(session{name, api.LeaseOf(rq.cfg.Store.View(), name).Milliseconds()})
+	v := rq.cfg.Store.View()
+	granted := api.LeaseOf(v, name)
+	sessions, _ := v.Stat(ctl.Sessions)
+	return rq.send(session{name, granted.Milliseconds(), patienceFor(sessions, granted).Milliseconds()})
 }
 
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if

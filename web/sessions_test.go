@@ -304,3 +304,18 @@ func TestOnlyRenewalsOnScheduleWait(t *testing.T) {
 		assert.Equal(t, want, count.Swap(0), since)
 	}
 }
+
+func TestManySessionsAreAskedForPatience(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	name, count := beginTestSession(t, url), 1
+	for _, c := range []struct {
+		sessions int
+		field    string
+	}{{2000, ""}, {2500, `,"patience_ms":2500`}, {4500, `,"patience_ms":4000`}} {
+		for ; count < c.sessions; count++ {
+			w.set(fmt.Sprint(ctl.Sessions, "/s", count), "")
+		}
+		got := call(t, "PUT", url+"/v1/sessions/"+name, "")
+		assert.Equal(t, `{"session":"`+name+`","lease_ms":6000`+c.field+"}", got.body)
+	}
+}

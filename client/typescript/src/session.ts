@@ -35,6 +35,7 @@ export class Session {
   problem: Error | undefined;
 
   private known: SessionState = "alive"; // at the latest look at the clock
+  private patience = 0; // milliseconds to wait for each node in doubt, if the cluster has asked for that
   private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
@@ -156,14 +157,16 @@ export class Session {
     const begun = new Stopwatch();
     // In doubt no lock is left to save, and haste would only add to the cluster's load.
     const inBackground = this.state === "in doubt";
-    const timeout = inBackground ? Math.min(this.lease, longestRenewal) : Math.min(this.lease / 6, this.left);
+    const longest = Math.min(Math.max(this.lease, 3 * this.patience), longestRenewal); // each node gets a third
+    const timeout = inBackground ? longest : Math.min(this.lease / 6, this.left);
     const path = "/v1/sessions/" + this.name;
     try {
       const answer = await this.client.nodes.ask({ method: "PUT", path, timeout, repeatable: true, inBackground, signal: this.end.signal });
-      const told = (await answer.json()) as { lease_ms: number };
+      const told = (await answer.json()) as { lease_ms: number; patience_ms?: number };
       if (this.state === "ended") return; // this look gives up the locks if the answer is late
       if (begun.elapsed < this.renewed.elapsed) this.renewed = begun;
       this.lease = told.lease_ms;
+      this.patience = told.patience_ms ?? 0;
       this.problem = undefined;
       if (this.left >= 0) this.enter("alive");
     } catch (why) {

@@ -152,7 +152,7 @@ func (c *httpChannel) send(
 			}
 			_ = pauseFor(ctx, pause/2+rand.N(pause/2)) // ctx is checked below
 		}
-		if ctx.Err() != nil {
+		if end, _ := ctx.Deadline(); ctx.Err() != nil || time.Until(end) <= 0 { // ctx can notice that later
 			return err
 		}
 	}
@@ -208,15 +208,18 @@ func (c *httpChannel) keepSession(ctx context.Context, name string, lease time.D
 	c.tally.addSession(inDoubt.Load)
 	defer inDoubt.Store(false)
 
+	var told struct {
+		PatienceMS int64 `json:"patience_ms"`
+	}
 	renewal := httpRequest{method: "PUT", target: "/v1/sessions/" + name}
 	for pause := lease/3 - time.Since(renewed); pauseFor(ctx, pause) == nil; {
 		begun, timeout := time.Now(), min(lease/6, lease*4/5-time.Since(renewed))
 		c.inBackground = timeout <= 0
 		if c.inBackground {
 			inDoubt.Store(true)
-			timeout = lease
+			timeout = max(lease, 3*time.Duration(told.PatienceMS)*time.Millisecond)
 		}
-		err := c.ask(ctx, renewal, timeout, nil)
+		err := c.ask(ctx, renewal, timeout, &told)
 		c.isFailing.Store(err != nil)
 		switch {
 		case err == nil:

@@ -57,6 +57,7 @@ class BaseSession:
         self._process = os.getpid()
         self._renewed = self._lease = 0.0
         self._ended = Flag(self._runtime)
+        self._patience = 0.0  # seconds to wait for each node in doubt, if the cluster has asked for that
         self._problem: DoozerError | None = None  # why the latest renewal has failed
         self._keeper: Job | None = None
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
@@ -206,7 +207,8 @@ class BaseSession:
         attempts.abandoned = self._ended
         timeout = max(0.01, min(self._lease / 6, self._left))
         if self.state == "in doubt":  # no lock is left to save, and haste would only add to the cluster's load
-            timeout, attempts.backoff = min(self._lease, LONGEST_RENEWAL), Backoff(0.25, 2.0, 0.5)
+            timeout = min(max(self._lease, 3 * self._patience), LONGEST_RENEWAL)  # each node gets a third
+            attempts.backoff = Backoff(0.25, 2.0, 0.5)
         try:
             answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=timeout, attempts=attempts)
         except NotFound:
@@ -217,7 +219,9 @@ class BaseSession:
             raise
         with self._turn:
             if self.state != "ended":  # this look gives up the locks if the answer is late
-                self._renewed, self._lease = max(begun, self._renewed), answer.json()["lease_ms"] / 1000
+                told = answer.json()
+                self._renewed, self._lease = max(begun, self._renewed), told["lease_ms"] / 1000
+                self._patience = told.get("patience_ms", 0) / 1000
                 self._problem = None
                 self._turn.notify_all()
 

@@ -159,7 +159,7 @@ func TestScreenshots(t *testing.T) {
 	b := browse(t, url+"/#cluster")
 	b.until(summary, wellWords)
 	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)
-	b.picture("cluster", "light", 785)
+	b.picture("cluster", "light", 920)
 	stop()
 
 	b.visit("#/deploy/orders")

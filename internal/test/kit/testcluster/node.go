@@ -86,12 +86,7 @@ func StartMembers(ctx context.Context, n int, start func(i int, flags ...string)
 
 	nodes := []*Node{first}
 	for i := 1; i < n; i++ {
-		slot := ctl.SlotFile(strconv.Itoa(i))
-		_, err := c.Set(ctx, slot, client.Missing, nil)
-		for errors.Is(err, client.ErrOutcomeUnknown) && ctx.Err() == nil { // after a stall of the machine
-			_, err = c.Settle(ctx, slot, client.Missing, nil)
-		}
-		if err != nil {
+		if err := createFile(ctx, c, ctl.SlotFile(strconv.Itoa(i)), nil); err != nil {
 			return nil, err
 		}
 		node, err := start(i, "-a", first.Addr)

@@ -1,6 +1,14 @@
 // Package testcluster runs Doozer's programs as processes of their own, for tests and measurements.
 // It starts them, waits until they are ready, sends them signals, and keeps what they log.
-// StartMembers makes a cluster of them.
+//
+// StartCluster starts the cluster that the manual sets up, with TLS, journals and a restricted user:
+//
+//	c, err := testcluster.StartCluster(ctx, testcluster.Config{Dir: dir, Rights: []string{"write /app/**"}})
+//	...
+//	defer c.Close()
+//	db, err := c.User.Dial(ctx)
+//
+// Start starts a single program, and StartMembers attaches such nodes to each other:
 //
 //	p, err := testcluster.Start("A", exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "false"))
 //	...
@@ -76,6 +84,14 @@ func (p *Process) Signal(s syscall.Signal) {
 	for end := time.Now().Add(stopTime); p.Alive() && !standsStill(p.Cmd.Process.Pid) && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
+}
+
+// SignalGroup is Signal for the process and, on Linux, its children. These can get a signal twice.
+func (p *Process) SignalGroup(s syscall.Signal) {
+	if p.Alive() {
+		_ = syscall.Kill(-p.Cmd.Process.Pid, s) // on other systems it leads no group
+	}
+	p.Signal(s)
 }
 
 // Freeze sends SIGSTOP to a process that another one has started, and returns when it stands still.

@@ -18,7 +18,9 @@ import (
 )
 
 // programPackages returns the packages of the programs that the tests start.
-func programPackages() []string { return []string{"github.com/ha/doozer/cmd/doozerd"} }
+func programPackages() []string {
+	return []string{"github.com/ha/doozer/cmd/doozerd", "github.com/ha/doozer/cmd/doozer-backup"}
+}
 
 func TestMain(m *testing.M) { os.Exit(testenv.Programs{Tests: m, Packages: programPackages()}.Run()) }
 

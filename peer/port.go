@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/text/hostport"
-	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
@@ -79,14 +78,15 @@ func (cfg *Config) checkCertificate(addr string) error {
 	return cfg.Keys.At(host)
 }
 
-// listenTLS returns l with TLS. The server starts when the node has a tree. Until then a fixed
-// number of connections may be in a TLS handshake, and afterwards as many as clients leave free.
+// listenTLS returns l with TLS. As many connections may be in a TLS handshake as clients leave free.
+// The server starts when the node has a tree, and until then all places are free.
 func listenTLS(l net.Listener, cfg *Config, started *atomic.Pointer[server.Server]) net.Listener {
+	clients, strangers := connLimits(api.OpenFiles(), cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
 	limit := func() int {
 		if s := started.Load(); s != nil {
 			return s.Room()
 		}
-		return 4 * bootstrap.MaxAsking
+		return clients + strangers
 	}
 
 	log := handshake.LimitedLog{To: cfg.Log}

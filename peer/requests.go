@@ -93,7 +93,9 @@ func (n *node) clusterInfo(ctx context.Context) (consensus.Info, bool) {
 // member.
 func (n *node) Turn(ctx context.Context) (at membership.Turn, ok bool) {
 	info, _ := n.clusterInfo(ctx) // without it there are no members
-	return membership.TurnOf(n.me.ID, &info)
+	at, ok = membership.TurnOf(n.me.ID, &info)
+	at.HasSlow = at.HasSlow || n.cfg.Keys != nil && n.cfg.Keys.IsOverloaded()
+	return at, ok
 }
 
 // askLoop returns a value that the loop computes. ok is false if ctx or the loop has ended.

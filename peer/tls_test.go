@@ -1,9 +1,11 @@
 package peer
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -174,5 +176,36 @@ func TestCertificateForAnotherAddress(t *testing.T) {
 		cfg.Addr = "127.0.0.2:0"
 		told := attaches(t, cfg)
 		assert.T(t, strings.Contains(told, "not 127.0.0.2: that is where others dial this node"), told)
+	})
+}
+
+// lateInput is a connection whose input has waited for a paused node.
+type lateInput struct{ net.Conn }
+
+func (lateInput) Silent() bool              { return false }
+func (lateInput) SinceInput() time.Duration { return time.Minute }
+
+// A queue of handshakes counts for the grace period like a slow member.
+func TestQueuedHandshakesAreOverload(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		cfg := withKeys(t, securetest.New(t, "ca").Node(t), testConfig())
+		n := start(t, cfg).Local.node
+		isSlow := func() bool {
+			at, _ := n.Turn(t.Context())
+			return at.HasSlow
+		}
+		assert.T(t, !isSlow())
+
+		for range 40 {
+			near, far := net.Pipe()
+			conn, handshake := cfg.Keys.AcceptPage(lateInput{near}, false, time.Second)
+			time.AfterFunc(20*time.Millisecond, func() { conn.Close() })
+			go handshake()
+			go tls.Client(far, &tls.Config{ServerName: "localhost"}).Handshake()
+		}
+		time.Sleep(10 * time.Millisecond)
+		assert.T(t, isSlow())
+		time.Sleep(20 * time.Millisecond)
+		assert.T(t, !isSlow())
 	})
 }

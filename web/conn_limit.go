@@ -120,8 +120,16 @@ func (s *connSet) auditHandshake(nc net.Conn) {
 	}
 }
 
+// add adds a connection as a pending one, unless it was added before its TLS handshake.
 func (s *connSet) add(nc net.Conn) *conn {
-	c := &conn{set: s, nc: nc}
+	s.mu.Lock()
+	c := s.all[nc]
+	s.mu.Unlock()
+	if c != nil {
+		return c
+	}
+
+	c = &conn{set: s, nc: nc}
 	if s.load != nil {
 		s.load.Add(&c.counted, nc.RemoteAddr().String())
 	}

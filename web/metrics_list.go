@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/server/tally"
 )
 
@@ -200,9 +201,13 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 		"tls":       0,
 	}
 	ended["page crowded"] = s.conns.evicted.Load()
+	var handshakes secure.HandshakeCounts
 	if s.cfg.Keys != nil {
-		ended["tls"] = s.cfg.Keys.Refused()
+		ended["tls"], handshakes = s.cfg.Keys.Refused(), s.cfg.Keys.Handshakes()
 	}
+	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Completed, "result", "completed")
+	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Failed, "result", "failed")
+	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Skipped, "result", "skipped")
 	for why, n := range ended {
 		counter(to, "connections_ended_total", endsHelp, n, "why", why)
 	}
@@ -223,6 +228,10 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 			"Failed logins, and requests denied by permissions, quotas or limits.", n, "port", port)
 	}
 }
+
+// handshakesHelp explains the results of handshakes.
+const handshakesHelp = "TLS handshakes that clients and nodes began at both ports, by result: " +
+	"completed, failed (computed in vain), or skipped (the connection ended before its turn)."
 
 // endsHelp explains the reasons for which connections are ended.
 const endsHelp = "Connections that this node closed because of a limit or a fault of the client, by reason. " +

@@ -42,8 +42,7 @@ func NewWaiting(tell bool, log *slog.Logger) *Waiting {
 
 // NewWaitingNode returns a Waiting for the node at addr. It serves the reason and /metrics to the
 // senders that a Server with cfg would let read, except for users, since those are in the tree. Of
-// cfg it uses Log, Hosts, Secrets, Keys, ClientKeys and Metrics. The caller adds TLS to the
-// listener.
+// cfg it uses Log, Hosts, Secrets, Keys, ClientKeys and Metrics.
 func NewWaitingNode(addr string, cfg Config) *Waiting {
 	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
 	w := &Waiting{
@@ -141,12 +140,17 @@ func (w *Waiting) Show(why proto.Wait) { w.why.Store(&why) }
 // For is Show for a caller that has only the words, from peer.Config.Waiting.
 func (w *Waiting) For(whom string) { w.Show(health.WaitInWords(whom)) }
 
-// Serve answers requests on l until l is closed. It logs no error if ctx has ended. Shutdown has to
-// follow.
+// Serve answers requests on l until l is closed, and adds no TLS. It logs no error if ctx has
+// ended. Shutdown has to follow.
 func (w *Waiting) Serve(ctx context.Context, l net.Listener) {
 	if err := w.http.Serve(l); ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
 		w.log.Error("the HTTP server stopped", "err", err)
 	}
+}
+
+// ServeWithKeys is like Serve, and adds TLS if the Config has Keys.
+func (w *Waiting) ServeWithKeys(ctx context.Context, l net.Listener) {
+	w.Serve(ctx, w.conns.withTLS(l, &w.guard.cfg, w.http))
 }
 
 // Shutdown answers the requests in progress. If ctx ends first, it closes their connections and

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -165,11 +164,8 @@ func (s *Server) Serve(l net.Listener) error {
 
 	sampling.Go(func() { s.stats.run(ctx, s.cfg.Counts) })
 	sampling.Go(func() { s.limitMemory(ctx) })
-	if s.cfg.Keys != nil {
-		// outermost, because http.Server checks the type of its connections
-		l = tls.NewListener(l, s.cfg.Keys.Page(s.cfg.ClientKeys))
-	}
 
+	l = s.conns.withTLS(l, &s.cfg, s.http)
 	l = onceListener{l, sync.OnceValue(l.Close)} // http.Server closes it too
 	stop := context.AfterFunc(s.serving, func() { l.Close() })
 	defer stop()

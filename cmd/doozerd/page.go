@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"strconv"
 	"strings"
@@ -69,11 +68,7 @@ func (f *pageServer) serveWaiting() {
 	})
 	f.waiting.Store(page)
 	f.replacePage(func(accepting context.Context) {
-		l := f.listener.Until(accepting)
-		if f.cfg.Keys != nil {
-			l = tls.NewListener(l, f.cfg.Keys.Page(f.cfg.ClientKeys))
-		}
-		page.Serve(accepting, l)
+		page.ServeWithKeys(accepting, f.listener.Until(accepting))
 	}, page.Shutdown)
 }
 

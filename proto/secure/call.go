@@ -31,16 +31,18 @@ func (f Files) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, er
 
 // Call is like that of Files, for a node.
 func (k *Keys) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
-	return k.handshakeKeys().handshake(ctx, nc, addr)
+	return k.handshakeKeys().handshake(ctx, nc, addr, nodeHint)
 }
 
-func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+// handshake does the client's side of a handshake. hints are further names for ALPN.
+func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string, hints ...string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		nc.Close()
 		return nil, err
 	}
 	cfg := k.tlsConfig(protocol)
+	cfg.NextProtos = append(cfg.NextProtos, hints...)
 	cfg.RootCAs, cfg.ServerName = k.authority, host
 	conn := tls.Client(proto.NewWire(nc), cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {

@@ -4,18 +4,34 @@ import (
 	"container/list"
 	"runtime"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
-// handshakeLimiter limits how many handshakes are computed at the same time. The others wait in
-// memory. A handshake takes half a millisecond of CPU time. When a node fails, thousands of clients
-// may connect to another one at once, and would keep that one from all other work.
+// lane is a queue of a handshakeLimiter.
+type lane int
+
+const (
+	laneBegun  lane = iota // the node has already computed its part of the key exchange
+	laneNode               // the ClientHello claims to be from a node
+	laneClient             // all others
+	lanes                  // how many there are
+)
+
+// handshakeLimiter limits how many handshakes a node computes at the same time, at both ports. The
+// others wait in memory. When a node fails, thousands of clients may connect to another one at
+// once, and would keep that one from serving its links and open connections.
 //
-// Waiters are served last in, first out: handshakes in progress finish first, and clients that have
-// probably timed out do not delay the others.
+// Begun handshakes go first. Then nodes and clients alternate: a node passes any number of clients,
+// and strangers that claim to be nodes get only half of the permits. Each lane is last in, first
+// out, so that under lasting overload the permits do not go to clients that are about to give up.
 type handshakeLimiter struct {
-	mu      sync.Mutex
-	free    int
-	waiting list.List // of chan struct{}, closed to grant a permit; the newest last
+	queued atomic.Int64 // handshakes that have not had their first permit
+
+	mu        sync.Mutex
+	free      int
+	waiting   [lanes]list.List // of chan struct{}, closed to grant a permit; the newest last
+	afterNode bool             // laneNode was served more recently than laneClient
 }
 
 // newHandshakeLimiter uses half of the processors.
@@ -23,12 +39,53 @@ func newHandshakeLimiter() *handshakeLimiter {
 	return &handshakeLimiter{free: max(1, runtime.GOMAXPROCS(0)/2)}
 }
 
+const (
+	headStartEach = 2 * time.Millisecond // for each handshake in the queue
+	maxHeadStart  = time.Second
+
+	longQueue = 32 // handshakes; see Keys.IsOverloaded
+)
+
+// headStart returns how long the open connections are served before the handshake of a client.
+// unread is how long its ClientHello lay in the socket, and queued is the length of the queue.
+//
+// A node that reads so late was paused or is overloaded, and requests have waited just as long.
+// Most of the queue then comes from clients that leave as soon as their old connections answer.
+func headStart(unread time.Duration, queued int64) time.Duration {
+	return min(unread/2, time.Duration(queued)*headStartEach, maxHeadStart)
+}
+
+// acquireFirst is acquire for the first permit of a handshake. For unread, see headStart.
+func (l *handshakeLimiter) acquireFirst(in lane, unread time.Duration, gone <-chan struct{}) bool {
+	l.queued.Add(1)
+	defer l.queued.Add(-1)
+	for began := time.Now(); in == laneClient; {
+		rest := headStart(unread, l.queued.Load()) - time.Since(began)
+		if rest <= 0 {
+			break
+		}
+		select {
+		case <-time.After(rest): // the queue may have grown
+		case <-gone:
+			return false
+		}
+	}
+	return l.acquire(in, gone)
+}
+
 // acquire waits for a permit. It returns false if gone is closed first.
-func (l *handshakeLimiter) acquire(gone <-chan struct{}) bool {
+func (l *handshakeLimiter) acquire(in lane, gone <-chan struct{}) bool {
 	turn := make(chan struct{})
-	place := l.takePermit(turn)
+	place := l.takePermit(in, turn)
+	if place == nil {
+		return true
+	}
+
 	select {
 	case <-turn:
+		if in == laneClient {
+			runtime.Gosched() // the scheduler runs a woken goroutine ahead of those with requests
+		}
 		return true
 	case <-gone:
 		l.mu.Lock()
@@ -37,21 +94,21 @@ func (l *handshakeLimiter) acquire(gone <-chan struct{}) bool {
 		case <-turn: // granted at the same time
 			l.releaseLocked()
 		default:
-			l.waiting.Remove(place)
+			l.waiting[in].Remove(place)
 		}
 		return false
 	}
 }
 
-func (l *handshakeLimiter) takePermit(turn chan struct{}) *list.Element {
+// takePermit takes a free permit and returns nil, or else returns the place of turn in its lane.
+func (l *handshakeLimiter) takePermit(in lane, turn chan struct{}) *list.Element {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.free > 0 {
 		l.free--
-		close(turn)
 		return nil
 	}
-	return l.waiting.PushBack(turn)
+	return l.waiting[in].PushBack(turn)
 }
 
 // release gives the permit to the next waiter.
@@ -62,9 +119,20 @@ func (l *handshakeLimiter) release() {
 }
 
 func (l *handshakeLimiter) releaseLocked() {
-	if last := l.waiting.Back(); last != nil {
-		close(l.waiting.Remove(last).(chan struct{}))
-	} else {
-		l.free++
+	order := [lanes]lane{laneBegun, laneNode, laneClient}
+	if l.afterNode {
+		order = [lanes]lane{laneBegun, laneClient, laneNode}
 	}
+	for _, in := range order {
+		last := l.waiting[in].Back()
+		if last == nil {
+			continue
+		}
+		if in != laneBegun {
+			l.afterNode = in == laneNode
+		}
+		close(l.waiting[in].Remove(last).(chan struct{}))
+		return
+	}
+	l.free++
 }

@@ -17,7 +17,7 @@ func TestDesk(t *testing.T) {
 		for i := range 5 {
 			gone[i] = make(chan struct{})
 			go func() {
-				if d.acquire(gone[i]) {
+				if d.acquire(laneClient, gone[i]) {
 					came <- i
 				}
 			}()
@@ -36,4 +36,31 @@ func TestDesk(t *testing.T) {
 		d.release()
 		assert.Equal(t, 2, d.free)
 	})
+}
+
+// Begun handshakes go first. Nodes pass the clients, but cannot starve them.
+func TestLanes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := new(handshakeLimiter)
+		var got []lane
+		for _, in := range []lane{laneBegun, laneNode, laneNode, laneBegun, laneClient, laneClient, laneClient} {
+			go func() {
+				l.acquire(in, nil)
+				got = append(got, in)
+				l.release()
+			}()
+			synctest.Wait()
+		}
+		l.release()
+		synctest.Wait()
+		assert.Equal(t, []lane{laneBegun, laneBegun, laneNode, laneClient, laneNode, laneClient, laneClient}, got)
+	})
+}
+
+// TakePermits keeps all handshakes waiting until release is called.
+func (k *Keys) TakePermits() (release func()) {
+	k.limiter.mu.Lock()
+	defer k.limiter.mu.Unlock()
+	k.limiter.free = 0
+	return k.limiter.release
 }

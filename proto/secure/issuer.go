@@ -23,7 +23,7 @@ type Issuer struct {
 // Open reads the files, and issues the first certificate.
 func (i Issuer) Open() (*Keys, error) {
 	i.Hosts = slices.Clone(i.Hosts)
-	k := &Keys{files: Files{CA: i.CA, Key: i.Key}, issuer: &i}
+	k := &Keys{files: Files{CA: i.CA, Key: i.Key}, issuer: &i, limiter: newHandshakeLimiter()}
 	_, err := k.reload()
 	if err != nil {
 		return nil, err

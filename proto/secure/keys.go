@@ -23,6 +23,9 @@ type Keys struct {
 	keys  atomic.Pointer[keys]
 	count atomic.Int64 // see Refused
 
+	limiter                    *handshakeLimiter
+	completed, failed, skipped atomic.Int64 // see Handshakes
+
 	issuer *Issuer // nil: the certificate is in a file; mu guards its Hosts
 
 	mu   sync.Mutex
@@ -37,7 +40,7 @@ func Open(files Files) (*Keys, error) {
 	if files.Cert == "" {
 		return nil, fmt.Errorf("tlscert: a node needs a certificate")
 	}
-	k := &Keys{files: files}
+	k := &Keys{files: files, limiter: newHandshakeLimiter()}
 	if err := files.Check(); err != nil {
 		return nil, err
 	}
@@ -192,6 +195,10 @@ func (r *reminder) isDue(now, end time.Time, lasts time.Duration) bool {
 const (
 	protocol = "doozer"
 	pages    = "http/1.1"
+
+	// nodeHint is offered by nodes after protocol, and never chosen. It selects laneNode, and proves
+	// nothing.
+	nodeHint = "doozer-node"
 )
 
 // tlsConfig returns the common settings of both ends. It allows only TLS 1.3, which all Doozer

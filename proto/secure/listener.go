@@ -7,15 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 )
 
 // The limits of handshakes.
 const (
-	handshakeTime = 5 * time.Second // for each
+	handshakeTime = 5 * time.Second // for which a client may stall its handshake
 	// active ones, and as many connections that have sent nothing; one more ends the oldest
 	maxHandshakes = 8192
 	firstRequest  = 64 << 10 // the largest first request of a rejected client, in bytes
@@ -25,7 +27,6 @@ const (
 var ErrPlain = errors.New("this node speaks TLS alone, and the connection is plain (DOOZER_TLSCA, -tlsca)")
 
 var (
-	errSlow     = fmt.Errorf("no handshake within %v", handshakeTime)
 	errSilent   = errors.New("it began no handshake, while too many others came")
 	errReplaced = errors.New("its handshake was not over, while too many others began one")
 	errProbe    = errors.New("nothing was said") // a port scan or a health check
@@ -44,7 +45,6 @@ type Listener struct {
 
 	silent      handshakes // connections that have sent nothing
 	handshaking handshakes // connections in a handshake, or not accepted yet
-	limiter     *handshakeLimiter
 }
 
 type accepted struct {
@@ -71,7 +71,6 @@ func (k *Keys) Listen(
 		closed:      make(chan struct{}),
 		silent:      handshakes{limit: most, errFull: errSilent},
 		handshaking: handshakes{limit: most, errFull: errReplaced},
-		limiter:     newHandshakeLimiter(),
 	}
 	go s.acceptLoop()
 	return s
@@ -101,7 +100,9 @@ func (l *Listener) acceptLoop() {
 	for {
 		nc, err := l.Listener.Accept()
 		if err == nil {
-			go l.runHandshake(newPendingHandshake(nc, l)) // newPendingHandshake counts it before the next Accept
+			c := newPendingHandshake(nc, l.keys)
+			l.silent.add(c) // it counts before the next Accept
+			go l.runHandshake(c)
 		} else if !l.deliver(accepted{err: err}) {
 			return
 		}
@@ -120,15 +121,16 @@ func (l *Listener) deliver(a accepted) bool {
 
 // runHandshake does the handshake, and delivers the connection.
 func (l *Listener) runHandshake(c *pendingHandshake) {
-	defer func() { c.set.remove(c) }()
-	late := time.AfterFunc(handshakeTime, func() { c.abort(errSlow) })
+	defer l.silent.remove(c)
+	defer l.handshaking.remove(c)
+	stop := c.limitStall(handshakeTime)
 	conn, err := l.serveHandshake(c)
-	late.Stop()
+	stop()
 	if err == nil && l.deliver(accepted{conn: conn}) {
 		return
 	}
 	c.abort(cmp.Or(err, net.ErrClosed)) // without an error, the listener is closed
-	if why := context.Cause(c.ctx); why != errProbe && why != net.ErrClosed {
+	if why := context.Cause(c.ctx); why != errProbe && why != errLeft && why != net.ErrClosed {
 		l.keys.count.Add(1)
 		l.refused(c.RemoteAddr(), why)
 	}
@@ -148,9 +150,16 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 		return nil, turnAway(proto.NewWire(c.Conn, first...), ErrPlain)
 	}
 
-	k, wire := l.keys.handshakeKeys(), proto.NewWire(c, first...)
-	conn := tls.Server(wire, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return k.serverConfig(protocol, tls.RequestClientCert), c.requestPermit()
+	var k *keys
+	wire := proto.NewWire(c, first...)
+	conn := tls.Server(wire, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		l.silent.remove(c)
+		l.handshaking.add(c)
+		if err := c.awaitTurn(laneOf(hello)); err != nil {
+			return nil, err
+		}
+		k = l.keys.handshakeKeys()
+		return k.serverConfig(protocol, tls.RequestClientCert), nil
 	}})
 	var stranger error
 	err := conn.Handshake()
@@ -159,7 +168,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 		stranger = k.verifyClient(&state)
 	}
 
-	c.releasePermit()
+	c.finish(err)
 	wire.Conn = c.Conn
 	switch {
 	case err != nil:
@@ -168,6 +177,14 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 		return nil, turnAway(conn, stranger)
 	}
 	return conn, nil
+}
+
+// laneOf returns the lane in which a ClientHello waits.
+func laneOf(hello *tls.ClientHelloInfo) lane {
+	if slices.Contains(hello.SupportedProtos, nodeHint) {
+		return laneNode
+	}
+	return laneClient
 }
 
 // turnAway answers the first request of a rejected client, and returns the reason.
@@ -193,4 +210,37 @@ func turnAway(c net.Conn, why error) error {
 		_ = in.Drain() // the client may be gone
 	}
 	return why
+}
+
+// handshakes is a set of connections with a limit. One more ends the oldest.
+type handshakes struct {
+	limit   func() int
+	errFull error // the reason for the oldest one
+
+	mu  sync.Mutex
+	all bounded.Set[*pendingHandshake]
+}
+
+func (s *handshakes) add(c *pendingHandshake) {
+	limit := s.limit()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, oldest := range s.all.Put(c, 1, limit) {
+		oldest.abort(s.errFull)
+	}
+}
+
+func (s *handshakes) remove(c *pendingHandshake) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all.Remove(c)
+}
+
+// abortAll ends all of them.
+func (s *handshakes) abortAll(why error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.all.Trim(0) {
+		c.abort(why)
+	}
 }

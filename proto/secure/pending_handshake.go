@@ -1,67 +1,154 @@
 package secure
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
 	"net"
 	"sync"
+	"sync/atomic"
+	"time"
 
-	"github.com/ha/doozer/internal/sys/bounded"
+	"github.com/ha/doozer/internal/sys/socket"
 )
 
-// pendingHandshake is a connection whose handshake is not complete.
+// errLeft ends the handshake of a client that closed its connection before its turn.
+var errLeft = fmt.Errorf("the client has left: %w", io.EOF)
+
+// HandshakeCounts counts the ClientHellos that a node has received at both ports, by result. The
+// node has computed Completed + Failed handshakes.
+type HandshakeCounts struct {
+	Completed int64
+	Failed    int64 // the node began to compute it; then it failed, or the client left
+	Skipped   int64 // the connection ended before its turn
+}
+
+// Handshakes returns the counts since the keys were opened.
+func (k *Keys) Handshakes() HandshakeCounts {
+	return HandshakeCounts{Completed: k.completed.Load(), Failed: k.failed.Load(), Skipped: k.skipped.Load()}
+}
+
+// IsOverloaded reports whether many handshakes wait for their turn.
+func (k *Keys) IsOverloaded() bool { return k.limiter.queued.Load() >= longQueue }
+
+// pendingHandshake is an accepted connection whose handshake is not complete. crypto/tls reads it,
+// and computes only while it holds a permit of the limiter.
 type pendingHandshake struct {
 	net.Conn
-	l *Listener
+	keys *Keys
 
 	// Only for the goroutine of the handshake.
-	set       *handshakes // it is in this set
-	hasPermit bool        // it has a permit of the limiter
+	hasPermit bool
+	isBegun   bool // it has had its turn
+
+	isQueued atomic.Bool // it waits for the node, and not for the client
 
 	ctx    context.Context // ends with abort; its cause is the reason
 	cancel context.CancelCauseFunc
 }
 
-func newPendingHandshake(nc net.Conn, l *Listener) *pendingHandshake {
-	c := &pendingHandshake{Conn: nc, l: l, set: &l.silent}
-	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.set.add(c)
-	return c
+func newPendingHandshake(nc net.Conn, k *Keys) *pendingHandshake {
+	p := &pendingHandshake{Conn: nc, keys: k}
+	p.ctx, p.cancel = context.WithCancelCause(context.Background())
+	return p
 }
 
-// requestPermit is called when the client's first message has arrived. It waits for a permit of the
-// limiter, and returns an error if the connection ends first.
-func (p *pendingHandshake) requestPermit() error {
-	p.set.remove(p)
-	p.set = &p.l.handshaking
-	p.set.add(p)
-	return p.acquirePermit()
-}
+// stallTick is the unit in which limitStall counts.
+const stallTick = 500 * time.Millisecond
 
-func (p *pendingHandshake) acquirePermit() error {
-	if p.hasPermit = p.l.limiter.acquire(p.ctx.Done()); !p.hasPermit {
-		return context.Cause(p.ctx)
+// limitStall aborts the connection when the node has waited for the client for the time limit in
+// total, unless stop is called first. Time in the queue does not count, and a pause of the node
+// counts as one tick. A deadline would blame the client for both.
+func (p *pendingHandshake) limitStall(limit time.Duration) (stop func()) {
+	var mu sync.Mutex
+	var timer *time.Timer // nil after stop
+	left := limit
+
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(stallTick, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !p.isQueued.Load() {
+			left -= stallTick
+		}
+		switch {
+		case timer == nil:
+		case left > 0:
+			timer.Reset(stallTick)
+		default:
+			p.abort(fmt.Errorf("no handshake within %v", limit))
+		}
+	})
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		timer.Stop()
+		timer = nil
 	}
+}
+
+// awaitTurn is called when the ClientHello has arrived. It waits for a permit, and returns an error
+// if either end has closed the connection by then.
+func (p *pendingHandshake) awaitTurn(in lane) error {
+	p.isQueued.Store(true)
+	defer p.isQueued.Store(false)
+	state := socket.StateOf(p.Conn)
+	p.hasPermit = !state.Silent() && p.keys.limiter.acquireFirst(in, state.SinceInput(), p.ctx.Done())
+	if state.Silent() {
+		p.abort(errLeft)
+	}
+
+	if !p.hasPermit || p.ctx.Err() != nil {
+		p.keys.skipped.Add(1)
+		return cmp.Or(context.Cause(p.ctx), errLeft)
+	}
+	p.isBegun = true
 	return nil
+}
+
+// finish releases the permit, and counts the handshake, whose result is err.
+func (p *pendingHandshake) finish(err error) {
+	p.releasePermit()
+	switch {
+	case err == nil:
+		p.keys.completed.Add(1)
+	case p.isBegun:
+		p.keys.failed.Add(1)
+	}
 }
 
 // releasePermit releases the permit, if it has one.
 func (p *pendingHandshake) releasePermit() (had bool) {
 	had = p.hasPermit
 	if p.hasPermit = false; had {
-		p.l.limiter.release()
+		p.keys.limiter.release()
 	}
 	return had
 }
 
 // Read is called by crypto/tls. While it waits for the network, another handshake can use the
-// permit.
+// permit. After an abort, the error is its reason.
 func (p *pendingHandshake) Read(b []byte) (int, error) {
 	had := p.releasePermit()
 	n, err := p.Conn.Read(b)
 	if err == nil && had {
-		err = p.acquirePermit()
+		p.isQueued.Store(true)
+		p.hasPermit = p.keys.limiter.acquire(laneBegun, p.ctx.Done())
+		p.isQueued.Store(false)
+	}
+	if p.ctx.Err() != nil {
+		return 0, context.Cause(p.ctx)
 	}
 	return n, err
+}
+
+// Close also ends the wait for a permit.
+func (p *pendingHandshake) Close() error {
+	p.cancel(net.ErrClosed)
+	return p.Conn.Close()
 }
 
 // abort closes a connection whose handshake failed. Only the first reason counts.
@@ -70,35 +157,19 @@ func (p *pendingHandshake) abort(why error) {
 	p.Conn.Close()
 }
 
-// handshakes is a set of connections with a limit. One more ends the oldest.
-type handshakes struct {
-	limit   func() int
-	errFull error // the reason for the oldest one
-
-	mu  sync.Mutex
-	all bounded.Set[*pendingHandshake]
-}
-
-func (s *handshakes) add(c *pendingHandshake) {
-	limit := s.limit()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, oldest := range s.all.Put(c, 1, limit) {
-		oldest.abort(s.errFull)
-	}
-}
-
-func (s *handshakes) remove(c *pendingHandshake) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.all.Remove(c)
-}
-
-// abortAll ends all of them.
-func (s *handshakes) abortAll(why error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range s.all.Trim(0) {
-		c.abort(why)
+// AcceptPage adds TLS with the settings of Page to a connection of a web server. The caller runs
+// handshake once before it reads or writes conn, and conn.Handshake then returns the result. The
+// handshake shares the queue of the node's Listener. The client may stall it for the time limit.
+func (k *Keys) AcceptPage(nc net.Conn, clients bool, limit time.Duration) (conn *tls.Conn, handshake func()) {
+	p := newPendingHandshake(nc, k)
+	conn = tls.Server(p, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if err := p.awaitTurn(laneClient); err != nil {
+			return nil, err
+		}
+		return k.Page(clients).GetConfigForClient(hello)
+	}})
+	return conn, func() {
+		defer p.limitStall(limit)()
+		p.finish(conn.Handshake())
 	}
 }

@@ -43,7 +43,7 @@ func (c *Conn) Init(sc syscall.Conn) {
 	c.out.do = c.out.tryOnce
 }
 
-// OK reports whether there is a descriptor. Without one, only Silent may be called.
+// OK reports whether there is a descriptor. Without one, only the methods of State may be called.
 func (c *Conn) OK() bool { return c.rc != nil }
 
 // Duplicate returns a duplicate of the descriptor that the runtime does not know.
@@ -61,13 +61,26 @@ func (c *Conn) Duplicate() (*FD, error) {
 
 // RoundTrip returns the shortest round-trip time that the kernel has measured, or 0 if it is
 // unknown.
-func (c *Conn) RoundTrip() (least time.Duration) {
-	c.rc.Control(func(fd uintptr) {
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			least = time.Duration(info.Min_rtt) * time.Microsecond
+func (c *Conn) RoundTrip() time.Duration {
+	return time.Duration(c.tcpInfo().Min_rtt) * time.Microsecond
+}
+
+// SinceInput returns how long ago the latest data arrived at this machine, or 0 if that is unknown.
+func (c *Conn) SinceInput() time.Duration {
+	return time.Duration(c.tcpInfo().Last_data_recv) * time.Millisecond
+}
+
+// tcpInfo returns the kernel's statistics, which are zero unless c is an open TCP connection.
+func (c *Conn) tcpInfo() (info unix.TCPInfo) {
+	if c.rc == nil {
+		return info
+	}
+	_ = c.rc.Control(func(fd uintptr) {
+		if got, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = *got
 		}
-	}) // fails only if the connection is closed
-	return least
+	})
+	return info
 }
 
 // Silent reports whether the other end will send nothing more, because it closed its side or the

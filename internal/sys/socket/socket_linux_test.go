@@ -5,8 +5,11 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // connect returns the two ends of a TCP connection.
@@ -78,4 +81,16 @@ func TestCloseWaitsForCalls(t *testing.T) {
 	assert.Equal(t, syscall.EBADF, err)
 	f.release()
 	assert.T(t, !isOpen())
+}
+
+func TestStateOf(t *testing.T) {
+	a, b := connect(t)
+	state := StateOf(a)
+	b.Write([]byte("hello"))
+	poll.Until(t, "the input ages", func() bool { return state.SinceInput() >= 10*time.Millisecond })
+	if state.Silent() {
+		t.Fatal("the other end is open")
+	}
+	b.Close()
+	poll.Until(t, "the end shows behind unread input", state.Silent)
 }

@@ -25,6 +25,9 @@ func (*Conn) Silent() bool { return false }
 // RoundTrip returns 0.
 func (*Conn) RoundTrip() time.Duration { return 0 }
 
+// SinceInput returns 0.
+func (*Conn) SinceInput() time.Duration { return 0 }
+
 // Read returns errors.ErrUnsupported, as do the methods that follow.
 func (*Conn) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
 

@@ -19,8 +19,8 @@ import (
 
 // This file answers other nodes while this one has no tree.
 
-// MaxAsking limits the connections to a node that has no tree yet. See askers.
-const MaxAsking = 256
+// maxAsking limits the connections to a node that has no tree yet. See askers.
+const maxAsking = 256
 
 // Limits on each of these connections.
 const (

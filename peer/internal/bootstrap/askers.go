@@ -48,7 +48,7 @@ func (a *asker) hasEnded() bool {
 // admit adds a connection. It returns nil if nodes have all places.
 func (all *askers) admit(end func()) *asker {
 	*all = slices.DeleteFunc(*all, (*asker).hasEnded)
-	if len(*all) >= MaxAsking {
+	if len(*all) >= maxAsking {
 		least := slices.MinFunc(*all, func(a, b *asker) int { return cmp.Compare(a.kind.Load(), b.kind.Load()) })
 		if least.kind.Load() == askerNode {
 			return nil

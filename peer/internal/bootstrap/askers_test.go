@@ -25,12 +25,12 @@ func TestClientsDoNotKeepOutNodes(t *testing.T) {
 	}
 
 	node, silent, client := connect(proto.Request_PEER.Enum()), connect(nil), connect(proto.Request_SELF.Enum())
-	for range 2 * MaxAsking {
+	for range 2 * maxAsking {
 		connect(proto.Request_SELF.Enum())
 	}
 	assert.Equal(t, []bool{false, false, true}, []bool{node.hasEnded(), silent.hasEnded(), client.hasEnded()})
 
-	for i := range MaxAsking - 1 {
+	for i := range maxAsking - 1 {
 		assert.T(t, connect(proto.Request_PEER.Enum()) != nil, "node", i)
 	}
 	assert.Equal(t, []bool{false, true}, []bool{node.hasEnded(), silent.hasEnded()})

@@ -14,7 +14,7 @@ type Turn struct {
 	First   bool  // it has the lowest id of all members
 	Before  int64 // how many healthy members come before it
 	Healthy int   // how many members are healthy
-	HasSlow bool  // a member is slow, so its clients wait
+	HasSlow bool  // clients wait: a member is slow, or this one has a queue of TLS handshakes
 }
 
 // TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has

@@ -41,9 +41,10 @@ type stream struct {
 	network  *Network
 	from, to *Process
 	changed  sync.Cond
-	packets  []packet // on their way, or not read yet; the oldest first
-	held     []packet // the later ones, which wait for the end of a fault
-	buffered int      // the bytes of both
+	packets  []packet  // on their way, or not read yet; the oldest first
+	held     []packet  // the later ones, which wait for the end of a fault
+	buffered int       // the bytes of both
+	arrived  time.Time // when the packet that was read last arrived
 
 	ended     bool // the writer is closed
 	broken    bool // the reader is closed
@@ -162,6 +163,7 @@ func (s *stream) take(p []byte) (n int, err error) {
 	}
 	for n < len(p) && isReached(s.nextArrival()) && s.packets[0].end == nil {
 		first := &s.packets[0]
+		s.arrived = first.at
 		part := copy(p[n:], first.data)
 		if n, first.data = n+part, first.data[part:]; len(first.data) == 0 {
 			s.packets = s.packets[1:]
@@ -234,6 +236,23 @@ func (c *conn) close() {
 		delete(c.out.network.conns, c)
 		delete(c.out.network.conns, c.other)
 	}
+}
+
+// Silent implements socket.State.
+func (c *conn) Silent() bool {
+	c.in.network.mu.Lock()
+	defer c.in.network.mu.Unlock()
+	return slices.ContainsFunc(c.in.packets, func(p packet) bool { return p.end != nil && isReached(p.at) })
+}
+
+// SinceInput implements socket.State, for the data that was read.
+func (c *conn) SinceInput() time.Duration {
+	c.in.network.mu.Lock()
+	defer c.in.network.mu.Unlock()
+	if c.in.arrived.IsZero() {
+		return 0
+	}
+	return time.Since(c.in.arrived)
 }
 
 // LocalAddr implements net.Conn.

@@ -19,7 +19,7 @@ func BenchmarkHandshake(b *testing.B) {
 	l := keys.Listen(inner, false, func() int { return 100 }, func(_ net.Addr, why error) { b.Error(why) })
 	defer l.Close()
 
-	client, addr := secure.Files{CA: ca.File()}, l.Addr().String()
+	client, addr := secure.NewCaller(secure.Files{CA: ca.File()}), l.Addr().String()
 	for b.Loop() {
 		nc, err := net.Dial("tcp", addr)
 		require.ErrorIs(b, err, nil)

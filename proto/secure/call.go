@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/ha/doozer/proto"
@@ -21,7 +22,57 @@ var ErrNotTLS = errors.New("it ended the TLS handshake: it has just stopped, or 
 // It reads the files again each time. The node needs a certificate for that host. After an error nc
 // is closed.
 func (f Files) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
-	k, err := f.loadKeys()
+	return NewCaller(f).Call(ctx, nc, addr)
+}
+
+// Caller makes the handshakes of a client that connects more than once. It reads the files for each
+// one, and parses them only if their text has changed. Any goroutine may use it.
+type Caller struct {
+	files  Files
+	latest atomic.Pointer[parsed]
+}
+
+// parsed is the text of the files with its keys.
+type parsed struct {
+	text contents
+	keys *keys
+}
+
+// NewCaller returns a Caller. It does not read the files yet.
+func NewCaller(f Files) *Caller { return &Caller{files: f} }
+
+// Usable is like that of Files.
+func (c *Caller) Usable() error {
+	if c.files == (Files{}) {
+		return nil
+	}
+	_, err := c.loadKeys()
+	return err
+}
+
+// loadKeys returns the keys that the files have now.
+func (c *Caller) loadKeys() (*keys, error) {
+	if err := c.files.Check(); err != nil {
+		return nil, err
+	}
+	text, err := c.files.readFiles()
+	if err != nil {
+		return nil, err
+	}
+	if latest := c.latest.Load(); latest != nil && latest.text == text {
+		return latest.keys, nil
+	}
+
+	k, err := c.files.parseKeys(text)
+	if err == nil {
+		c.latest.Store(&parsed{text, k})
+	}
+	return k, err
+}
+
+// Call is like that of Files.
+func (c *Caller) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+	k, err := c.loadKeys()
 	if err != nil {
 		nc.Close()
 		return nil, err

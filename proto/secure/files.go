@@ -34,13 +34,7 @@ func (f Files) Check() error {
 }
 
 // Usable returns an error if a client cannot use the files now.
-func (f Files) Usable() error {
-	if f == (Files{}) {
-		return nil
-	}
-	_, err := f.loadKeys()
-	return err
-}
+func (f Files) Usable() error { return NewCaller(f).Usable() }
 
 // contents is the text of the files, or the error from reading them. It is compared to detect
 // changes.
@@ -140,18 +134,6 @@ func ReadAuthorities(path string) (*x509.CertPool, error) {
 		return nil, err
 	}
 	return parseAuthorities(path, text)
-}
-
-// loadKeys reads and parses the files.
-func (f Files) loadKeys() (*keys, error) {
-	if err := f.Check(); err != nil {
-		return nil, err
-	}
-	c, err := f.readFiles()
-	if err != nil {
-		return nil, err
-	}
-	return f.parseKeys(c)
 }
 
 // proveNode checks that other nodes will accept this certificate, for host if that is not "". It

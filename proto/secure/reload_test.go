@@ -69,6 +69,27 @@ func TestReload(t *testing.T) {
 	echoes(t, held, "still there")
 }
 
+// A Caller uses the file as it is at each call.
+func TestCallerNoticesReplacedFile(t *testing.T) {
+	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
+	e, path := listen(t, ours.Node(t), false), t.TempDir()+"/ca.pem"
+	caller := secure.NewCaller(secure.Files{CA: path})
+	callWith := func(ca *securetest.Authority) error {
+		text, err := os.ReadFile(ca.File())
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, os.WriteFile(path, text, 0o600))
+		_, err = caller.Call(t.Context(), dial(t, e.addr), e.addr)
+		return err
+	}
+
+	assert.Equal(t, nil, callWith(ours))
+	assert.Equal(t, nil, callWith(ours))
+	says(t, callWith(others), "unknown authority")
+	assert.Equal(t, nil, callWith(ours))
+	assert.Equal(t, nil, os.Remove(path))
+	says(t, caller.Usable(), "no such file")
+}
+
 // The warning says whether the certificate will expire, or has expired.
 func TestRemindTellsExpiredFromExpiring(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

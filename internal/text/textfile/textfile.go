@@ -50,7 +50,8 @@ func readWithin(path string, wait time.Duration) (string, error) {
 	if isPipe {
 		_ = f.SetReadDeadline(time.Now().Add(wait)) // fails only for pipes that cannot have one
 	}
-	text, err := io.ReadAll(io.LimitReader(NewReader(f), MaxBytes+1))
+	// Clients read their CA for each connection. ReadAll has no use for the large buffer of NewReader.
+	text, err := io.ReadAll(io.LimitReader(&reader{in: bufio.NewReader(f)}, MaxBytes+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "", fmt.Errorf("%s is a pipe that did not end within %v", path, wait)

@@ -1,11 +1,7 @@
 import { inRandomOrder } from "./backoff.js";
 import { survey, type IsReady } from "./survey.js";
 import { within } from "./time.js";
-
-const surveyTime = 1000; // milliseconds for a survey at most, and the least pause between two that follow failures
-const avoidTime = 10_000; // milliseconds for which a node that has failed is not probed
-const firstLook = 8000; // the longest pause, in milliseconds, before a client at a far node looks for a nearer one
-const lastLook = 30_000; // that pause doubles up to this
+import { avoidTime, firstLook, lastLook, surveyTime } from "./timeouts.js";
 
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {

@@ -1,10 +1,12 @@
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
-import { Denied, DoozerError, errorOf, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
+import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
+import { Failover, failureOf, type Outcome } from "./failover.js";
 import { Pool, type Lane } from "./pool.js";
 import { isReady } from "./probe.js";
 import { sleep } from "./time.js";
+import { maxOvertime, maxPatience, near, reachTime, shortest } from "./timeouts.js";
 import type { Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
@@ -26,15 +28,11 @@ export interface Request {
   onUnknown?: () => void; // called for each attempt whose outcome is unknown: a node may still carry it out
 }
 
-const lateTime = 1000; // milliseconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
-const unanimous = ["RECOVERED", "RIGHTS_CHANGED"]; // the reasons of a "too late" that all nodes say
-const reachTime = 5000; // milliseconds that a node waits for a revision which it has not reached
-const shortest = 100; // milliseconds for another attempt. One that is cut off while it connects looks as if it was sent
-const near = 6; // milliseconds by which a round trip may be longer, for a node that counts as equally near
-const maxOvertime = 3000; // milliseconds that a node may be silent after the end of a long poll
+/** Makes the result of a request from a successful answer. */
+type Reader<T> = (answer: Response, exchange: Exchange, node: number) => Promise<T>;
+
 const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
 const tooLarge = [413, 414, 431]; // these statuses are about the request, so another attempt would not help
-const maxPatience = 300_000; // milliseconds that any node may be silent, even if the caller has no limit
 
 /** The key that a node's JSON has for these requests. */
 const keys = Object.entries({
@@ -114,85 +112,80 @@ export class Nodes {
   }
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
-  private async send<T>(r: Request, read: (answer: Response, exchange: Exchange, node: number) => Promise<T>): Promise<T> {
-    let end = performance.now() + r.timeout;
-    const target = targetOf(r.path, r.query ?? {});
+  private async send<T>(r: Request, read: Reader<T>): Promise<T> {
     const [count, order] = [this.urls.length, this.choice.order()];
-    const tooLate = new Map<number, DoozerError>(); // from the nodes whose history does not reach back far enough
-    let mayBeDone = false; // a node may have done a write, and its answer was lost
-    let last: DoozerError = new Unavailable("no time to ask a node");
-    let refusal: DoozerError | undefined; // the latest answer that says why there is an outage
-    let lateEnd = end; // until when other nodes are asked after the first of these
+    const failover = new Failover(r, count, performance.now() + r.timeout);
+    const left = () => failover.end - performance.now();
     let attempt = 0;
-    for (; performance.now() < end - (attempt && shortest); attempt++) {
-      if (attempt && attempt % count === 0) {
-        for (const late of tooLate.values()) if (attempt >= 2 * count && performance.now() >= lateEnd) throw late;
-        const pause = pauseAfterRound((attempt - 1) / count, r.inBackground === true);
-        await sleep(Math.min(pause, end - performance.now()), r.signal);
-        if (performance.now() >= end - shortest) break;
-      }
+    for (; left() > (attempt && shortest); attempt++) {
       if (attempt < count) {
-        await this.choice.prepare((end - performance.now()) / 3, r.signal);
+        await this.choice.prepare(left() / 3, r.signal);
         const untried = order.splice(attempt);
         order.push(...this.choice.order().filter((node) => untried.includes(node)));
+      } else if (attempt % count === 0) {
+        if (attempt >= 2 * count && performance.now() >= failover.lateEnd) break;
+        await sleep(Math.min(pauseAfterRound((attempt - 1) / count, r.inBackground === true), left()), r.signal);
+        if (left() <= shortest) break;
       }
       r.signal?.throwIfAborted();
       const index = order[attempt % count]!;
-      const [url, pool] = [this.urls[index]!, this.pools[index]!];
-      if (tooLate.has(index) || (attempt >= count && !pool.allowRetry())) continue;
-      const lane = laneFor(r, pool);
-      const share = r.timeout / Math.min(3, count); // so other nodes have time left
-      const begun = performance.now();
-      const isAdmitted = await lane.enter(Math.min(share, end - shortest - begun), r.signal);
-      end += Math.max(0, lane.servedAt - begun); // the time in a queue that moves does not count
-      if (!isAdmitted) {
-        r.signal?.throwIfAborted();
-        last = new Unavailable(`${url}: earlier requests of this client have taken all the time`);
-        continue;
+      if (failover.tooLate.has(index) || (attempt >= count && !this.pools[index]!.allowRetry())) continue;
+      const outcome = await this.attempt(index, r, read, failover);
+      if (outcome.kind === "answered") {
+        if (attempt) this.choice.beginWith(index);
+        return outcome.result;
       }
-      const exchange = new Exchange(r.signal, patienceFor(r), end);
-      try {
-        const headers = { ...this.headers, ...r.headers };
-        const sent = performance.now();
-        const answer = await exchange.fetch(url + target, { method: r.method ?? "GET", headers, body: (r.body ?? null) as BodyInit | null }, this.transport);
-        pool.noteAttempt(true);
-        if (answer.ok) {
-          const result = await read(answer, exchange, index);
-          this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
-          lane.servedAt = performance.now();
-          if (attempt) this.choice.beginWith(index);
-          return result;
-        }
-        last = await errorIn(answer, exchange, url, r.path);
-        exchange.close();
-        if (last instanceof Unavailable) refusal = last;
-        if (last instanceof OutcomeUnknown) r.onUnknown?.();
-        if (isOutage(last)) this.choice.noteFailure(index);
-        else lane.servedAt = performance.now();
-      } catch (why) {
-        exchange.close();
-        if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
-        r.signal?.throwIfAborted();
-        this.choice.noteFailure(index);
-        pool.noteAttempt(false);
-        const isCutOff = r.repeatable && performance.now() >= end - shortest; // then an earlier answer says more
-        if (!isCutOff || last !== refusal) last = new Unavailable(`${url}: ${describe(why)}`);
-        if (!neverSent(why)) {
-          r.onUnknown?.();
-          if (!r.repeatable) throw new OutcomeUnknown(last.detail);
-          mayBeDone ||= r.method === "PUT" || r.method === "DELETE";
-        }
-      } finally {
-        lane.leave();
-      }
-      if (last instanceof TooLate) {
-        tooLate.set(index, last);
-        lateEnd = Math.min(lateEnd, performance.now() + lateTime);
-        if (tooLate.size === count || unanimous.includes(last.reason)) throw last;
-      } else if (last.status !== 0 && last.status !== 503 && !(last.status === 504 && r.repeatable)) throw last;
+      if (outcome.kind === "unknown" || outcome.error instanceof OutcomeUnknown) r.onUnknown?.();
+      failover.note(index, outcome, performance.now());
     }
-    for (const late of tooLate.values()) if (attempt >= 2 * count) throw late;
-    throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
+    throw failover.errorAfter(Math.floor(attempt / count));
+  }
+
+  /** Waits for a turn at one node, and sends the request there. */
+  private async attempt<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
+    const [url, pool] = [this.urls[index]!, this.pools[index]!];
+    const [lane, target] = [laneFor(r, pool), targetOf(r.path, r.query ?? {})];
+    const share = r.timeout / Math.min(3, this.urls.length); // so other nodes have time left
+    const begun = performance.now();
+    const isAdmitted = await lane.enter(Math.min(share, failover.end - shortest - begun), r.signal);
+    failover.end += Math.max(0, lane.servedAt - begun); // the time in a queue that moves does not count
+    if (!isAdmitted) {
+      r.signal?.throwIfAborted();
+      return { kind: "not sent", error: new Unavailable(`${url}: earlier requests of this client have taken all the time`) };
+    }
+    const exchange = new Exchange(r.signal, patienceFor(r), failover.end);
+    try {
+      const outcome = await this.exchange(index, target, r, read, exchange);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) this.choice.noteFailure(index);
+      else lane.servedAt = performance.now();
+      return outcome;
+    } catch (why) {
+      exchange.close();
+      if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
+      r.signal?.throwIfAborted();
+      this.choice.noteFailure(index);
+      pool.noteAttempt(false);
+      return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${describe(why)}`) };
+    } finally {
+      lane.leave();
+    }
+  }
+
+  /** Sends a request and reads its answer. */
+  private async exchange<T>(index: number, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
+    const url = this.urls[index]!;
+    const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
+    const sent = performance.now();
+    const answer = await exchange.fetch(url + target, init, this.transport);
+    this.pools[index]!.noteAttempt(true);
+    if (!answer.ok) {
+      const error = await errorIn(answer, exchange, url, r.path);
+      exchange.close();
+      return failureOf(error);
+    }
+    const result = await read(answer, exchange, index);
+    this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
+    return { kind: "answered", result };
   }
 }
 

@@ -1,10 +1,9 @@
 // Limits the connections to a node. `fetch` reuses them, but opens another one whenever all are busy.
 import { within } from "./time.js";
+import { maxSilence, redialPause } from "./timeouts.js";
 
 const laneWidth = 32; // requests of one kind that are under way at a node
-const maxSilence = 900; // milliseconds of aborted requests without any answer, after which the client leaves a node
 const freeRedials = 5; // failed attempts in a row before redialPause applies
-const redialPause = 250; // milliseconds between two redials of all requests together
 
 /** Admits some requests at a time, in the order of their arrival. */
 export class Lane {

@@ -6,6 +6,7 @@ import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
 import { Session, type SessionState } from "./session.js";
 import { sleep } from "./time.js";
+import { longestPause, shortestPause } from "./timeouts.js";
 import { encode } from "./values.js";
 import { beginWatch, changesOf } from "./watch.js";
 
@@ -13,7 +14,6 @@ const links = "/ctl/link"; // below it are the sessions that files belong to
 const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
 const checkMark = "health-check:"; // begins the note of the files of a registration with a health check
 const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
-const [shortestPause, longestPause] = [2000, 10_000]; // milliseconds before the watch of the own file continues
 
 /** The options of `Client.register`. */
 export interface RegisterOptions {

@@ -2,13 +2,11 @@ import { check, del, type Client, type Step } from "./client.js";
 import { DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { fileURL, isOutage } from "./nodes.js";
 import { sleep, Stopwatch, within } from "./time.js";
+import { longestDelay, longestRenewal, longestWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 
-const longestWait = 5; // seconds of a long poll for a lock or a leader; only its end shows that a node is silent
 const maxLooks = 20; // reads a second with which a session checks its locks, if it holds several
-const longestDelay = 64_000; // milliseconds in which a node may still carry out a request whose answer was lost
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
-const longestRenewal = 30_000; // milliseconds that a session in doubt waits for one renewal, if its lease is longer
 const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */

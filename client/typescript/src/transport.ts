@@ -1,5 +1,6 @@
 // Requests that trust only the cluster's CA. The `fetch` of Node.js has one set of CAs for the whole process.
 import { importBuiltin } from "./disk.js";
+import { idleTime } from "./timeouts.js";
 
 /** Sends a request as `fetch` does, and follows no redirect. */
 export type Transport = (url: string, init: RequestInit) => Promise<Response>;
@@ -23,7 +24,6 @@ interface Incoming extends AsyncIterable<Uint8Array> {
   resume(): unknown;
 }
 
-const idleTime = 4000; // milliseconds for which an unused connection stays open, as with fetch
 const withoutBody = [204, 205, 304];
 
 /** Returns a transport for https that trusts only the certificates in `ca`, which is PEM. */

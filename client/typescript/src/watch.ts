@@ -3,6 +3,7 @@ import type { Client } from "./client.js";
 import { Unavailable } from "./errors.js";
 import { rightsChangeIn, type Stream } from "./exchange.js";
 import { sleep } from "./time.js";
+import { silence } from "./timeouts.js";
 import { valueIn } from "./values.js";
 
 /** A change of a file. `value` is undefined if the file was deleted. */
@@ -29,8 +30,6 @@ export interface Progress {
   /** Waits before the watch connects again, in place of the usual pause. */
   readonly pause?: () => Promise<void>;
 }
-
-const silence = 15_000; // milliseconds after which a watch counts as broken; a node sends something every 10 s
 
 /** Where a watch begins: after the event with the id `last`, at the revision `rev`, or now. */
 interface Start {

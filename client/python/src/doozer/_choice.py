@@ -9,11 +9,8 @@ from typing import Callable
 
 from ._runtime import Runtime, Work
 from ._survey import survey, try_to_spawn
+from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SURVEY_TIME
 
-SURVEY_TIME = 1.0  # seconds for a survey at most, and the least pause between two that follow failures
-AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
-FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
-LAST_LOOK = 30.0  # that pause doubles up to this
 LOOK_JOB = "doozer-look"  # the name of the thread or task of such a look
 POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
 

@@ -16,27 +16,23 @@ from typing import Any, Callable, NamedTuple, TypeVar, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._attempts import Attempts, Backoff
-from ._choice import SURVEY_TIME, Choice
-from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, TooLate, Unavailable, error_of
+from ._choice import Choice
+from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable, error_of
+from ._failover import FINAL, Failover, Failure
 from ._http import Response, exchange
 from ._pool import Lane, Pool
-from ._runtime import CONNECT_TIMEOUT, MAX_WAIT, Connection, Flag, Runtime, Work
+from ._runtime import Connection, Flag, Runtime, Work
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 Query = Mapping[str, Union[str, int, None]]
 T = TypeVar("T")
 
-REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
-LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
-NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near
-MAX_OVERTIME = 3.0  # seconds that a node may be silent after the end of a long poll
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
-_FINAL = {"PERMISSION_DENIED": 403, "RECOVERED": 410, "RIGHTS_CHANGED": 410}  # the reasons that all nodes give, with their status
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
 _TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
-_RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
 _KEYS = {  # the key that a node's JSON has for these requests
     "rev": re.compile("[A-Z]+ /v1/(files|txn|walk)"),
     "lease_ms": re.compile("(POST|PUT) /v1/sessions"),
@@ -223,101 +219,97 @@ class Nodes:
 
     async def _send(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts) -> T:
         """Send a request to one node after the other, and return what read makes of the first successful answer and its node."""
-        end = time.monotonic() + request.timeout
-        target = _target(request.path, request.query)
         count, order = len(self._nodes), self.choice.order()
+        failover = Failover(request.method, request.repeatable, count, time.monotonic() + request.timeout)
         backoff = attempts.backoff or Backoff.of_requests()
-        last: DoozerError = Unavailable("no time to ask a node")
-        refusal: DoozerError | None = None  # the latest answer that says why there is an outage
-        may_be_done = False  # a node may have done a write, and its answer was lost
-        too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
-        late_end = end  # until when other nodes are asked after the first of these
         for attempt in itertools.count():
-            if attempt and attempt % count == 0:
-                if too_late and attempt >= 2 * count and time.monotonic() >= late_end:
-                    raise next(iter(too_late.values()))
-                pause = min(backoff.next_pause(), LATE_TIME / 2) if too_late else backoff.next_pause()
-                await attempts.abandoned.wait(max(0.0, min(pause, end - time.monotonic())))
-            if attempt < count:
-                await self.choice.prepare((end - time.monotonic()) / 3)
-                order[attempt:] = [index for index in self.choice.order() if index in order[attempt:]]
-            left = end - time.monotonic()
-            if left <= 0 or attempts.abandoned.is_set:
-                break
-            index = order[attempt % count]
-            node, pool = self._nodes[index], self._pool_of(index)
-            if index in too_late or attempt >= count and not pool.allow_retry():
-                continue
-            lane, ticket = request.lane_in(pool), Flag(self._runtime)
-            connection: Connection | None = None
-            done = is_free = False
-            begun = time.monotonic()
-            try:
-                share = request.timeout / min(3, count)  # so other nodes have time left
-                is_admitted = await lane.enter(ticket, min(left, share, MAX_WAIT))
-                end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
-                if not is_admitted or (left := end - time.monotonic()) <= 0:
-                    last = refusal or Unavailable(f"{node.url}: earlier requests of this client have taken all the time")
-                    continue
-                connection = attempts.connection = await self._connect(index, request.repeatable, min(left, CONNECT_TIMEOUT, share))
-                if attempts.abandoned.is_set:
+            rounds, turn = divmod(attempt, count)
+            if rounds == 0:
+                await self.choice.prepare((failover.end - time.monotonic()) / 3)
+                order[turn:] = [index for index in self.choice.order() if index in order[turn:]]
+            elif turn == 0:
+                if rounds >= 2 and time.monotonic() >= failover.late_end:
                     break
-                connection.silence, connection.end = request.patience, end
-                headers = {"Host": urlsplit(node.url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **self._headers, **request.headers}
-                attempts.unanswered += 1
-                sent = time.monotonic()
-                answer = await exchange(connection, request.method, target, headers, request.body)
-                pool.answered_at = time.monotonic()
-                if answer.status // 100 == 2:
-                    result = await read(answer, index)
-                    self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
-                    done, is_free, lane.served_at = True, answer.frees_connection, time.monotonic()
-                    if attempt:
-                        self.choice.begin_with(index)
-                    attempts.unanswered -= 1
-                    return result
-                last = _error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
+                pause = min(backoff.next_pause(), LATE_TIME / 2) if failover.too_late else backoff.next_pause()
+                await attempts.abandoned.wait(max(0.0, min(pause, failover.end - time.monotonic())))
+            if time.monotonic() >= failover.end or attempts.abandoned.is_set:
+                break
+            index = order[turn]
+            if index in failover.too_late or rounds and not self._pool_of(index).allow_retry():
+                continue
+            outcome = await self._attempt(index, request, read, attempts, failover)
+            if not isinstance(outcome, Failure):
+                if attempt:
+                    self.choice.begin_with(index)
+                return outcome
+            failover.note(index, outcome, time.monotonic())
+        raise failover.error_after(rounds)
+
+    async def _attempt(self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T | Failure:
+        """Wait for a turn and a connection at one node, and send the request there."""
+        url, pool = self._nodes[index].url, self._pool_of(index)
+        lane, ticket = request.lane_in(pool), Flag(self._runtime)
+        share = request.timeout / min(3, len(self._nodes))  # so other nodes have time left
+        connection: Connection | None = None
+        begun = time.monotonic()
+        try:
+            is_admitted = await lane.enter(ticket, min(failover.end - begun, share, MAX_WAIT))
+            failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
+            if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
+                return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
+            connection = await self._connect(index, request.repeatable, min(left, CONNECT_TIMEOUT, share))
+            connection.silence, connection.end = request.patience, failover.end
+            outcome = await self._exchange(index, connection, request, read, attempts)
+            if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
+                lane.served_at = time.monotonic()
+            elif outcome.kind == "refused":
+                self.choice.note_failure(index)
+            return outcome
+        except CancelledError:
+            if not request.query.get("wait") and pool.note_cancelled(begun):
+                self.leave(index)
+            raise
+        except (OSError, http.client.HTTPException, NoAnswer) as why:
+            if not attempts.abandoned.is_set:
+                self.leave(index)
+            error = Unavailable(f"{url}: {str(why) or repr(why)}")
+            error.__cause__ = why
+            return Failure("not sent" if connection is None else "unknown", error)
+        finally:
+            lane.leave(ticket)
+
+    async def _exchange(
+        self, index: int, connection: Connection, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts
+    ) -> T | Failure:
+        """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
+        url, pool = self._nodes[index].url, self._pool_of(index)
+        headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **self._headers, **request.headers}
+        is_free = is_streaming = False
+        attempts.connection = connection
+        try:
+            if attempts.abandoned.is_set:
+                return Failure("not sent", Unavailable("the request was given up"))
+            attempts.unanswered += 1
+            sent = time.monotonic()
+            answer = await exchange(connection, request.method, _target(request.path, request.query), headers, request.body)
+            pool.answered_at = time.monotonic()
+            if answer.status // 100 != 2:
+                error = _error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
-                refusal = last if isinstance(last, Unavailable) else None
-                attempts.unanswered -= not isinstance(last, OutcomeUnknown)
-                if isinstance(last, OUTAGES):
-                    self.choice.note_failure(index)
-                else:
-                    lane.served_at = time.monotonic()
-            except CancelledError:
-                if not request.query.get("wait") and pool.note_cancelled(begun):
-                    self.leave(index)
-                raise
-            except (OSError, http.client.HTTPException, NoAnswer) as why:
-                if not attempts.abandoned.is_set:
-                    self.leave(index)
-                detail = f"{node.url}: {str(why) or repr(why)}"
-                if connection is not None and not request.repeatable:
-                    raise OutcomeUnknown(detail) from why
-                may_be_done |= connection is not None and request.method in ("PUT", "DELETE")
-                last = refusal if refusal and time.monotonic() >= end else Unavailable(detail)  # it says more than "timed out"
-            finally:
-                attempts.connection = None
-                try:
-                    # After abandonment, another thread may be about to stop the connection.
-                    if connection is not None and is_free and not request.is_stream and not attempts.abandoned.is_set:
-                        await pool.keep(connection)
-                    elif connection is not None and not (done and request.is_stream):
-                        connection.close()
-                finally:
-                    lane.leave(ticket)
-            if isinstance(last, TooLate):
-                if last.reason in _FINAL or last.detail.startswith(_RECOVERED):
-                    raise last
-                too_late[index] = last
-                late_end = min(late_end, time.monotonic() + LATE_TIME)
-                if len(too_late) == count:
-                    raise next(iter(too_late.values()))
-            elif last.status not in (0, 503) and not (last.status == 504 and request.repeatable):
-                raise last
-        if too_late and attempt >= 2 * count:
-            raise next(iter(too_late.values()))
-        raise OutcomeUnknown(last.detail, last.code, last.status) if may_be_done else last
+                attempts.unanswered -= not isinstance(error, OutcomeUnknown)
+                return Failure.of_answer(error)
+            result = await read(answer, index)
+            self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
+            is_free, is_streaming = answer.frees_connection, request.is_stream
+            attempts.unanswered -= 1
+            return result
+        finally:
+            attempts.connection = None
+            # After abandonment, another thread may be about to stop the connection.
+            if is_free and not request.is_stream and not attempts.abandoned.is_set:
+                await pool.keep(connection)
+            elif not is_streaming:
+                connection.close()
 
 
 class Stream:
@@ -368,7 +360,7 @@ def final_error_in(end: dict[str, str]) -> DoozerError | None:
     """Return the error in the last event of a watch if all nodes would send it. Otherwise another node may continue the watch."""
     try:
         told = json.loads(end["data"])
-        return error_of(_FINAL[told["reason"]], told["error"], str(told.get("detail", "")), told["reason"])
+        return error_of(FINAL[told["reason"]], told["error"], str(told.get("detail", "")), told["reason"])
     except (ValueError, KeyError, TypeError):
         return None
 

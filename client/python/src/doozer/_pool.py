@@ -10,13 +10,10 @@ from collections import deque
 from math import inf
 
 from ._runtime import Connection, Flag
+from ._timeouts import MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
 
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
-MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node closes it after a minute
-MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial finds a dead machine before anything is sent
-MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
-REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
 
 
 class Lane:

@@ -16,6 +16,7 @@ from ._health import HealthCheck, Monitor
 from ._nodes import check_path
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
+from ._timeouts import RECONNECT_PAUSE
 from ._values import MISSING
 from ._watch import BaseWatch
 
@@ -25,7 +26,6 @@ LINKS = "/ctl/link"  # below it are the sessions that files belong to
 UNHEALTHY = "/ctl/unhealthy"  # below it are the reasons why services are not listed
 CHECK_MARK = b"health-check:"  # begins the note of the files of a registration with a health check
 MAX_NOTED_VALUE = 512  # bytes of the registered value that follow it while the service is not listed
-RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first
 
 
 def service_path(service: str, name: str) -> str:

@@ -15,11 +15,10 @@ from math import inf
 from types import TracebackType
 from typing import Any, Callable, Protocol, TypeVar
 
+from ._timeouts import MAX_WAIT
+
 T = TypeVar("T")
 Work = Coroutine[Any, Any, T]
-
-CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, connect, agree on TLS
-MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the caller has no limit
 
 
 class Connection(ABC):

@@ -18,18 +18,15 @@ from ._errors import OUTAGES, DoozerError, Locked, Mismatch, NotFound, SessionLo
 from ._nodes import Query, file_url
 from ._runtime import Flag, Job
 from ._survey import try_to_spawn
+from ._timeouts import DOUBT, GRACE, LONGEST_RENEWAL, WAIT
 from ._values import ANY, MISSING, Value, encode, wait_limit
 from ._watch import value_in
 
 log = logging.getLogger(__package__)
 
-WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
 MAX_LOOKS = 20  # reads a second with which a session checks its locks, if it holds several
 PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
-GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
-DOUBT = 64.0  # seconds in which a node may still carry out a request whose answer was lost
-LONGEST_RENEWAL = 30.0  # seconds that a session in doubt waits for one renewal, if its lease is longer
 
 SessionState = Literal["alive", "in doubt", "ended"]
 

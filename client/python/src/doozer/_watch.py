@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ._attempts import Attempts, Backoff
 from ._errors import OUTAGES, DoozerError, TooLate, Unavailable
 from ._nodes import Stream, final_error_in
+from ._timeouts import SILENCE
 
 if TYPE_CHECKING:
     from ._client import BaseClient
 
 log = logging.getLogger(__package__)
 
-SILENCE = 15.0  # seconds after which a watch counts as broken; a node sends something every 10 s
 TURN = 0.01  # seconds after which a watch with a backlog lets other tasks run, such as the renewal of a session
 
 

@@ -1,0 +1,31 @@
+"""The times by which the client waits for nodes, and leaves them. Pauses that grow are in _attempts.Backoff."""
+
+# Connections
+CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, connect, agree on TLS
+MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the caller has no limit
+MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node closes it after a minute
+MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial finds a dead machine before anything is sent
+MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
+REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
+
+# Requests
+REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
+LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
+MAX_OVERTIME = 3.0  # seconds that a node may be silent after the end of a long poll
+
+# The choice of a node
+NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near
+SURVEY_TIME = 1.0  # seconds for a survey at most, and the least pause between two that follow failures
+AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
+FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
+LAST_LOOK = 30.0  # that pause doubles up to this
+
+# Sessions
+LONGEST_RENEWAL = 30.0  # seconds that a session in doubt waits for one renewal, if its lease is longer
+WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
+GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
+DOUBT = 64.0  # seconds in which a node may still carry out a request whose answer was lost
+
+# Watches
+SILENCE = 15.0  # seconds after which a watch counts as broken; a node sends something every 10 s
+RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first

@@ -41,6 +41,7 @@ type connSet struct {
 	began   time.Time
 	changed chan struct{} // cap 1: a connection has ended
 	evicted atomic.Int64  // how many were closed to make room
+	closing atomic.Bool   // shutdown has begun
 
 	mu  sync.Mutex
 	all map[net.Conn]*conn
@@ -55,6 +56,10 @@ type conn struct {
 	set     *connSet
 	nc      net.Conn
 	counted load.Meter // see meter
+
+	mu        sync.Mutex // held while the connection is dismissed
+	state     http.ConnState
+	dismissed atomic.Bool // see dismissIn
 
 	// Only for the answer in progress: see slow_readers.go.
 	unread    atomic.Int64         // bytes
@@ -90,7 +95,7 @@ func connOf(r *http.Request) *conn {
 // newServer returns a server whose connections are in this set, with the limits on one request.
 func (s *connSet) newServer(h http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
-		Handler:        h,
+		Handler:        unlessDismissed(h),
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
@@ -103,6 +108,8 @@ func (s *connSet) newServer(h http.Handler, log *slog.Logger) *http.Server {
 			if state == http.StateClosed {
 				s.auditHandshake(nc)
 				s.remove(nc)
+			} else {
+				s.noteState(nc, state)
 			}
 		},
 	}
@@ -171,22 +178,4 @@ func (s *connSet) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.all)
-}
-
-// shutdown ends each connection of server after its present request. If ctx ends first, it closes
-// the rest. (Shutdown of http.Server does not answer a request that has not arrived completely.)
-func (s *connSet) shutdown(ctx context.Context, server *http.Server) error {
-	defer server.Close()
-	server.SetKeepAlivesEnabled(false)
-	for s.count() > 0 {
-		select {
-		case <-s.changed:
-		case <-ctx.Done():
-			for _, c := range s.list(func(*conn) bool { return true }) {
-				c.cut() // server does not know the ones that watches have taken over
-			}
-			return ctx.Err()
-		}
-	}
-	return nil
 }

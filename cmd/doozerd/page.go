@@ -164,13 +164,13 @@ func (f *pageServer) stopNode() {
 // close ends the page.
 func (f *pageServer) close() {
 	f.end()
+	if f.listener != nil {
+		f.listener.Close() // at once, or the system would accept further writes that get no answer
+	}
 	late := time.AfterFunc(endTimeout, f.cutAll)
 	f.answering.Wait()
 	late.Stop()
 	f.cutAll()
-	if f.listener != nil {
-		f.listener.Close()
-	}
 }
 
 // hosts returns the names that requests may use, in addition to those that are always allowed.

@@ -1,0 +1,89 @@
+package web
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// dismissal is the last message on a connection without a request. A write may be on its way, and
+// after a bare close its client could not know that it was not carried out. Status 408 says so.
+// HTTP libraries expect it on an idle connection, unlike any other.
+const dismissal = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+
+// dismissTimeout is how long a client may take to accept the dismissal.
+const dismissTimeout = 200 * time.Millisecond
+
+// shutdown ends each connection of server after its present request. If ctx ends first, it closes
+// the rest. (Shutdown of http.Server does not answer a request that has not arrived completely.)
+func (s *connSet) shutdown(ctx context.Context, server *http.Server) error {
+	defer server.Close()
+	s.closing.Store(true)
+	s.dismissAllIn(http.StateIdle)
+	server.SetKeepAlivesEnabled(false)
+	for s.count() > 0 {
+		select {
+		case <-s.changed:
+		case <-ctx.Done():
+			s.dismissAllIn(http.StateNew)
+			for _, c := range s.list(func(*conn) bool { return true }) {
+				c.cut() // server does not know the ones that watches have taken over
+			}
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (s *connSet) dismissAllIn(state http.ConnState) {
+	var all sync.WaitGroup
+	for _, c := range s.list(func(*conn) bool { return true }) {
+		all.Go(func() { c.dismissIn(state) })
+	}
+	all.Wait()
+}
+
+// noteState notes the state of an open connection. net/http reports a request before it calls the
+// handler, so a connection is either dismissed by then, or stays until the answer.
+func (s *connSet) noteState(nc net.Conn, state http.ConnState) {
+	s.mu.Lock()
+	c := s.all[nc]
+	s.mu.Unlock()
+
+	c.mu.Lock()
+	c.state = state
+	c.mu.Unlock()
+	if s.closing.Load() {
+		c.dismissIn(http.StateIdle)
+	}
+}
+
+// dismissIn sends the dismissal and closes the connection, if that is in the given state.
+func (c *conn) dismissIn(state http.ConnState) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state != state {
+		return
+	}
+	late := time.AfterFunc(dismissTimeout, c.cut)
+	defer late.Stop()
+	if secured, ok := c.nc.(*tls.Conn); ok && secured.ConnectionState().NegotiatedProtocol == "h2" {
+		return // it has no answer without a request
+	}
+	c.dismissed.Store(true)
+	_, _ = io.WriteString(c.nc, dismissal) // the client may be gone
+	c.nc.Close()
+}
+
+// unlessDismissed drops a request that was read while its connection was dismissed.
+func unlessDismissed(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if c := connOf(r); c == nil || !c.dismissed.Load() {
+			next.ServeHTTP(w, r)
+		}
+	})
+}

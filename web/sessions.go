@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -20,10 +22,12 @@ type session struct {
 	LeaseMS int64  `json:"lease_ms"`
 
 	PatienceMS int64 `json:"patience_ms,omitempty"` // see patienceFor
+	NotRenewed bool  `json:"not_renewed,omitempty"` // see leaseHeader
 }
 
 // patienceFor returns how long a client in doubt should wait for each node of a cluster with so
-// many sessions, or 0 for its usual third of the lease.
+// many sessions, or 0 for its usual third of the lease. A client that keeps late renewals open
+// spreads its further ones over that time.
 //
 // After an outage all clients queue at the nodes. If each gives up before its turn and queues again,
 // no answer arrives in time. A few clients must not wait longer, because they have only one lease to
@@ -52,6 +56,11 @@ func (rq *request) beginSession() error {
 	return rq.commitSession(rand.Text(), store.Missing, lease, label)
 }
 
+// leaseHeader has the lease, in milliseconds, that the client of a renewal counts on. A renewal with
+// a shorter one is not carried out: if its answer were lost, the session would end while the client
+// still uses its locks. It is a header because older nodes refuse unknown parameters.
+const leaseHeader = "Doozer-Lease-Ms"
+
 // renewSession renews a session for another lease.
 func (rq *request) renewSession() error {
 	name, err := rq.parseSession()
@@ -60,20 +69,64 @@ func (rq *request) renewSession() error {
 	}
 	v := rq.cfg.Store.View()
 	rq.mayWait = api.RenewalWait(v, name, api.SinceRenewal(v, name))
-	if err = rq.commitSession(name, store.Clobber, 0, ""); errors.Is(err, store.ErrRevMismatch) {
+	if text := rq.r.Header.Get(leaseHeader); text == "" {
+		err = rq.commitSession(name, store.Clobber, 0, "")
+	} else if leastMS, invalid := strconv.ParseUint(text, 10, 63); invalid == nil {
+		err = rq.renewForAtLeast(name, int64(leastMS))
+	} else {
+		err = badRequest("%s is %.40q, which is no number of milliseconds", leaseHeader, text)
+	}
+	if errors.Is(err, store.ErrRevMismatch) {
 		return api.ErrNoSession
 	}
 	return err
+}
+
+// renewForAtLeast renews a session unless its lease is shorter than leastMS.
+func (rq *request) renewForAtLeast(name string, leastMS int64) error {
+	v := rq.cfg.Store.View()
+	if !hasSession(v, name) { // this node may be behind, and not know the session's own lease
+		if err := rq.syncUnless(false); err != nil {
+			return err
+		}
+		if v = rq.cfg.Store.View(); !hasSession(v, name) {
+			return api.ErrNoSession
+		}
+	}
+	answer := describeSession(v, name)
+	if answer.NotRenewed = answer.LeaseMS < leastMS; answer.NotRenewed {
+		return rq.send(answer)
+	}
+
+	const leaseStep = 1
+	_, leaseRev := v.Get(ctl.Lease)
+	unchanged := store.Step{Kind: store.Check, Path: ctl.Lease, Rev: max(leaseRev, store.Missing)}
+	_, err := rq.commitSteps(slices.Insert(api.SessionSteps(v, name, store.Clobber, 0, ""), leaseStep, unchanged), false)
+	if at, ok := errors.AsType[*store.StepError](err); ok && at.Step == leaseStep && errors.Is(err, store.ErrRevMismatch) {
+		return api.TryAgain("the lease has just changed: renew again")
+	}
+	if err != nil {
+		return api.WithoutStep(err)
+	}
+	return rq.send(answer)
+}
+
+func hasSession(v store.View, name string) bool {
+	_, rev := v.Stat(ctl.Sessions + "/" + name)
+	return rev > 0
 }
 
 func (rq *request) commitSession(name string, rev int64, lease time.Duration, label string) error {
 	if _, err := rq.commitSteps(api.SessionSteps(rq.cfg.Store.View(), name, rev, lease, label), false); err != nil {
 		return api.WithoutStep(err)
 	}
-	v := rq.cfg.Store.View()
-	granted := api.LeaseOf(v, name)
+	return rq.send(describeSession(rq.cfg.Store.View(), name))
+}
+
+func describeSession(v store.View, name string) session {
+	lease := api.LeaseOf(v, name)
 	sessions, _ := v.Stat(ctl.Sessions)
-	return rq.send(session{name, granted.Milliseconds(), patienceFor(sessions, granted).Milliseconds()})
+	return session{Name: name, LeaseMS: lease.Milliseconds(), PatienceMS: patienceFor(sessions, lease).Milliseconds()}
 }
 
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if

@@ -319,3 +319,39 @@ func TestManySessionsAreAskedForPatience(t *testing.T) {
 		assert.Equal(t, `{"session":"`+name+`","lease_ms":6000`+c.field+"}", got.body)
 	}
 }
+
+// lowering is a node at which the lease is lowered just before each write.
+type lowering struct {
+	lone
+	tree *writer
+}
+
+func (n lowering) Commit(ctx context.Context, mutation []byte) (int64, error) {
+	n.tree.set(ctl.Lease, "2s")
+	return n.lone.Commit(ctx, mutation)
+}
+
+func TestRenewalNeverShortensTheAssumedLease(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	_, racing := start(t, Config{Store: w.Store, Node: lowering{lone{w}, w}})
+	name := beginTestSession(t, url)
+	for _, c := range []struct {
+		url, name, assumed string
+		status             int
+		says               string
+		renews             bool
+	}{
+		{url, name, "6000", 200, `"lease_ms":6000}`, true},
+		{url, name, "1000", 200, `"lease_ms":6000}`, true},
+		{url, name, "6s", 400, "no number", false},
+		{url, "other", "9000", 404, "no such session", false},
+		{racing, name, "6000", 503, "renew again", false},
+		{url, name, "6000", 200, `"lease_ms":2000,"not_renewed":true}`, false},
+		{url, name, "2000", 200, `"lease_ms":2000}`, true},
+	} {
+		_, before := w.View().Get(ctl.Sessions + "/" + name)
+		got := call(t, "PUT", c.url+"/v1/sessions/"+c.name, "", leaseHeader, c.assumed)
+		_, after := w.View().Get(ctl.Sessions + "/" + name)
+		assert.T(t, got.status == c.status && strings.Contains(got.body, c.says) && c.renews == (after > before), c, got)
+	}
+}

@@ -16,7 +16,7 @@ type diskWaits struct {
 	ended map[int64]chan struct{} // by revision; closed when the wait of the first watch has ended
 }
 
-// await returns when a change may be shown, when ctx ends, and after beatEvery at the latest. It
+// await returns when a change may be shown, when ctx ends, and after quickestBeat at the latest. It
 // can return earlier, so the caller has to ask the tracker again.
 func (d *diskWaits) await(ctx context.Context, tracker *durable.Tracker, ev *store.Event) {
 	ended, isFirst := d.join(ev.Seqn)
@@ -29,7 +29,7 @@ func (d *diskWaits) await(ctx context.Context, tracker *durable.Tracker, ev *sto
 	}
 
 	defer d.end(ev.Seqn)
-	ctx, cancel := context.WithTimeout(ctx, beatEvery)
+	ctx, cancel := context.WithTimeout(ctx, quickestBeat)
 	defer cancel()
 	_ = tracker.AwaitShown(ctx, ev.Path, ev.Seqn)
 }

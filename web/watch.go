@@ -53,8 +53,21 @@ func (rq *request) serveWatch() error {
 		watch.Close()
 		return err
 	}
-	w := &watchStream{Server: rq.Server, changes: changes, sent: begin}
+	w := &watchStream{Server: rq.Server, changes: changes, sent: begin, period: beatPeriod(rq.conns.count())}
+	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
 	return rq.serveDetached(w.run, watch.Close)
+}
+
+// beatHeader has the milliseconds between two beats of a watch.
+const beatHeader = "Doozer-Beat-Ms"
+
+// quickestBeat is the time between two beats at a node with few connections.
+const quickestBeat = 3 * time.Second
+
+// beatPeriod returns the time between two beats of a new watch. Only they show a client that its
+// node hangs or is cut off. But with many connections they would be most of the node's work.
+func beatPeriod(conns int) time.Duration {
+	return min(max(time.Duration(conns)*10*time.Millisecond, quickestBeat), beatEvery)
 }
 
 // watchStart returns the position after which a watch begins.
@@ -119,8 +132,9 @@ type watchStream struct {
 	sent    watchPosition  // position after the last change that the client has
 	out     frames
 
-	beatAt time.Time   // when the next beat is due; the first one is due at once
-	beat   *time.Timer // fires then
+	period time.Duration // between two beats
+	beatAt time.Time     // when the next beat is due; the first one is due at once
+	beat   *time.Timer   // fires then
 
 	sentAway atomic.Bool // the stream ends when it is idle
 }
@@ -154,7 +168,7 @@ const takeMax = 64
 // run sends until ctx ends, a write fails, or the client cannot have its next change. In the last
 // case it informs the client.
 func (w *watchStream) run(ctx context.Context, out frames) error {
-	w.out, w.beat = out, time.NewTimer(beatEvery)
+	w.out, w.beat = out, time.NewTimer(w.period)
 	defer w.beat.Stop()
 	w.limits.HandOver.Add(w)
 	defer w.limits.HandOver.Remove(w)
@@ -212,8 +226,8 @@ func (w *watchStream) Flush() error { return w.out.flush() }
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	isDue := !time.Now().Before(w.beatAt)
 	if isDue {
-		w.beatAt = time.Now().Add(beatEvery)
-		w.beat.Reset(beatEvery)
+		w.beatAt = time.Now().Add(w.period)
+		w.beat.Reset(w.period)
 	}
 	ends := w.sentAway.Load() // after Reset, which may undo that of SendAway
 	if !isDue && !ends {

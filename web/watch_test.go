@@ -89,6 +89,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		assert.Equal(t, nil, err)
 		var said []string
 		f := watchStream{
+			period:  quickestBeat,
 			Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
 			changes: sight.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
@@ -103,7 +104,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		for range 100 {
 			w.set("/busy", "")
 		}
-		time.Sleep(beatEvery)
+		time.Sleep(quickestBeat)
 		synctest.Wait()
 		assert.Equal(t, ": up to here\nid: 100\n\n", said[len(said)-1])
 	})
@@ -125,6 +126,7 @@ func TestWatchTooLate(t *testing.T) {
 	assert.Equal(t, nil, err)
 	var said []string
 	f := watchStream{
+		period:  quickestBeat,
 		Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
 		changes: sight.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
@@ -182,4 +184,11 @@ func TestWatchAfterAnotherCluster(t *testing.T) {
 		time.AfterFunc(time.Second, func() { w.set("/a", "") }) // another node is ahead
 		assert.Equal(t, nil, s.checkReached(t.Context(), 2))
 	})
+}
+
+func TestWatchNamesItsBeat(t *testing.T) {
+	_, url := loneNode(t, store.Config{})
+	assert.Equal(t, "3000", get(t, url+"/v1/watch?glob=/a").Header.Get(beatHeader))
+	assert.Equal(t, 5*time.Second, beatPeriod(500))
+	assert.Equal(t, 10*time.Second, beatPeriod(50_000))
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// nearTable returns the path of the table with the rule by which all clients choose a node.
-func nearTable(t *testing.T) string {
+// ruleTable returns the path of a table with a rule that all clients follow.
+func ruleTable(t *testing.T, name string) string {
 	t.Helper()
-	table := absolute(t, clients+"/testdata/near.json")
+	table := absolute(t, clients+"/testdata/"+name+".json")
 	testenv.TrackFile(t, table)
 	return table
 }
@@ -21,20 +21,28 @@ func nearTable(t *testing.T) string {
 func TestPythonUsesNearNode(t *testing.T) {
 	t.Parallel()
 	inBothPythonClients(t, func(t *testing.T, runner []string) {
-		checkPython(t, nil, append(runner, pythonTests+"near.py", nearTable(t))...)
+		checkPython(t, nil, append(runner, pythonTests+"near.py", ruleTable(t, "near"))...)
 	})
 }
 
 func TestTypeScriptUsesNearNode(t *testing.T) {
 	t.Parallel()
-	dir := bundleTypeScript(t, "tests/near.mjs", "tests/fake_node.mjs", "tests/stalls.mjs")
+	checkTypeScriptRule(t, "near", "survey.ts")
+}
+
+// checkTypeScriptRule runs the test program with a name on the table with that name, and on the
+// module that has the rule.
+func checkTypeScriptRule(t *testing.T, name, module string) {
+	t.Helper()
+	dir := bundleTypeScript(t, "tests/"+name+".mjs", "tests/fake_node.mjs", "tests/stalls.mjs")
 	rule := api.Build(api.BuildOptions{ // the package does not export it
-		EntryPoints: []string{clients + "/typescript/src/survey.ts"}, Outfile: dir + "/survey.mjs",
+		EntryPoints: []string{clients + "/typescript/src/" + module}, Outfile: dir + "/rule.mjs",
 		Bundle: true, Format: api.FormatESModule, Write: true,
 	})
 	assert.Equal(t, 0, len(rule.Errors), rule.Errors)
 
-	out, err := exec.CommandContext(t.Context(), "node", dir+"/near.mjs", nearTable(t), "./survey.mjs").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "node", dir+"/"+name+".mjs", ruleTable(t, name), "./rule.mjs").
+		CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	assert.Equal(t, "all is well\n", string(out))
 }

@@ -75,26 +75,6 @@ def check_early_expiry(db: doozer.Client, check: doozer.HealthCheck | None) -> N
         assert registration.state == "alive" and len(registration._names) == 2
 
 
-def check_patience(db: doozer.Client) -> None:
-    """A session in doubt gives each of three nodes the time that the cluster has asked for."""
-    ask, timeouts = db._nodes.ask, []
-
-    async def ask_for_patience(method: str, *args: Any, timeout: float, **named: Any) -> Any:
-        answer = await ask(method, *args, timeout=60, **named)
-        if method == "PUT":
-            timeouts.append(timeout)
-            answer.body = b'{"lease_ms":6000,"patience_ms":4000}'
-        return answer
-
-    with db.session(persistent=True) as session:
-        db._nodes.ask = ask_for_patience
-        skip(LEASE / 2)
-        until(lambda: session._lease == 6)
-        skip(6)
-        until(lambda: 12 in timeouts)
-        db._nodes.ask = ask
-
-
 def main() -> None:
     """Take sessions through an outage."""
     ignore_stalls()
@@ -104,7 +84,6 @@ def main() -> None:
     for check in (None, doozer.HealthCheck(bool)):
         check_early_expiry(doozer.Client(sys.argv[1], timeout=60), check)
     check_lost_deletion(db)
-    check_patience(db)
     outage = hold_renewals(db)
     plain, rival = db.session(), db.session(100 * LEASE)
     session, closed, deleted = (db.session(persistent=True) for _ in range(3))

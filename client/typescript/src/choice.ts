@@ -19,11 +19,15 @@ export class Choice {
   private lookPause = firstLook;
   private lookAt = 0;
 
-  /** `isReady` probes a node. A node is as near as another one if that takes at most `margin` milliseconds longer. */
+  /**
+   * A node is as near as another one if its probe takes at most `margin` milliseconds longer. If a probe does not show that a node is
+   * ready, `confirm` asks the winner that.
+   */
   constructor(
     count: number,
-    private readonly isReady: IsReady,
+    private readonly probe: IsReady,
     private readonly margin: number,
+    private readonly confirm?: (node: number) => Promise<boolean>,
   ) {
     this.ring = inRandomOrder([...Array(count).keys()]);
     this.first = this.ring[0] ?? 0;
@@ -107,16 +111,22 @@ export class Choice {
   /** Moves only to a node that beats the best time of the first one. So answers that are late by chance soon stop causing moves. */
   private async look(): Promise<void> {
     const { first } = this;
-    const winner = await this.survey();
+    const winner = await this.survey(first);
     if (winner !== undefined && this.first === first && (winner === first || this.isNearer(winner, first))) this.adopt(winner);
   }
 
-  /** Returns a near node that is ready. The first node wins against all that are equally near. */
-  private async survey(): Promise<number | undefined> {
+  /** Returns a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation. */
+  private async survey(inUse?: number): Promise<number | undefined> {
     const now = performance.now();
     const nodes = this.order().filter((node) => node === this.first || now - (this.failed.get(node) ?? -Infinity) >= avoidTime);
-    const found = await survey(this.isReady, nodes, this.margin, surveyTime);
-    if (found) this.quickest.set(found.node, Math.min(this.distanceOf(found.node), found.took));
-    return found?.node;
+    for (;;) {
+      const found = await survey(this.probe, nodes, this.margin, surveyTime);
+      if (!found) return undefined;
+      if (!this.confirm || found.node === inUse || (await this.confirm(found.node))) {
+        this.quickest.set(found.node, Math.min(this.distanceOf(found.node), found.took));
+        return found.node;
+      }
+      nodes.splice(nodes.indexOf(found.node), 1);
+    }
   }
 }

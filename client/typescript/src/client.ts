@@ -173,7 +173,7 @@ export class Client {
   /** Deletes a file, and returns the revision of that. Without `rev` it is no error if there is no such file. */
   async delete(path: string, options: { rev?: number } = {}): Promise<number> {
     checkOptions(options, "rev: 7");
-    const more = { headers: condition(options.rev), repeatable: options.rev === undefined };
+    const more = { headers: condition(options.rev), repeatable: false };
     return revOf(await this.ask("DELETE", fileURL("/v1/files", path), {}, more));
   }
 

@@ -1,6 +1,7 @@
 import { errorOf } from "./errors.js";
 import { after } from "./time.js";
-import type { Transport } from "./transport.js";
+import { longestBeat } from "./timeouts.js";
+import type { Sending, Transport } from "./transport.js";
 
 /** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
 export class NoAnswer extends Error {}
@@ -20,13 +21,8 @@ export class Exchange {
     if (signal?.aborted) this.pass();
   }
 
-  /** Whether it has ended because nothing came in time. */
-  get isLate(): boolean {
-    return this.stop.signal.reason instanceof NoAnswer;
-  }
-
   /** Sends the request, and returns the answer when its headers are there. */
-  fetch(url: string, init: RequestInit, transport: Transport = fetch): Promise<Response> {
+  fetch(url: string, init: Sending, transport: Transport = fetch): Promise<Response> {
     this.wait();
     return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal });
   }
@@ -82,6 +78,7 @@ export class Stream {
     private readonly events: AsyncGenerator<Event, void, undefined>,
     readonly exchange: Exchange,
     readonly node: number, // its index
+    readonly beat: number, // milliseconds between two events at most
   ) {}
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */
@@ -90,7 +87,7 @@ export class Stream {
     const first = await events.next();
     if (first.done || (first.value.get("event") === "end" && !rightsChangeIn(first.value))) throw new NoAnswer("the stream has ended at once");
     exchange.keep(silence);
-    return new Stream(first.value, events, exchange, node);
+    return new Stream(first.value, events, exchange, node, Number(answer.headers.get("Doozer-Beat-Ms")) || longestBeat);
   }
 
   /** Returns the next event, or undefined if the stream has ended or broken. */

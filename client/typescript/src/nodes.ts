@@ -1,12 +1,13 @@
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
+import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, failureOf, type Outcome } from "./failover.js";
 import { Pool, type Lane } from "./pool.js";
-import { isReady } from "./probe.js";
+import { accepts, isReady, ping } from "./probe.js";
 import { sleep } from "./time.js";
-import { maxOvertime, maxPatience, near, reachTime, shortest } from "./timeouts.js";
+import { connectTime, maxOvertime, maxPatience, near, reachTime, shortest, surveyTime } from "./timeouts.js";
 import type { Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
@@ -24,6 +25,7 @@ export interface Request {
   repeatable: boolean;
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
   inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
+  node?: number | undefined; // the only one that gets the request: once, and with all the time
   signal?: AbortSignal | undefined;
   onUnknown?: () => void; // called for each attempt whose outcome is unknown: a node may still carry it out
 }
@@ -50,6 +52,9 @@ export class Nodes {
   /** The node with which requests begin. */
   readonly choice: Choice;
 
+  /** When a request last had a result, by performance.now(). */
+  servedAt = -Infinity;
+
   private readonly urls: string[];
   private readonly trips: number;
   private readonly pools: Pool[];
@@ -67,8 +72,20 @@ export class Nodes {
       this.headers["Authorization"] = "Basic " + toBase64(encode(":" + secretIn(secret)));
       this.user = userIn(secretIn(secret));
     }
-    this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // of a probe: TCP, TLS, and the request
-    this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, transport), this.trips * near);
+    if (transport) {
+      // Handshakes are costly, so only the nearest node gets one.
+      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime, undefined, transport).catch(() => false);
+      this.trips = 1; // of a probe
+      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal), near, confirm);
+    } else {
+      this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // TCP, TLS, and the request
+      this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), this.trips * near);
+    }
+  }
+
+  /** Whether sessions wait for renewals at several nodes. Then further requests would find no node sooner. */
+  get isSearching(): boolean {
+    return this.pools.filter((pool) => pool.renewals.isBusy).length > 1;
   }
 
   /** The addresses of the nodes, sorted. */
@@ -78,7 +95,7 @@ export class Nodes {
 
   /** The milliseconds in which all nodes can say that they do not have a revision. */
   get roundTime(): number {
-    return (reachTime + 2000) * this.urls.length;
+    return (reachTime + connectTime) * this.urls.length;
   }
 
   /** Sends a request to one node after the other until one answers, and returns that answer, complete unless it is a stream. */
@@ -115,6 +132,11 @@ export class Nodes {
   private async send<T>(r: Request, read: Reader<T>): Promise<T> {
     const [count, order] = [this.urls.length, this.choice.order()];
     const failover = new Failover(r, count, performance.now() + r.timeout);
+    if (r.node !== undefined) {
+      const outcome = await this.attempt(r.node, r, read, failover);
+      if (outcome.kind !== "answered") throw outcome.error;
+      return outcome.result;
+    }
     const left = () => failover.end - performance.now();
     let attempt = 0;
     for (; left() > (attempt && shortest); attempt++) {
@@ -155,6 +177,8 @@ export class Nodes {
     }
     const exchange = new Exchange(r.signal, patienceFor(r), failover.end);
     try {
+      const needsPing = !r.repeatable && pool.isStale && (this.transport || this.urls.length > 1); // fetch keeps no such old connection
+      if (needsPing) await ping(`${url}/livez`, Math.min(connectTime, share), r.signal, this.transport);
       const outcome = await this.exchange(index, target, r, read, exchange);
       if (outcome.kind === "refused" && isOutage(outcome.error)) this.choice.noteFailure(index);
       else lane.servedAt = performance.now();
@@ -175,8 +199,10 @@ export class Nodes {
   private async exchange<T>(index: number, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
     const url = this.urls[index]!;
     const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
+    // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
+    const handshakeTime = this.urls.length === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) : r.timeout;
     const sent = performance.now();
-    const answer = await exchange.fetch(url + target, init, this.transport);
+    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream }, this.transport);
     this.pools[index]!.noteAttempt(true);
     if (!answer.ok) {
       const error = await errorIn(answer, exchange, url, r.path);
@@ -185,6 +211,7 @@ export class Nodes {
     }
     const result = await read(answer, exchange, index);
     this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
+    this.servedAt = performance.now();
     return { kind: "answered", result };
   }
 }
@@ -246,7 +273,7 @@ function targetOf(path: string, query: Query): string {
 
 /** Returns how many milliseconds one node may be silent, beyond the time that it is to wait: so other nodes have time left. */
 function patienceFor(r: Request): number {
-  if (!r.repeatable) return Math.min(r.timeout, maxPatience);
+  if (!r.repeatable || r.node !== undefined) return Math.min(r.timeout, maxPatience);
   const hasPosition = r.query?.["rev"] || r.headers?.["Last-Event-ID"];
   const wait = hasPosition ? reachTime : Number(r.query?.["wait"] ?? 0) * 1000;
   return wait + Math.max(1000, Math.min((r.timeout - wait) / 3, r.query?.["wait"] ? maxOvertime : maxPatience));
@@ -311,6 +338,7 @@ function describe(why: unknown): string {
  */
 function neverSent(why: unknown): boolean {
   const { cause, errors, code = "", syscall = "", message } = why as Failure;
+  if (why instanceof NotSent) return true;
   if (cause) return neverSent(cause);
   if (errors?.length) return errors.every(neverSent);
   return /^(connect|getaddrinfo)$/.test(syscall) || unsent.test(code) || message === "bad port"; // fetch refuses some ports

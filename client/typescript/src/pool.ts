@@ -1,6 +1,6 @@
 // Limits the connections to a node. `fetch` reuses them, but opens another one whenever all are busy.
 import { within } from "./time.js";
-import { maxSilence, redialPause } from "./timeouts.js";
+import { maxIdleForWrite, maxSilence, redialPause } from "./timeouts.js";
 
 const laneWidth = 32; // requests of one kind that are under way at a node
 const freeRedials = 5; // failed attempts in a row before redialPause applies
@@ -11,8 +11,16 @@ export class Lane {
   servedAt = -Infinity;
 
   private readonly waiting = new Set<() => void>();
+  private room: number;
 
-  constructor(private room: number) {}
+  constructor(private readonly width: number) {
+    this.room = width;
+  }
+
+  /** Whether a request is under way, in a lane with a limit. */
+  get isBusy(): boolean {
+    return this.room < this.width;
+  }
 
   /** Returns whether the request is admitted before the lane stands still for so many milliseconds. Then it has to call `leave`. */
   async enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
@@ -52,6 +60,11 @@ export class Pool {
   private redialAt = -Infinity;
   private answeredAt = -Infinity;
   private awaitedSince = -Infinity; // the start of the first aborted request that got no answer
+
+  /** Whether the node has answered its latest attempt, but so long ago that its machine may have died since. */
+  get isStale(): boolean {
+    return this.failures === 0 && this.answeredAt > -Infinity && performance.now() - this.answeredAt > maxIdleForWrite;
+  }
 
   /** Notes whether the node has answered an attempt. */
   noteAttempt(isAnswered: boolean): void {

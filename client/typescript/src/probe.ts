@@ -1,4 +1,5 @@
-// Asks a node whether it is ready, for a survey.
+// Asks a node how near it is, and whether it is ready.
+import { NotSent } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { Exchange } from "./exchange.js";
 import type { Transport } from "./transport.js";
@@ -9,35 +10,44 @@ interface Net {
 }
 
 /** Returns whether reads and writes work at a node. The answer needs no other node, so its time shows the distance. */
-export async function isReady(url: string, signal: AbortSignal, transport?: Transport): Promise<boolean> {
-  const exchange = new Exchange(signal, Infinity, Infinity);
-  const headers = new Headers(); // Node.js loads the code of fetch for it, so that does not count as distance
+export async function isReady(url: string, signal: AbortSignal): Promise<boolean> {
+  void new Headers(); // Node.js loads the code of fetch for it, so that does not count as distance
   try {
-    await awaitMachine(new URL(url), signal);
-    const answer = await exchange.fetch(`${url}/readyz`, { headers }, transport);
-    await answer.arrayBuffer(); // so the first request can use the connection
-    return answer.status === 200;
+    await accepts(url, signal); // after a refusal, fetch may know another way, such as a proxy
+    return await ping(`${url}/readyz`, Infinity, signal);
   } catch {
     return false;
+  }
+}
+
+/** Returns whether a health check succeeds. Throws `NotSent`, for the request that would follow, without an answer in time. */
+export async function ping(url: string, timeout: number, signal: AbortSignal | undefined, transport?: Transport): Promise<boolean> {
+  const exchange = new Exchange(signal, timeout, Infinity);
+  try {
+    const answer = await exchange.fetch(url, { handshakeTime: timeout }, transport);
+    await answer.arrayBuffer(); // so the next request can use the connection
+    return answer.status === 200;
+  } catch (cause) {
+    throw new NotSent("no answer to a health check", { cause });
   } finally {
     exchange.close();
   }
 }
 
 /**
- * In Node.js, waits until the machine of a node accepts or refuses a connection. There a fetch that is aborted goes on connecting for
+ * In Node.js, returns whether the machine of a node accepts a connection. There a fetch that is aborted goes on connecting for
  * 10 s. So a probe of a machine that is switched off would keep the program from ending.
  */
-async function awaitMachine(url: URL, signal: AbortSignal): Promise<void> {
-  if (!("process" in globalThis)) return;
+export async function accepts(address: string, signal: AbortSignal): Promise<boolean> {
+  if (!("process" in globalThis)) return true;
   const net: Net | undefined = await importBuiltin("node:net").catch(() => undefined);
-  if (net === undefined || signal.aborted) return;
+  if (net === undefined || signal.aborted) return !signal.aborted;
 
+  const url = new URL(address);
   const socket = net.connect(Number(url.port || (url.protocol === "https:" ? 443 : 80)), url.hostname.replace(/^\[|\]$/g, ""));
-  await new Promise<void>((resolve) => {
-    socket.on("connect", resolve);
-    socket.on("error", resolve); // fetch may know another way, such as a proxy
-    signal.addEventListener("abort", () => resolve(), { once: true });
-  });
-  socket.destroy();
+  return new Promise<boolean>((resolve) => {
+    socket.on("connect", () => resolve(true));
+    socket.on("error", () => resolve(false));
+    signal.addEventListener("abort", () => resolve(false), { once: true });
+  }).finally(() => socket.destroy());
 }

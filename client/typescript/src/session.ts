@@ -1,8 +1,9 @@
 import { check, del, type Client, type Step } from "./client.js";
-import { DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
+import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { fileURL, isOutage } from "./nodes.js";
+import { Renewer } from "./renewal.js";
 import { sleep, Stopwatch, within } from "./time.js";
-import { longestDelay, longestRenewal, longestWait } from "./timeouts.js";
+import { clockCheck, longestDelay, longestWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 
 const maxLooks = 20; // reads a second with which a session checks its locks, if it holds several
@@ -11,6 +12,14 @@ const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
 export type SessionState = (typeof states)[number];
+
+/** A node's answer about a session. */
+interface Granted {
+  session: string;
+  lease_ms: number;
+  patience_ms?: number;
+  not_renewed?: boolean;
+}
 
 /** The options of `Client.session`. */
 export interface SessionOptions {
@@ -33,7 +42,6 @@ export class Session {
   problem: Error | undefined;
 
   private known: SessionState = "alive"; // at the latest look at the clock
-  private patience = 0; // milliseconds to wait for each node in doubt, if the cluster has asked for that
   private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
@@ -44,10 +52,12 @@ export class Session {
     readonly client: Client,
     readonly name: string,
     private lease: number,
+    private patience: number, // milliseconds over which hedges are spread, if the cluster has many sessions
     private renewed: Stopwatch,
     readonly persistent: boolean,
   ) {
-    void this.keep();
+    const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
+    void new Renewer({ ended: this.ended, look, send: (timeout, node) => this.sendRenewal(timeout, node) }, client.nodes.choice).run();
     void this.watchClock();
     void this.watchLocks();
   }
@@ -58,12 +68,9 @@ export class Session {
    */
   static async begin(client: Client, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session> {
     const begun = new Stopwatch();
-    const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as {
-      session: string;
-      lease_ms: number;
-    };
+    const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
-    return new Session(client, told.session, told.lease_ms, begun, options.persistent ?? false);
+    return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false);
   }
 
   /** Is aborted when the session has ended. */
@@ -103,6 +110,7 @@ export class Session {
   private enter(state: SessionState): void {
     if (this.known === state || this.known === "ended") return;
     this.known = state;
+    if (this.left < 0) this.problem ??= new Unavailable("no node has answered the renewal of the session in time");
     if (state === "ended") this.end.abort(new SessionLost("the session has ended"));
     for (const lock of [...this.held]) void lock.release();
     for (const listener of [...this.listeners]) listener();
@@ -110,7 +118,7 @@ export class Session {
 
   /** Changes the state in time, whatever the renewals wait for. */
   private async watchClock(): Promise<void> {
-    while (this.state !== "ended") await this.waitChange(this.known, this.known === "alive" ? Math.min(this.left, 1000) : Infinity);
+    while (this.state !== "ended") await this.waitChange(this.known, this.known === "alive" ? Math.min(this.left, clockCheck) : Infinity);
   }
 
   /**
@@ -142,36 +150,41 @@ export class Session {
     this.enter("ended");
   }
 
-  private async keep(): Promise<void> {
-    while (this.state !== "ended") {
-      const next = this.lease / 3 - this.renewed.elapsed;
-      if (next > 0) await sleep(Math.min(next, 1000), this.end.signal);
-      else await this.renew().catch(() => sleep(this.lease / 24, this.end.signal));
+  /** Renews the session. If the cluster has ended it, it ends for this program, too. */
+  async renew(): Promise<void> {
+    const { lease } = this;
+    await this.sendRenewal(Math.min(lease, this.client.timeout));
+    if (this.lease < lease) await this.renew(); // the node has only named the shorter lease
+  }
+
+  private async sendRenewal(timeout: number, node?: number): Promise<void> {
+    const [begun, assumed] = [new Stopwatch(), this.lease];
+    const [path, headers] = ["/v1/sessions/" + this.name, { "Doozer-Lease-Ms": String(assumed) }];
+    try {
+      const answer = await this.client.nodes.ask({ method: "PUT", path, headers, timeout, repeatable: true, node, signal: this.end.signal });
+      const told = (await answer.json()) as Granted;
+      if (this.state !== "ended") this.noteAnswer(begun, assumed, told); // this look gives up the locks if the answer is late
+    } catch (why) {
+      if (begun.elapsed < this.renewed.elapsed) this.problem = why as Error;
+      if (why instanceof NotFound) return this.lose();
+      if (why instanceof Denied && this.state === "in doubt") this.lose(); // the program can no longer find out about its session
+      throw why;
     }
   }
 
-  /** Renews the session. If the cluster has ended it, it ends for this program, too. */
-  async renew(): Promise<void> {
-    const begun = new Stopwatch();
-    // In doubt no lock is left to save, and haste would only add to the cluster's load.
-    const inBackground = this.state === "in doubt";
-    const longest = Math.min(Math.max(this.lease, 3 * this.patience), longestRenewal); // each node gets a third
-    const timeout = inBackground ? longest : Math.min(this.lease / 6, this.left);
-    const path = "/v1/sessions/" + this.name;
-    try {
-      const answer = await this.client.nodes.ask({ method: "PUT", path, timeout, repeatable: true, inBackground, signal: this.end.signal });
-      const told = (await answer.json()) as { lease_ms: number; patience_ms?: number };
-      if (this.state === "ended") return; // this look gives up the locks if the answer is late
+  /** Counts the answer to a renewal that has assumed a lease. Answers can come in any order. */
+  private noteAnswer(begun: Stopwatch, assumed: number, { lease_ms: lease, patience_ms = 0, not_renewed }: Granted): void {
+    this.patience = patience_ms;
+    if (!not_renewed) {
       if (begun.elapsed < this.renewed.elapsed) this.renewed = begun;
-      this.lease = told.lease_ms;
-      this.patience = told.patience_ms ?? 0;
+      this.lease = this.renewed === begun && assumed === this.lease ? lease : Math.min(lease, this.lease);
       this.problem = undefined;
       if (this.left >= 0) this.enter("alive");
-    } catch (why) {
-      this.problem = why as Error;
-      if (!(why instanceof NotFound)) throw why;
-      this.lose();
+    } else if (lease < this.lease) {
+      // Count the shorter lease before any node does: a renewal is due, and the locks end no later.
+      [this.renewed, this.lease] = [new Stopwatch(Math.max(lease / 3, 0.8 * lease - this.left)), lease];
     }
+    if (lease < assumed) void sleep(this.left + 1, this.ended).then(() => this.state); // watchClock may wake too late
   }
 
   private checkOpen(): void {
@@ -289,7 +302,7 @@ export class Session {
 
   /** Returns why a request has failed: that the session has ended, or the error itself. */
   private async lossOr(why: unknown): Promise<unknown> {
-    if (why instanceof NotFound) await this.renew().catch(() => {}); // keep tries again
+    if (why instanceof NotFound) await this.renew().catch(() => {}); // the renewer tries again
     return this.state !== "ended" ? why : new SessionLost("the session has ended");
   }
 

@@ -35,7 +35,10 @@ export class Stopwatch {
   private readonly date = Date.now();
   private readonly steady = performance.now();
 
+  /** It begins at so many milliseconds. */
+  constructor(private readonly start = 0) {}
+
   get elapsed(): number {
-    return Math.max(Date.now() - this.date, performance.now() - this.steady);
+    return this.start + Math.max(Date.now() - this.date, performance.now() - this.steady);
   }
 }

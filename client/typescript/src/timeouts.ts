@@ -2,8 +2,14 @@
 
 // Connections
 
-/** Milliseconds for which an unused connection stays open, as with fetch. */
-export const idleTime = 4000;
+/** Milliseconds for a connection with its handshake, or for a ping, before a request goes to the next node. */
+export const connectTime = 2000;
+/** Milliseconds for which a handshake or a renewal stays open. A renewal has at least its lease. */
+export const longestAttempt = 30_000;
+/** Milliseconds for which an unused connection with the cluster's CA stays open. A node closes it after a minute. */
+export const idleTime = 30_000;
+/** Milliseconds without an answer, after which a ping precedes a write. It finds a dead machine before anything is sent. */
+export const maxIdleForWrite = 4000;
 /** Milliseconds of aborted requests without any answer, after which the client leaves a node. */
 export const maxSilence = 900;
 /** Milliseconds between two redials of all requests together. */
@@ -35,10 +41,10 @@ export const firstLook = 8000;
 /** That pause doubles up to this. */
 export const lastLook = 30_000;
 
-// Sessions
+// Sessions; the parts of a lease are in nextRenewalStep
 
-/** Milliseconds that a session in doubt waits for one renewal, if its lease is longer. */
-export const longestRenewal = 30_000;
+/** Milliseconds between two looks at the clock, which jumps when the machine has slept. */
+export const clockCheck = 1000;
 /** Seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
 export const longestWait = 5;
 /** Milliseconds in which a node may still carry out a request whose answer was lost. */
@@ -46,8 +52,10 @@ export const longestDelay = 64_000;
 
 // Watches
 
-/** Milliseconds after which a watch counts as broken; a node sends something every 10 s. */
-export const silence = 15_000;
+/** Milliseconds between two beats of a watch, unless its node names a shorter time. */
+export const longestBeat = 10_000;
+/** Milliseconds by which a beat may be late, and again after another request was answered. */
+export const beatMargin = 2000;
 /** Milliseconds before the watch of a registration continues, at least. */
 export const shortestPause = 2000;
 /** The same at most. */

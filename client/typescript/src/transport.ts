@@ -1,9 +1,18 @@
 // Requests that trust only the cluster's CA. The `fetch` of Node.js has one set of CAs for the whole process.
+import { type Dial, Dialer, NotSent, type Socket, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { idleTime } from "./timeouts.js";
 
+/** A request, with what `fetch` ignores. */
+export interface Sending extends RequestInit {
+  /** See `Dial`. */
+  handshakeTime?: number | undefined;
+  /** The answer never frees its connection. So it takes no idle one, which a session may need. */
+  isStream?: boolean | undefined;
+}
+
 /** Sends a request as `fetch` does, and follows no redirect. */
-export type Transport = (url: string, init: RequestInit) => Promise<Response>;
+export type Transport = (url: string, init: Sending) => Promise<Response>;
 
 /** What is used of the module node:https. */
 interface Https {
@@ -28,15 +37,16 @@ const withoutBody = [204, 205, 304];
 
 /** Returns a transport for https that trusts only the certificates in `ca`, which is PEM. */
 export function trusting(ca: string): Transport {
-  let agent: object | undefined;
-  return async (url, { method = "GET", headers, body, signal }) => {
-    const https: Https = await importBuiltin("node:https");
-    agent ??= new https.Agent({ ca, keepAlive: true, timeout: idleTime, rejectUnauthorized: true });
+  let agents: { pooled: object; single: object } | undefined;
+  return async (url, { method = "GET", headers, body, signal, handshakeTime, isStream }) => {
+    const [https, tls]: [Https, Tls] = await Promise.all([importBuiltin("node:https"), importBuiltin("node:tls")]);
+    agents ??= newAgents(https, new Dialer(tls, ca), ca);
     signal?.throwIfAborted();
 
-    const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)) });
+    const agent = isStream ? agents.single : agents.pooled;
+    const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal });
     const abort = () => request.destroy();
-    const reasonFor = (why: unknown): unknown => (signal?.aborted ? signal.reason : why);
+    const reasonFor = (why: unknown): unknown => (signal?.aborted && !(why instanceof NotSent) ? signal.reason : why);
     signal?.addEventListener("abort", abort);
     request.on("close", () => signal?.removeEventListener("abort", abort));
     const answer = await new Promise<Incoming>((resolve, reject) => {
@@ -50,6 +60,15 @@ export function trusting(ca: string): Transport {
     answer.resume();
     return new Response(null, head);
   };
+}
+
+/** Returns an agent that keeps its connections, and one that does not. They have `ca` for runtimes that ignore `createConnection`. */
+function newAgents(https: Https, dialer: Dialer, ca: string): { pooled: object; single: object } {
+  const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
+    dialer.connect(dial).then((socket) => done(null, socket), done);
+  };
+  const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ca, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
+  return { pooled: newAgent(true), single: newAgent(false) };
 }
 
 /** Returns the body of an answer. */

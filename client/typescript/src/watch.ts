@@ -1,9 +1,9 @@
 import { Backoff } from "./backoff.js";
 import type { Client } from "./client.js";
 import { Unavailable } from "./errors.js";
-import { rightsChangeIn, type Stream } from "./exchange.js";
-import { sleep } from "./time.js";
-import { silence } from "./timeouts.js";
+import { rightsChangeIn, type Event, type Stream } from "./exchange.js";
+import { after, sleep, within } from "./time.js";
+import { beatMargin } from "./timeouts.js";
 import { valueIn } from "./values.js";
 
 /** A change of a file. `value` is undefined if the file was deleted. */
@@ -47,13 +47,13 @@ export function beginWatch(client: Client, glob: string, start: Start, progress:
   if (progress.keepsCopy) headers["Doozer-Until"] = "rights-change";
   const query = { glob, rev: last === undefined ? rev : undefined };
   const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
-  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal }, silence);
+  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal }, Infinity);
 }
 
 const behind = new Unavailable("the node is behind the others"); // it is cut off from them
 
 /**
- * Returns why a node may have no new revision for 10 s after the event with the id `last`, or undefined if the cluster has none.
+ * Returns why a node may have no new revision for a beat after the event with the id `last`, or undefined if the cluster has none.
  * Without `last` it only checks that a majority answers.
  */
 async function findProblem(client: Client, glob: string, last: string | undefined, signal: AbortSignal): Promise<Unavailable | undefined> {
@@ -63,6 +63,35 @@ async function findProblem(client: Client, glob: string, last: string | undefine
   } catch (why) {
     if (why instanceof Unavailable) return why;
     throw why;
+  }
+}
+
+/**
+ * Returns the next event, or undefined if the watch needs another stream. It leaves a silent stream only when the cluster answers
+ * elsewhere. So after a pause of all nodes, the watch continues without a handshake.
+ */
+async function nextEvent(client: Client, glob: string, stream: Stream, progress: Progress, signal: AbortSignal): Promise<Event | undefined> {
+  const { nodes } = client;
+  const next = stream.next();
+  const isInTime = await new Promise<boolean>((resolve) => {
+    const timer = after(stream.beat + beatMargin, () => resolve(false)); // cheaper than `within`, for each event
+    void next.then(() => {
+      clearTimeout(timer);
+      resolve(true);
+    });
+  });
+  if (isInTime) return next;
+
+  const suspected = performance.now();
+  progress.problem ??= new Unavailable("the node is silent");
+  for (;;) {
+    if (nodes.servedAt < suspected && !nodes.isSearching) {
+      nodes.choice.noteFailure(stream.node);
+      await Promise.race([next, findProblem(client, glob, undefined, signal)]);
+    }
+    const isAlone = nodes.servedAt >= suspected;
+    if (await within(next, beatMargin)) return next;
+    if (isAlone) return undefined;
   }
 }
 
@@ -86,7 +115,7 @@ export async function* changesOf(
       const isLevel = progress.isLive && !progress.hasMore && !progress.problem;
       if (isLevel) client.nodes.choice.lookAround();
       const movesNearer = isLevel && stream && client.nodes.choice.isTooFar(stream.node);
-      const event = movesNearer ? undefined : await stream?.next();
+      const event = movesNearer ? undefined : stream && (await nextEvent(client, glob, stream, progress, signal));
       if (event && event.get("event") !== "end") {
         const data = event.get("data");
         const hasNews = isNew || data !== undefined || event.get("id") !== last;
@@ -112,7 +141,6 @@ export async function* changesOf(
       const rightsChange = rightsChangeIn(event);
       if (rightsChange) throw rightsChange;
       if (!movesNearer) progress.problem ??= new Unavailable("the connection to the node has ended");
-      if (stream?.exchange.isLate) client.nodes.choice.noteFailure(stream.node);
       stream?.close(); // if the node no longer has the next change, another one can still have it
       if (!movesNearer) await (progress.pause?.() ?? sleep(backoff.next(), signal));
       stream = await beginWatch(client, glob, { last, inBackground: true }, progress, signal).catch((why) => {

@@ -86,17 +86,4 @@ for (const check of [undefined, { run: async () => true }]) {
   assert.deepEqual([early.state, early.names.length], ["alive", 2]);
   await early.close();
 }
-
-// A session in doubt gives each of three nodes the time that the cluster has asked for.
-const [patient, timeouts] = [await db.session({ persistent: true }), []];
-db.nodes.ask = async (request) => {
-  timeouts.push(request.timeout);
-  return new Response('{"lease_ms":6000,"patience_ms":4000}');
-};
-await patient.renew();
-skip(6000);
-await patient.renew();
-assert.equal(timeouts.at(-1), 12_000);
-db.nodes.ask = ask;
-await patient.close();
 console.log("all is well");

@@ -20,7 +20,7 @@ from ._registration import BaseRegistration, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
-from ._tasks import OPEN_JOB, Tasks
+from ._tasks import HANDSHAKE_JOB, OPEN_JOB, Tasks
 from ._values import Value, encode
 from ._watch import BaseWatch, Change, Follower
 
@@ -200,6 +200,7 @@ class AsyncClient(BaseClient, _Closing):
             await self._tasks.stop_jobs(OPEN_JOB)
             await asyncio.gather(*[opened.close() for opened in self._opened])
             await self._tasks.stop_jobs(LOOK_JOB)
+            await self._tasks.stop_jobs(HANDSHAKE_JOB)
             self._nodes.close_idle()
 
         await self._runtime.finish(close_all())

@@ -16,13 +16,18 @@ class Backoff:
 
     @classmethod
     def of_requests(cls) -> Backoff:
-        """Return short pauses: a caller waits, or a session needs its renewal."""
+        """Return short pauses: a caller waits."""
         return cls(0.02, 1.0, 0.5)
 
     @classmethod
     def of_watches(cls) -> Backoff:
         """Return pauses that spread the watches of a node that has died over a second, so that the other nodes have time for renewals."""
         return cls(1.0, 4.0, 0.0)
+
+    @classmethod
+    def of_renewals(cls) -> Backoff:
+        """Return the pauses after a renewal has failed at all nodes."""
+        return cls(0.25, 2.0, 0.5)
 
     def next_pause(self) -> float:
         """Return the seconds of the next pause."""

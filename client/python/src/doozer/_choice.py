@@ -21,9 +21,12 @@ class Choice:
     It has no lock, and each wait has a deadline. So it also works in a forked process, or in the next event loop.
     """
 
-    def __init__(self, runtime: Runtime, count: int, is_ready: Callable[[int], Work[bool]], margin: float) -> None:
-        """is_ready probes a node. A node is as near as another one if that takes at most margin seconds longer."""
-        self._runtime, self._is_ready, self._margin = runtime, is_ready, margin
+    def __init__(self, runtime: Runtime, count: int, probe: Callable[[int], Work[bool]], confirm: Callable[[int, float], Work[bool]] | None, margin: float) -> None:
+        """A node is as near as another one if its probe takes at most margin seconds longer.
+
+        If a probe does not show that a node is ready, confirm asks the winner that, within so many seconds.
+        """
+        self._runtime, self._probe, self._confirm, self._margin = runtime, probe, confirm, margin
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
@@ -54,7 +57,7 @@ class Choice:
             self.look_around()
             return
 
-        timeout = min(timeout, SURVEY_TIME)
+        timeout = min(timeout, len(self._ring) * SURVEY_TIME)
         self._busy_until, self._is_due = now + timeout, False
         try:
             winner = await self._survey(timeout)
@@ -103,18 +106,23 @@ class Choice:
     async def _look(self) -> None:
         """Move only to a node that beats the best time of the first one. So answers that are late by chance soon stop causing moves."""
         first = self.first
-        winner = await self._survey(SURVEY_TIME)
+        winner = await self._survey(len(self._ring) * SURVEY_TIME, in_use=first)
         if winner is not None and self.first == first and (winner == first or self._is_nearer(winner, first)):
             self._winner = winner
             self.begin_with(winner)
 
-    async def _survey(self, timeout: float) -> int | None:
-        """Return a near node that is ready. The first node wins against all that are equally near."""
+    async def _survey(self, timeout: float, in_use: int | None = None) -> int | None:
+        """Return a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation."""
         now = time.monotonic()
         nodes = [node for node in self.order() if node == self.first or now - self._failed.get(node, -inf) >= AVOID_TIME]
-        found = await survey(self._runtime, self._is_ready, nodes, self._margin, timeout)
-        if found is None:
-            return None
-        winner, took = found
-        self._quickest[winner] = min(self._quickest[winner], took)
-        return winner
+
+        def limit() -> float:
+            return max(POLL, min(SURVEY_TIME, now + timeout - time.monotonic()))
+
+        while time.monotonic() < now + timeout and (found := await survey(self._runtime, self._probe, nodes, self._margin, limit())):
+            winner, took = found
+            if self._confirm is None or winner == in_use or await self._confirm(winner, limit()):
+                self._quickest[winner] = min(self._quickest[winner], took)
+                return winner
+            nodes.remove(winner)
+        return None

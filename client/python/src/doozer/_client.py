@@ -158,7 +158,7 @@ class BaseClient(ABC):
 
     async def _delete(self, path: str, rev: int | None) -> int:
         url = file_url("/v1/files", path)
-        answer = await self._nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=rev is None)
+        answer = await self._nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=False)
         return int(answer.json()["rev"])
 
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:

@@ -78,6 +78,11 @@ def numeric_addresses(host: str, port: int) -> list[Address]:
         return []
 
 
+def tls_name(host: str) -> str:
+    """Return the name of a host for TLS, which forbids the final dot of an absolute name."""
+    return host.removesuffix(".")
+
+
 class BlockingConnection(Connection):
     """A connection whose calls block the thread."""
 
@@ -87,13 +92,17 @@ class BlockingConnection(Connection):
         self._socket = _connect(host, port, timeout)
         if tls is not None:
             try:
-                self._socket.settimeout(timeout)
-                self._socket = tls.wrap_socket(self._socket, server_hostname=host)
+                self._socket = tls.wrap_socket(self._socket, server_hostname=tls_name(host), do_handshake_on_connect=False)
             except BaseException:
                 self._socket.close()
                 raise
         self._process = os.getpid()
         self._buffer = memoryview(bytearray(1 << 16))
+
+    async def secure(self, timeout: float) -> None:
+        if isinstance(self._socket, ssl.SSLSocket):
+            self._socket.settimeout(timeout)
+            self._socket.do_handshake()
 
     async def send(self, data: bytes) -> None:
         rest = memoryview(data)

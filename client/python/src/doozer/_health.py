@@ -64,6 +64,7 @@ class HealthCheck:
             connection = None
             try:
                 connection = await runtime.connect(name, port, tls, timeout)
+                await connection.secure(timeout)
                 answer = await exchange(connection, "GET", target, headers, None)
                 if answer.status // 100 != 2:
                     is_text = answer.headers.get("Content-Type", "").startswith("text/plain")

@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import re
+import socket
 import ssl
 import time
 from asyncio import CancelledError
@@ -22,7 +23,7 @@ from ._failover import FINAL, Failover, Failure
 from ._http import Response, exchange
 from ._pool import Lane, Pool
 from ._runtime import Connection, Flag, Runtime, Work
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, SURVEY_TIME
+from ._timeouts import BEAT, CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 Query = Mapping[str, Union[str, int, None]]
@@ -79,6 +80,7 @@ class Request(NamedTuple):
     timeout: float  # in seconds, for all attempts together
     repeatable: bool
     is_stream: bool = False
+    node: int | None = None  # the only one that gets the request: once, and with all the time
 
     def lane_in(self, pool: Pool) -> Lane:
         """Return the lane in which the request takes its turn."""
@@ -89,7 +91,7 @@ class Request(NamedTuple):
     @property
     def patience(self) -> float:
         """How many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
-        if not self.repeatable:
+        if not self.repeatable or self.node is not None:
             return self.timeout
         if wait := float(self.query.get("wait") or 0):
             return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
@@ -121,14 +123,26 @@ class Nodes:
         if secret is not None:
             login = ":" + secret_in(secret)
             self._headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
-        self._trips = 3 if any(node.tls for node in self._nodes) else 2  # of a probe: TCP, TLS, and the request
-        self.choice = Choice(runtime, len(self._nodes), self._is_ready, self._trips * NEAR)
+        if any(node.tls for node in self._nodes):  # handshakes are costly, so only the nearest node gets one
+            self._trips = 1  # of a probe
+            self.choice = Choice(runtime, len(self._nodes), self._accepts, self._confirm, NEAR)
+        else:
+            self._trips = 2  # TCP, and the request
+            self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, 2 * NEAR)
+        self.served_at = float("-inf")  # when a request last had a result
         self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
 
     def close_idle(self) -> None:
         """Close the connections that no request uses."""
         for pool in self._pools:
             pool.clear()
+            if unfinished := pool.take_unfinished():
+                unfinished.discard()
+
+    @property
+    def is_searching(self) -> bool:
+        """Whether sessions wait for renewals at several nodes. Then further requests would find no node sooner."""
+        return sum(self._pool_of(index).renewals.is_busy for index in range(len(self._pools))) > 1
 
     def leave(self, index: int) -> None:
         """Give up a node that is silent or broken: the next request begins at another one."""
@@ -141,23 +155,83 @@ class Nodes:
             self._pools[index] = Pool()
         return self._pools[index]
 
-    async def _connect(self, index: int, repeatable: bool, timeout: float) -> Connection:
-        """Return an idle connection to a node, or else a new one."""
-        node, pool = self._nodes[index], self._pool_of(index)
+    async def _connect(self, index: int, request: Request, timeout: float) -> Connection:
+        """Return an idle connection to a node, or else a new one. Each step has timeout seconds."""
+        pool = self._pool_of(index)
         try:
-            connection = pool.take(repeatable) or await self._runtime.connect(node.host, node.port, node.tls, timeout)
+            connection, is_fresh = pool.take(request.is_stream)
+            if connection is not None and not is_fresh and not request.repeatable:
+                if self._nodes[index].tls is None:  # a dial is as cheap as a ping
+                    connection.discard()
+                    connection = None
+                elif not (await self._ping(index, connection, "/livez", timeout)).frees_connection:
+                    connection = None
+            connection = connection or await self._dial(index, timeout, timeout if request.node is None else request.timeout)
         except OSError:
             pool.note_dial(has_failed=True)
             raise
         pool.note_dial(has_failed=False)
         return connection
 
+    async def _dial(self, index: int, timeout: float, handshake_time: float) -> Connection:
+        """Continue the handshake of an earlier request, or else open a connection."""
+        node, pool = self._nodes[index], self._pool_of(index)
+        while True:
+            earlier = pool.take_unfinished()
+            connection = earlier or await self._runtime.connect(node.host, node.port, node.tls, timeout)
+            try:
+                await connection.secure(handshake_time)
+                if earlier is None or connection.is_quiet():
+                    return connection
+            except BaseException as why:
+                # An only address may be a load balancer, where the next connection reaches another node.
+                if isinstance(why, (socket.timeout, CancelledError)) and len(self._nodes) > 1:
+                    pool.keep_unfinished(connection)
+                    raise
+                if earlier is None or not isinstance(why, OSError):
+                    connection.discard()
+                    raise
+            connection.discard()  # the node has given up the earlier one
+
+    async def _ping(self, index: int, connection: Connection, path: str, timeout: float) -> Response:
+        """Return the answer to a health check. Close the connection unless that answer frees it."""
+        is_free = False
+        try:
+            connection.silence, connection.end = timeout, time.monotonic() + timeout
+            answer = await exchange(connection, "GET", path, {"Host": urlsplit(self._nodes[index].url).netloc, "Connection": "keep-alive"}, None)
+            await answer.read(MAX_REFUSAL)
+            is_free = answer.frees_connection
+            return answer
+        finally:
+            if not is_free:
+                connection.close()
+
+    async def _accepts(self, index: int) -> bool:
+        """Return whether the machine of a node accepts a connection."""
+        node = self._nodes[index]
+        try:
+            (await self._runtime.connect(node.host, node.port, None, SURVEY_TIME)).close()
+        except OSError:
+            return False
+        return True
+
+    async def _confirm(self, index: int, timeout: float) -> bool:
+        """Return whether reads and writes work at a node. The next request can use the connection."""
+        pool = self._pool_of(index)
+        try:
+            answer = await self._ping(index, pool.take()[0] or await self._dial(index, timeout, timeout), "/readyz", timeout)
+        except (OSError, http.client.HTTPException):
+            return False
+        if answer.frees_connection:
+            await pool.keep(answer.connection)
+        return answer.status == 200
+
     async def _is_ready(self, index: int) -> bool:
-        """Return whether reads and writes work at a node. The answer needs no other node, so its time shows the distance."""
+        """Return whether reads and writes work at a node without TLS. The answer needs no other node, so its time shows the distance."""
         node = self._nodes[index]
         connection: Connection | None = None
         try:
-            connection = await self._runtime.connect(node.host, node.port, node.tls, SURVEY_TIME)
+            connection = await self._runtime.connect(node.host, node.port, None, SURVEY_TIME)
             connection.end = time.monotonic() + SURVEY_TIME
             answer = await exchange(connection, "GET", "/readyz", {"Host": urlsplit(node.url).netloc}, None)
             await answer.read(MAX_REFUSAL)
@@ -194,10 +268,11 @@ class Nodes:
         timeout: float = 10.0,
         repeatable: bool = True,
         attempts: Attempts | None = None,
+        node: int | None = None,
     ) -> Answer:
         """Send a request to one node after the other until one answers, for timeout seconds at most. Return the complete answer.
 
-        A request that is not repeatable is sent only once: a node that breaks off may have done it.
+        A request that is not repeatable is sent only once: a node that breaks off may have done it. With node, there is one attempt, at that node.
         """
 
         async def read(answer: Response, _: int) -> Answer:
@@ -214,13 +289,18 @@ class Nodes:
                 raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
             return whole
 
-        request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable)
+        request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, node=node)
         return await self._send(request, read, attempts or Attempts(self._runtime))
 
     async def _send(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts) -> T:
         """Send a request to one node after the other, and return what read makes of the first successful answer and its node."""
         count, order = len(self._nodes), self.choice.order()
         failover = Failover(request.method, request.repeatable, count, time.monotonic() + request.timeout)
+        if request.node is not None:
+            outcome = await self._attempt(request.node, request, read, attempts, failover)
+            if isinstance(outcome, Failure):
+                raise outcome.error
+            return outcome
         backoff = attempts.backoff or Backoff.of_requests()
         for attempt in itertools.count():
             rounds, turn = divmod(attempt, count)
@@ -257,7 +337,7 @@ class Nodes:
             failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
-            connection = await self._connect(index, request.repeatable, min(left, CONNECT_TIMEOUT, share))
+            connection = await self._connect(index, request, min(left, CONNECT_TIMEOUT, share))
             connection.silence, connection.end = request.patience, failover.end
             outcome = await self._exchange(index, connection, request, read, attempts)
             if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
@@ -300,6 +380,7 @@ class Nodes:
                 return Failure.of_answer(error)
             result = await read(answer, index)
             self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
+            self.served_at = time.monotonic()
             is_free, is_streaming = answer.frees_connection, request.is_stream
             attempts.unanswered -= 1
             return result
@@ -318,9 +399,15 @@ class Stream:
     def __init__(self, answer: Response, node: int) -> None:
         self._answer = answer
         self.node = node  # its index
+        named = answer.headers.get("Doozer-Beat-Ms", "")
+        self.beat = int(named) / 1000 if named.isdecimal() else BEAT  # seconds between two events at most
         self._buffer = bytearray()
         self._event: dict[str, str] = {}  # the fields so far
         self._first: dict[str, str] | None = None
+
+    def allow_silence(self, seconds: float) -> None:
+        """Let next_event raise socket.timeout if nothing comes for so long. The stream stays usable then."""
+        self._answer.connection.silence = seconds
 
     async def await_first(self) -> None:
         """Wait for the first event, and keep it for next_event."""

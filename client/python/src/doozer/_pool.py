@@ -10,7 +10,7 @@ from collections import deque
 from math import inf
 
 from ._runtime import Connection, Flag
-from ._timeouts import MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
+from ._timeouts import LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
 
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
 FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
@@ -25,6 +25,11 @@ class Lane:
         self._admitted: set[Flag] = set()
         self._waiting: dict[Flag, None] = {}
         self.served_at = -inf  # when the node last served a request of this lane
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a request is under way."""
+        return bool(self._admitted)
 
     async def enter(self, ticket: Flag, timeout: float) -> bool:
         """Return whether the request is admitted before the lane stands still for timeout seconds. Call leave in any case."""
@@ -60,21 +65,44 @@ class Pool:
         self.renewals = Lane(LANE_WIDTH)  # so no amount of other work costs a session
         self.waits = Lane(inf)  # with a limit, those that wait for a lock could keep out the one whose turn it is
         self._idle: deque[tuple[float, Connection]] = deque()  # each with the end of its latest answer, the oldest first
+        self._unfinished: deque[Connection] = deque()  # at most one, whose handshake has outlasted its request
         self._failed_dials = 0  # in a row
         self._redial_at = -inf
         self.answered_at = -inf
         self._awaited_since = -inf  # the start of the first cancelled request that got no answer
 
-    def take(self, repeatable: bool) -> Connection | None:
-        """Return the latest idle connection, if it is fit for a request."""
+    def take(self, for_stream: bool = False) -> tuple[Connection | None, bool]:
+        """Return the latest idle connection if it is usable, and whether it is fresh enough for a request that cannot be repeated.
+
+        A stream never returns its connection, so it leaves the last one to a session.
+        """
+        if for_stream and len(self._idle) == 1 and time.monotonic() - self.renewals.served_at < MAX_IDLE:
+            return None, False
         try:
             since, connection = self._idle.pop()
         except IndexError:
-            return None
-        if time.monotonic() - since <= (MAX_IDLE if repeatable else MAX_IDLE_FOR_WRITE) and connection.is_quiet():
-            return connection
+            return None, False
+        idle = time.monotonic() - since
+        if idle <= MAX_IDLE and connection.is_quiet():
+            return connection, idle <= MAX_IDLE_FOR_WRITE
         connection.discard()
+        return None, False
+
+    def take_unfinished(self) -> Connection | None:
+        """Return the connection whose handshake an earlier request has begun."""
+        with contextlib.suppress(IndexError):
+            connection = self._unfinished.pop()
+            if time.monotonic() - connection.dialed_at < LONGEST_ATTEMPT:
+                return connection
+            connection.discard()
         return None
+
+    def keep_unfinished(self, connection: Connection) -> None:
+        """Keep a late handshake for the next request. A new one would cost the node more work, and begin at the end of its queue."""
+        self._unfinished.append(connection)
+        with contextlib.suppress(IndexError):  # other threads have taken the rest
+            while len(self._unfinished) > 1:
+                self._unfinished.pop().discard()
 
     async def keep(self, connection: Connection) -> None:
         """Keep a connection whose answer is complete. This never waits."""

@@ -27,6 +27,7 @@ class Connection(ABC):
     def __init__(self, silence: float) -> None:
         self.silence = silence  # seconds after which a call fails if the other side does nothing
         self.end = inf  # when all calls fail
+        self.dialed_at = time.monotonic()
 
     def limit(self) -> float:
         """Return how many seconds the next call may wait, or raise an error if the time is over."""
@@ -34,6 +35,10 @@ class Connection(ABC):
         if left <= 0:
             raise socket.timeout("no complete answer in time")
         return left
+
+    @abstractmethod
+    async def secure(self, timeout: float) -> None:
+        """Complete the TLS handshake, if there is one. After socket.timeout or a cancellation, another call continues it."""
 
     @abstractmethod
     async def send(self, data: bytes) -> None:
@@ -104,7 +109,7 @@ class Runtime(Protocol):
         """Let other work run for some time."""
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
-        """Connect within timeout seconds for each step."""
+        """Connect within timeout seconds for each step. Connection.secure has to follow."""
 
     async def offload(self, call: Callable[[], T]) -> T:
         """Call a function that blocks, without blocking other work. Cancellation does not end the function."""

@@ -10,15 +10,16 @@ import socket
 import sys
 import time
 from math import ceil, inf
-from typing import Callable, Literal, NamedTuple, get_args
+from typing import Any, Callable, Literal, NamedTuple, get_args
 
-from ._attempts import Attempts, Backoff
+from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
-from ._errors import OUTAGES, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
+from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
 from ._nodes import Query, file_url
+from ._renewal import Renewer, now as _now
 from ._runtime import Flag, Job
 from ._survey import try_to_spawn
-from ._timeouts import DOUBT, GRACE, LONGEST_RENEWAL, WAIT
+from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, WAIT
 from ._values import ANY, MISSING, Value, encode, wait_limit
 from ._watch import value_in
 
@@ -29,12 +30,6 @@ PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
 
 SessionState = Literal["alive", "in doubt", "ended"]
-
-
-def _now() -> float:
-    """Return a time that also advances while the machine sleeps, where the system has one."""
-    clock = getattr(time, "CLOCK_BOOTTIME", None)
-    return time.monotonic() if clock is None else time.clock_gettime(clock)
 
 
 def _process_label() -> str:
@@ -54,9 +49,10 @@ class BaseSession:
         self._process = os.getpid()
         self._renewed = self._lease = 0.0
         self._ended = Flag(self._runtime)
-        self._patience = 0.0  # seconds to wait for each node in doubt, if the cluster has asked for that
+        self._patience = 0.0  # seconds over which hedges are spread, if the cluster has many sessions
         self._problem: DoozerError | None = None  # why the latest renewal has failed
-        self._keeper: Job | None = None
+        self._renewer: Renewer = Renewer(self)
+        self._jobs: list[Job] = []
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
         self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk
         self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
@@ -66,7 +62,7 @@ class BaseSession:
         self._doubts: dict[str, tuple[float, float]] = {}  # locks that a lost request may still join: since when, and the next look
 
     async def _begin(self, lease: int | None, label: str) -> None:
-        """Create the session, and the job that renews it."""
+        """Create the session, and its jobs."""
         attempts = Attempts(self._runtime)
 
         async def undo(request: Job) -> None:
@@ -77,7 +73,7 @@ class BaseSession:
                 await self._delete(GRACE)
 
         await self._runtime.guard(self._create({"lease": lease, "label": label or _process_label()}, attempts), undo)
-        self._keeper = self._runtime.spawn(self._keep(), "doozer-session")
+        self._jobs = [self._runtime.spawn(self._renewer.run(), "doozer-session"), self._runtime.spawn(self._tend_locks(), "doozer-places")]
 
     async def _create(self, query: Query, attempts: Attempts) -> None:
         """Create the session. A lost answer does no harm: that session ends with its lease.
@@ -88,6 +84,7 @@ class BaseSession:
             self._renewed = _now()
             told = (await self.client._nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
             self.name, self._lease = told["session"], told["lease_ms"] / 1000
+            self._patience = told.get("patience_ms", 0) / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
 
@@ -113,6 +110,7 @@ class BaseSession:
             if not self.persistent:
                 self._end()
                 return "ended"
+            self._problem = self._problem or Unavailable("no node has answered the renewal of the session in time")
             if self._held:
                 self._lost_at = _now() + self._left
             self._places.update(self._held)  # others may have these locks soon, so they are lost for good
@@ -145,29 +143,26 @@ class BaseSession:
         while (state := self.state) != "ended" and not is_met():
             left = end - time.monotonic()
             with self._turn:
-                await self._turn.until(lambda: is_met() or self.state != state, max(0.0, min(left, self._left if state == "alive" else WAIT)))
+                lease, pause = self._lease, max(0.0, min(left, self._left if state == "alive" else WAIT))
+                await self._turn.until(lambda: is_met() or self.state != state or self._lease != lease, pause)
             if left <= 0:
                 break
         return is_met()
 
     def _end(self) -> None:
         self._ended.set()
+        self._renewer.wake.set()
         with self._turn:
             self._turn.notify_all()
 
-    async def _keep(self) -> None:
-        while not await self._ended.wait(max(0.01, min(self._renewed + self._lease / 3 - _now(), 1.0))):
-            if self.state == "ended":
-                return
+    async def _tend_locks(self) -> None:
+        """Watch the held locks, and delete the places that are left."""
+        while not await self._ended.wait(min(self._lease / 3, CLOCK_CHECK)):
             if self._held and (self._watcher is None or await self._watcher[0].join(0)):
                 self._begin_watcher()  # only now, so that a short lock costs no connection
-            try:
-                if _now() - self._renewed >= self._lease / 3:
-                    await self._renew()
+            with contextlib.suppress(DoozerError):  # the next turn tries again
                 await self._resolve_doubts()
                 await self._delete_places()
-            except DoozerError:
-                await self._ended.wait(min(self._lease / 24, 2.0))
 
     def _begin_watcher(self) -> None:
         with self._turn:
@@ -200,27 +195,40 @@ class BaseSession:
 
     async def _renew(self) -> None:
         """Renew the session. If the cluster has ended it, it ends for this program, too."""
-        begun, attempts = _now(), Attempts(self._runtime)
+        attempts = Attempts(self._runtime)
         attempts.abandoned = self._ended
-        timeout = max(0.01, min(self._lease / 6, self._left))
-        if self.state == "in doubt":  # no lock is left to save, and haste would only add to the cluster's load
-            timeout = min(max(self._lease, 3 * self._patience), LONGEST_RENEWAL)  # each node gets a third
-            attempts.backoff = Backoff(0.25, 2.0, 0.5)
+        await self._send_renewal(_now(), min(self._lease, self.client.timeout), attempts)
+
+    async def _send_renewal(self, begun: float, timeout: float, attempts: Attempts, node: int | None = None) -> None:
+        """Send a renewal, and count its answer from the time begun."""
+        assumed = self._lease
+        headers = {"Doozer-Lease-Ms": str(round(assumed * 1000))}
         try:
-            answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=timeout, attempts=attempts)
+            answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, headers=headers, timeout=timeout, attempts=attempts, node=node)
         except NotFound:
             self._end()
             return
         except DoozerError as why:
-            self._problem = why
+            if begun > self._renewed:
+                self._problem = why
+            if isinstance(why, Denied) and self.state == "in doubt":  # the program can no longer find out about its session
+                self._end()
             raise
         with self._turn:
             if self.state != "ended":  # this look gives up the locks if the answer is late
-                told = answer.json()
-                self._renewed, self._lease = max(begun, self._renewed), told["lease_ms"] / 1000
-                self._patience = told.get("patience_ms", 0) / 1000
-                self._problem = None
+                self._note_answer(begun, assumed, answer.json())
                 self._turn.notify_all()
+
+    def _note_answer(self, begun: float, assumed: float, told: dict[str, Any]) -> None:
+        """Count the answer to a renewal that has assumed a lease. Answers can come in any order."""
+        lease = told["lease_ms"] / 1000
+        self._patience = told.get("patience_ms", 0) / 1000
+        if not told.get("not_renewed"):
+            is_latest = begun >= self._renewed and assumed == self._lease
+            self._renewed, self._lease = max(begun, self._renewed), lease if is_latest else min(lease, self._lease)
+            self._problem = None
+        elif lease < self._lease:  # count the shorter lease before any node does: a renewal is due, and the locks end no later
+            self._renewed, self._lease = _now() - max(lease / 3, 0.8 * lease - self._left), lease
 
     def _check(self) -> None:
         if not self._own:
@@ -344,7 +352,7 @@ class BaseSession:
         return self.alive and self._held.get(path) == token
 
     async def _release(self, path: str, token: int) -> None:
-        """Release a lock, unless it is lost: then the job that renews the session deletes its place."""
+        """Release a lock, unless it is lost: then _tend_locks deletes its place."""
         if not self._own:
             return
         with self._turn:
@@ -355,7 +363,7 @@ class BaseSession:
         await self._runtime.finish(self._leave(path, token, self.client.timeout))
 
     async def _leave(self, path: str, token: int, timeout: float) -> None:
-        """Leave the queue of a lock, and let other threads or tasks join it. If no node answers, the job that renews the session tries again."""
+        """Leave the queue of a lock, and let other threads or tasks join it. If no node answers, _tend_locks tries again."""
         if not self._held:
             await self._stop_watcher()
         if self.state == "ended":
@@ -382,9 +390,9 @@ class BaseSession:
         """Mark the places for deletion that lost requests have created since. The time between two looks doubles."""
         for path, doubt in list(self._doubts.items()):
             (since, due), now = doubt, _now()
-            if now < due or path in self._places or now - self._renewed >= self._lease / 3:
+            if now < due or path in self._places or not self.alive:
                 continue
-            token = await self._find_place(path, self._lease / 6)
+            token = await self._find_place(path, self.client.timeout)
             with self._turn:
                 if token is not None:
                     self._places.setdefault(path, token)  # unless the program waits for the lock again
@@ -404,12 +412,12 @@ class BaseSession:
         return answer.rev or 0
 
     async def _delete_places(self) -> None:
-        """Delete the places that are left, while there is time until the next renewal."""
+        """Delete the places that are left, while the session is alive."""
         if _now() - self._lost_at < 0.2 * self._lease:
             return  # the holder gets as long to stop as before an expiry
         for path, token in list(self._places.items()):
-            if token != HELD and _now() - self._renewed < self._lease / 3:
-                await self._delete_place(path, token, self._lease / 6)
+            if token != HELD and self.alive:
+                await self._delete_place(path, token, self.client.timeout)
                 self._free(path, None)
 
     async def _delete_place(self, path: str, token: int, timeout: float) -> None:
@@ -442,8 +450,8 @@ class BaseSession:
         was_open = self.state != "ended"
         if was_open:
             self._end()
-        if self._keeper is not None:
-            await self._keeper.stop()
+        for job in self._jobs:
+            await job.stop()
         if self._own:
             await self._stop_watcher()
         if was_open:

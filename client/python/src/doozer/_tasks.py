@@ -17,10 +17,11 @@ from collections import deque
 from collections.abc import AsyncGenerator
 from typing import Any, Callable, cast
 
-from ._connection import Address, Lookup, numeric_addresses
+from ._connection import Address, Lookup, numeric_addresses, tls_name
 from ._runtime import Connection, Job, Runtime, Signal, T, Work
 
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
+HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
 MAX_UNREAD = 1 << 18  # bytes that a connection buffers; beyond them the node has to wait for the reader
 
 
@@ -127,21 +128,48 @@ class _Channel(Connection, asyncio.Protocol):
         self._silent_since: float | None = None  # when the wait for the next bytes began, also if it was cancelled
         self._process = os.getpid()
         self._closer: AsyncGenerator[None, None] | None = None
+        self._handshake: asyncio.Future[Any] | None = None
 
-    async def open(self, address: Address, timeout: float, host: str, tls: ssl.SSLContext | None) -> None:
-        """Connect within timeout seconds, and agree on TLS within the time of silence."""
+    async def open(self, address: Address, timeout: float, is_plain: bool) -> None:
+        """Connect within timeout seconds. Unless the connection is plain, begin_tls has to follow."""
         raw = self._socket = socket.socket(address[0], socket.SOCK_STREAM)
         try:
             raw.setblocking(False)
             await _within(timeout, self._loop.sock_connect(raw, address[1]))
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            name = None if tls is None else host
-            await _within(self.silence, self._loop.create_connection(lambda: self, sock=raw, ssl=tls, server_hostname=name))
+            if is_plain:
+                await _within(self.silence, self._loop.create_connection(lambda: self, sock=raw))
         except BaseException:
             if self._transport is None:
                 raw.close()
             self.close()
             raise
+
+    def begin_tls(self, tasks: Tasks, host: str, port: int, tls: ssl.SSLContext) -> None:
+        """Begin the handshake in a task of its own, which can outlast the request."""
+
+        async def shake_hands() -> None:
+            await self._loop.create_connection(lambda: self, sock=self._socket, ssl=tls, server_hostname=tls_name(host))
+            await self.park()
+
+        def clean_up(task: asyncio.Future[Any]) -> None:
+            if task.cancelled() or task.exception():
+                Lookup.forget(host, port)  # the name may have other addresses now
+                if self._transport is None:
+                    self._socket.close()
+                self.close()
+
+        self._handshake = tasks._begin(shake_hands(), HANDSHAKE_JOB)
+        self._handshake.add_done_callback(clean_up)
+
+    async def secure(self, timeout: float) -> None:
+        if self._handshake is None:
+            return
+        if self._is_in_own_loop() and not await _Task(self._handshake).join(timeout):
+            raise socket.timeout("the handshake has timed out")
+        if not self._is_in_own_loop() or self._handshake.cancelled():
+            raise ConnectionAbortedError("the handshake was given up")
+        self._handshake.result()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -199,6 +227,8 @@ class _Channel(Connection, asyncio.Protocol):
         self.connection_lost(None)
         if transport is not None and not self._loop.is_closed():
             transport.abort()  # close would wait for a node that hangs
+        if self._handshake is not None and not self._loop.is_closed():
+            self._handshake.cancel()
         closer, self._closer = self._closer, None
         if closer is not None:
             with contextlib.suppress(StopIteration):
@@ -293,9 +323,16 @@ class Tasks(Runtime):
         for address in addresses:
             channel = _Channel(timeout)
             try:
-                await channel.open(address, timeout / len(addresses), host, tls)
+                await channel.open(address, timeout / len(addresses), tls is None)
+                if tls is not None:
+                    channel.begin_tls(self, host, port, tls)
+                if address != addresses[-1]:  # the next address may work
+                    await channel.secure(timeout)
                 return channel
-            except OSError as why:
+            except BaseException as why:
+                channel.close()
+                if not isinstance(why, OSError):
+                    raise
                 last = why
         Lookup.forget(host, port)  # the name may have other addresses now
         raise last

@@ -2,9 +2,10 @@
 
 # Connections
 CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, connect, agree on TLS
+LONGEST_ATTEMPT = 30.0  # seconds for which a handshake or a renewal stays open; a renewal has at least its lease
 MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the caller has no limit
 MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node closes it after a minute
-MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial finds a dead machine before anything is sent
+MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial or a ping finds a dead machine before anything is sent
 MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
 
@@ -20,12 +21,13 @@ AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
 FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
 LAST_LOOK = 30.0  # that pause doubles up to this
 
-# Sessions
-LONGEST_RENEWAL = 30.0  # seconds that a session in doubt waits for one renewal, if its lease is longer
+# Sessions; the parts of a lease are in _renewal.next_renewal_step
+CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept
 WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
 GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
 DOUBT = 64.0  # seconds in which a node may still carry out a request whose answer was lost
 
 # Watches
-SILENCE = 15.0  # seconds after which a watch counts as broken; a node sends something every 10 s
+BEAT = 10.0  # seconds between two beats of a watch, unless its node names a shorter time
+BEAT_MARGIN = 2.0  # seconds by which a beat may be late, and again after another request was answered
 RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ._attempts import Attempts, Backoff
 from ._errors import OUTAGES, DoozerError, TooLate, Unavailable
 from ._nodes import Stream, final_error_in
-from ._timeouts import SILENCE
+from ._timeouts import BEAT, BEAT_MARGIN
 
 if TYPE_CHECKING:
     from ._client import BaseClient
@@ -52,6 +52,8 @@ class BaseWatch:
         self._opened = 0.0  # when the stream began
         self._resume = 0.0  # when the next stream may begin
         self._turn = 0.0  # when other tasks have last had a turn
+        self._suspected: float | None = None  # since when the beat of the stream is overdue
+        self._is_alone = False  # a request has had a result since then, so it is not the cluster that is silent
         self._is_new = True  # the stream has sent nothing yet
         self._is_level = False  # the stream has sent its backlog
         self._confirmed = 0.0  # the time of day when a node last showed that there are no other changes; 0: never
@@ -103,7 +105,7 @@ class BaseWatch:
         headers.update({"Doozer-Seen": str(self._seen), **self._until})
         nodes = self._client._nodes
         limit = max(timeout, nodes.round_time) if self._last else timeout
-        self._stream = await nodes.open("/v1/watch", query, headers, limit, SILENCE, self._attempts)
+        self._stream = await nodes.open("/v1/watch", query, headers, limit, BEAT, self._attempts)
         self._is_new, self._is_level, self._waits, self._opened = True, False, False, time.monotonic()
         return self._stream
 
@@ -111,12 +113,15 @@ class BaseWatch:
         """Read an event, and return the change in it, if there is one. Without a stream, begin one."""
         self._leave_far_node()
         stream = self._stream or await self._open(timeout or self._client.timeout)
+        stream.allow_silence(BEAT_MARGIN + (stream.beat if self._suspected is None else 0))
         try:
             event = None if self._closed else await stream.next_event()
         except (OSError, http.client.HTTPException) as why:
+            if isinstance(why, socket.timeout) and why.errno is None:  # not the system's report of the end
+                await self._suspect(stream)
+                return None
             event = None
-            if isinstance(why, socket.timeout):
-                self._client._nodes.leave(stream.node)
+        self._suspected, self._is_alone = None, False
         if event is None or event.get("event") == "end":  # another node can still have the next change
             self._leave_node("the connection to the node has ended")
             if event is not None and (final := final_error_in(event)) is not None:
@@ -143,11 +148,29 @@ class BaseWatch:
             self._confirmed = time.time()
         return _change(event["event"], told)
 
+    async def _suspect(self, stream: Stream) -> None:
+        """Leave a silent stream only when the cluster answers elsewhere. If all nodes are paused, it continues without a handshake."""
+        nodes = self._client._nodes
+        if self._is_alone:
+            self._leave_node("the node is silent")
+            return
+        if self._suspected is None:
+            self._suspected, self.problem, self._is_level = time.monotonic(), Unavailable("the node is silent"), False
+        if nodes.served_at < self._suspected and not nodes.is_searching:
+            nodes.choice.note_failure(stream.node)
+            await self._read_rev()
+        self._is_alone = nodes.served_at >= self._suspected
+
+    async def _read_rev(self) -> int:
+        """Return the revision of the cluster."""
+        answer = await self._client._nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout, attempts=self._attempts)
+        return int(answer.json()["rev"])
+
     async def _check_node(self) -> None:
-        """Leave a node that has no new revision for 10 s if the cluster has: it is cut off from the others."""
-        answer = await self._client._nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout)
+        """Leave a node that has no new revision between two beats if the cluster has: it is cut off from the others."""
+        rev = await self._read_rev()
         self.problem = None
-        if answer.json()["rev"] > int(self._last.partition(".")[0]):
+        if rev > int(self._last.partition(".")[0]):
             self._leave_node("the node is behind the others")
 
     def _leave_far_node(self) -> None:
@@ -168,6 +191,7 @@ class BaseWatch:
 
     def _drop(self) -> None:
         stream, self._stream, self._is_level = self._stream, None, False
+        self._suspected, self._is_alone = None, False
         if stream is not None:
             stream.close()
 

@@ -1,0 +1,139 @@
+"""When and where a session is renewed. testdata/renewal.json tests the rule for all languages."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Literal, NamedTuple
+
+from ._attempts import Attempts, Backoff
+from ._errors import DoozerError
+from ._runtime import Flag, Job
+from ._survey import try_to_spawn
+from ._timeouts import CLOCK_CHECK, LONGEST_ATTEMPT
+
+if TYPE_CHECKING:
+    from ._session import BaseSession
+
+BALANCED = 3  # open renewals at an only address, which may be a load balancer
+
+
+def now() -> float:
+    """Return a time that also advances while the machine sleeps, where the system has one."""
+    clock = getattr(time, "CLOCK_BOOTTIME", None)
+    return time.monotonic() if clock is None else time.clock_gettime(clock)
+
+
+class RenewalStep(NamedTuple):
+    """What a session does next. To hedge is to ask a further node."""
+
+    action: Literal["wait", "send", "hedge", "give up locks"]
+    wait: float = 0  # until the step would change
+
+
+def next_renewal_step(age: float, lease: float, open_for: Sequence[float], in_doubt: bool) -> RenewalStep:
+    """age is the time since the last answered renewal was sent. open_for says how long each later one has been open."""
+    left = lease * 4 / 5 - age
+    if left <= 0 and not in_doubt:
+        return RenewalStep("give up locks")
+    wait = max(lease * 11 / 20 - age, lease / 6 - min(open_for)) if open_for else lease / 3 - age
+    if wait <= 0:
+        return RenewalStep("hedge" if open_for else "send")
+    return RenewalStep("wait", wait if in_doubt else min(wait, left))
+
+
+class _Renewal:
+    """A renewal at one node. Its job writes only the state."""
+
+    def __init__(self, node: int, attempts: Attempts) -> None:
+        self.node, self.attempts, self.begun = node, attempts, now()
+        self.state: Literal["open", "answered", "failed"] = "open"
+        self.job: Job | None = None
+
+
+class Renewer:
+    """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake."""
+
+    def __init__(self, session: BaseSession) -> None:
+        self._session, self._choice = session, session.client._nodes.choice
+        self.wake = Flag(session._runtime)  # a renewal or the session has ended
+        self._open: list[_Renewal] = []  # the oldest first
+        self._failed: set[int] = set()  # the nodes of this round
+        self._backoff = Backoff.of_renewals()
+        self._resume = 0.0  # when the next round may begin
+        self._jitter = 0.0  # the part of the spread by which the next hedge is delayed
+
+    async def run(self) -> None:
+        """Renew the session until it ends."""
+        try:
+            while self._session.state != "ended":
+                self._collect()
+                await self.wake.wait(min(await self._step(), CLOCK_CHECK))
+                self.wake.clear()
+        finally:
+            for renewal in self._open:
+                renewal.attempts.interrupt()
+            if self._open:
+                await self._session._runtime.finish(self._stop_jobs())
+
+    async def _stop_jobs(self) -> None:
+        for renewal in self._open:
+            if renewal.job is not None:
+                await renewal.job.stop()
+
+    def _collect(self) -> None:
+        """Forget the renewals that have ended. Requests move to a node whose answer has overtaken that of their own."""
+        for ended in [renewal for renewal in self._open if renewal.state != "open"]:
+            overtaken = [renewal.node for renewal in self._open[: self._open.index(ended)]]
+            self._open.remove(ended)
+            if ended.state == "failed":
+                self._failed.add(ended.node)
+                continue
+            if self._choice.first in (*overtaken, *self._failed):
+                self._choice.begin_with(ended.node)
+            self._failed.clear()
+            self._backoff.reset()
+            self._resume = 0.0
+            self._choice.look_around()
+
+    async def _step(self) -> float:
+        """Do what is due, and return the seconds until the next step."""
+        session = self._session
+        with session._turn:
+            in_doubt, renewed, lease, at = session.state != "alive", session._renewed, session._lease, now()
+        open_for = [at - renewal.begun for renewal in self._open if renewal.begun > renewed]
+        # In a large fleet a late answer is mostly due to load. So hedges are spread, but leave a tenth of the lease to save the locks.
+        delay = self._jitter * (session._patience if in_doubt else min(session._patience, lease * 3 / 20)) if open_for else 0
+        step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
+        if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up
+            return step.wait
+        if at < self._resume:
+            return self._resume - at
+
+        node = self._find_free_node()
+        if node is None:
+            self._failed.clear()
+            self._resume = at + min(self._backoff.next_pause(), lease / (3 if in_doubt else 24))
+            return 0
+        renewal = _Renewal(node, Attempts(session._runtime))
+        self._open.append(renewal)
+        self._jitter = random.random()
+        renewal.job = try_to_spawn(session._runtime, self._send(renewal, max(lease, LONGEST_ATTEMPT)), "doozer-renewal")
+        if renewal.job is None:
+            await self._send(renewal, lease / 4)  # no hedge is possible meanwhile
+        return 0
+
+    def _find_free_node(self) -> int | None:
+        """Return the first node that has no open renewal, and has not failed in this round."""
+        order, busy = self._choice.order(), [renewal.node for renewal in self._open]
+        room = BALANCED if len(order) == 1 else 1
+        return next((node for node in order if busy.count(node) < room and node not in self._failed), None)
+
+    async def _send(self, renewal: _Renewal, timeout: float) -> None:
+        try:
+            await self._session._send_renewal(renewal.begun, timeout, renewal.attempts, renewal.node)
+            renewal.state = "answered"
+        except DoozerError:
+            renewal.state = "failed"
+        self.wake.set()

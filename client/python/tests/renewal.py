@@ -1,0 +1,127 @@
+"""Check when and where sessions are renewed, and when a silent watch moves. The table of the rule is the first argument."""
+
+from __future__ import annotations
+
+import json
+import socket
+import sys
+import time
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, Callable
+
+from stalls import ignore_stalls, skip
+
+import doozer
+from doozer import _nodes, _renewal, _threads, _watch
+
+LEASE = 6000  # seconds; they pass only by skip
+URLS = [f"http://127.0.0.1:{port}" for port in (1, 2, 3)]  # nothing is sent there
+
+
+def until(holds: Callable[[], object]) -> None:
+    """Wait for a condition."""
+    end = time.monotonic() + 60
+    while not holds():
+        assert time.monotonic() < end, "the condition is not met"
+        time.sleep(0.005)
+
+
+def hold_renewals(**granted: int) -> tuple[doozer.Session, list[SimpleNamespace]]:
+    """Return a session, and its renewals. Each is answered when it gets the attribute told."""
+    db, sent = doozer.Client(URLS), []
+    db.nodes.choice.look_around = lambda: None
+
+    async def ask(method: str, *_: Any, **named: Any) -> Any:
+        request = SimpleNamespace(told=None if method == "PUT" else granted, **named)
+        if method == "PUT":
+            sent.append(request)
+        while request.told is None:
+            await db._runtime.sleep(0.005)
+        return _nodes.Answer(200, None, json.dumps({"session": "s", "lease_ms": 1000 * LEASE, **request.told}))
+
+    db._nodes.ask = ask
+    return db.session(persistent=True), sent
+
+
+def advance(part: float, sent: list, count: int) -> None:
+    """Let a part of the lease pass, and expect so many renewals in all."""
+    skip(part * LEASE)
+    until(lambda: len(sent) >= count)
+    time.sleep(0.05)  # for any that should not come
+    assert len(sent) == count, sent
+
+
+def check_rule() -> None:
+    """The rule is that of the table."""
+    cases = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))["steps"]
+    assert cases
+    for case in cases:
+        assert _renewal.next_renewal_step(case["age"], case["lease"], case["open"], case["inDoubt"]) == (case["step"], case.get("wait", 0)), case
+
+
+def check_one_for_each_node() -> None:
+    """Each node gets one renewal, which stays open. The session goes on at the node that answers."""
+    session, sent = hold_renewals()
+    with session:
+        for part, count in ((0.34, 1), (0.2, 1), (0.02, 2), (0.17, 3), (0.2, 3)):
+            advance(part, sent, count)
+        assert sorted(renewal.node for renewal in sent) == [0, 1, 2] and session.state == "in doubt"
+        sent[1].told = {}
+        until(lambda: session.alive)
+        advance(0.2, sent, 4)
+        assert sent[3].node == sent[1].node == session.client.nodes.choice.first
+
+
+def check_crowd() -> None:
+    """In a large fleet a hedge is delayed, but comes before the locks end."""
+    _renewal.random = SimpleNamespace(random=lambda: 1)
+    session, sent = hold_renewals(patience_ms=500 * LEASE)
+    with session:
+        for part, count in ((0.34, 1), (0.34, 1), (0.03, 2), (0.6, 2), (0.1, 3)):
+            advance(part, sent, count)
+
+
+def check_shorter_lease() -> None:
+    """A shorter lease counts before it is used, also if an earlier answer with the longer one follows."""
+    session, sent = hold_renewals()
+    with session:
+        advance(0.34, sent, 1)
+        advance(0.22, sent, 2)
+        sent[1].told = {"lease_ms": 100 * LEASE, "not_renewed": True}
+        advance(0, sent, 3)
+        sent[0].told = {}
+        advance(0, sent, 3)
+        assert [int(renewal.headers["Doozer-Lease-Ms"]) // LEASE for renewal in sent] == [1000, 1000, 100] and session.alive
+        skip(0.08 * LEASE)
+        assert session.state == "in doubt"
+
+
+def check_silent_watch() -> None:
+    """A silent stream stays open until the cluster answers elsewhere."""
+
+    async def silence() -> None:
+        raise socket.timeout
+
+    async def outage(*_: Any, **__: Any) -> None:
+        raise doozer.Unavailable("a test")
+
+    db, waits = doozer.Client(URLS), []
+    db._nodes.ask = outage
+    watch = _watch.BaseWatch(db, "/a", None)
+    watch._stream, watch._waits = SimpleNamespace(node=0, beat=3, allow_silence=waits.append, next_event=silence, close=bool), True
+    for turn in range(5):
+        assert watch._stream is not None
+        if turn == 3:
+            db._nodes.served_at = time.monotonic()
+        _threads.run_blocking(watch._advance())
+    assert watch._stream is None and waits == [5, 2, 2, 2, 2], waits
+
+
+ignore_stalls()
+_renewal.CLOCK_CHECK = 0.01
+for check in (check_rule, check_one_for_each_node, check_crowd, check_shorter_lease):
+    check()
+if "ON_LOOP" not in globals():
+    check_silent_watch()
+print("all is well")

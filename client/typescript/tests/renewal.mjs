@@ -1,0 +1,80 @@
+// Checks when and where sessions are renewed, and when a silent watch moves. The arguments are the table and the module of the rule.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client, Unavailable } from "doozer-client";
+import { FakeNode, until } from "./fake_node.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
+
+const lease = 6_000_000; // milliseconds; they pass only by skip
+
+ignoreStalls();
+const setSlowTimeout = setTimeout;
+globalThis.setTimeout = (call, ms) => setSlowTimeout(call, [1000, 2000, 12_000].includes(ms) ? 10 : ms); // looks at the clock, and waits for beats
+
+// The rule is that of the table.
+const { nextRenewalStep } = await import(process.argv[3]);
+const { steps } = JSON.parse(readFileSync(process.argv[2], "utf8"));
+assert.ok(steps.length > 0);
+for (const c of steps) assert.deepEqual(nextRenewalStep(c.age, c.lease, c.open, c.inDoubt), { action: c.step, wait: c.wait ?? 0 }, c.name);
+
+/** Runs a check with a session, its open renewals, and a function that lets a part of the lease pass and counts them. */
+async function withSession(granted, check) {
+  const [db, sent] = [new Client([1, 2, 3].map((port) => `http://127.0.0.1:${port}`)), []]; // nothing is sent there
+  db.nodes.choice.lookAround = () => undefined;
+  db.nodes.ask = async (request) => {
+    const told = request.method === "PUT" ? await new Promise((answer) => sent.push({ ...request, answer })) : granted;
+    return new Response(JSON.stringify({ session: "s", lease_ms: lease, ...told }));
+  };
+  const session = await db.session({ persistent: true });
+  await check(session, sent, async (...turns) => {
+    for (const [part, count] of turns) {
+      skip(part * lease);
+      await until("the renewals are sent", () => sent.length >= count);
+      await sleep(50); // for any that should not come
+      assert.equal(sent.length, count);
+    }
+  });
+  await session.close();
+}
+
+// Each node gets one renewal, which stays open. The session goes on at the node that answers.
+await withSession({}, async (session, sent, advance) => {
+  await advance([0.34, 1], [0.2, 1], [0.02, 2], [0.17, 3], [0.2, 3]);
+  assert.deepEqual([sent.map(({ node }) => node).sort(), session.state], [[0, 1, 2], "in doubt"]);
+  sent[1].answer({});
+  await until("it is alive", () => session.alive);
+  await advance([0.2, 4]);
+  assert.deepEqual([sent[3].node, session.client.nodes.choice.first], [sent[1].node, sent[1].node]);
+});
+
+// A shorter lease counts before it is used, also if an earlier answer with the longer one follows.
+await withSession({}, async (session, sent, advance) => {
+  await advance([0.34, 1], [0.22, 2]);
+  sent[1].answer({ lease_ms: lease / 10, not_renewed: true });
+  await advance([0, 3]);
+  sent[0].answer({});
+  await advance([0, 3]);
+  assert.deepEqual([sent.map(({ headers }) => headers["Doozer-Lease-Ms"] / lease), session.alive], [[1, 1, 0.1], true]);
+  skip(0.08 * lease);
+  assert.equal(session.state, "in doubt");
+});
+
+// A silent stream stays open until the cluster answers elsewhere.
+const node = await new FakeNode().start();
+const db = new Client(node.url, { timeout: 600_000 });
+let checks = 0;
+db.ask = () => Promise.reject(new Unavailable(`check ${++checks}`));
+const changes = db.watch("/m/*");
+void changes.next();
+await until("the watch looks for another node", () => checks > 3);
+assert.equal(node.count("/v1/watch"), 1);
+db.ask = Client.prototype.ask;
+await until("the watch moves", () => node.count("/v1/watch") > 1);
+await changes.return();
+node.close();
+
+// In a large fleet a hedge is delayed, but comes before the locks end.
+Math.random = () => 1;
+await withSession({ patience_ms: lease / 2 }, (_session, _sent, advance) => advance([0.34, 1], [0.34, 1], [0.03, 2], [0.6, 2], [0.1, 3]));
+console.log("all is well");

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -50,7 +52,7 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 	return func(tr *trial) driver {
 		tr.saveIn(folder)
 		target := strings.TrimSpace(p.Stdout.String()) + "/?" + url.Values{
-			"dir": {tr.dir}, "copy": {tr.copy}, "urls": {"http://" + strings.Join(tr.relays.addrs, ",http://")},
+			"dir": {tr.dir}, "copy": {tr.copy}, "file": {tr.saveClientFile()},
 			"timeout": {fmt.Sprint(cmp.Or(tr.timeout, 30*time.Second).Seconds())},
 		}.Encode() + "&call="
 		tr.t.Cleanup(func() { // otherwise the client would go on dialing ports that other tests get
@@ -65,6 +67,19 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 		})
 		return func(call string) (string, error) { return askDriver(tr.ctx, target+call) }
 	}
+}
+
+// saveClientFile writes the user's client file with the URLs of the relays, and returns its path.
+func (tr *trial) saveClientFile() string {
+	f, err := clientfile.Read(tr.User.File)
+	assert.Equal(tr.t, nil, err)
+	f.URLs = nil
+	for _, addr := range tr.relays.addrs {
+		f.URLs = append(f.URLs, "https://"+addr)
+	}
+	path := tr.copy + ".client"
+	assert.Equal(tr.t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
+	return path
 }
 
 func askDriver(ctx context.Context, target string) (string, error) {
@@ -99,10 +114,10 @@ type goDriver struct {
 }
 
 func newGoDriver(tr *trial) driver {
-	d := &goDriver{trial: tr, uri: "doozer:?ca=" + strings.Join(tr.relays.addrs, "&ca=")}
+	d := &goDriver{trial: tr, cfg: tr.User.Config(), uri: "doozer:?ca=" + strings.Join(tr.relays.addrs, "&ca=")}
 	d.cfg.Persistent = true
 	d.cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		for i, n := range tr.nodes { // the client learns the nodes' own addresses
+		for i, n := range tr.Machines { // the client learns the nodes' own addresses
 			if n.Addr == addr {
 				addr = tr.relays.addrs[i]
 			}

@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
@@ -11,12 +13,17 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto/secure"
 )
 
-// relays are the network between one client and its nodes.
+// relays are the network between one client and its nodes. They end TLS with a certificate of the
+// cluster's CA, so that they see requests, and can answer as a proxy.
 type relays struct {
 	addrs []string
 	mark  []byte // is in the requests of the trial, and not in probes
+	keys  *secure.Keys
+	cas   *x509.CertPool
 
 	mu        sync.Mutex
 	latest    string // the address that has last carried the mark
@@ -27,9 +34,11 @@ type relays struct {
 	conns     []net.Conn
 }
 
-func startRelays(t *testing.T, mark string, targets []string) *relays {
+func startRelays(t *testing.T, cluster *faultCluster, mark string, targets []string) *relays {
 	t.Helper()
-	r := &relays{mark: []byte(mark), refused: map[string]int{}}
+	cas, err := secure.ReadAuthorities(cluster.CA)
+	assert.Equal(t, nil, err)
+	r := &relays{mark: []byte(mark), keys: cluster.keys, cas: cas, refused: map[string]int{}}
 	for _, target := range targets {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		assert.Equal(t, nil, err)
@@ -52,24 +61,48 @@ func startRelays(t *testing.T, mark string, targets []string) *relays {
 }
 
 func (r *relays) serve(conn net.Conn, target string) {
+	addr := conn.LocalAddr().String()
 	r.mu.Lock()
-	isRefused, answer := r.isRefused, r.answer
+	isRefused, answer, isSilent := r.isRefused, r.answer, r.silent == addr
 	r.conns = append(r.conns, conn)
 	r.mu.Unlock()
 	if isRefused {
-		r.sendRefusal(conn, answer)
+		r.sendRefusal(tls.Server(conn, r.keys.Page(false)), answer)
 		return
 	}
+	if isSilent {
+		return // the connection stays open, without a handshake
+	}
 
-	node, err := net.Dial("tcp", target)
+	raw, err := net.Dial("tcp", target)
 	if err != nil {
 		conn.Close()
 		return
 	}
-	defer node.Close()
-	addr := conn.LocalAddr().String()
-	go r.copyBytes(conn, node, addr)
-	r.copyBytes(node, conn, addr)
+	defer raw.Close()
+	client, node, err := r.shakeHands(conn, raw)
+	if err != nil {
+		conn.Close()
+		return
+	}
+	go r.copyBytes(client, node, addr)
+	r.copyBytes(node, client, addr)
+}
+
+// shakeHands begins TLS on both sides. The client's handshake waits for the node's, so it hangs
+// while the node is paused.
+func (r *relays) shakeHands(toClient, toNode net.Conn) (client, node *tls.Conn, err error) {
+	client = tls.Server(toClient, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		cfg, err := r.keys.Page(false).GetConfigForClient(hello)
+		if err != nil {
+			return nil, err
+		}
+		cfg.NextProtos = hello.SupportedProtos
+		node = tls.Client(toNode, &tls.Config{RootCAs: r.cas, ServerName: "127.0.0.1", NextProtos: cfg.NextProtos})
+		return cfg, node.Handshake()
+	}})
+	err = client.Handshake()
+	return client, node, err
 }
 
 func (r *relays) sendRefusal(conn net.Conn, answer string) {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,22 +19,32 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // faultCluster is a cluster, with a client that reaches it directly.
 type faultCluster struct {
-	nodes []*testcluster.Node
+	*testcluster.Cluster
+	keys  *secure.Keys // for relays
 	admin *client.Client
+
+	// starting has an entry for each trial before the end of its first step. On a busy machine, the
+	// handshakes of all trials at once would outlast their requests.
+	starting chan struct{}
 }
 
-func newFaultCluster(t *testing.T, lease time.Duration, nodes ...*testcluster.Node) *faultCluster {
+func newFaultCluster(t *testing.T, lease time.Duration, members int) *faultCluster {
 	t.Helper()
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: members, Rights: []string{"write /trials/**"}})
+	keys, err := secure.Issuer{CA: cluster.CA, Key: cluster.CAKey, Lifetime: time.Hour}.Open()
+	assert.Equal(t, nil, err)
+
 	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
 	defer cancel()
-	admin, err := client.Config{Patient: true}.Dial(ctx, nodes[0].Addr) // a stall can cost a connection
+	admin, err := cluster.Admin.Dial(ctx)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { admin.Close() })
-	setup := &trial{faultCluster: &faultCluster{nodes, admin}, ctx: ctx}
+	setup := &trial{faultCluster: &faultCluster{cluster, keys, admin, make(chan struct{}, 4)}, ctx: ctx}
 	assert.Equal(t, nil, setup.set(ctl.Lease, lease.String()))
 	return setup.faultCluster
 }
@@ -46,13 +56,14 @@ const trialLimit = 3 * time.Minute
 type trial struct {
 	faultCase
 	*faultCluster
-	t      *testing.T
-	ctx    context.Context
-	dir    string // in the tree
-	copy   string // the file for a mirror's saved copy
-	relays *relays
-	driver driver
-	passed bool
+	t       *testing.T
+	ctx     context.Context
+	dir     string // in the tree
+	copy    string // the file for a mirror's saved copy
+	relays  *relays
+	driver  driver
+	passed  bool
+	started func() // lets the next trial start
 
 	clock      time.Time
 	rival      *client.Leadership
@@ -65,22 +76,26 @@ type faultStep func(*trial) error
 func newTrial(t *testing.T, c faultCase, cluster *faultCluster, overHTTP bool) *trial {
 	t.Helper()
 	if c.lease > 0 {
-		cluster = newFaultCluster(t, c.lease, startLoneNode(t))
+		cluster = newFaultCluster(t, c.lease, 1)
 	}
+	cluster.starting <- struct{}{}
+	started := sync.OnceFunc(func() { <-cluster.starting })
+	t.Cleanup(started)
+
 	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
 	t.Cleanup(cancel)
 	name := rand.Text()
-	tr := &trial{faultCase: c, faultCluster: cluster, t: t, ctx: ctx, dir: "/" + name + "/"}
+	tr := &trial{faultCase: c, faultCluster: cluster, t: t, ctx: ctx, dir: "/trials/" + name + "/", started: started}
 
 	var targets []string
 	for i := range 3 {
-		n := cluster.nodes[i%len(cluster.nodes)]
+		n := cluster.Machines[i%len(cluster.Machines)]
 		targets = append(targets, n.Addr)
 		if overHTTP {
-			targets[i] = strings.Trim(strings.TrimPrefix(n.Web, "http:"), "/")
+			targets[i] = n.HTTP
 		}
 	}
-	tr.relays = startRelays(t, name, targets)
+	tr.relays = startRelays(t, cluster, name, targets)
 	assert.Equal(t, nil, tr.set(tr.dir+"value", "old"))
 	return tr
 }
@@ -90,6 +105,7 @@ func (tr *trial) run(connect func(*trial) driver) error {
 	tr.driver = connect(tr)
 	for i, step := range tr.steps {
 		err := step(tr)
+		tr.started()
 		if err != nil {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
@@ -297,12 +313,12 @@ func leaseHasPassed(tr *trial) error {
 }
 
 func pauseNode(tr *trial) error {
-	tr.nodes[0].Signal(syscall.SIGSTOP)
+	tr.Pause(0)
 	return nil
 }
 
 func resumeNode(tr *trial) error {
-	tr.nodes[0].Signal(syscall.SIGCONT)
+	tr.Resume(0)
 	return nil
 }
 
@@ -314,7 +330,7 @@ func copyExists(tr *trial) error {
 }
 
 // saveIn chooses the file for the saved copy.
-func (tr *trial) saveIn(folder string) { tr.copy = filepath.Join(folder, tr.dir) }
+func (tr *trial) saveIn(folder string) { tr.copy = filepath.Join(folder, filepath.Base(tr.dir)) }
 
 func silenceNode(tr *trial) error { return tr.relays.silenceLatest() }
 

@@ -99,13 +99,12 @@ func proxyCase(status int, body string) faultCase {
 	}}
 }
 
-// All clients pass the table against real nodes. The cases mostly wait, so all run at once,
-// whatever -parallel says.
+// All clients pass the table against real nodes, with TLS and as a restricted user. The cases
+// mostly wait, so all run at once, whatever -parallel says.
 func TestClientsUnderFaults(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	nodes, _ := startThreeNodes(t)
-	shared := newFaultCluster(t, time.Hour, nodes...)
+	shared := newFaultCluster(t, time.Hour, 3)
 
 	var languages sync.WaitGroup
 	defer languages.Wait()

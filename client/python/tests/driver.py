@@ -35,9 +35,9 @@ def name_of(leader: doozer.Leader | None) -> str:
 
 
 @functools.cache
-def calls_of(urls: str, folder: str, copy: str, timeout: str) -> dict[str, Callable[[], object]]:
+def calls_of(file: str, folder: str, copy: str, timeout: str) -> dict[str, Callable[[], object]]:
     """Return the calls of one trial, by name."""
-    db, path = doozer.Client(urls, timeout=float(timeout)), folder + "value"
+    db, path = doozer.Client.from_file(file, timeout=float(timeout)), folder + "value"
     db.nodes.choice.look_around = lambda: None  # on a busy machine, that search would leave a silent node by chance
     leaders = db.leaders(folder + "boss")
     own: dict[str, Any] = {}
@@ -96,7 +96,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         """Do one call."""
         query = dict(parse_qsl(urlsplit(self.path).query))
         try:
-            result = calls_of(query["urls"], query["dir"], query["copy"], query["timeout"])[query["call"]]()
+            result = calls_of(query["file"], query["dir"], query["copy"], query["timeout"])[query["call"]]()
             status, text = 200, "" if result is None else str(result).lower()
         except Exception:  # noqa: BLE001 the test shows it
             status, text = 500, traceback.format_exc()

@@ -79,6 +79,7 @@ class Blocking:
 def main() -> None:
     threading.Thread(target=LOOP.run_forever, daemon=True).start()
     doozer.Client = lambda *args, **named: Blocking(doozer.AsyncClient(*args, **named))
+    doozer.Client.from_file = lambda *args, **named: Blocking(doozer.AsyncClient.from_file(*args, **named))
     del sys.argv[0]
     runpy.run_path(sys.argv[0], {"ON_LOOP": run}, "__main__")
 

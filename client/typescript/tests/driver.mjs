@@ -22,8 +22,8 @@ async function poll(call) {
 }
 
 /** Returns the calls of one trial, by name. */
-function callsOf({ urls, dir, copy, timeout }) {
-  const [db, path] = [new Client(urls, { timeout: 1000 * timeout }), `${dir}value`];
+async function callsOf({ file, dir, copy, timeout }) {
+  const [db, path] = [await Client.fromFile(file, { timeout: 1000 * timeout }), `${dir}value`];
   db.nodes.choice.lookAround = () => undefined; // on a busy machine, that search would leave a silent node by chance
   const leaders = db.leaders(`${dir}boss`);
   const own = {};
@@ -73,7 +73,8 @@ const server = createServer(async (request, response) => {
   const query = Object.fromEntries(new URLSearchParams(request.url.slice(1)));
   if (!trials.has(query.dir)) trials.set(query.dir, callsOf(query));
   try {
-    response.end(String((await trials.get(query.dir)[query.call]()) ?? ""));
+    const calls = await trials.get(query.dir);
+    response.end(String((await calls[query.call]()) ?? ""));
   } catch (why) {
     response.writeHead(500).end(why.stack);
   }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/ha/doozer/internal/health"
@@ -61,6 +62,31 @@ func StartCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// ForTest is StartCluster for a test, whose end closes the cluster. Dir is by default a temporary
+// one. A failed test shows the end of each node's log.
+func ForTest(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	if cfg.Dir == "" {
+		cfg.Dir = t.TempDir()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // only a cluster that hangs reaches it
+	defer cancel()
+	c, err := StartCluster(ctx, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() {
+		c.Close()
+		if t.Failed() {
+			for _, m := range c.Machines {
+				t.Logf("%s:\n%s", m.Name, m.Stderr.Tail())
+			}
+		}
+	})
+	return c
 }
 
 // Close kills all nodes. Their files stay.

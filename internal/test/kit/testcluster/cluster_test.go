@@ -13,15 +13,6 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-func startCluster(t *testing.T, cfg Config) *Cluster {
-	t.Helper()
-	cfg.Dir, cfg.Rights = t.TempDir(), []string{"write /app/**"}
-	c, err := StartCluster(limited(t), cfg)
-	assert.Equal(t, nil, err)
-	t.Cleanup(c.Close)
-	return c
-}
-
 func dialUser(t *testing.T, c *Cluster) *client.Client {
 	t.Helper()
 	user, err := c.User.Dial(limited(t))
@@ -34,7 +25,7 @@ func TestClusterSecurity(t *testing.T) {
 	t.Parallel()
 	for _, security := range []Security{TLS, NoTLS, Open} {
 		t.Run(fmt.Sprint(security), func(t *testing.T) {
-			c := startCluster(t, Config{Members: 1, Security: security})
+			c := ForTest(t, Config{Members: 1, Security: security, Rights: []string{"write /app/**"}})
 			user := dialUser(t, c)
 			assert.Equal(t, nil, createFile(limited(t), user, "/app/a", nil))
 			err := createFile(limited(t), user, "/other", nil)
@@ -52,7 +43,7 @@ func TestClusterSecurity(t *testing.T) {
 
 func TestClusterKeepsDataThroughFaults(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, Config{})
+	c := ForTest(t, Config{Rights: []string{"write /app/**"}})
 	assert.Equal(t, nil, createFile(limited(t), dialUser(t, c), "/app/a", []byte("kept")))
 	assert.NotEqual(t, nil, c.Start(0))
 

@@ -61,13 +61,29 @@ func (w *world) placeHosts() {
 	for i, rate := range l.clockRates {
 		w.hosts[rune(l.withNodes()[i])].net.SetClockRate(rate)
 	}
+	w.setRoutes(l.jitter, l.loss)
+}
+
+// setRoutes gives the routes between all servers their lengths, a jitter and a share of lost packets.
+func (w *world) setRoutes(jitter time.Duration, loss float64) {
+	l := w.layout
 	for _, from := range l.servers() {
 		for _, to := range l.servers() {
-			if trip := l.roundTrip(from, to); trip > 0 {
-				route := memnet.Route{Way: trip / 2, Jitter: l.jitter, Loss: l.loss}
+			if from != to {
+				route := memnet.Route{Way: l.roundTrip(from, to) / 2, Jitter: jitter, Loss: loss}
 				w.net.SetRoute(w.hosts[from].net, w.hosts[to].net, route)
 			}
 		}
+	}
+}
+
+// endPacketLoss ends the loss of packets, and waits for those that TCP sends again. A lost packet
+// causes a suspicion, after which revisions can jump by more than a small log holds. A node then
+// copies the tree, and neither it nor its journal has the revisions just before.
+func (w *world) endPacketLoss() {
+	if w.layout.loss > 0 {
+		w.setRoutes(w.layout.jitter, 0)
+		time.Sleep(time.Second)
 	}
 }
 

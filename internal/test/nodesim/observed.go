@@ -37,6 +37,7 @@ func (w *world) takeOps() { w.seen.ops = append(w.seen.ops, w.load.ops.Take()...
 // collect ends all faults and the load. It then completes w.seen with the watchers' records, and
 // with the last state of each node and journal.
 func (w *world) collect() error {
+	w.endPacketLoss()
 	if err := cmp.Or(w.do(heal.on(w.layout.servers())), w.expectWhole()); err != nil {
 		return fmt.Errorf("after the last step: %w", err)
 	}

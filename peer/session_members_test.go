@@ -144,8 +144,8 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 
 // While there is no majority nothing can be prolonged, so nothing expires, and neither right after.
 //
-// Promise: The cluster expires no session while it has no quorum. Afterwards each has a full lease
-// again.
+// Promise: The cluster expires no session while it has no quorum. The first outage since a session's
+// last renewal restores its full lease.
 func TestNoMajorityExpiresNobody(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		const lease = 800 * time.Millisecond

@@ -285,7 +285,7 @@ func TestLateDeletions(t *testing.T) {
 	l.put(t, "/ctl/gone/s", "")
 	_, rev := l.st.View().Get("/ctl/sess/s")
 	sessions := liveSessions{l.keeper(0), newTable(), new(grace)}
-	sessions.noteRenewal("s", life{rev, 0})
+	sessions.noteRenewal("s", newLife(rev, 0))
 	c := l.keeper(0).newCleaner()
 	v, ended, err := c.readEnded(maxEnding)
 	assert.Equal(t, nil, err)

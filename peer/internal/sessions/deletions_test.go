@@ -51,7 +51,7 @@ func TestRenewedAmongSilent(t *testing.T) {
 	for i := range 2 * maxTogether {
 		name := fmt.Sprint("s", i)
 		l.put(t, "/ctl/sess/"+name, "")
-		all.noteRenewal(name, life{l.at, 0})
+		all.noteRenewal(name, newLife(l.at, 0))
 	}
 	l.put(t, "/ctl/sess/s3", "")
 	_, err := all.expireLot(t.Context(), membership.Turn{First: true}, sample{l.st.View(), 1 << 40})

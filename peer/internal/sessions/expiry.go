@@ -19,7 +19,9 @@ type renewable interface {
 	applyEvents(events []store.Event, now int64)
 
 	isEmpty() bool
-	renewAll(now int64)
+
+	// noteOutage calls silence.noteOutage for each session or file.
+	noteOutage(now int64)
 
 	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and
 	// reports whether there may be more.
@@ -52,6 +54,7 @@ type expirer struct {
 
 	grace     *grace // shared with all
 	sampledAt int64  // the time of the latest sample, by Keeper.Now
+	lapse     moment // since when the member has no quorum, by Keeper.Now
 }
 
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends
@@ -103,9 +106,12 @@ func (e *expirer) sample() sample {
 	v := e.Store.View()
 	pause, most := e.all.pace()
 	at := e.Now()
+	if e.lapse.isSet {
+		most = 0
+	}
 	e.clock.Advance(at, int64(most))
 	if e.all.isEmpty() {
-		*e.grace = grace{} // no check was due, and no client has to return
+		*e.grace, e.lapse = grace{}, moment{} // no check was due, and no client has to return
 	} else {
 		e.grace.noteCheck(e.clock.Now, at-e.sampledAt-int64(pause), int64(api.Lease(v)))
 	}
@@ -128,6 +134,21 @@ func (e *expirer) catchUp() (sample, error) {
 	}
 }
 
+// noteQuorum begins or ends a lapse at the latest sample: see lapses.go.
+func (e *expirer) noteQuorum(seen sample, hasQuorum bool) {
+	switch {
+	case !hasQuorum && !e.lapse.isSet:
+		e.lapse.set(e.sampledAt)
+		e.grace.strain.set(seen.now)
+	case hasQuorum && e.lapse.isSet:
+		if isOutage(e.sampledAt-e.lapse.at, int64(api.Lease(seen.v))) {
+			e.all.noteOutage(seen.now)
+			e.grace.noteOutage(seen.now)
+		}
+		e.lapse = moment{}
+	}
+}
+
 // expireAll deletes everything that has expired, lot by lot. Between two lots it reads what was
 // renewed meanwhile.
 func (e *expirer) expireAll(ctx context.Context) error {
@@ -137,9 +158,8 @@ func (e *expirer) expireAll(ctx context.Context) error {
 			return err
 		}
 		at, ok := e.Node.Turn(ctx)
+		e.noteQuorum(seen, ok)
 		if !ok {
-			e.all.renewAll(seen.now) // no majority heard this node, so clients may have had no way to renew
-			e.grace.noteOutage(seen.now)
 			return nil
 		}
 		e.grace.noteMembers(seen.now, at)

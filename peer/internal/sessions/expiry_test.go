@@ -27,11 +27,11 @@ func names(over []renewal) string {
 
 func TestSessionsExpire(t *testing.T) {
 	s, lease := newTable(), func(int64) int64 { return 10 }
-	s.noteRenewal("a", life{1, 0})
-	s.noteRenewal("b", life{2, 5})
-	s.noteRenewal("a", life{3, 6})
-	s.noteRenewal("c", life{4, 7})
-	s.noteRenewal("d", life{5, 7})
+	s.noteRenewal("a", newLife(1, 0))
+	s.noteRenewal("b", newLife(2, 5))
+	s.noteRenewal("a", newLife(3, 6))
+	s.noteRenewal("c", newLife(4, 7))
+	s.noteRenewal("d", newLife(5, 7))
 	s.remove("c")
 	assert.Equal(t, "", names(s.takeExpired(9, 10, 0, lease, 9)))
 	assert.Equal(t, "b2", names(s.takeExpired(15, 10, 0, lease, 9)))
@@ -39,7 +39,7 @@ func TestSessionsExpire(t *testing.T) {
 	assert.Equal(t, "d5", names(s.takeExpired(20, 10, 0, lease, 9)))
 	s.remove("a")
 	assert.Equal(t, "b2", names(s.takeExpired(25, 10, 0, lease, 9)), "again, since it is still there")
-	s.renewAll(26)
+	s.noteOutage(26)
 	assert.Equal(t, "", names(s.takeExpired(35, 10, 0, lease, 9)))
 	assert.T(t, len(s.takeExpired(36, 10, 0, lease, 9)) == 2)
 }
@@ -49,7 +49,7 @@ func TestSessionsOfAnotherLease(t *testing.T) {
 	s := newTable()
 	lease := func(rev int64) int64 { return map[int64]int64{1: 100, 2: 10, 3: 100, 4: 10}[rev] }
 	for rev, name := range []string{"a", "b", "c", "d"} {
-		s.noteRenewal(name, life{int64(rev + 1), int64(5 * rev)})
+		s.noteRenewal(name, newLife(int64(rev+1), int64(5*rev)))
 	}
 	assert.Equal(t, "", names(s.takeExpired(14, 10, 0, lease, 9)))
 	assert.Equal(t, "b2", names(s.takeExpired(16, 10, 0, lease, 9)))
@@ -117,6 +117,7 @@ func TestTidyLeasesStandby(t *testing.T) {
 func TestSessionsRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	s, last := newTable(), map[string]int64{}
+	restored := map[string]bool{}
 	const wait = 30
 	expired := 0
 	for now := int64(1); now < 20_000; now++ {
@@ -126,15 +127,17 @@ func TestSessionsRandom(t *testing.T) {
 				s.remove(name)
 				delete(last, name)
 			} else if r.IntN(3) > 0 || last[name] == 0 {
-				s.noteRenewal(name, life{now, now})
-				last[name] = now
+				s.noteRenewal(name, newLife(now, now))
+				last[name], restored[name] = now, false
 			}
 		}
 
-		if r.IntN(500) == 0 {
-			s.renewAll(now)
+		if r.IntN(50) == 0 {
+			s.noteOutage(now)
 			for name := range last {
-				last[name] = now
+				if !restored[name] && last[name] < now {
+					last[name], restored[name] = now, true
+				}
 			}
 		}
 
@@ -158,7 +161,7 @@ func TestSessionsRandom(t *testing.T) {
 func TestRenewalsTakeNoRoom(t *testing.T) {
 	s := newTable()
 	for now := range int64(1_000_000) {
-		s.noteRenewal("s", life{now + 1, now})
+		s.noteRenewal("s", newLife(now+1, now))
 		if now%100 == 0 {
 			s.takeExpired(now, 3_600_000_000_000, 0, func(int64) int64 { return 3_600_000_000_000 }, maxEnding)
 		}

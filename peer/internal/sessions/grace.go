@@ -18,9 +18,9 @@ func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace
 // grace decides whether the silence of a client can be the cluster's fault. It only delays the end
 // of sessions, so the safety of locks does not depend on it. It knows two kinds of trouble:
 //
-//   - In an outage no client could renew here: the member has started, was paused, or has lost
-//     quorum. No session ends until a lease has passed in which no overdue session returned.
-//   - Under strain some clients are late: a member has left or joined, or one is overloaded.
+//   - In an outage no client could renew here: the member has started, was paused, or had a long
+//     lapse. No session ends until a lease has passed in which no overdue session returned.
+//   - Under strain some clients are late: a member has left, joined, had a lapse or is overloaded.
 //     That alone delays nothing, and each overdue session that returns delays the others by only
 //     a sixth of a lease. So a failover takes its usual time, unless many clients return late. The
 //     delays add up to at most a lease from the latest return, since the last of a crowd come

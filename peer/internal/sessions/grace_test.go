@@ -59,6 +59,15 @@ func TestGrace(t *testing.T) {
 		}
 	}
 
+	lapses := func(length, period time.Duration) func(*troubledMember, time.Duration) {
+		return func(m *troubledMember, at time.Duration) {
+			m.failed.Store(0)
+			if at%period >= period-length {
+				m.failed.Store(2)
+			}
+		}
+	}
+
 	for name, c := range map[string]graceCase{
 		"healthy, late clients":        {healthy, 21, s / 2, 6 * s},
 		"failover":                     {failover, 0, 0, 6 * s},
@@ -73,6 +82,10 @@ func TestGrace(t *testing.T) {
 		"pause":                        {pause(10 * s), 0, 0, 8 * s},
 		"pause, late clients":          {pause(10 * s), 3, 5 * s, 21 * s},
 		"no quorum, late clients":      {noQuorum, 3, 5 * s, 21 * s},
+		"short lapses":                 {lapses(s/2, 2*s), 0, 0, 7*s + s/2},
+		"more lapses than quorum":      {lapses(s/2, 3*s/4), 0, 0, 17*s + s/2},
+		"short lapses, late clients":   {lapses(s/2, 4*s), 21, s / 2, 22 * s},
+		"outages without end":          {lapses(2*s, 6*s), 0, 0, 75 * s},
 		"start, late clients":          {nil, 3, 5 * s, 21 * s},
 		"late clients without end":     {pause(10 * s), 100, 5 * s, 47 * s},
 	} {
@@ -117,7 +130,7 @@ func (c graceCase) run(t *testing.T, ownLease bool) {
 
 	synctest.Wait()
 	var at time.Duration
-	for ; lives(c.others) && at < time.Minute; at += step {
+	for ; lives(c.others) && at < 2*time.Minute; at += step {
 		if c.trouble != nil {
 			c.trouble(m, at)
 		}

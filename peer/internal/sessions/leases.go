@@ -21,16 +21,17 @@ import (
 // table holds the time at which this node saw each session renewed, by the clock of its expirer. No
 // other clock counts, not even the deadline in the session's file, which is for people to read.
 type table struct {
-	lives   map[string]life
-	queue   []renewal // by time; only the last one of a session is valid
-	renewed int64     // all sessions were renewed then, at the latest
+	lives map[string]life
+	queue []renewal // by time; only the last one of a session is valid
 }
 
 // life is the latest renewal of a session.
 type life struct {
-	rev  int64 // of the session's file
-	seen int64 // when this node saw it applied
+	rev int64 // of the session's file
+	silence
 }
+
+func newLife(rev, seen int64) life { return life{rev, silence{seen: seen}} }
 
 type renewal struct {
 	name string
@@ -72,26 +73,30 @@ func (s *table) replaceAll(found []renewal) {
 // remove removes a session that has ended.
 func (s *table) remove(name string) { delete(s.lives, name) }
 
-// renewAll renews all sessions. It is quick, because a node that is no member does so at each
-// check.
-func (s *table) renewAll(now int64) { s.renewed = now }
+func (s *table) noteOutage(now int64) {
+	s.queue = slices.DeleteFunc(s.queue, s.isOutdated)
+	for i := range s.queue {
+		at := &s.queue[i]
+		at.noteOutage(now)
+		s.lives[at.name] = at.life
+	}
+}
 
 // takeExpired returns up to most sessions that were not renewed for their lease plus grace. leaseAt
 // returns the lease of a session that was renewed at a revision, which is at least the present one.
 // The same sessions are returned again after the same time if they still exist.
 func (s *table) takeExpired(now, present, grace int64, leaseAt func(rev int64) int64, most int) (over []renewal) {
-	var live []renewal // with a longer lease than the present one
+	var live []renewal // with a longer lease than the present one, or a restored one
 	n := 0
 	for ; n < len(s.queue) && len(over) < most; n++ {
 		at := s.queue[n]
 		if s.isOutdated(at) {
 			continue
 		}
-		age := now - max(at.seen, s.renewed)
-		if age < present+grace {
+		if now-at.seen < present+grace {
 			break
 		}
-		if age < leaseAt(at.rev)+grace {
+		if at.timeLeft(now, leaseAt(at.rev), grace) > 0 {
 			live = append(live, at)
 		} else {
 			over = append(over, at)
@@ -139,7 +144,7 @@ func (s liveSessions) readAll(seen sample, sessions store.Glob) {
 	var found []renewal
 	seen.v.Walk(sessions, func(path string, _ []byte, rev int64) bool {
 		if name := strings.TrimPrefix(path, ctl.Sessions+"/"); !hasOwnLease(seen.v, name) {
-			found = append(found, renewal{name, life{rev, seen.now}})
+			found = append(found, renewal{name, newLife(rev, seen.now)})
 		}
 		return true
 	})
@@ -158,7 +163,7 @@ func (s liveSessions) applyEvents(events []store.Event, now int64) {
 		if ok {
 			s.grace.noteRenewal(now, before.seen, lease)
 		}
-		s.noteRenewal(name, life{ev.Seqn, now})
+		s.noteRenewal(name, newLife(ev.Seqn, now))
 	}
 }
 
@@ -173,8 +178,9 @@ func hasOwnLease(v store.View, session string) bool {
 // A session that was renewed after all is not deleted, because its file has another revision.
 func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
-	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) }
-	over := s.takeExpired(seen.now, present, at.Delay(present)+s.grace.extraTime(seen.now, present), leaseAt, maxEnding)
+	standby := at.Delay(present)
+	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) + standby }
+	over := s.takeExpired(seen.now, present+standby, s.grace.extraTime(seen.now, present), leaseAt, maxEnding)
 	var due []deletion
 	for _, o := range over {
 		due = append(due, deletion{{Kind: store.Del, Path: ctl.Sessions + "/" + o.name, Rev: o.rev}})

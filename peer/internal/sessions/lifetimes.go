@@ -30,7 +30,7 @@ type limitedFile struct {
 	path     string
 	lifetime int64
 	rev      int64 // of the file or its link, whichever is higher, at the latest check
-	seen     int64 // the first check of that revision
+	silence        // since the first check of that revision
 	next     int64 // the time of the next check
 	index    int   // in fileTable.queue
 }
@@ -39,12 +39,12 @@ type limitedFile struct {
 const unknownRev = -100
 
 // isOver looks at the file, which has the revision rev now. It reports whether the file was not
-// written for its lifetime plus grace. age is how old that revision is known to be, at least.
-func (f *limitedFile) isOver(now, rev, age, grace int64) bool {
+// written for its lifetime plus standby and grace. That revision is known to be at least age old.
+func (f *limitedFile) isOver(now, rev, age, standby, grace int64) bool {
 	if rev != f.rev {
-		f.rev, f.seen = rev, now
+		f.rev, f.silence = rev, silence{seen: now}
 	}
-	left := f.lifetime + grace - max(now-f.seen, age) // the time of the end could overflow
+	left := standby + min(f.timeLeft(now, f.lifetime, grace), f.lifetime+grace-age)
 	f.next = now + f.lifetime/checksPerLife
 	if left > 0 {
 		f.next = now + min(f.lifetime/checksPerLife, left)
@@ -55,9 +55,8 @@ func (f *limitedFile) isOver(now, rev, age, grace int64) bool {
 // fileTable has all files with a lifetime, by path, and a queue with the order in which to look at
 // them.
 type fileTable struct {
-	files   map[string]*limitedFile
-	queue   expiryQueue
-	renewed int64 // all files were renewed then, at the latest
+	files map[string]*limitedFile
+	queue expiryQueue
 }
 
 func newFileTable() *fileTable { return &fileTable{files: make(map[string]*limitedFile)} }
@@ -87,15 +86,16 @@ func (t *fileTable) nextDue(now int64) *limitedFile {
 	if len(t.queue) == 0 || t.queue[0].next > now {
 		return nil
 	}
-	f := t.queue[0]
-	f.seen = max(f.seen, t.renewed)
-	return f
+	return t.queue[0]
 }
 
 func (t *fileTable) reschedule(f *limitedFile) { heap.Fix(&t.queue, f.index) }
 
-// renewAll renews all files.
-func (t *fileTable) renewAll(now int64) { t.renewed = now }
+func (t *fileTable) noteOutage(now int64) {
+	for _, f := range t.queue {
+		f.noteOutage(now)
+	}
+}
 
 // expiryQueue is a heap.Interface. The file whose next check is due first is the first element.
 type expiryQueue []*limitedFile
@@ -148,13 +148,6 @@ func (s limitedFiles) isEmpty() bool { return len(s.files) == 0 }
 
 func (s limitedFiles) pace() (pause, most time.Duration) { return checkInterval, 5 * checkInterval }
 
-// renewAll is called while this member is not healthy. From then on, only the time that is written
-// down counts for the age of a file.
-func (s limitedFiles) renewAll(now int64) {
-	s.fileTable.renewAll(now)
-	s.served.healthy = false
-}
-
 // readAll reads all links. This member counts the age of each file from 0 again.
 func (s limitedFiles) readAll(seen sample, links store.Glob) {
 	*s.fileTable = *newFileTable()
@@ -195,14 +188,14 @@ func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen sa
 		_, rev := v.Get(f.path)
 		_, linkRev := v.Get(ctl.Links + f.path)
 		written := max(rev, linkRev)
-		delay := standby
+		var extra int64
 		if store.IsSession(f.path) {
 			if f.rev != written && f.rev != unknownRev {
 				s.grace.noteRenewal(now, f.seen, f.lifetime)
 			}
-			delay += s.grace.extraTime(now, f.lifetime)
+			extra = s.grace.extraTime(now, f.lifetime)
 		}
-		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), delay)
+		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), standby, extra)
 		s.reschedule(f)
 		if over {
 			due = append(due, deleteLinked(v, f.path, rev, linkRev))

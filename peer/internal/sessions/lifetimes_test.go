@@ -137,12 +137,12 @@ func TestLifetimesOnBusyMachine(t *testing.T) {
 // A member that stands by deletes a file only if the first one does not.
 func TestLifetimeStandby(t *testing.T) {
 	f := &limitedFile{lifetime: 16, rev: unknownRev}
-	assert.T(t, !f.isOver(100, 7, 0, 4))
+	assert.T(t, !f.isOver(100, 7, 0, 4, 0))
 	assert.Equal(t, int64(101), f.next)
-	assert.T(t, !f.isOver(119, 7, 0, 4))
+	assert.T(t, !f.isOver(119, 7, 0, 4, 0))
 	assert.Equal(t, int64(120), f.next)
-	assert.T(t, f.isOver(120, 7, 0, 4))
-	assert.T(t, !f.isOver(121, 8, 0, 4), "it was written")
+	assert.T(t, f.isOver(120, 7, 0, 4, 0))
+	assert.T(t, !f.isOver(121, 8, 0, 4, 0), "it was written")
 }
 
 // The memory for files depends on their number, and not on how often each was written with its
@@ -152,7 +152,7 @@ func TestWritesWithLifetimeTakeNoRoom(t *testing.T) {
 	for now := range int64(10_000) {
 		table.add("/a", int64(ctl.MaxLifetime), now)
 		for f := table.nextDue(now); f != nil; f = table.nextDue(now) {
-			assert.T(t, !f.isOver(now, now+1, 0, 0))
+			assert.T(t, !f.isOver(now, now+1, 0, 0, 0))
 			table.reschedule(f)
 		}
 		assert.Equal(t, 1, len(table.queue))
@@ -178,5 +178,5 @@ func TestNoLifetimes(t *testing.T) {
 
 func TestLongestLeaseDoesNotOverflow(t *testing.T) {
 	f, now := &limitedFile{lifetime: int64(ctl.MaxSessionLifetime)}, int64(10*ctl.MaxLifetime)
-	assert.T(t, !f.isOver(now, 1, 0, 0) && f.next > now, f)
+	assert.T(t, !f.isOver(now, 1, 0, 0, 0) && f.next > now, f)
 }

@@ -25,9 +25,7 @@ const (
 
 // servedTime is the time in which the cluster has served, as one member knows it.
 type servedTime struct {
-	counted time.Duration // in which this member was healthy, since its start
-	last    int64         // the latest sample, by the clock of the expirer
-	healthy bool          // at that sample
+	counted time.Duration // in which this member was healthy, since its start: the clock of the expirer
 
 	list served.Checkpoints
 	rev  int64         // of the file with list
@@ -39,10 +37,7 @@ type servedTime struct {
 // count adds the time up to a sample at which this member is healthy, and reads the checkpoints if
 // they have changed.
 func (t *servedTime) count(seen sample) {
-	if t.healthy {
-		t.counted += time.Duration(seen.now - t.last)
-	}
-	t.last, t.healthy = seen.now, true
+	t.counted = time.Duration(seen.now)
 	if _, rev := seen.v.Get(ctl.Served); rev != t.rev {
 		t.list, t.rev = served.Read(seen.v)
 		t.seen = t.counted

@@ -111,8 +111,8 @@ func TestMembersCountTimeOnce(t *testing.T) {
 	})
 }
 
-// Promise: After an outage, a session with its own lease, such as an etcd lease, has that time in
-// full again.
+// Promise: After the first outage since its last renewal, a session with its own lease, such as an
+// etcd lease, has that time in full again.
 func TestOwnLeaseBeginsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const session = ctl.Sessions + "/s"

@@ -1,0 +1,36 @@
+package sessions
+
+import "github.com/ha/doozer/proto"
+
+// A lapse is a time in which a member has no quorum, so clients may have no way to renew. A lossy
+// link causes one every few seconds. These rules keep a dead client's lock from lasting as long:
+//
+//  1. A lapse stops the clock of the expirer.
+//  2. Only a long lapse is an outage. After a short one, clients still have their connections.
+//  3. Only the first outage since a renewal restores the full lease.
+//  4. The limit of the grace period counts from the renewal.
+//
+// So by that clock, silence <= 2*lease + graceLimit(lease) at the member that acts.
+
+// isOutage reports whether a lapse of that length is an outage. A long lease of the cluster does not
+// raise the threshold, since sessions can have shorter ones of their own.
+func isOutage(lapse, lease int64) bool { return lapse > min(lease, int64(proto.DefaultLease))/4 }
+
+// silence is the time since a session or a file was renewed, by the clock of an expirer.
+type silence struct {
+	seen     int64 // when this node saw the renewal
+	restored int64 // the first outage after that; 0: none
+}
+
+// noteOutage notes an outage that has just ended. The clock stood still in it, so a renewal at the
+// time now was not before it.
+func (s *silence) noteOutage(now int64) {
+	if s.restored == 0 && s.seen < now {
+		s.restored = now
+	}
+}
+
+// timeLeft returns how much longer the silence may last. The time of its end could overflow.
+func (s silence) timeLeft(now, lease, grace int64) int64 {
+	return lease - min(now-s.seen-grace, now-s.restored)
+}

@@ -29,6 +29,9 @@ func draw(seed uint64) scenario {
 		d.drawRound()
 	}
 	d.drawDistances()
+	if d.oneIn(3) {
+		d.add(expectFresh.on(""))
+	}
 	return d.scenario
 }
 

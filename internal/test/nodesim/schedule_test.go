@@ -28,7 +28,7 @@ func TestDrawHasAllActions(t *testing.T) {
 		killJournal, pauseJournal, fillDisk, shrinkDisk, slowDisk, breakDisk, failReads, setClock,
 		addSlot, removeMember, replaceMember, deleteJournals,
 		expectServing, expectWhole, expectList, expectQuota, expectTimes, expectWatch, expectExpired,
-		readPast, readDropped, useFastMode, useDurableMode, expectNoStale, moveHost,
+		readPast, readDropped, useFastMode, useDurableMode, expectNoStale, expectFresh, moveHost,
 		awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding,
 	} {
 		assert.Tf(t, has(all, a), "no scenario has %q; want some", a)

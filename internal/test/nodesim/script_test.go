@@ -47,6 +47,10 @@ func (s scenario) then(steps ...step) scenario {
 
 var scripts = []script{
 	{
+		name:     "each node shows a change once it is acknowledged",
+		scenario: on(three, expectFresh.on("")),
+	},
+	{
 		name:     "a power cut loses nothing",
 		scenario: on(three, seconds(2), cutPower.on("abcz"), start.on("ab"), expectServing.on("ab")),
 	},

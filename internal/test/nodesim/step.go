@@ -166,6 +166,7 @@ const (
 	deleteMany      action = "expect a large deletion in the slow journal of"
 	expectNoService action = "expect no service at"
 	expectNoStale   action = "expect no stale read after a write at"
+	expectFresh     action = "expect fresh reads at all nodes"
 	expectJournals  action = "expect one group, with the journals of"
 	expectList      action = "expect a list at"  // of files that have not changed
 	expectQuota     action = "expect over quota" // for a growing tree, before a write fails otherwise
@@ -261,6 +262,8 @@ func (w *world) doAsClient(s step) error {
 		return w.expectWhole()
 	case expectNoAlarm:
 		return w.expectNoAlarm()
+	case expectFresh:
+		return w.expectFreshReads()
 	case expectJournals:
 		return w.expectJournals(s.hosts)
 	case expectNoPause:

@@ -9,6 +9,7 @@
 //	rule  the rule that it breaks
 //	quick                       every `make mutants` plants it
 //	test  TestScriptOfItsOwn
+//	fails a regular expression  for the failure that it causes
 //	in    consensus/paxos.go
 //	-one or more lines that occur exactly once in that file
 //	+their replacement, or nothing
@@ -37,6 +38,10 @@ type Bug struct {
 
 	// Script is a test that fails with the bug, if random schedules find it rarely or never.
 	Script string
+
+	// Fails is a regular expression for the failure that the bug causes. A simulation without exact
+	// replay needs it, since a failure by chance would count as a find.
+	Fails string
 
 	Quick bool // found so soon that every `make mutants` plants it
 }
@@ -149,6 +154,8 @@ func (g *Group) parseLine(line string) error {
 		b.Quick = true
 	case key == "test":
 		b.Script = rest
+	case key == "fails":
+		b.Fails = rest
 	case key == "in":
 		b.Edits = append(b.Edits, Edit{File: rest})
 	case e == nil:

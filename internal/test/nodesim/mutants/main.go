@@ -4,7 +4,8 @@
 //	go run ./internal/test/nodesim/mutants                  all bugs
 //	go run ./internal/test/nodesim/mutants -starts 5 disk   those with "disk" in their names, five times
 //
-// A failure counts only if the same seed passes without the bug. The command fails if a bug is not
+// A failure counts only if it matches the bug's "fails", and the same seed passes without the bug.
+// Failures of other kinds are printed, and the search continues. The command fails if a bug is not
 // found within -limit. Package kit/planted describes the format of bugs.txt. A bug's "test" is the
 // test that draws the seeds, by default TestRandomFaults.
 package main
@@ -82,7 +83,7 @@ func run(ctx context.Context) error {
 		fmt.Println(bug.Name)
 		err := b.build(ctx, withBug, &bug)
 		for i := 0; i < *starts && err == nil; i++ {
-			err = b.search(ctx, cmp.Or(bug.Script, "TestRandomFaults"))
+			err = b.search(ctx, &bug)
 		}
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", bug.Name, err))
@@ -123,8 +124,21 @@ func (b *bench) build(ctx context.Context, program string, bug *planted.Bug) err
 	return nil
 }
 
-// search runs a test with fresh seeds until one fails, and prints the result.
-func (b *bench) search(ctx context.Context, test string) error {
+// expectedFailure returns an expression for the line by which a failure shows a bug.
+func expectedFailure(bug *planted.Bug) (*regexp.Regexp, error) {
+	if bug.Fails == "" {
+		return nil, errors.New(`it has no line "fails"`)
+	}
+	return regexp.Compile(".*(" + bug.Fails + ").*")
+}
+
+// search runs a bug's test with fresh seeds until one fails as expected, and prints the result.
+func (b *bench) search(ctx context.Context, bug *planted.Bug) error {
+	expected, err := expectedFailure(bug)
+	if err != nil {
+		return err
+	}
+	test := cmp.Or(bug.Script, "TestRandomFaults")
 	var spent time.Duration
 	for seeds := 1; spent < b.limit; seeds++ {
 		seed := rand.Uint64()
@@ -141,8 +155,11 @@ func (b *bench) search(ctx context.Context, test string) error {
 		if err != nil || other != "" {
 			return cmp.Or(err, fmt.Errorf("%s also fails without the bug: %s", test, other))
 		}
-		fmt.Printf("%5d seeds %5.1f s  %.170s\n", seeds, spent.Seconds(), finding)
-		return nil
+		if line := expected.FindString(finding); line != "" {
+			fmt.Printf("%5d seeds %5.1f s  %.170s\n", seeds, spent.Seconds(), strings.TrimSpace(line))
+			return nil
+		}
+		fmt.Printf("   of another kind:  %.250q\n", finding)
 	}
 	return fmt.Errorf("not found within %v", b.limit)
 }
@@ -160,7 +177,9 @@ func (b *bench) runSeed(ctx context.Context, program, test string, seed uint64) 
 	return finding, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
 }
 
-// findingIn returns the first line of the failure in the output of a test, or "".
+// findingIn returns the failures in the output of a test, or "". It leaves out the steps and stacks,
+// whose words could match an expected failure.
 func findingIn(output string) string {
-	return regexp.MustCompile(`(?m)(seed \d+|^panic): .*`).FindString(output)
+	finding := regexp.MustCompile(`(?ms)(seed \d+|^panic): .*`).FindString(output)
+	return regexp.MustCompile(`\n\s*(layout:|goroutine) `).Split(finding, 2)[0]
 }

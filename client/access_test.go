@@ -78,7 +78,7 @@ func TestAccessDuringMove(t *testing.T) {
 			}
 		})
 
-		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
+		c.conns.suggestMove(c.conns.current.Load())
 		synctest.Wait() // b has received the majority check, but has not answered
 		assert.Equal(t, nil, c.Access(t.Context(), "s"))
 		assert.Equal(t, nil, c.Nop(t.Context()))

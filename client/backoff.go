@@ -5,22 +5,21 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"github.com/ha/doozer/client/internal/reconnect"
 )
 
 // backoff returns the pause before a round of attempts: none before the first, and then twice as
 // long each time, up to limit.
 func backoff(round int, limit time.Duration) time.Duration {
-	if round == 0 {
-		return 0
-	}
-	if round < 32 {
-		limit = min(limit, firstBackoff<<(round-1))
-	}
-	return jitter(limit)
+	return jitter(reconnect.Backoff(round, reconnect.FirstBackoff, limit))
 }
 
 // jitter returns a random time from d/2 to d, so that clients do not act together.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+
+// stableAfter is how long a loop has to work until its backoff starts again.
+const stableAfter = reconnect.StableAfter
 
 // retryPause is the longest pause before a write or a step of a session is repeated.
 const retryPause = time.Second

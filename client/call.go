@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
@@ -102,7 +103,7 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 		switch r.nextStep(cl.repeatable()) {
 		case returnReply:
 			if isUnknown(r.err) && !errors.Is(r.err, ErrNotDurable) {
-				c.conns.suggestMove(cn, r.err) // the node may have lost its majority
+				c.conns.suggestMove(cn) // the node may have lost its majority
 			}
 			return r
 		case retryOnNextConn:
@@ -171,7 +172,7 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 
 // vainWaitTimeout is how long a WAIT that is too late at its node waits for another node to start.
 // It is enough for one more move after a vain one.
-const vainWaitTimeout = vainPause + vainPause/4
+const vainWaitTimeout = reconnect.FirstStay * 5 / 4
 
 // maxRefusals is the number of nodes that may refuse a request before their refusal is the answer.
 // Lost connections do not count.

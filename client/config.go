@@ -43,10 +43,11 @@ type Config struct {
 	OldSecret string
 
 	// Keepalive is the time without a byte from the node after which the client asks for a sign of
-	// life. After three times Keepalive without progress, the connection counts as lost. While
-	// large values are on their way, the limit is up to 4 s longer: 1 s for each 256 KiB. Any byte
-	// that the node sends or accepts counts as progress, so slow transfers are not interrupted. At
-	// a node with many clients, which may only be busy, the limit is up to twice as long.
+	// life. After three times Keepalive without progress, calls treat the connection as lost. It
+	// stays open until another node is ready, and is used again if it answers first. While large
+	// values are on their way, the limit is up to 4 s longer: 1 s for each 256 KiB. Any byte that
+	// the node sends or accepts counts as progress, so slow transfers are not interrupted. At a node
+	// with many clients, which may only be busy, the limit is up to twice as long.
 	//
 	// Default: 1 s, but for a Pinned client no check. Negative: no check.
 	Keepalive time.Duration
@@ -78,8 +79,7 @@ type Config struct {
 	//
 	// read returns a file from that node's own copy, which may lag behind. If there is no file, rev
 	// is Missing. Several goroutines may call Admit at once, and Admit may call read from several
-	// until it returns. Admit must return when its context ends: an attempt to connect takes at
-	// most 5 s in total.
+	// until it returns. Admit must return when its context ends, which is after at most 5 s.
 	Admit func(ctx context.Context, read func(path string) (value []byte, rev int64, err error)) error
 
 	// OneCluster is for programs whose writes belong together, such as an import. After the client

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,9 @@ import (
 	"math"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
@@ -38,6 +39,7 @@ type openRequest struct {
 	follows   bool // it waits for changes, and its sink is a changeFollower
 	past      bool // the node's journal may have to answer it
 	noRepeat  bool // the request must not be sent to another node
+	stays     bool // see request.stays
 	valueSize int  // bytes of its values
 }
 
@@ -45,25 +47,26 @@ type openRequest struct {
 // goroutine reads the answers and passes each one to the sink of its request.
 type conn struct {
 	frames  *proto.Conn
-	addr    string        // the address that was dialed
-	id      string        // the node's id, once known
-	cluster *cluster      // the node's cluster; changed with mu held
-	ended   chan struct{} // closed when err is set
+	addr    string          // the address that was dialed
+	id      string          // the node's id, once known
+	cluster *cluster        // the node's cluster; changed with mu held
+	ended   chan struct{}   // closed when err is set
+	wake    chan<- struct{} // gets a token when err or heard is set; may be nil
 	wg      sync.WaitGroup
 
-	wrongUpTo int64         // see Client.JournalWrongUpTo
-	discards  int64         // see Client.JournalDiscards
-	distance  time.Duration // how long it took to connect: see link
+	wrongUpTo int64 // see Client.JournalWrongUpTo
+	discards  int64 // see Client.JournalDiscards
 
-	spread    atomic.Int64 // a time.Duration: see noteSpread
-	dedicated atomic.Int32 // connections that end with this one: see tieTo
-	cutOff    atomic.Bool  // the node did not reach a majority when it was asked last
-	renewed   atomic.Bool  // it has renewed a session since the last tick of connHealth
-
-	progressDue atomic.Bool // see queueDueProgress
+	hint        atomic.Int32 // see crowdHint
+	heard       atomic.Bool  // an answer has arrived since suspend
+	cutOff      atomic.Bool  // the node did not reach a majority when it was asked last
+	quorumAsked atomic.Bool  // a quorumCheck is open
+	renewed     atomic.Bool  // the node has renewed a session since the last tick
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
+	silence       error                 // why calls treat it as lost, or nil: see suspend
+	dedicated     []*conn               // connections that end with this one: see tieTo
 	secret        string                // the latest secret that the node accepted; "": none
 	requests      map[int32]openRequest // by tag; the goroutine that removes an entry completes it
 	streams       int                   // the number of streams among them
@@ -76,9 +79,10 @@ type conn struct {
 }
 
 // newConn returns a conn that uses nc, a connection to addr.
-func newConn(nc net.Conn, addr string) *conn {
+func newConn(nc net.Conn, addr string, wake chan<- struct{}) *conn {
 	c := &conn{
 		addr:     addr,
+		wake:     wake,
 		cluster:  new(cluster),
 		frames:   proto.NewConn(nc, proto.ConnConfig{Mark: maxWaiting, MaxFrame: maxAnswer}),
 		ended:    make(chan struct{}),
@@ -109,6 +113,7 @@ func (c *conn) end(why error) {
 	c.requests = nil
 	close(c.ended)
 	c.mu.Unlock()
+	notify(c.wake)
 	c.frames.Close()
 	for _, p := range open {
 		p.takeReply(reply{err: why, sent: true})
@@ -126,6 +131,21 @@ func (c *conn) endReason() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
+}
+
+// problem returns why calls cannot use the connection, or nil.
+func (c *conn) problem() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sendError()
+}
+
+// bytesInTransit returns the bytes of values that may be on their way to the node. One value of the
+// maximum size is enough to count, because its answer shows progress.
+func (c *conn) bytesInTransit() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return min(c.valueBytes, proto.LargestValue)
 }
 
 // sendRequest gives the request a tag and sends it. The answers go to s. After an error nothing was
@@ -154,6 +174,7 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 				follows:   q.info.Does == verbs.Follows,
 				past:      q.msg.GetPast() || q.msg.Time != nil,
 				noRepeat:  !q.repeatable(),
+				stays:     q.stays,
 				valueSize: q.valueSize(),
 			})
 			c.unlockAndFlush()
@@ -176,7 +197,7 @@ func (c *conn) sendError() error {
 	if c.err == nil && c.draining {
 		return errMoved
 	}
-	return c.err
+	return cmp.Or(c.err, c.silence)
 }
 
 // nextTag returns a tag that no open request uses. Tags start at 1.
@@ -271,13 +292,22 @@ func (c *conn) cancelRequest(tag int32, s sink) bool {
 	}
 
 	c.removeRequest(tag, p)
+	c.queueCancel(tag)
+	drained := c.draining && len(c.requests) == 0
+	c.unlockAndFlush()
+	if drained {
+		c.end(errMoved)
+	}
+	return true
+}
+
+// queueCancel queues a CANCEL for a request. mu is held.
+func (c *conn) queueCancel(tag int32) {
 	own := c.nextTag()
 	// An error means that the connection ended, which readAnswers handles.
 	_ = c.frames.Queue(&proto.Request{
 		Tag: &own, Verb: proto.Request_CANCEL.Enum(), OtherTag: &tag,
 	})
-	c.unlockAndFlush()
-	return true
 }
 
 // readAnswers passes answers to their requests until the connection fails.
@@ -301,6 +331,10 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 	c.mu.Lock()
 	cluster := c.cluster
 	cluster.noteRev(a.Rev)
+	if c.silence != nil {
+		c.heard.Store(true)
+		notify(c.wake)
+	}
 	p, ok := c.requests[a.Tag]
 	if ok && (!p.isStream || a.Failed || a.Flags&int32(proto.Response_DONE) != 0) {
 		c.removeRequest(a.Tag, p)
@@ -318,44 +352,69 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 	}
 }
 
-// drain prepares to close a connection to a node that works. It refuses new requests. Reads and
-// streams move to the next connection at once. Writes are still answered, and the connection ends
-// after the last answer. drain returns true if it has ended.
-func (c *conn) drain() bool {
-	c.mu.Lock()
-	c.draining = true
+// takeRequests removes the open requests that match, except renewals, and returns their sinks. It
+// cancels those that can keep the node busy. mu is held.
+func (c *conn) takeRequests(matches func(openRequest) bool) (taken []sink) {
 	c.wakeSenders()
-	var moved []sink
 	for tag, p := range c.requests {
-		if !p.noRepeat {
-			c.removeRequest(tag, p)
-			moved = append(moved, p.sink)
+		if p.stays || !matches(p) {
+			continue
+		}
+		c.removeRequest(tag, p)
+		taken = append(taken, p.sink)
+		if p.isStream || p.follows || p.past {
+			c.queueCancel(tag)
 		}
 	}
+	return taken
+}
 
-	empty := len(c.requests) == 0
-	c.mu.Unlock()
+// drain prepares to close a replaced connection. It refuses new requests. Reads and streams move to
+// the next connection at once. Writes and renewals are still answered, and the connection ends
+// after the last answer.
+func (c *conn) drain() {
+	c.mu.Lock()
+	c.draining = true
+	moved := c.takeRequests(func(p openRequest) bool { return !p.noRepeat })
+	if len(c.requests) > 0 {
+		c.unlockAndFlush()
+	} else {
+		c.mu.Unlock()
+		c.end(errMoved)
+	}
 	for _, s := range moved {
 		s.takeReply(reply{err: errMoved})
 	}
-
-	if empty {
-		c.close(errMoved)
-	}
-	return empty
 }
 
-// postRequest sends a request without waiting for room in the output. If s is nil, it drops the
-// answer.
+// suspend makes calls treat a silent connection as lost, until resume. So no further write goes to
+// a node that may be dead. The socket and the renewals stay open, because the node may only be busy.
+func (c *conn) suspend(why error) {
+	c.mu.Lock()
+	c.silence = why
+	c.heard.Store(false)
+	lost, dedicated := c.takeRequests(func(openRequest) bool { return true }), slices.Clone(c.dedicated)
+	c.unlockAndFlush()
+	for _, s := range lost {
+		s.takeReply(reply{err: why, sent: true})
+	}
+	for _, other := range dedicated {
+		other.end(why)
+	}
+}
+
+func (c *conn) resume() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.silence = nil
+}
+
+// postRequest sends a request without waiting for room in the output, also on a connection that
+// refuses calls. If s is nil, it drops the answer.
 func (c *conn) postRequest(q *request, s sink) {
 	c.mu.Lock()
-	c.queueRequestLocked(q, s)
-	c.unlockAndFlush()
-}
-
-// queueRequestLocked is postRequest without the flush.
-func (c *conn) queueRequestLocked(q *request, s sink) {
-	if c.sendError() != nil {
+	defer c.unlockAndFlush()
+	if c.err != nil {
 		return
 	}
 	q.tag = c.nextTag()

@@ -150,7 +150,7 @@ func TestRenewalsReplaceChecks(t *testing.T) {
 		renewFor := func(d time.Duration) (checks, queries int) {
 			checks, queries = w.got("a:1", proto.Request_REV), w.got("a:1", proto.Request_PROGRESS)
 			for range d / renewAfter(proto.DefaultLease) {
-				assert.Equal(t, nil, s.renew(t.Context(), c.askRenewal))
+				assert.Equal(t, nil, s.renew(t.Context(), c.conns.current.Load().askRenewal))
 				time.Sleep(renewAfter(proto.DefaultLease))
 			}
 			return w.got("a:1", proto.Request_REV) - checks, w.got("a:1", proto.Request_PROGRESS) - queries

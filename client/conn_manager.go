@@ -5,43 +5,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/proto"
-)
-
-const (
-	firstBackoff = 50 * time.Millisecond // after the first round of attempts
-	drainLimit   = 10 * time.Second      // for the answers to writes on a replaced connection; nodes take up to 5 s
-	stableAfter  = 5 * time.Second       // a connection or loop that lasted this long had no problem
 )
 
 // connManager keeps a client connected to its cluster. There is one current connection at a time.
 // Calls use it, and wait for the next one when it is lost.
 //
-// Only the goroutine of run replaces the current connection. A call cannot miss that: it reads
-// current, err and changed under mu, and each change of current or err closes that channel under
+// Only the linkLoop replaces or resumes the current connection. A call cannot miss that: it reads
+// current, err and changed under mu, and each such change, or one of err, closes that channel under
 // mu. While err is set, calls fail instead of waiting:
 //
 //	nil -> ErrUnreachable   no node answered for Config.GiveUp, or most nodes refused the secret
 //	ErrUnreachable -> nil   a node answered, or Access set another secret
-//	nil -> ErrLost          the connection of a Pinned client ended, and so does run
-//	any -> ErrClosed        Client.Close; final, and run ends
-//
-// So no call waits once run has ended.
-//
-// A client can also leave a node that works badly, or that is far: see move and seekNearerNode.
+//	nil -> ErrLost          the connection of a Pinned client ended
+//	any -> ErrClosed        Client.Close; final
 type connManager struct {
 	cfg         Config
 	dialer      *dialer
 	nodes       *nodes
 	nameService *nameService // nil: none is configured
-	lookingUp   atomic.Bool  // the name service is being asked
-	aside       asideConns
 
 	ctx     context.Context // ends with the client
 	stop    context.CancelFunc
@@ -49,18 +36,18 @@ type connManager struct {
 
 	current atomic.Pointer[conn]    // the latest connection, even if it has ended; not nil after start
 	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
-	wake    chan struct{}           // cap 1: pendingMove was set
 
-	callWaits     chan struct{} // cap 1: a call waits for the successor of current; see awaitReconnectJitter
-	failedRounds  atomic.Int32  // of reconnect, since the latest connection
-	needsProgress atomic.Bool   // WatchPrevious was called, which promises regular events
+	inbox chan func(*linkLoop) // see post
+	wake  chan struct{}        // cap 1: see linkLoop.readSignals
+
+	callWaits     atomic.Bool // a call waits for a connection
+	needsProgress atomic.Bool // WatchPrevious was called, which promises regular events
 
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
 	changed     chan struct{} // closed and replaced when current or err changes
 	lastFailure error         // of the latest round of attempts; matches ErrUnreachable
-	pendingMove *move         // the move that run is to make, or nil
-	moveLimiter moveLimiter
+	pendingMove *move         // the move that calls wait for, or nil
 }
 
 func newConnManager(cfg Config, addrs []string) *connManager {
@@ -68,24 +55,33 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		cfg:         cfg,
 		nodes:       newNodes(addrs),
 		wake:        make(chan struct{}, 1),
-		callWaits:   make(chan struct{}, 1),
+		inbox:       make(chan func(*linkLoop)),
 		changed:     make(chan struct{}),
 		lastFailure: ErrUnreachable,
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
-	cm.dialer = &dialer{
-		cfg: cfg, nodes: cm.nodes,
-		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, slack: cm.dialSlack, roundTime: cm.roundTime,
-	}
+	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, wake: cm.wake}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
 }
 
-// start sets the first connection, and begins to manage it.
-func (cm *connManager) start(cn *conn) {
-	cm.current.Store(cn)
-	cm.home.Store(cn.cluster)
-	cm.running.Go(func() { cm.run(cn) })
+// post has the linkLoop call handle. It returns false if ctx has ended first.
+func (cm *connManager) post(ctx context.Context, handle func(*linkLoop)) bool {
+	select {
+	case cm.inbox <- handle:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// postEvent gives the machine an event, unless the connection that it is about has been replaced.
+func (cm *connManager) postEvent(about *conn, e reconnect.Event) {
+	cm.post(cm.ctx, func(lp *linkLoop) {
+		if cm.current.Load() == about {
+			lp.step(e)
+		}
+	})
 }
 
 // close ends the connection and all calls, and waits for the background work.
@@ -94,7 +90,6 @@ func (cm *connManager) close() {
 	cm.stop()
 	cm.current.Load().end(ErrClosed)
 	cm.running.Wait()
-	cm.dialer.stragglers.Wait()
 	cm.current.Load().wg.Wait()
 }
 
@@ -110,9 +105,10 @@ func (cm *connManager) startBackground(f func()) bool {
 	return true
 }
 
-// setError sets err, and wakes the calls that wait for a change. mu is held.
+// setError sets err, and wakes the calls that wait for a change, or for a move. mu is held.
 func (cm *connManager) setError(err error) {
 	cm.err = err
+	cm.endMoveLocked(cm.pendingMove, 0)
 	close(cm.changed)
 	cm.changed = make(chan struct{})
 }
@@ -143,6 +139,10 @@ func (cm *connManager) joinCluster(cn *conn) {
 		cm.home.Store(cn.cluster)
 	}
 	cm.nodes.forgetHistory()
+	if cn.cluster.continues(old.cluster) && cn.cluster.undone == old.cluster.undone {
+		cm.cfg.Log.Info("the cluster has restarted with all its files", "addr", cn.addr, "node", cn.id)
+		return
+	}
 	cm.cfg.Log.Warn(clientlog.OtherCluster, "addr", cn.addr, "node", cn.id, "why", cn.cluster.move)
 }
 
@@ -171,18 +171,12 @@ func (cm *connManager) isOver(cn *conn) bool {
 	return cur != nil && cur.cluster.continues(cn.cluster)
 }
 
-// isInUse reports whether the current connection leads to addr, and has not ended.
-func (cm *connManager) isInUse(addr string) bool {
-	cur := cm.current.Load()
-	return cur != nil && cur.addr == addr && cur.endReason() == nil
-}
-
 // noteFailure keeps the error of a round of attempts, for calls that end while they wait. It
 // ignores the error if there is a connection by now.
 func (cm *connManager) noteFailure(err error) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if cn := cm.current.Load(); cn != nil && cn.endReason() == nil {
+	if cn := cm.current.Load(); cn != nil && cn.problem() == nil {
 		return
 	}
 	if !errors.Is(err, ErrUnreachable) {
@@ -191,17 +185,29 @@ func (cm *connManager) noteFailure(err error) {
 	cm.lastFailure = err
 }
 
-// nextConn waits for a connection other than old, for a request with a verb.
+// latestConn returns the current connection, a channel that is closed when calls have to look
+// again, and why calls fail instead of waiting.
+func (cm *connManager) latestConn() (*conn, <-chan struct{}, error) {
+	cm.mu.Lock()
+	defer cm.mu.Unlock()
+	return cm.current.Load(), cm.changed, cm.err
+}
+
+// noteWaitingCall tells the machine that a call waits for a connection.
+func (cm *connManager) noteWaitingCall() {
+	cm.callWaits.Store(true)
+	notify(cm.wake)
+}
+
+// nextConn waits until old is replaced or resumed, for a request with a verb.
 func (cm *connManager) nextConn(ctx context.Context, old *conn, verb proto.Request_Verb) (*conn, error) {
 	if verb != proto.Request_WATCH && verb != proto.Request_WAIT {
-		cm.skipJitter(old)
+		cm.noteWaitingCall()
 	}
 	for {
-		cm.mu.Lock()
-		cn, err, changed := cm.current.Load(), cm.err, cm.changed
-		cm.mu.Unlock()
+		cn, changed, err := cm.latestConn()
 		switch {
-		case cn != old:
+		case cn != old || cn.problem() == nil:
 			return cn, nil
 		case err != nil:
 			return nil, err
@@ -218,127 +224,6 @@ func (cm *connManager) latestFailure() error {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
 	return cm.lastFailure
-}
-
-// run keeps the client connected until it is closed, or until a Pinned client loses its connection.
-func (cm *connManager) run(cn *conn) {
-	defer cm.endMove()
-	short := 0 // connections in a row that did not last
-	for {
-		begun := time.Now()
-		next := cm.monitor(cn)
-		if next == nil {
-			cn.wg.Wait()
-			cm.nodes.noteFailureOf(cn)
-			if cm.ctx.Err() == nil {
-				cm.cfg.Log.Warn(clientlog.ConnectionLost, "addr", cn.addr, "err", cn.endReason())
-			}
-			if time.Since(begun) < stableAfter {
-				short++
-			} else {
-				short = 0
-			}
-			next = cm.reconnect(cn, short)
-		}
-
-		if next == nil {
-			return
-		}
-		if !cm.setCurrent(next) {
-			next.close(ErrClosed)
-			return
-		}
-		cm.cfg.Log.Info(clientlog.Connected, "addr", next.addr, "node", next.id)
-		cm.retireConn(cn)
-		cn = next
-	}
-}
-
-// monitor checks the health of a connection and makes the requested moves. It returns a better
-// connection, or nil when this one has ended.
-func (cm *connManager) monitor(cn *conn) (next *conn) {
-	ctx, cancel := context.WithCancel(cm.ctx)
-	defer cancel()
-	var tick <-chan time.Time
-	if cm.cfg.Keepalive > 0 {
-		tick = time.Tick(max(cm.cfg.Keepalive/perPeriod, 1))
-	}
-
-	nearer, stopSeeking := cm.seekNearerNode(cn)
-	defer stopSeeking()
-
-	h := connHealth{conns: cm, conn: cn}
-	var found chan *conn // the result of the move that is being made
-	for {
-		select {
-		case <-cn.ended:
-			if found == nil {
-				return nil
-			}
-			if !cn.isCrowdLeaving(cm.requestedMove()) {
-				cancel() // reconnect tries all nodes, and ends the move
-			}
-			return <-found
-		case <-tick:
-			h.tick()
-		case <-cm.wake:
-			if m := cm.requestedMove(); m != nil && found == nil {
-				found = make(chan *conn, 1)
-				go func() { found <- cm.findBetterNode(ctx, cn, m) }()
-			}
-		case next := <-nearer:
-			if found == nil {
-				return next
-			}
-			cancel()
-			if other := <-found; other != nil {
-				other.close(ErrClosed)
-			}
-			return next
-		case next := <-found:
-			if next != nil {
-				return next
-			}
-			found = nil
-			cm.endMove()
-		}
-	}
-}
-
-// reconnect tries all nodes, in rounds, until one answers or the client is closed. A Pinned client
-// does not reconnect. short is the number of connections in a row that did not last.
-func (cm *connManager) reconnect(old *conn, short int) *conn {
-	if cm.cfg.Pinned {
-		cm.endCalls(old.endReason())
-		return nil
-	}
-	if cm.cfg.GiveUp > 0 {
-		timer := time.AfterFunc(cm.cfg.GiveUp, func() { cm.giveUp(old) })
-		defer timer.Stop()
-	}
-
-	cm.awaitReconnectJitter(old)
-	round := short
-	if !cm.nodes.allFailed() {
-		round = 0 // other nodes have not failed
-		sleep(cm.ctx, rand.N(firstJitter))
-	}
-
-	defer cm.failedRounds.Store(0)
-	for ; sleep(cm.ctx, backoff(round, cm.cfg.MaxBackoff)); round++ {
-		secret := *cm.dialer.secret.Load()
-		cn, err := cm.dialer.dialAny(cm.ctx, cm.nodes.dialOrder(nil), nil)
-		if err == nil {
-			return cn
-		}
-		if _, ok := errors.AsType[deniedError](err); ok {
-			cm.failForSecret(old, secret, err)
-		}
-		cm.failedRounds.Add(1)
-		cm.noteFailure(err)
-		cm.findByNameInBackground()
-	}
-	return nil
 }
 
 // retryWithSecret makes calls wait again, and nodes receive another secret, if the last one was
@@ -372,7 +257,7 @@ func (cm *connManager) setCurrent(cn *conn) bool {
 		if missing == "" {
 			return ok
 		}
-		ctx, cancel := context.WithTimeout(cm.ctx, answerTimeout)
+		ctx, cancel := context.WithTimeout(cm.ctx, reconnect.ConnectLimit)
 		if err := cn.presentSecret(ctx, missing, missing); err != nil {
 			cn.end(lostError(callError(proto.Request_ACCESS, "", err)))
 		}
@@ -392,51 +277,46 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 		return "", false
 	}
 
-	cm.joinCluster(cn)
-	cm.resetSpread(cn)
+	if old := cm.current.Load(); old == nil {
+		cm.home.Store(cn.cluster)
+	} else {
+		cm.joinCluster(cn)
+		cn.hint.Store(old.hint.Load()) // until this node gives one, since the crowd moves too
+	}
 	cm.current.Store(cn)
-	cm.endMoveLocked(true)
 	cm.lastFailure = ErrUnreachable
 	cm.setError(nil)
 	return "", true
 }
 
-// giveUp makes calls fail that have waited for Config.GiveUp, until there is a connection.
-func (cm *connManager) giveUp(old *conn) {
+// resumeCurrent lets calls use the current connection again, which has answered after a silence.
+func (cm *connManager) resumeCurrent() {
+	cn := cm.current.Load()
+	cm.cfg.Log.Info(clientlog.Connected, "addr", cn.addr, "node", cn.id)
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	cm.failCalls(old, fmt.Errorf("%w (for %v)", cm.lastFailure, cm.cfg.GiveUp))
+	if cm.err != ErrClosed {
+		cn.resume()
+		cm.lastFailure = ErrUnreachable
+		cm.setError(nil)
+	}
+}
+
+// giveUp makes calls fail that have waited for Config.GiveUp, until there is a connection.
+func (cm *connManager) giveUp() {
+	cm.mu.Lock()
+	defer cm.mu.Unlock()
+	if cm.err == nil {
+		cm.setError(fmt.Errorf("%w (for %v)", cm.lastFailure, cm.cfg.GiveUp))
+	}
 }
 
 // failForSecret makes calls fail because nodes refused the secret, unless Access has set another
 // one by now.
-func (cm *connManager) failForSecret(old *conn, secret string, why error) {
+func (cm *connManager) failForSecret(why deniedError) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if *cm.dialer.secret.Load() == secret {
-		cm.failCalls(old, fmt.Errorf("%w: %w", ErrUnreachable, why))
+	if refused, _ := errors.AsType[secretError](why); cm.err == nil && refused.secret == cm.dialer.secret.Load() {
+		cm.setError(fmt.Errorf("%w: %w", ErrUnreachable, why))
 	}
-}
-
-// failCalls makes calls fail until there is a connection, unless old was replaced. mu is held.
-func (cm *connManager) failCalls(old *conn, why error) {
-	if cm.current.Load() == old && cm.err == nil {
-		cm.setError(why)
-		cm.endMoveLocked(false)
-	}
-}
-
-// retireConn closes a replaced connection after the writes on it are answered.
-func (cm *connManager) retireConn(cn *conn) {
-	if cn.drain() {
-		return
-	}
-	cm.running.Go(func() {
-		select {
-		case <-cn.ended:
-		case <-time.After(drainLimit):
-		case <-cm.ctx.Done():
-		}
-		cn.close(errMoved)
-	})
 }

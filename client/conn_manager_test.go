@@ -305,7 +305,7 @@ func TestDrainIsBounded(t *testing.T) {
 		}()
 
 		synctest.Wait()
-		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
+		c.conns.suggestMove(c.conns.current.Load())
 		begun := time.Now()
 		err := <-done
 		assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)

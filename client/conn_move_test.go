@@ -213,7 +213,7 @@ func TestLossDuringMove(t *testing.T) {
 		synctest.Wait()
 		c.conns.nodes.setAddr("b:1", "b:1")
 		w.do("b:1", func(a *fakeMember) { a.mute = true })
-		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
+		c.conns.suggestMove(c.conns.current.Load())
 		synctest.Wait()
 		w.cut("a:1")
 		begun := time.Now()

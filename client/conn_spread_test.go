@@ -5,6 +5,7 @@ import (
 	"math"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
 
@@ -86,12 +88,10 @@ func TestLossIsSpreadAsTheNodeAsks(t *testing.T) {
 	}
 }
 
-// The node's present spread counts, also if it has just gained clients.
 func TestLeavingIsSpreadAsTheNodeAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
-		clients := w.crowd(w.config(), 1000)
-		w.do("a:1", namesSpread(3000))
+		clients := w.crowd(w.config(), 3000)
 		w.expectSpread(t, 3*time.Second+leaveSpread, func() {
 			for _, c := range clients {
 				c.conns.moveFromLeavingNode("a:1")
@@ -162,7 +162,7 @@ func TestCrowdAsksLittle(t *testing.T) {
 		}
 
 		progress, rev := askedInAMinute(2 * time.Second)
-		assert.T(t, progress >= 10 && progress <= 36 && rev <= 12, progress, rev)
+		assert.T(t, progress >= 10 && progress+rev <= 48, progress, rev)
 		w.do("a:1", namesSpread(3000))
 		time.Sleep(stableAfter)
 		progress, rev = askedInAMinute(2 * time.Second)
@@ -224,7 +224,7 @@ func TestCrowdFinishesSlowMove(t *testing.T) {
 	})
 }
 
-// The clients of a large fleet dial rarely while all nodes are down. They return soon, also if a
+// The clients of a large fleet back off while all nodes are down. They return soon, also if a
 // minority stays down or hangs.
 func TestCrowdSlowsDownInOutage(t *testing.T) {
 	for _, c := range []struct {
@@ -248,7 +248,7 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 			w.do("a:1", func(*fakeMember) { w.dials = nil })
 			time.Sleep(30 * time.Second)
 			each := w.dialed() / crowdSize / c.nodes
-			assert.T(t, 2 <= each && each <= 6, c, "dials of a client at a node:", each)
+			assert.T(t, 2 <= each && each <= int(30*time.Second/(DefaultMaxBackoff*2/3)), c, "dials of a client at a node:", each)
 
 			for _, addr := range addrs[c.nodes/2:] {
 				w.do(addr, func(m *fakeMember) { m.refuse = false })
@@ -262,57 +262,48 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 	}
 }
 
-// In a large fleet, a session without locks tries another node after a sudden silence, but not
-// after slow answers.
-func TestCrowdHedgesOnlySuddenSilence(t *testing.T) {
-	for _, slow := range []bool{false, true} {
+// A session in a crowd leaves a node that hangs: before its doubt if that would end it, and
+// otherwise within the spread.
+func TestCrowdHedgesInTime(t *testing.T) {
+	const lease = proto.DefaultLease
+	for persistent, within := range map[bool]time.Duration{false: lostAfter(lease), true: lease*11/20 + 3*time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			w, s, delay := sessionInCrowd(t, true)
+			w, s, _ := sessionInCrowd(t, persistent)
 			defer s.client.Close()
-
-			const lease = proto.DefaultLease
 			time.Sleep(renewAfter(lease) - time.Millisecond)
-			if slow {
-				delay.Store(int64(lease / 10))
-			}
-			time.Sleep(lease / 4)
-			delay.Store(0)
-			w.do("a:1", func(a *fakeMember) { a.mute = true })
-			time.Sleep(lostAfter(lease) - lease/4)
-			assert.Equal(t, !slow, w.got("b:1", proto.Request_TXN) > 0, "slow:", slow)
-			assert.Equal(t, nil, s.Err())
-		})
-	}
-}
-
-// In a large fleet, a session that survives a doubt is renewed less often while answers are late.
-func TestCrowdRenewsLessUnderLoad(t *testing.T) {
-	for persistent, want := range map[bool]int{false: 30, true: 25} {
-		synctest.Test(t, func(t *testing.T) {
-			w, s, delay := sessionInCrowd(t, persistent)
-			defer s.client.Close()
-			delay.Store(int64(400 * time.Millisecond))
-			before := w.got("a:1", proto.Request_TXN)
-			time.Sleep(61 * time.Second)
-			got := w.got("a:1", proto.Request_TXN) - before
-			assert.T(t, got <= want && got >= want-2, "renewals:", got, "persistent:", persistent)
+			w.do("a:1", setMute(true))
+			time.Sleep(within - renewAfter(lease) + 2*time.Millisecond)
+			assert.T(t, w.got("b:1", proto.Request_TXN) > 0, "persistent:", persistent)
 			assert.Equal(t, SessionAlive, s.State())
 		})
 	}
 }
 
-// A lock ends the longer pause between two renewals, since it has to survive the promised outage.
-func TestLockEndsPatience(t *testing.T) {
+// A late renewal stays open after the client has moved, and its answer counts. Neither node gets a
+// second one meanwhile.
+func TestLateRenewalStillCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, s, delay := sessionInCrowd(t, true)
+		const lease = proto.DefaultLease
+		w, s, delay := sessionInCrowd(t, false)
 		defer s.client.Close()
-		delay.Store(int64(400 * time.Millisecond))
+		w.do("b:1", func(b *fakeMember) {
+			usual := b.answer
+			b.answer = func(q *proto.Request) []*proto.Response {
+				if q.GetVerb() == proto.Request_TXN {
+					return []*proto.Response{}
+				}
+				return usual(q)
+			}
+		})
 		before := w.got("a:1", proto.Request_TXN)
-		time.Sleep(2*renewAfter(proto.DefaultLease) + 100*time.Millisecond)
-		assert.Equal(t, before+1, w.got("a:1", proto.Request_TXN))
-		s.grantLock(nil)
-		time.Sleep(10 * time.Millisecond)
-		assert.Equal(t, before+2, w.got("a:1", proto.Request_TXN))
+		time.Sleep(renewAfter(lease) - time.Millisecond)
+		delay.Store(int64(2200 * time.Millisecond))
+		time.Sleep(2 * time.Millisecond)
+		delay.Store(0)
+
+		time.Sleep(lostAfter(lease) - renewAfter(lease))
+		assert.Equal(t, nil, s.Err())
+		assert.Equal(t, []int{1, 1}, []int{w.got("a:1", proto.Request_TXN) - before, w.got("b:1", proto.Request_TXN)})
 	})
 }
 
@@ -330,15 +321,21 @@ func sessionInCrowd(t *testing.T, persistent bool) (*fakeCluster, *Session, *ato
 	c := w.client(cfg, "a:1")
 	time.Sleep(stableAfter)
 	c.conns.nodes.setAddr("b:1", "b:1")
-	w.do("a:1", func(a *fakeMember) {
-		spread := a.answer
-		a.answer = func(q *proto.Request) []*proto.Response {
-			if q.GetVerb() == proto.Request_REV && !q.GetLocal() { // the answers that follow would end the session
-				return []*proto.Response{}
+	for _, addr := range []string{"a:1", "b:1"} {
+		w.do(addr, func(a *fakeMember) {
+			namesSpread(3000)(a)
+			spread := a.answer
+			a.answer = func(q *proto.Request) []*proto.Response {
+				switch {
+				case q.GetVerb() == proto.Request_REV:
+					return []*proto.Response{eventFor(q, 3, "", "", 1)}
+				case strings.HasPrefix(q.GetPath(), ctl.Sessions): // an empty answer would end the session
+					return []*proto.Response{}
+				}
+				return spread(q)
 			}
-			return spread(q)
-		}
-	})
+		})
+	}
 	s, err := c.NewSession(t.Context())
 	assert.Equal(t, nil, err)
 	return w, s, &delay

@@ -287,7 +287,7 @@ func TestDrainWakesSenders(t *testing.T) {
 		})
 
 		synctest.Wait()
-		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
+		c.conns.suggestMove(c.conns.current.Load())
 		waitForAddr(t, c, "b:1")
 		wg.Wait()
 		close(blocked)
@@ -299,7 +299,7 @@ func TestDrainWakesSenders(t *testing.T) {
 func TestRenewalPassesWaitingSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
-		cn := newConn(ours, "node")
+		cn := newConn(ours, "node", nil)
 		defer cn.close(ErrClosed)
 		for range 32 {
 			cl := newCall(proto.Request_SET)

@@ -4,20 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
-)
-
-const (
-	answerTimeout = 5 * time.Second        // for one address to accept the connection and answer
-	dialStagger   = 250 * time.Millisecond // before the next address is tried in parallel
-	minStagger    = 10 * time.Millisecond  // the shortest such time, when many are tried
-	slowAnswer    = 500 * time.Millisecond // a cancelled attempt that took this long counts as failed
-	quorumWait    = 500 * time.Millisecond // for a node to prove that it reaches a majority
 )
 
 // Dial is like the function [Dial], with a configuration.
@@ -56,140 +50,80 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 		l.dialer.setCluster(ns.cluster)
 	}
 
-	cn, err := l.connectFirst(ctx)
+	if err = l.beginLookUp(ctx); err == nil {
+		err = newLinkLoop(l).start(ctx)
+	}
 	if err != nil {
 		l.stop()
 		l.running.Wait()
-		l.dialer.stragglers.Wait()
 		return nil, err
 	}
-	return newClient(l, cn), nil
-}
 
-// newClient returns the client for a manager and its first connection.
-func newClient(l *connManager, cn *conn) *Client {
 	c := &Client{conns: l}
-	l.start(cn)
-	if !l.cfg.Pinned {
+	if !cfg.Pinned {
 		l.running.Go(func() { c.findNodes(l.ctx) })
 	}
-	return c
+	return c, nil
 }
 
-// connectFirst makes the first connection. With Config.Patient it repeats that until ctx ends.
-func (cm *connManager) connectFirst(ctx context.Context) (*conn, error) {
-	cn, err := cm.firstRound(ctx)
-	for round := 1; err != nil && cm.cfg.Patient; round++ {
-		if _, ok := errors.AsType[deniedError](err); ok {
-			return nil, err
-		}
-		if ctx.Err() == nil {
-			cm.noteFailure(err)
-		}
-		if !sleep(ctx, backoff(round, cm.cfg.MaxBackoff)) {
-			return nil, fmt.Errorf("%w: %w", cm.latestFailure(), ctx.Err())
-		}
-		cn, err = cm.nextRound(ctx)
-	}
-	return cn, err
-}
-
-// firstRound makes the first round of attempts. If there is a name service, it is asked first if
-// there are no addresses, and otherwise in parallel. A patient client does not wait for its answer
-// in the second case.
-func (cm *connManager) firstRound(ctx context.Context) (*conn, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	addrs := cm.nodes.dialOrder(nil)
-	switch {
-	case cm.nameService == nil:
-		return cm.dialer.dialAny(ctx, addrs, nil)
-	case len(addrs) > 0 && cm.cfg.Patient:
-		return cm.nextRound(ctx)
-	case len(addrs) > 0:
-		return cm.dialer.dialAmong(ctx, addrs, cm.findByNameMeanwhile(ctx, addrs), nil)
-	}
-
-	if err := cm.findByName(ctx); err != nil {
-		return nil, err
-	}
-	return cm.dialer.dialAny(ctx, cm.nodes.dialOrder(nil), nil)
-}
-
-// nextRound makes one round of attempts, and asks the name service in parallel for the rounds that
-// follow.
-func (cm *connManager) nextRound(ctx context.Context) (*conn, error) {
-	cm.findByNameInBackground()
-	addrs := cm.nodes.dialOrder(nil)
-	if len(addrs) == 0 {
-		return nil, cm.latestFailure()
-	}
-	return cm.dialer.dialAny(ctx, addrs, nil)
-}
-
-// dialer connects to nodes.
+// dialer makes the steps of an attempt to connect.
 type dialer struct {
-	cfg        Config
-	nodes      *nodes               // receives failures, and the first list of nodes
-	isOurs     func(*conn) bool     // whether a connection may lead to the client's cluster
-	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
-	isInUse    func(string) bool    // whether the client's connection leads to an address
-	slack      func() time.Duration // how much longer than usual a node may take for a handshake
-	roundTime  func() time.Duration // over which attempts that fail are spread
-	stragglers sync.WaitGroup       // attempts that are being closed
-	budget     dialBudget
+	cfg    Config
+	nodes  *nodes           // receives the first list of nodes
+	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
+	isOver func(*conn) bool // whether it leads to a cluster that the client's one continues
+	wake   chan<- struct{}  // see conn.wake
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet
 }
 
-// dialOne connects to addr and makes the handshake. A connection alone proves nothing, because the
-// kernel accepts it even for a stopped process.
-func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
-	return d.dialOver(ctx, d.beginLink(ctx, addr, nil))
+// clusterFacts is what a node says about its cluster in the handshake.
+type clusterFacts struct {
+	name  string            // "" if it could not be read
+	nodes map[string]string // the addresses of its nodes, by id; nil if they are known already
 }
 
-// dialOver is dialOne for a link that has begun.
-func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
-	addr := l.addr
-	whole, cancel := withAnswerTimeout(ctx, addr, answerTimeout+2*d.slack())
+// dialOne makes a whole attempt, outside of a search.
+func (d *dialer) dialOne(ctx context.Context, addr string) (*conn, error) {
+	ctx, cancel := withAnswerTimeout(ctx, addr, reconnect.ConnectLimit)
 	defer cancel()
-	ctx, cancel = withAnswerTimeout(ctx, addr, answerTimeout) // until the first answer shows that the node runs
-	defer cancel()
-	nc, err := l.await(ctx)
+	nc, _, err := d.connect(ctx, addr)
 	if err != nil {
-		return attempt{addr: addr, err: orCause(ctx, err)}
+		return nil, err
 	}
-	defer func() {
-		if ctx.Err() != nil {
-			d.budget.spend(time.Now())
-		}
-	}()
+	cn, err := d.openConn(ctx, nc, addr)
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := d.handshake(ctx, cn); err != nil {
+		cn.close(ErrClosed)
+		return nil, err
+	}
+	return cn, nil
+}
 
+// connect makes TCP's handshake. That proves nothing, because the kernel also makes it for a
+// stopped process.
+func (d *dialer) connect(ctx context.Context, addr string) (nc net.Conn, distance time.Duration, err error) {
+	// A net.Dialer divides this time among the addresses of a name.
+	ctx, cancel := withAnswerTimeout(ctx, addr, reconnect.ConnectLimit)
+	defer cancel()
+	begun := time.Now()
+	if nc, err = d.cfg.DialContext(ctx, "tcp", addr); err != nil {
+		return nil, 0, orCause(ctx, err)
+	}
+	return nc, distanceOf(nc, addr, time.Since(begun)), nil
+}
+
+// openConn makes the handshake of TLS, if that is on. After an error nc is closed.
+func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *conn, err error) {
 	if d.cfg.TLS != (Files{}) {
 		if nc, err = d.cfg.TLS.Call(ctx, nc, addr); err != nil {
-			return attempt{addr: addr, err: orCause(ctx, fmt.Errorf("%s: %w", addr, err))}
+			return nil, orCause(ctx, fmt.Errorf("%s: %w", addr, err))
 		}
 	}
-
-	cn := newConn(nc, addr)
-	cn.distance = l.took
-	a := attempt{addr: addr, conn: cn}
-	err = d.askNodeID(ctx, cn)
-	if err == nil {
-		ctx = whole
-		err = d.handshake(ctx, &a)
-	}
-	if err != nil {
-		cn.close(ErrClosed)
-		return attempt{addr: addr, err: err}
-	}
-	return a
-}
-
-// withAnswerTimeout returns a context that ends when the node at addr has had its time to answer.
-func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: no answer within %v", addr, limit))
+	return newConn(nc, addr, d.wake), nil
 }
 
 // askNodeID makes the first request of a connection.
@@ -206,10 +140,31 @@ func (d *dialer) askNodeID(ctx context.Context, cn *conn) error {
 	return d.checkJournal(cn, r.path)
 }
 
-// handshake presents the secret, calls Config.Admit, and asks about the node's cluster and majority.
-func (d *dialer) handshake(ctx context.Context, a *attempt) error {
-	cn := a.conn
-	if secret := *d.secret.Load(); secret != "" {
+// handshake logs in, and asks about the node's cluster and its quorum. It can be repeated on a
+// connection that is not in use.
+func (d *dialer) handshake(ctx context.Context, cn *conn) (clusterFacts, *quorumProof, error) {
+	cn.mu.Lock()
+	cn.cluster = new(cluster)
+	cn.mu.Unlock()
+	secret := d.secret.Load()
+	if err := d.logIn(ctx, cn, *secret); err != nil {
+		return clusterFacts{}, nil, secretError{err, secret}
+	}
+
+	proof := d.askForProof(cn) // first, which saves a round trip
+	if d.cfg.Pinned {
+		return clusterFacts{}, proof, nil
+	}
+	about, err := d.askAboutCluster(ctx, cn)
+	return about, proof, err
+}
+
+// logIn asks for the node's id, presents the secret, and calls Config.Admit.
+func (d *dialer) logIn(ctx context.Context, cn *conn, secret string) error {
+	if err := d.askNodeID(ctx, cn); err != nil {
+		return err
+	}
+	if secret != "" {
 		if err := d.presentSecret(ctx, cn, secret); err != nil {
 			if err = callError(proto.Request_ACCESS, "", err); d.cfg.denied != nil && errors.Is(err, ErrPermission) {
 				d.cfg.denied(err)
@@ -217,38 +172,13 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 			return err
 		}
 	}
-
-	if err := d.checkAdmitted(ctx, cn); err != nil {
-		return err
-	}
-	if d.cfg.Pinned {
-		a.quorum = true
-		return nil
-	}
-
-	proving, cancel := context.WithCancel(ctx)
-	defer cancel()
-	proof := make(chan reply, 1)
-	go func() { proof <- cn.roundTrip(proving, newCall(proto.Request_REV)) }() // saves a round trip
-	if err := d.askAboutCluster(ctx, a); err != nil {
-		return err
-	}
-	defer time.AfterFunc(quorumWait+d.slack(), cancel).Stop()
-
-	r := <-proof
-	if errors.Is(r.err, ErrLost) {
-		return cn.wrapError(r.err)
-	}
-	a.quorum = r.err == nil
-	cn.cutOff.Store(!a.quorum && d.cfg.Keepalive > 0) // without checks it would never be reset
-	return nil
+	return d.checkAdmitted(ctx, cn)
 }
 
 // askAboutCluster asks a node about its cluster, and refuses it if the cluster has another name
 // than the client's: another cluster may use an old address by now. If the name cannot be read, the
 // node is accepted. All questions are sent at once.
-func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
-	cn := a.conn
+func (d *dialer) askAboutCluster(ctx context.Context, cn *conn) (about clusterFacts, _ error) {
 	var asking sync.WaitGroup
 	var unknown error // without these answers, the client would mistake the cluster
 	asking.Go(func() {
@@ -261,7 +191,7 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	if !d.nodes.isListed() {
 		asking.Go(func() {
 			if found, err := cn.listNodes(ctx); err == nil {
-				a.nodes = found
+				about.nodes = found
 			}
 		})
 	}
@@ -270,34 +200,42 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	asking.Wait()
 	switch {
 	case r.err == nil:
-		a.cluster = string(r.value)
+		about.name = string(r.value)
 	case errors.Is(r.err, ErrReadonly): // the node waits for its cluster, and has no data yet
-		return cn.wrapError(r.err)
+		return about, cn.wrapError(r.err)
 	case !isAnswer(r.err):
-		return orCause(ctx, cn.wrapError(r.err))
+		return about, orCause(ctx, cn.wrapError(r.err))
 	}
 	if unknown != nil {
-		return orCause(ctx, cn.wrapError(unknown))
+		return about, orCause(ctx, cn.wrapError(unknown))
 	}
 	if d.isOver(cn) {
-		return fmt.Errorf("%s: the node has missed a recovery of its cluster", cn.addr)
+		return about, fmt.Errorf("%s: the node has missed a recovery of its cluster", cn.addr)
 	}
 
 	ours := d.cluster.Load()
-	if ours == nil || a.cluster == "" || *ours == a.cluster {
-		return nil
+	if ours == nil || about.name == "" || *ours == about.name {
+		return about, nil
 	}
-	d.cfg.Log.Warn("a node of another cluster", "addr", cn.addr, "node", cn.id, "cluster", a.cluster, "not", *ours)
-	return fmt.Errorf("%s: a node of cluster %q, not %q", cn.addr, a.cluster, *ours)
+	d.cfg.Log.Warn("a node of another cluster", "addr", cn.addr, "node", cn.id, "cluster", about.name, "not", *ours)
+	return about, fmt.Errorf("%s: a node of cluster %q, not %q", cn.addr, about.name, *ours)
 }
 
 // askAgainAboutCluster is askAboutCluster for a node that refused to answer before it knew the
 // secret.
 func (d *dialer) askAgainAboutCluster(ctx context.Context, cn *conn) {
-	a := attempt{conn: cn}
-	if id, _ := cn.cluster.getID(); id == "" && !d.cfg.Pinned && d.askAboutCluster(ctx, &a) == nil {
-		d.chooseAttempt(a)
+	if id, _ := cn.cluster.getID(); id != "" || d.cfg.Pinned {
+		return
 	}
+	if about, err := d.askAboutCluster(ctx, cn); err == nil {
+		d.noteCluster(about)
+	}
+}
+
+// noteCluster notes what the client's node has said about its cluster.
+func (d *dialer) noteCluster(about clusterFacts) {
+	d.setCluster(about.name)
+	d.nodes.setFirstList(about.nodes)
 }
 
 // setCluster sets the name of the client's cluster. The first name stands.
@@ -307,17 +245,13 @@ func (d *dialer) setCluster(cluster string) {
 	}
 }
 
-// notAdmittedError is an error of Config.Admit, or of a node that has another journal than the
-// client.
-type notAdmittedError struct{ error }
-
-func (e notAdmittedError) Unwrap() error { return e.error }
-
 // checkAdmitted calls Config.Admit for a node.
 func (d *dialer) checkAdmitted(ctx context.Context, cn *conn) error {
 	if d.cfg.Admit == nil {
 		return nil
 	}
+	ctx, cancel := withAnswerTimeout(ctx, cn.addr, reconnect.ConnectLimit)
+	defer cancel()
 	err := d.cfg.Admit(ctx, func(path string) (value []byte, rev int64, err error) {
 		r := cn.readLocal(ctx, path)
 		if r.err != nil {
@@ -340,12 +274,4 @@ func (c *conn) wrapError(err error) error { return fmt.Errorf("%s: %w", c.addr, 
 // readLocal reads a file from the node's own copy.
 func (c *conn) readLocal(ctx context.Context, path string) reply {
 	return c.roundTrip(ctx, localGet(path))
-}
-
-// orCause returns the reason for the end of ctx, or err if ctx has not ended.
-func orCause(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
 }

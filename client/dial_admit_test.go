@@ -169,7 +169,7 @@ func TestAdmitOnFailover(t *testing.T) {
 
 		for range 4 {
 			was := c.conns.current.Load().addr
-			c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
+			c.conns.suggestMove(c.conns.current.Load())
 			synctest.Wait()
 			assert.NotEqual(t, was, c.conns.current.Load().addr)
 			time.Sleep(time.Minute)

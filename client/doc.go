@@ -59,13 +59,14 @@
 // many clients, they spread that over a longer time: 1 s for 1,000 clients, and at most
 // Config.MaxBackoff. Only watches and Wait notice this, since any other call ends the pause. While
 // no node answers, the client tries all of them in rounds, with growing, random pauses of up to
-// Config.MaxBackoff. The clients of a large fleet also pause within a round, for up to 3 s, and wait
-// longer for an answer, so that they do not overload the nodes that return.
+// Config.MaxBackoff. A node that failed is tried last for the next 10 s.
 //
-// A node that failed is tried last for the next 10 s. A node that stops without
-// closing its connections counts as lost after three times Config.Keepalive: 3 s by default, and a
-// little more for large values and very many clients (see [Config]). The client also leaves a node
-// that has lost the majority of its cluster. This is how calls and watches notice it:
+// A node that stops without closing its connections counts as lost after three times
+// Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).
+// The node may only be busy, so the client returns to that connection if it answers before another
+// node does. For the same reason the client waits up to 30 s for a handshake, and tries further nodes
+// meanwhile. It also leaves a node that has lost the majority of its cluster, or whose renewals are
+// late. This is how calls and watches notice it:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
 //     is answered or its context ends.
@@ -88,7 +89,8 @@
 //
 // If all nodes of a cluster are down, another cluster may answer at their addresses, or at others
 // in the list that the client was given. The client compares the ids of the clusters (/ctl/id), and
-// prefers nodes of its own. When it moves, Config.Log receives a warning with both addresses.
+// prefers nodes of its own. When it moves, Config.Log receives a warning with both addresses,
+// unless the cluster has only restarted with all its files.
 // Operations that depend on the old cluster return [ErrOtherCluster]: reads and writes at one of
 // its revisions, writes that began before a move to other addresses, and each Watch and Wait.
 // Sessions are lost, unless the new cluster has recovered the files of the old one. A [Mirror], and

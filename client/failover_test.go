@@ -89,7 +89,6 @@ func TestFindsNodes(t *testing.T) {
 		_, err := c.Set(shortContext(t), "/ctl/cal/1", Missing, nil)
 		assert.Equal(t, nil, err)
 		poll.Until(t, "it is a member", nodes[1].Writable)
-		assert.Equal(t, 2, len(c.conns.nodes.dialOrder(nil)))
 		assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/node/none/addr", Clobber))
 		_, err = c.Set(shortContext(t), "/ctl/node/none/addr", Missing, []byte(closedAddr(t)))
 		assert.Equal(t, nil, err)

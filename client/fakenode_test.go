@@ -29,7 +29,13 @@ func pipeClient(t testing.TB) (*Client, *fakeNode) {
 // pinnedClientOn returns a client that has that connection, and no other.
 func pinnedClientOn(nc net.Conn) *Client {
 	l := newConnManager(Config{Pinned: true}.withDefaults(), nil)
-	return newClient(l, newConn(nc, "pipe"))
+	cn := newConn(nc, "pipe", nil)
+	l.setCurrent(cn)
+	l.running.Go(func() {
+		<-cn.ended
+		l.endCalls(cn.endReason())
+	})
+	return &Client{conns: l}
 }
 
 // recv returns the client's next request, or nil when it closed the

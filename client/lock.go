@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/ha/doozer/client/internal/reconnect"
 )
 
 // Errors of locks.
@@ -125,7 +127,7 @@ func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 func (l *Lock) releaseAfterDoubt() {
 	s := l.entry.session
 	lease := s.age().lease
-	if errors.Is(endReason(l.ctx), ErrSessionLost) && sleep(s.ctx, lease-lostAfter(lease)) &&
+	if errors.Is(endReason(l.ctx), ErrSessionLost) && sleep(s.ctx, lease-reconnect.LostAfter(lease)) &&
 		sleep(s.ctx, s.currentDelay().Duration) {
 		l.entry.deleteInBackground()
 	}

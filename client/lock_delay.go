@@ -34,7 +34,7 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 	again := func(err error) bool { return isUnknown(err) || isTransient(err) }
 	err := retry(ctx, again, func() error { return s.setDelay(ctx, delay) })
 	if err == nil {
-		err = retry(ctx, again, func() error { return s.renew(ctx, s.client.askRenewal) })
+		err = retry(ctx, again, func() error { return s.renew(ctx, s.client.askNodes) })
 	}
 	if err != nil {
 		return fmt.Errorf("lock-delay: %w", s.endReasonOr(ctx, err))

@@ -154,7 +154,7 @@ func (m *Mirror) Problem() error {
 	}
 
 	switch cn := m.client.conns.current.Load(); {
-	case cn.endReason() != nil:
+	case cn.problem() != nil:
 		return m.wrapError(m.client.conns.latestFailure())
 	case cn.cutOff.Load():
 		return m.wrapError(cn.wrapError(ErrNoQuorum))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -86,27 +87,32 @@ func (cm *connManager) findByName(ctx context.Context) error {
 	return nil
 }
 
-// findByNameMeanwhile runs findByName while addrs are dialed. It sends the other addresses once, or
-// an empty list.
-func (cm *connManager) findByNameMeanwhile(ctx context.Context, addrs []string) <-chan []string {
-	others := make(chan []string, 1)
-	cm.running.Go(func() {
-		_ = cm.findByName(ctx) // addrs may still answer
-		others <- slices.DeleteFunc(cm.nodes.dialOrder(nil), func(a string) bool { return slices.Contains(addrs, a) })
-	})
-	return others
+// beginLookUp asks the name service for Dial, if there is one. It waits for the answer only if the
+// client has no address. A patient client ignores the errors that waiting can solve.
+func (cm *connManager) beginLookUp(ctx context.Context) error {
+	if cm.nameService == nil || len(cm.nameService.given) > 0 {
+		cm.findByNameInBackground()
+		return nil
+	}
+	err := cm.findByName(ctx)
+	if _, isDenied := errors.AsType[deniedError](err); err == nil || isDenied || !cm.cfg.Patient {
+		return err
+	}
+	cm.noteFailure(err)
+	return nil
 }
 
-// findByNameInBackground asks the name service again, if there is one and it is not being asked
+// findByNameInBackground asks the name service, if there is one and it is not being asked
 // already. It does not wait.
 func (cm *connManager) findByNameInBackground() {
-	if cm.nameService == nil || !cm.lookingUp.CompareAndSwap(false, true) {
+	if cm.nameService == nil || cm.nodes.setLookingUp(true) {
 		return
 	}
 	cm.running.Go(func() {
-		defer cm.lookingUp.Store(false)
 		if err := cm.findByName(cm.ctx); err != nil && len(cm.nameService.given) == 0 {
 			cm.noteFailure(err)
 		}
+		cm.nodes.setLookingUp(false)
+		cm.post(cm.ctx, func(lp *linkLoop) { lp.step(reconnect.Timer{}) })
 	})
 }

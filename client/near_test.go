@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,33 +14,6 @@ import (
 
 	"github.com/ha/doozer/proto"
 )
-
-func TestSurveyRule(t *testing.T) {
-	b, err := os.ReadFile("testdata/near.json")
-	assert.Equal(t, nil, err)
-	var cases struct {
-		Steps []struct {
-			Name   string
-			Count  int
-			Probes [][2]any
-			Step   map[string]int
-		}
-	}
-	assert.Equal(t, nil, json.Unmarshal(b, &cases))
-	assert.T(t, len(cases.Steps) > 0)
-
-	states := map[any]probeState{"open": probeOpen, "answered": probeAnswered, "failed": probeFailed}
-	for _, c := range cases.Steps {
-		var probes []probe
-		for _, p := range c.Probes {
-			probes = append(probes, probe{states[p[0]], time.Duration(p[1].(float64))})
-		}
-		want := surveyStep{begin: c.Step["begin"], pause: time.Duration(c.Step["pause"])}
-		want.winner, want.won = c.Step["winner"]
-		_, want.waits = c.Step["pause"]
-		assert.Equal(t, want, nextSurveyStep(probes, c.Count, 6), c.Name)
-	}
-}
 
 // distantCluster has the nodes a:1, b:1 and c:1 at some distances from its clients.
 type distantCluster struct {
@@ -233,10 +204,9 @@ func TestSubstituteIsAnotherNode(t *testing.T) {
 		w.do("a:1", func(a *fakeMember) { a.mute = true })
 		before := w.got("a:1", proto.Request_SELF)
 
-		cn, err := c.conns.dialer.dialAny(t.Context(), []string{"c:1", "b:1", "alias:1", "a:1"}, nil)
-		assert.Equal(t, nil, err)
-		defer cn.close(ErrClosed)
-		assert.Equal(t, "b:1", cn.addr)
+		c.conns.nodes.setGiven([]string{"alias:1"})
+		assert.Equal(t, nil, c.Nop(t.Context()))
+		assert.Equal(t, "b:1", dialedAddr(c))
 		assert.Equal(t, before, w.got("a:1", proto.Request_SELF))
 	})
 }

@@ -1,39 +1,35 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
 
-const (
-	avoidFor = 10 * time.Second // for so long, a node that failed is tried last
-	maxNodes = 1024             // that the client remembers; it ignores any others
-)
+const maxNodes = 1024 // that the client remembers; it ignores any others
 
-// nodes holds the addresses of the cluster's nodes, and which of them failed.
+// nodes holds the addresses of the cluster's nodes, and which revisions they no longer have.
 type nodes struct {
 	mu           sync.Mutex
-	given        []string             // addresses from the caller or from a name service
-	found        map[string]string    // addresses from the cluster itself, by id
-	listed       bool                 // found was read from the cluster
-	failed       map[string]time.Time // by address: the last failure
-	forgottenRev map[string]int64     // by id: the latest revision that the node no longer has
+	given        []string          // addresses from the caller or from a name service
+	found        map[string]string // addresses from the cluster itself, by id
+	listed       bool              // found was read from the cluster
+	lookingUp    bool              // a name service is being asked
+	reported     bool              // takeAddresses has returned the present addresses
+	forgottenRev map[string]int64  // by id: the latest revision that the node no longer has
 }
 
 func newNodes(given []string) *nodes {
 	return &nodes{
 		given:        given,
 		found:        make(map[string]string),
-		failed:       make(map[string]time.Time),
 		forgottenRev: make(map[string]int64),
 	}
 }
@@ -42,8 +38,7 @@ func newNodes(given []string) *nodes {
 func (n *nodes) replaceFound(found map[string]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.found, n.listed = found, true
-	n.dropOldFailures()
+	n.found, n.listed, n.reported = found, true, false
 }
 
 // isFound reports whether the cluster has said that a node is at addr.
@@ -51,14 +46,6 @@ func (n *nodes) isFound(addr string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Contains(slices.Collect(maps.Values(n.found)), addr)
-}
-
-// isRegistered reports whether the cluster lists a node, or has no list for this client. A node
-// that is about to stop is not listed.
-func (n *nodes) isRegistered(id string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return len(n.found) == 0 || n.found[id] != ""
 }
 
 // isListed reports whether the addresses were read from the cluster.
@@ -74,7 +61,7 @@ func (n *nodes) setFirstList(found map[string]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.listed && found != nil {
-		n.found, n.listed = found, true
+		n.found, n.listed, n.reported = found, true, false
 	}
 }
 
@@ -82,7 +69,7 @@ func (n *nodes) setFirstList(found map[string]string) {
 func (n *nodes) setGiven(addrs []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.given = addrs
+	n.given, n.reported = addrs, false
 }
 
 // setAddr sets the address of a node, or removes it if addr is empty.
@@ -95,30 +82,26 @@ func (n *nodes) setAddr(id, addr string) {
 	} else if known || len(n.found) < maxNodes {
 		n.found[id] = addr
 	}
-	n.dropOldFailures()
+	n.reported = false
 }
 
-// dropOldFailures drops failures that no longer count. mu is held.
-func (n *nodes) dropOldFailures() {
-	maps.DeleteFunc(n.failed, func(_ string, at time.Time) bool { return time.Since(at) > avoidFor })
-}
-
-// noteFailure notes that the node at addr failed.
-func (n *nodes) noteFailure(addr string) {
+// setLookingUp notes whether a name service is being asked, and returns the value before.
+func (n *nodes) setLookingUp(is bool) (was bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.failed[addr] = time.Now()
+	was, n.lookingUp, n.reported = n.lookingUp, is, false
+	return was
 }
 
-// noteFailureOf notes that the node of cn failed, also under the address that the cluster has for
-// it.
-func (n *nodes) noteFailureOf(cn *conn) {
+// takeAddresses returns the addresses, if they have changed since the last call.
+func (n *nodes) takeAddresses() (_ reconnect.Addresses, changed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.failed[cn.addr] = time.Now()
-	if addr, ok := n.found[cn.id]; ok {
-		n.failed[addr] = time.Now()
+	if n.reported {
+		return reconnect.Addresses{}, false
 	}
+	n.reported = true
+	return reconnect.Addresses{Found: maps.Clone(n.found), Given: n.given, More: n.lookingUp}, true
 }
 
 // noteForgotten notes that a node no longer has a revision. It will not have it again.
@@ -167,58 +150,6 @@ func (n *nodes) allForgot(rev int64, fewAreEnough bool) bool {
 		return count >= maxRefusals
 	}
 	return left == 0 || fewAreEnough && count >= maxRefusals
-}
-
-// dialOrder returns the addresses in the order in which to try them, without the node of but.
-func (n *nodes) dialOrder(but *conn) []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	skip := map[string]bool{}
-	if but != nil {
-		skip[but.addr], skip[n.found[but.id]] = true, true
-	}
-	now := time.Now()
-	avoid := func(addr string) time.Duration { return max(0, avoidFor-now.Sub(n.failed[addr])) }
-	return rankAddrs(slices.Collect(maps.Values(n.found)), n.given, skip, avoid)
-}
-
-// withoutFailed returns the addresses that have not failed lately, in the same order and each once.
-func (n *nodes) withoutFailed(addrs []string) (others []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, addr := range addrs {
-		if time.Since(n.failed[addr]) >= avoidFor && !slices.Contains(others, addr) {
-			others = append(others, addr)
-		}
-	}
-	return others
-}
-
-// allFailed reports whether the first address to try has failed lately, and so all of them.
-func (n *nodes) allFailed() bool {
-	addrs := n.dialOrder(nil)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return len(addrs) > 0 && time.Since(n.failed[addrs[0]]) < avoidFor
-}
-
-// rankAddrs orders addresses, without duplicates and those in skip. First are the ones that need
-// not be avoided: those from the cluster before given ones, which may be other names for the same
-// nodes, and in random order so that clients spread over the nodes. Then follow the others, the
-// oldest failure first.
-func rankAddrs(found, given []string, skip map[string]bool, avoid func(addr string) time.Duration) []string {
-	var all []string
-	for _, some := range [][]string{found, given} {
-		some = slices.Clone(some)
-		rand.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
-		for _, addr := range some {
-			if !skip[addr] && !slices.Contains(all, addr) {
-				all = append(all, addr)
-			}
-		}
-	}
-	slices.SortStableFunc(all, func(a, b string) int { return cmp.Compare(avoid(a), avoid(b)) })
-	return all
 }
 
 const (

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,20 +8,6 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/proto"
 )
-
-func TestRank(t *testing.T) {
-	avoided := map[string]time.Duration{"b": 2, "c": 1, "g": 3}
-	avoid := func(addr string) time.Duration { return avoided[addr] }
-	firsts := map[string]bool{}
-	for range 100 {
-		got := rankAddrs([]string{"a", "b", "d"}, []string{"c", "d", "g", "x", "y"}, map[string]bool{"x": true}, avoid)
-		assert.Equal(t, 6, len(got))
-		slices.Sort(got[:2])
-		assert.Equal(t, []string{"a", "d", "y", "c", "b", "g"}, got)
-		firsts[rankAddrs([]string{"a", "b", "d"}, nil, nil, avoid)[0]] = true
-	}
-	assert.Equal(t, map[string]bool{"a": true, "d": true}, firsts)
-}
 
 func TestNodeAddr(t *testing.T) {
 	for in, exp := range map[string]string{

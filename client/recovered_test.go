@@ -251,10 +251,16 @@ func TestWaitIsTooLateSoon(t *testing.T) {
 		w.do("a:1", keepsFrom(rev))
 		w.do("b:1", func(a *fakeMember) { a.refuse = true })
 
-		for _, pause := range []time.Duration{0, maxPause} {
-			c.conns.mu.Lock()
-			c.conns.moveLimiter.notBefore = time.Now().Add(pause)
-			c.conns.mu.Unlock()
+		for _, moves := range []int{0, 7} {
+			for made := 0; made < moves || dialedAddr(c) != "a:1"; time.Sleep(time.Second) {
+				w.do("b:1", setDown(false))
+				if next, _ := c.conns.moveAway(t.Context(), c.conns.current.Load(), ErrReadonly); next != nil {
+					made++
+				}
+			}
+			w.do("b:1", setDown(true))
+			synctest.Wait()
+			c.conns.nodes.replaceFound(map[string]string{"a:1": "a:1", "b:1": "b:1"})
 			began := time.Now()
 			_, err := c.Wait(t.Context(), "/x", rev)
 			assert.T(t, errors.Is(err, ErrTooLate), err)

@@ -22,6 +22,7 @@ type request struct {
 	offset     int32
 	limit      int32
 	idempotent bool     // it renews a session, so it may be sent twice although it writes
+	stays      bool     // it stays open on a silent or replaced connection, where it can still count
 	from       *cluster // the cluster that its revisions are from; nil: the current one
 	shown      int64    // of a watch: the latest revision whose files or changes the caller has seen
 }
@@ -30,7 +31,7 @@ type request struct {
 func (q *request) setVerb(verb proto.Request_Verb) {
 	q.msg.Reset()
 	q.verb, q.info, q.path, q.from, q.idempotent = verb, verbs.Protocol().Info(verb), "", nil, false
-	q.msg.Tag, q.msg.Verb, q.shown = &q.tag, &q.verb, 0
+	q.msg.Tag, q.msg.Verb, q.shown, q.stays = &q.tag, &q.verb, 0, false
 }
 
 func (q *request) setPath(path string) {

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -29,8 +29,8 @@ var (
 //
 // The members of the cluster end a session when it was not renewed for one lease: 6 s, or the value
 // of the file /ctl/lease. The client renews it after 1/3 of a lease. If that has not succeeded
-// after 0.55 of a lease, the client also tries a separate connection, to other nodes first. So a
-// node that stops without closing its connections does not end the session.
+// after 0.55 of a lease, the client moves to another node, and renews there too. The first answer
+// counts. So a node that stops without closing its connections does not end the session.
 //
 // For the program, the session is lost 0.8 of a lease after the start of the last successful
 // renewal. So it survives any outage of up to 0.46 of a lease (2.8 s). Members start to count
@@ -63,11 +63,8 @@ type Session struct {
 	stop    context.CancelCauseFunc
 	running sync.WaitGroup
 
-	wasSlow atomic.Bool // the latest renewal on the client's own connection was slow
-
 	persistent bool          // see Config.Persistent
 	shortened  chan struct{} // cap 1: the lease has become shorter
-	granted    chan struct{} // cap 1: the session has got a lock
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
@@ -102,7 +99,6 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		label:     cfg.SessionLabel,
 		own:       cfg.SessionLease,
 		shortened: make(chan struct{}, 1),
-		granted:   make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),
 
@@ -113,7 +109,7 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 
 	for round := 1; ; round++ {
 		err := s.create(ctx)
-		if err == nil && (persistent || s.age().until(lostAfter) > 0) {
+		if err == nil && (persistent || s.age().until(reconnect.LostAfter) > 0) {
 			break
 		}
 		again := err == nil || isUnknown(err) ||

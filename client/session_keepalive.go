@@ -5,21 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
-
-// The age of a session at which the client renews it, tries other connections too, and gives it up.
-// It gives up before a member can end the session, even if the local clock is 10 % slow and the
-// member's 10 % fast: 0.8 < 0.9/1.1.
-func renewAfter(lease time.Duration) time.Duration { return lease / 3 }
-func hedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }
-func lostAfter(lease time.Duration) time.Duration  { return lease * 4 / 5 }
 
 // sessionAge is the time since the start of the last renewal that counts: see Session.renewedAt.
 type sessionAge struct {
@@ -49,7 +40,7 @@ func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64)
 	}
 	s.attempted = lease
 
-	if lease < s.lease && lostAfter(lease)-begun.age() < lostAfter(s.lease)-s.renewedAt.age() {
+	if lease < s.lease && reconnect.LostAfter(lease)-begun.age() < reconnect.LostAfter(s.lease)-s.renewedAt.age() {
 		s.setRenewalLocked(begun, lease, leaseRev)
 	}
 }
@@ -73,149 +64,22 @@ func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64
 	s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
 }
 
-// guardAge notices when the session is too old, and tries other connections before that. It checks
-// several times in a lease, to notice that the machine slept.
+// guardAge notices when the session is too old. It waits for nothing but the clock, so no trouble
+// with the connection can delay the end of a lock. It checks several times in a lease, to notice
+// that the machine slept.
 func (s *Session) guardAge() {
-	var hedging sync.WaitGroup
-	defer hedging.Wait()
-	var isHedging atomic.Bool
-
 	for s.awaitAlive(s.ctx) == nil {
 		a := s.age()
-		next := a.until(hedgeAfter)
-		if next <= 0 {
-			next = min(a.until(lostAfter), a.lease/12) // a renewal may succeed meanwhile
-			if !isHedging.Swap(true) {
-				hedging.Go(func() { s.hedgeRenewal(); isHedging.Store(false) })
-			}
-		}
-
 		select {
-		case <-time.After(max(time.Millisecond, min(next, a.lease/6, time.Second))):
+		case <-time.After(max(time.Millisecond, min(a.until(reconnect.LostAfter), a.lease/6, time.Second))):
 		case <-s.shortened:
 		case <-s.ctx.Done():
 		}
 	}
 }
 
-// keepRenewing renews the session after each third of its lease. A patient session adds the
-// time that its latest renewal took, up to half a lease in all. So a fleet renews less often while
-// it overloads the nodes.
-func (s *Session) keepRenewing() {
-	var extra time.Duration
-	for round := 0; ; {
-		a := s.age()
-		if next := a.until(renewAfter) + extra; next > 0 {
-			round = 0
-			select {
-			case <-time.After(next):
-			case <-s.granted:
-				extra = 0
-			case <-s.ctx.Done():
-				return
-			}
-			continue
-		}
-		if !sleep(s.ctx, backoff(round, a.lease/12)) {
-			return
-		}
-		round++
-		begun := now()
-		err := s.renew(s.ctx, s.client.askRenewal)
-		took := begun.age()
-		s.wasSlow.Store(took > a.lease/12)
-		extra = 0
-		if err == nil && s.isPatient() {
-			extra = min(took, s.age().lease/6)
-		}
-		if s.State() == SessionInDoubt && s.isShutOut(err) {
-			s.stop(ErrSessionLost)
-		}
-		if err != nil && s.ctx.Err() == nil {
-			s.client.conns.cfg.Log.Debug("a session is not renewed", "session", s.name, "err", err)
-		}
-	}
-}
-
-// isPatient reports whether the session's node has many clients, and a doubt would cost nothing.
-func (s *Session) isPatient() bool {
-	return s.client.conns.current.Load().spreadTime() > 0 && s.survivesDoubt()
-}
-
-// hedgeRenewal renews the session on other connections until that has succeeded, or is too late.
-// A patient session makes one long attempt, and only if the silence is sudden. After a slow renewal
-// the cause is load, which the handshakes of a whole fleet would keep up without end.
-func (s *Session) hedgeRenewal() {
-	l := s.client.conns
-	patient := s.isPatient()
-	crowded := patient || l.current.Load().spreadTime() >= time.Second
-	if patient && s.wasSlow.Load() || crowded && !s.awaitTurnToHedge() {
-		return
-	}
-	for round := 0; !l.cfg.Pinned; round++ {
-		a := s.age()
-		if a.until(hedgeAfter) > 0 || a.until(lostAfter) <= 0 || !sleep(s.ctx, backoff(round, a.lease/12)) {
-			return
-		}
-		limit := a.lease / 6
-		if crowded { // the nodes are probably busy, and another attempt would add to that
-			limit = a.until(lostAfter)
-		}
-		if patient { // a late renewal still saves the session
-			limit = a.lease - a.Duration
-		}
-		ctx, cancel := context.WithTimeout(s.ctx, limit)
-		err := s.renewAside(ctx)
-		cancel()
-		s.checkAge()
-		level := slog.LevelDebug
-		if err != nil && round == 0 && s.ctx.Err() == nil {
-			level = slog.LevelInfo
-		}
-		l.cfg.Log.Log(s.ctx, level, "a session was to be renewed aside", "session", s.name, "err", err)
-	}
-}
-
-// awaitTurnToHedge delays the first attempt at a node with many clients. A late answer is
-// then more often due to load than to a failure. If all clients dialed at once, their handshakes
-// would delay the renewals further, until all sessions are lost. It returns false if the client is
-// dialing anyway, because it has lost its node.
-func (s *Session) awaitTurnToHedge() bool {
-	a := s.age()
-	pause := a.until(hedgeAfter) + jitter(a.lease*3/20) // at least a tenth of the lease is left then
-	return sleep(s.ctx, max(pause, 0)) && s.client.conns.current.Load().endReason() == nil
-}
-
-// renewAside renews the session through another node, or through another connection to the same
-// one. The current connection can be broken without notice.
-func (s *Session) renewAside(ctx context.Context) error {
-	l := s.client.conns
-	dial := func() (*conn, error) {
-		current := l.current.Load()
-		return l.dialer.dialAny(ctx, append(l.nodes.dialOrder(current), current.addr), l.isOurs)
-	}
-	return l.aside.use(ctx, dial, func(cn *conn) error {
-		err := s.renew(ctx, cn.roundTrip)
-		if err != nil && s.ctx.Err() == nil {
-			l.nodes.noteFailure(cn.addr) // the next attempt begins with another node
-		}
-		return err
-	})
-}
-
 // askFunc sends a call to a node and returns the answer.
 type askFunc func(ctx context.Context, cl *call) reply
-
-// askRenewal is askNodes for the calls of renew. It tells connHealth about a renewal.
-func (c *Client) askRenewal(ctx context.Context, cl *call) reply {
-	cn := c.conns.current.Load()
-	cn.queueDueProgress()
-	r := c.askNodes(ctx, cl)
-	if r.err == nil && cl.verb == proto.Request_TXN {
-		cn.renewed.Store(true) // if another node has answered, cn is no longer checked
-	}
-	return r
-}
 
 // renew renews the session, and returns when the renewal is applied. Its one request is a
 // transaction, which is answered at once; the answer to a CHECKIN comes half a lease late. The

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+
+	"github.com/ha/doozer/client/internal/reconnect"
 )
 
 // SessionState is what a client knows about its session.
@@ -61,7 +63,7 @@ func (s *Session) checkAge() { s.latestState() }
 // updateStateLocked derives the state from the age of the last renewal. It ends all locks of a
 // session that is too old.
 func (s *Session) updateStateLocked() SessionState {
-	overdue := s.renewedAt.age() >= lostAfter(s.lease)
+	overdue := s.renewedAt.age() >= reconnect.LostAfter(s.lease)
 	if overdue && !s.persistent {
 		s.stop(ErrSessionLost)
 	}
@@ -93,7 +95,6 @@ func (s *Session) grantLock(p *queueEntry) *Lock {
 	l := &Lock{entry: p}
 	l.ctx, l.stop = context.WithCancelCause(s.ctx)
 	s.held[l] = struct{}{}
-	notify(s.granted)
 	return l
 }
 
@@ -111,8 +112,11 @@ func (s *Session) survivesDoubt() bool {
 	return s.persistent && len(s.held) == 0
 }
 
-// isShutOut reports whether the error of a renewal means that the client cannot find out about its
-// session: the cluster refuses the client, or a pinned client has lost its only connection.
-func (s *Session) isShutOut(err error) bool {
-	return errors.Is(err, ErrPermission) || s.client.conns.cfg.Pinned && errors.Is(err, ErrLost)
+// endIfShutOut ends a session in doubt if an error means that the client cannot find out about it:
+// the cluster refuses the client, or a pinned client has lost its only connection.
+func (s *Session) endIfShutOut(err error) {
+	isShutOut := errors.Is(err, ErrPermission) || s.client.conns.cfg.Pinned && errors.Is(err, ErrLost)
+	if isShutOut && s.State() == SessionInDoubt {
+		s.stop(ErrSessionLost)
+	}
 }

@@ -218,7 +218,7 @@ func TestSessionOutlivesItsNode(t *testing.T) {
 		its, others := nodeOf(t, c, nodes)
 		n.stall(its.Started.Addr)
 		awaitRenewals(t, others[0], s, 4)
-		assert.Equal(t, its.ID, c.conns.current.Load().id)
+		assert.NotEqual(t, its.ID, c.conns.current.Load().id)
 
 		n.resume(its.Started.Addr)
 		its.Kill(t)

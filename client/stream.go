@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"runtime"
+	"slices"
 	"sync"
 	"unsafe"
 
@@ -507,35 +508,37 @@ func (sub *subscription) awaitReader() {
 // dialDedicated makes one more connection to the node of cn, which ends with cn or ctx. It returns
 // nil if that fails.
 func (cm *connManager) dialDedicated(ctx context.Context, cn *conn) *conn {
-	a := cm.dialer.dialOne(ctx, cn.addr)
-	if a.err != nil {
-		cm.cfg.Log.Debug("no connection for a slow reader", "addr", cn.addr, "err", a.err)
+	own, err := cm.dialer.dialOne(ctx, cn.addr)
+	if err != nil {
+		cm.cfg.Log.Debug("no connection for a slow reader", "addr", cn.addr, "err", err)
 		return nil
 	}
-	if a.conn.id != cn.id || a.conn.joinCluster(cn.cluster) || !cn.tieTo(ctx, a.conn) {
-		a.conn.close(ErrClosed)
+	if own.id != cn.id || own.joinCluster(cn.cluster) || !cn.tieTo(ctx, own) {
+		own.close(ErrClosed)
 		return nil
 	}
-	return a.conn
+	return own
 }
 
-// tieTo closes other when c or ctx ends. It returns false if c has ended already.
+// tieTo closes other when ctx ends, or c is lost. It returns false if c is lost already.
 func (c *conn) tieTo(ctx context.Context, other *conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil {
+	if c.err != nil || c.silence != nil {
 		return false
 	}
 
-	c.dedicated.Add(1)
+	c.dedicated = append(c.dedicated, other)
 	c.wg.Go(func() {
-		defer c.dedicated.Add(-1)
 		select {
 		case <-c.ended:
 		case <-other.ended:
 		case <-ctx.Done():
 		}
 		other.close(cmp.Or(c.endReason(), ErrClosed))
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.dedicated = slices.DeleteFunc(c.dedicated, func(d *conn) bool { return d == other })
 	})
 	return true
 }

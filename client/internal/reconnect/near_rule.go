@@ -1,10 +1,6 @@
-package client
+package reconnect
 
 import "time"
-
-// nearMargin is how much longer than to the nearest node a round trip may take, for a node that
-// counts as equally near. It is above the distance of zones, and below that of regions.
-const nearMargin = 6 * time.Millisecond
 
 // probeState says what has become of a probe.
 type probeState int
@@ -37,7 +33,8 @@ type surveyStep struct {
 // order spreads the clients over equally near nodes. The first node is probed alone for the time of
 // margin: if it answers by then, no other node can beat it, and none is probed.
 //
-// The clients for Python and TypeScript have the same rule. testdata/near.json tests all three.
+// The clients for Python and TypeScript have the same rule. client/testdata/near.json tests all
+// three.
 func nextSurveyStep(probes []probe, count int, margin time.Duration) surveyStep {
 	var limit time.Duration // 0: no node has answered
 	open := false

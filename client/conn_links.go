@@ -1,0 +1,367 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client/internal/reconnect"
+	"github.com/ha/doozer/internal/clientlog"
+	"github.com/ha/doozer/proto"
+)
+
+// linkLoop is the I/O around a client's reconnect.Machine. It passes on what happens to the links,
+// and carries out the machine's actions. One goroutine at a time runs it: that of Dial, and then
+// one of its own. Whatever can block runs in the background, and returns by connManager.post.
+type linkLoop struct {
+	*connManager
+	machine *reconnect.Machine
+	epoch   time.Time // the machine's time 0
+	timer   *time.Timer
+	ticks   <-chan time.Time
+
+	dialing  context.Context // for new links: that of Dial, and then that of the client
+	links    map[reconnect.LinkID]*link
+	failures map[string]error // by address: the latest one of this search
+	startErr error            // why Dial fails
+	hint     time.Duration    // the latest one that the machine has got
+	move     *move            // the same
+}
+
+// link is an attempt to connect, and the connection that it becomes.
+type link struct {
+	id     reconnect.LinkID
+	addr   string
+	ctx    context.Context // of the attempt
+	cancel context.CancelFunc
+
+	nc    net.Conn // from TCP's handshake until the next one begins
+	conn  *conn    // nil while a handshake owns it
+	about clusterFacts
+}
+
+func newLinkLoop(cm *connManager) *linkLoop {
+	cfg := reconnect.Config{
+		Keepalive: cm.cfg.Keepalive, MaxBackoff: cm.cfg.MaxBackoff, GiveUp: cm.cfg.GiveUp,
+		Pinned: cm.cfg.Pinned, Patient: cm.cfg.Patient, AnyDistance: cm.cfg.Journal != "",
+	}
+	return &linkLoop{
+		connManager: cm,
+		machine:     reconnect.New(cfg, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))),
+		epoch:       time.Now(),
+		timer:       time.NewTimer(0),
+		links:       make(map[reconnect.LinkID]*link),
+		failures:    make(map[string]error),
+		move:        new(move),
+	}
+}
+
+// start makes the first connection, and then keeps the client connected in the background.
+func (lp *linkLoop) start(ctx context.Context) error {
+	lp.dialing = ctx
+	for lp.current.Load() == nil {
+		if lp.startErr == nil && !lp.handleNext(ctx) {
+			lp.startErr = lp.interruptedStart(ctx.Err())
+		}
+		if lp.startErr != nil {
+			lp.dropAll()
+			return lp.startErr
+		}
+	}
+
+	lp.dialing = lp.ctx
+	if lp.cfg.Keepalive > 0 {
+		lp.ticks = time.Tick(max(lp.cfg.Keepalive/reconnect.TicksPerKeepalive, 1))
+	}
+	lp.running.Go(func() {
+		for lp.handleNext(lp.ctx) {
+		}
+		lp.dropAll()
+	})
+	return nil
+}
+
+// interruptedStart returns the error of a Dial whose context has ended.
+func (lp *linkLoop) interruptedStart(why error) error {
+	if lp.cfg.Patient {
+		return fmt.Errorf("%w: %w", lp.latestFailure(), why)
+	}
+	return unreachableError(append(sortFailures(lp.failures).notAdmitted(), why))
+}
+
+// handleNext waits for something to happen, and handles it. It returns false when ctx has ended.
+func (lp *linkLoop) handleNext(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-lp.timer.C:
+		lp.step(reconnect.Timer{})
+	case <-lp.ticks:
+		lp.sampleLinks()
+	case <-lp.wake:
+		lp.readSignals()
+	case handle := <-lp.inbox:
+		handle(lp)
+	}
+	return true
+}
+
+// step gives the machine an event, after any news of addresses and of the node's crowd.
+func (lp *linkLoop) step(e reconnect.Event) {
+	if addrs, changed := lp.nodes.takeAddresses(); changed {
+		known := slices.AppendSeq(slices.Clone(addrs.Given), maps.Values(addrs.Found))
+		maps.DeleteFunc(lp.failures, func(addr string, _ error) bool { return !slices.Contains(known, addr) })
+		lp.apply(addrs)
+	}
+	if cn := lp.current.Load(); cn != nil && cn.crowdHint() != lp.hint {
+		lp.hint = cn.crowdHint()
+		lp.apply(reconnect.Hint{Spread: lp.hint})
+	}
+	lp.apply(e)
+	if at := lp.machine.Deadline(); at == reconnect.Never {
+		lp.timer.Stop()
+	} else {
+		lp.timer.Reset(at - time.Since(lp.epoch))
+	}
+}
+
+// apply gives the machine one event, and carries out its actions.
+func (lp *linkLoop) apply(e reconnect.Event) {
+	for _, action := range lp.machine.Step(time.Since(lp.epoch), e) {
+		switch a := action.(type) {
+		case reconnect.Connect:
+			lp.connectLink(a.Link, a.Addr)
+		case reconnect.Handshake:
+			lp.beginHandshake(lp.links[a.Link], a.Limit)
+		case reconnect.Use:
+			lp.useLink(lp.links[a.Link], a.Why)
+		case reconnect.Drop:
+			lp.dropLink(lp.links[a.Link], errMoved)
+		case reconnect.Suspend:
+			lp.suspendConn(lp.links[a.Link].conn, a.Silence)
+		case reconnect.Resume:
+			lp.resumeCurrent()
+		case reconnect.Ping:
+			lp.links[a.Link].conn.postRequest(&localCall(proto.Request_REV).request, nil)
+		case reconnect.CheckQuorum:
+			lp.checkQuorum(lp.current.Load())
+		case reconnect.AskProgress:
+			lp.current.Load().askProgress()
+		case reconnect.Measure:
+			lp.measureDistance(lp.current.Load())
+		case reconnect.Stay:
+			lp.endMove(lp.move, a.Pause)
+		case reconnect.RoundFailed:
+			lp.failRound(a.Silent)
+		case reconnect.Enter:
+			lp.enterState(a.From, a.To)
+		}
+	}
+}
+
+// sampleLinks gives the machine a tick for each connection.
+func (lp *linkLoop) sampleLinks() {
+	for id, l := range lp.links {
+		if cn := l.conn; cn != nil {
+			lp.step(reconnect.Tick{
+				Link: id, Progress: cn.frames.Progress(), ValueBytes: cn.bytesInTransit(),
+				Renewed: cn.renewed.Swap(false), NeedsProgress: lp.needsProgress.Load(),
+			})
+		}
+	}
+}
+
+// readSignals looks for what calls and the readers of connections have noted. They must not block,
+// so they only put a token into wake.
+func (lp *linkLoop) readSignals() {
+	callWaits := lp.callWaits.Swap(false) // first, so that the loss which the call has seen is seen below
+	for id, l := range lp.links {
+		switch {
+		case l.conn == nil:
+		case l.conn.endReason() != nil:
+			lp.failLink(l, l.conn.wrapError(l.conn.endReason()))
+		case l.conn.heard.Swap(false):
+			lp.step(reconnect.Heard{Link: id})
+		}
+	}
+	if m := lp.requestedMove(); m != nil && m != lp.move {
+		lp.move = m
+		lp.step(reconnect.CallRefused{})
+	}
+	if callWaits {
+		lp.step(reconnect.CallWaits{})
+	}
+}
+
+// postResult has the loop handle a result of an attempt. It returns false, and the caller has to
+// close what it holds, if the attempt was dropped.
+func (lp *linkLoop) postResult(l *link, handle func()) bool {
+	handled := make(chan bool, 1)
+	return lp.post(l.ctx, func(*linkLoop) {
+		isOpen := l.ctx.Err() == nil
+		if handled <- isOpen; isOpen {
+			handle()
+		}
+	}) && <-handled
+}
+
+// connectLink begins a link.
+func (lp *linkLoop) connectLink(id reconnect.LinkID, addr string) {
+	l := &link{id: id, addr: addr}
+	l.ctx, l.cancel = context.WithCancel(lp.dialing)
+	lp.links[id] = l
+	lp.running.Go(func() {
+		nc, distance, err := lp.dialer.connect(l.ctx, addr)
+		if err != nil {
+			lp.postResult(l, func() { lp.failLink(l, err) })
+		} else if !lp.postResult(l, func() { l.nc = nc; lp.step(reconnect.Connected{Link: id, Distance: distance}) }) {
+			nc.Close()
+		}
+	})
+}
+
+// beginHandshake makes the handshake of a link in the background.
+func (lp *linkLoop) beginHandshake(l *link, limit time.Duration) {
+	nc, cn, wanted := l.nc, l.conn, lp.move
+	l.nc, l.conn = nil, nil
+	lp.running.Go(func() {
+		ctx, cancel := withAnswerTimeout(l.ctx, l.addr, limit)
+		defer cancel()
+		if cn == nil {
+			var err error
+			if cn, err = lp.dialer.openConn(ctx, nc, l.addr); err != nil {
+				lp.postResult(l, func() { lp.failLink(l, err) })
+				return
+			}
+		}
+
+		about, proof, err := lp.dialer.handshake(ctx, cn)
+		if !lp.postResult(l, func() { lp.endHandshake(l, cn, about, err) }) {
+			cn.close(ErrClosed)
+		} else if err == nil {
+			quorum := proof.await(ctx)
+			lp.probeHistory(ctx, cn, wanted)
+			lp.postResult(l, func() { lp.endProof(l, quorum) })
+		}
+	})
+}
+
+// endHandshake tells the machine whether a node has let the client in.
+func (lp *linkLoop) endHandshake(l *link, cn *conn, about clusterFacts, err error) {
+	l.conn, l.about = cn, about
+	notify(lp.wake) // the connection may have ended meanwhile
+	switch {
+	case err == nil:
+		lp.step(reconnect.Admitted{Link: l.id, Node: cn.id, Foreign: !lp.isOurs(cn)})
+	case errors.Is(err, ErrReadonly):
+		lp.failures[l.addr] = err
+		lp.step(reconnect.NotReady{Link: l.id})
+	default:
+		lp.failLink(l, err)
+	}
+}
+
+// endProof tells the machine whether a node has quorum, and what else decides if it fits.
+func (lp *linkLoop) endProof(l *link, quorum bool) {
+	if err := l.conn.endReason(); err != nil {
+		lp.failLink(l, l.conn.wrapError(err))
+		return
+	}
+	cur := lp.current.Load()
+	lp.step(reconnect.Proved{
+		Link: l.id, Quorum: quorum,
+		NoHistory: lp.nodes.hasForgotten(l.conn.id, lp.move.rev), InLongRead: cur != nil && cur.isInLongRead(),
+	})
+}
+
+func (lp *linkLoop) failLink(l *link, why error) {
+	if l.ctx.Err() == nil { // it was an attempt
+		lp.failures[l.addr] = why
+	}
+	lp.step(reconnect.Ended{Link: l.id})
+}
+
+// useLink makes a link the current connection, and drains the one before.
+func (lp *linkLoop) useLink(l *link, why reconnect.Reason) {
+	l.cancel()
+	clear(lp.failures)
+	lp.move = new(move)
+	lp.dialer.noteCluster(l.about)
+	old := lp.current.Load()
+	if old != nil && old.problem() == nil {
+		lp.cfg.Log.Info("leaving", "addr", old.addr, "why", why.String())
+	}
+	if lp.setCurrent(l.conn) && old != nil {
+		lp.cfg.Log.Info(clientlog.Connected, "addr", l.addr, "node", l.conn.id)
+		old.drain()
+	}
+}
+
+func (lp *linkLoop) dropLink(l *link, why error) {
+	delete(lp.links, l.id)
+	l.cancel()
+	if nc := l.nc; nc != nil {
+		lp.running.Go(func() { nc.Close() })
+	}
+	if l.conn != nil {
+		l.conn.end(why)
+		lp.running.Go(l.conn.wg.Wait)
+	}
+}
+
+func (lp *linkLoop) dropAll() {
+	for _, l := range lp.links {
+		lp.dropLink(l, ErrClosed)
+	}
+}
+
+func (lp *linkLoop) suspendConn(cn *conn, silence time.Duration) {
+	why := lostError(fmt.Errorf("nothing was heard for %v", silence))
+	if lp.cfg.Pinned {
+		cn.end(why)
+	} else {
+		cn.suspend(why)
+	}
+}
+
+// failRound notes why no node was reached, and asks the name service again.
+func (lp *linkLoop) failRound(silent []string) {
+	for _, addr := range silent {
+		lp.failures[addr] = cmp.Or(lp.failures[addr], noAnswerError(addr, reconnect.ConnectLimit))
+	}
+	err := sortFailures(lp.failures).roundError()
+	denied, isDenied := errors.AsType[deniedError](err)
+	switch {
+	case lp.current.Load() == nil && (isDenied || !lp.cfg.Patient):
+		lp.startErr = err
+		return
+	case isDenied:
+		lp.failForSecret(denied)
+	}
+	if len(lp.failures) > 0 { // without addresses, the name service's error says more
+		lp.noteFailure(err)
+	}
+	lp.findByNameInBackground()
+}
+
+// enterState tells the log and the calls about a new state.
+func (lp *linkLoop) enterState(from, to reconnect.State) {
+	cn := lp.current.Load()
+	if from.Serves() && !to.Serves() && lp.ctx.Err() == nil {
+		lp.cfg.Log.Warn(clientlog.ConnectionLost, "addr", cn.addr, "err", cn.problem())
+	}
+	switch {
+	case to == reconnect.Ready:
+		clear(lp.failures)
+	case to == reconnect.Failing:
+		lp.giveUp()
+	case to == reconnect.Closed && cn != nil:
+		lp.endCalls(cn.endReason())
+	}
+}

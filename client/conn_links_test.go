@@ -1,0 +1,129 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/clientlog"
+	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/proto"
+)
+
+// All nodes pause. The client dials each other node once, and continues on its old connection.
+func TestSilentConnectionIsKept(t *testing.T) {
+	for _, giveUp := range []time.Duration{0, time.Second} {
+		virtual.Run(t, func(t *testing.T) {
+			nodes, n := startCluster(t, 3, steadyConfig()), newNetwork(t)
+			var dials atomic.Int32
+			c := dialClient(t, Config{GiveUp: giveUp, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+				dials.Add(1)
+				return n.dial(ctx, network, addr)
+			}}, nodes[0].Started.Addr)
+			waitForNodes(t, c, 3)
+			first := c.conns.current.Load()
+			watch, err := c.Watch(t.Context(), "/x", 0)
+			assert.Equal(t, nil, err)
+			for _, r := range nodes {
+				n.stall(r.Started.Addr)
+			}
+			rev, err := nodes[1].pinnedClient(t).Set(t.Context(), "/x", Missing, nil)
+			assert.Equal(t, nil, err)
+
+			time.Sleep(13 * time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err = c.Set(ctx, "/x", Clobber, nil)
+			assert.T(t, errors.Is(err, ErrUnreachable) && !isUnknown(err), err)
+			assert.Equal(t, giveUp == 0, errors.Is(err, context.DeadlineExceeded), err)
+
+			n.resume(first.addr)
+			time.Sleep(10 * time.Millisecond)
+			expectChange(t, watch, rev)
+			rev, err = c.Set(t.Context(), "/x", rev, nil)
+			assert.Equal(t, nil, err)
+			expectChange(t, watch, rev)
+			assert.T(t, first == c.conns.current.Load())
+			assert.Equal(t, int32(3), dials.Load())
+		})
+	}
+}
+
+// A handshake is not begun again before its limit, and does not delay the next try of another node.
+func TestOneAttemptForEachNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "b:1")
+		c := w.client(w.config(), "a:1")
+		defer c.Close()
+		synctest.Wait()
+		c.conns.nodes.setAddr("b:1", "b:1")
+		w.do("a:1", setDown(true))
+		w.do("b:1", setMute(true))
+		w.cut("a:1")
+		time.Sleep(attemptLimit)
+		assert.Equal(t, 1, w.got("b:1", proto.Request_SELF))
+		time.Sleep(2 * DefaultMaxBackoff)
+		assert.Equal(t, 2, w.got("b:1", proto.Request_SELF))
+
+		w.do("a:1", setDown(false))
+		begun := time.Now()
+		assert.Equal(t, nil, c.Nop(t.Context()))
+		assert.T(t, time.Since(begun) <= DefaultMaxBackoff, time.Since(begun))
+	})
+}
+
+// A node that waits for its cluster is asked again on the same connection.
+func TestWaitingNodeIsDialedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1")
+		w.do("a:1", func(a *fakeMember) {
+			a.answer = func(q *proto.Request) []*proto.Response {
+				return []*proto.Response{refusalOf(q, proto.Response_READONLY, "")}
+			}
+		})
+		time.AfterFunc(time.Minute, func() { w.do("a:1", func(a *fakeMember) { a.answer = nil }) })
+		w.client(Config{DialContext: w.dial, Patient: true}, "a:1").Close()
+		assert.Equal(t, 1, w.dialed())
+	})
+}
+
+// A connection can break without notice while its node works.
+func TestBrokenConnectionToOnlyNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "again:1")
+		c := w.client(w.config(), "a:1")
+		defer c.Close()
+		w.do("a:1", func(a *fakeMember) {
+			a.mute, w.nodes["a:1"] = true, w.nodes["again:1"]
+			w.nodes["a:1"].id = a.id
+		})
+		begun := time.Now()
+		assert.Equal(t, nil, c.Nop(t.Context()))
+		assert.T(t, time.Since(begun) <= maxSilent*DefaultKeepalive+firstJitter, time.Since(begun))
+	})
+}
+
+func TestRestartIsNoAlarm(t *testing.T) {
+	for lossless, alarms := range map[string]bool{"A 1001 B 2000": false, "": true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a:1")
+			w.do("a:1", recoveredNode("A", 1000, ""))
+			var log strings.Builder
+			c := w.client(Config{DialContext: w.dial, Log: slog.New(slog.NewTextHandler(&log, nil))}, "a:1")
+			synctest.Wait()
+			w.do("a:1", recoveredNode("B", 2500, lossless))
+			w.cut("a:1")
+			time.Sleep(time.Second)
+			c.Close()
+			assert.Equal(t, alarms, strings.Contains(log.String(), clientlog.OtherCluster), log.String())
+		})
+	}
+}

@@ -1,0 +1,97 @@
+package client
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/ha/doozer/proto"
+)
+
+// changeFollower is a sink that waits for changes, and continues at a revision when it loses its
+// node.
+type changeFollower interface {
+	// skipTo notes that it has received all changes up to rev. The connection's mu is held.
+	skipTo(rev int64)
+}
+
+// progressQuery asks a node up to which revision its watches have returned every change. A quiet
+// watch then continues from there on another node, which may have joined only lately.
+type progressQuery struct {
+	conn *conn
+	tags []int32 // of the watches in question
+}
+
+// askProgress sends a progressQuery for all open watches and waits, if there are any.
+func (c *conn) askProgress() {
+	if p := c.newProgressQuery(); p != nil {
+		c.postRequest(&newCall(proto.Request_PROGRESS).request, p)
+	}
+}
+
+// crowdHint returns the time over which the node's latest answer asks its clients to spread their
+// moves. It is 0 unless the node has many clients.
+func (c *conn) crowdHint() time.Duration { return time.Duration(c.hint.Load()) * time.Millisecond }
+
+// newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if
+// another query is open.
+func (c *conn) newProgressQuery() *progressQuery {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := &progressQuery{conn: c}
+	for tag, open := range c.requests {
+		if open.follows && !c.progressAsked {
+			p.tags = append(p.tags, tag)
+		}
+	}
+	if len(p.tags) == 0 {
+		return nil
+	}
+	c.progressAsked = true
+	return p
+}
+
+// takeReply implements sink. If the node does not support the request, it is not asked again.
+func (p *progressQuery) takeReply(r reply) {
+	c := p.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.progressAsked = isAnswer(r.err); r.err != nil {
+		return
+	}
+
+	c.hint.Store(r.len)
+	busy := make(map[int32]bool)
+	for b := r.value; len(b) > 0; {
+		tag, n := binary.Uvarint(b)
+		if n <= 0 {
+			return
+		}
+		busy[int32(tag)] = true
+		b = b[n:]
+	}
+
+	for _, tag := range p.tags {
+		if f, ok := c.requests[tag].sink.(changeFollower); ok && !busy[tag] {
+			f.skipTo(r.rev)
+		}
+	}
+}
+
+func (cl *call) skipTo(rev int64) { cl.setRev(max(cl.rev, rev+1)) }
+
+func (f *subscription) skipTo(rev int64) {
+	f.mu.Lock()
+	cur, ok := f.cursor.(*watchCursor)
+	moved := ok && f == f.stream.latest && cur.skipTo(rev)
+	if moved {
+		f.refusals, f.from = 0, f.conn.cluster
+	}
+	tell := moved && (cur.forOthers || cur.progress) && f.state == streamOpen && f.head == len(f.queue)
+	if tell {
+		f.queue = append(f.queue, reply{rev: rev})
+	}
+	f.mu.Unlock()
+	if tell {
+		f.wakeReader()
+	}
+}

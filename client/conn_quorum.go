@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ha/doozer/proto"
+)
+
+// quorumProof is the handshake's question whether a node has quorum. The client may use the node
+// before the answer, which still corrects conn.cutOff then.
+type quorumProof struct {
+	conn   *conn
+	result chan bool // cap 1
+}
+
+// askForProof sends a quorumProof. A Pinned client takes its node without one.
+func (d *dialer) askForProof(cn *conn) *quorumProof {
+	p := &quorumProof{cn, make(chan bool, 1)}
+	if d.cfg.Pinned {
+		p.result <- true
+		return p
+	}
+	cn.cutOff.Store(d.cfg.Keepalive > 0) // without checks it would never be reset
+	cn.postRequest(&newCall(proto.Request_REV).request, p)
+	return p
+}
+
+// takeReply implements sink.
+func (p *quorumProof) takeReply(r reply) {
+	if r.err == nil {
+		p.conn.cutOff.Store(false)
+	}
+	p.result <- r.err == nil
+}
+
+// await reports whether the node proves its quorum before ctx ends.
+func (p *quorumProof) await(ctx context.Context) bool {
+	select {
+	case hasQuorum := <-p.result:
+		return hasQuorum
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// quorumCheck is the regular question whether the current node has quorum.
+type quorumCheck struct {
+	conns *connManager
+	conn  *conn
+}
+
+// checkQuorum sends a quorumCheck, unless one is open.
+func (cm *connManager) checkQuorum(cn *conn) {
+	if !cn.quorumAsked.Swap(true) {
+		cn.postRequest(&newCall(proto.Request_REV).request, quorumCheck{cm, cn})
+	}
+}
+
+// takeReply implements sink.
+func (q quorumCheck) takeReply(r reply) {
+	q.conn.cutOff.Store(isAny(r.err, ErrNoQuorum, ErrReadonly))
+	q.conn.quorumAsked.Store(false)
+	if errors.Is(r.err, ErrNoQuorum) {
+		q.conns.suggestMove(q.conn)
+	}
+}

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// notAdmittedError is an error of Config.Admit, or of a node that has another journal than the
+// client.
+type notAdmittedError struct{ error }
+
+func (e notAdmittedError) Unwrap() error { return e.error }
+
+// secretError is the error of a handshake that has presented a secret.
+type secretError struct {
+	error
+	secret *string // as in dialer.secret
+}
+
+func (e secretError) Unwrap() error { return e.error }
+
+// deniedError is the error of a round in which most nodes refused the secret.
+type deniedError struct{ error }
+
+func (e deniedError) Unwrap() error { return e.error }
+
+// sortFailures returns the errors of a round in the order of their addresses.
+func sortFailures(byAddr map[string]error) (f failures) {
+	for _, addr := range slices.Sorted(maps.Keys(byAddr)) {
+		f = append(f, byAddr[addr])
+	}
+	return f
+}
+
+// notAdmitted returns the refusals by the client itself.
+func (f failures) notAdmitted() (refused failures) {
+	for _, err := range f {
+		if _, ok := errors.AsType[notAdmittedError](err); ok {
+			refused = append(refused, err)
+		}
+	}
+	return refused
+}
+
+// roundError returns why no attempt won. Refusals by the client itself come first, then refusals of
+// the nodes, then errors of connections.
+func (f failures) roundError() error {
+	var denied, answered failures
+	for _, err := range f {
+		if errors.Is(err, ErrPermission) {
+			denied = append(denied, err)
+		}
+		if isAnswer(err) && !isAny(err, ErrNoQuorum, ErrFull, ErrReadonly) {
+			answered = append(answered, err)
+		}
+	}
+
+	switch {
+	case 2*len(denied) > len(f):
+		// A few refusals of the secret prove nothing about the nodes that did not answer: they may
+		// come from another cluster at an old address.
+		return deniedError{denied[len(denied)-1]}
+	case len(f.notAdmitted()) == 0 && len(answered) > 0:
+		return answered[0]
+	case len(f) == 0:
+		return fmt.Errorf("%w: no other node is known", ErrUnreachable)
+	}
+	return unreachableError(f)
+}
+
+func noAnswerError(addr string, limit time.Duration) error {
+	return fmt.Errorf("%s: no answer within %v", addr, limit)
+}
+
+// withAnswerTimeout returns a context that ends when the node at addr has had its time to answer.
+func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, limit, noAnswerError(addr, limit))
+}
+
+// orCause returns the reason for the end of ctx, or err if ctx has not ended.
+func orCause(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}

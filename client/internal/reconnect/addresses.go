@@ -1,0 +1,87 @@
+package reconnect
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+)
+
+// addressBook has the addresses of the cluster's nodes, and their recent failures.
+type addressBook struct {
+	Addresses
+	avoidUntil map[string]Time // by address
+}
+
+// rank orders addresses. A kernel also answers for a process that hangs, so a survey compares only
+// addresses of one rank.
+type rank int
+
+const (
+	rankFound  rank = iota // the cluster lists it
+	rankGiven              // it may be another name of a listed node
+	rankFailed             // it has failed within AvoidFor
+	rankOwn                // it leads to the node that the client is leaving
+	rankNone
+)
+
+// allAddrs returns each address once, in an order that does not depend on the map's.
+func (b *addressBook) allAddrs() []string {
+	addrs := slices.AppendSeq(slices.Clone(b.Given), maps.Values(b.Found))
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// bestAddrs returns the free addresses of the best rank that has any. Their order is random, so
+// that clients spread over the nodes, but older failures come before newer ones.
+func (b *addressBook) bestAddrs(now Time, own *link, isFree func(string) bool, random *rand.Rand) ([]string, rank) {
+	var addrs []string
+	best, found := rankNone, slices.Collect(maps.Values(b.Found))
+	for _, addr := range b.allAddrs() {
+		r := rankGiven
+		switch {
+		case !isFree(addr):
+			continue
+		case addr == own.addr || addr == b.Found[own.admitted.Node]:
+			r = rankOwn
+		case now < b.avoidUntil[addr]:
+			r = rankFailed
+		case slices.Contains(found, addr):
+			r = rankFound
+		}
+		if r < best {
+			addrs, best = addrs[:0], r
+		}
+		if r == best {
+			addrs = append(addrs, addr)
+		}
+	}
+
+	random.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	if best == rankFailed {
+		slices.SortStableFunc(addrs, func(x, y string) int { return cmp.Compare(b.avoidUntil[x], b.avoidUntil[y]) })
+	}
+	return addrs, best
+}
+
+// noteFailure notes that the node of a link has failed, also under the address that the cluster has
+// for it.
+func (b *addressBook) noteFailure(now Time, l *link) {
+	if b.avoidUntil == nil {
+		b.avoidUntil = make(map[string]Time)
+	}
+	maps.DeleteFunc(b.avoidUntil, func(_ string, until Time) bool { return until <= now })
+	b.avoidUntil[l.addr] = now + AvoidFor
+	if addr, ok := b.Found[l.admitted.Node]; ok {
+		b.avoidUntil[addr] = now + AvoidFor
+	}
+}
+
+// allFailed reports whether each address has failed lately.
+func (b *addressBook) allFailed(now Time) bool {
+	return !slices.ContainsFunc(b.allAddrs(), func(addr string) bool { return b.avoidUntil[addr] <= now })
+}
+
+// isRegistered reports whether the cluster lists a node, or has no list for this client. A node
+// that is about to stop is not listed.
+func (b *addressBook) isRegistered(id string) bool { return len(b.Found) == 0 || b.Found[id] != "" }

@@ -1,0 +1,32 @@
+// Package reconnect decides when the Go client dials, waits, and changes its node. It has no I/O,
+// no goroutine and no clock: the client passes each [Event] to [Machine.Step], and carries out the
+// returned actions. So a test can run a whole fleet in virtual time.
+//
+// # Rules
+//
+// A TLS handshake costs a node as much as hundreds of requests. A fleet that reacts to late answers
+// with handshakes makes the answers later still. Four rules prevent that:
+//
+//  1. Make before break. Silence makes a connection suspect, and starts a search. The connection
+//     stays open until another one is ready, or the network reports its end. If it answers first,
+//     the search ends.
+//  2. Work that a node may have begun is not begun again. There is at most one attempt for each
+//     address. An attempt that TCP has accepted runs until it wins, the search ends, or
+//     [AttemptLimit] passes. A node that cannot serve yet is asked again on the same connection. A
+//     late renewal stays open, and prompts another one at another node.
+//  3. A search widens slowly. A refusal leads to the next node at once, and silence after a delay.
+//     Failed rounds back off. The node's hint about its crowd scales the delays, in paceFor.
+//  4. One search serves every [Reason]. A reason only sets how urgent the search is, and which
+//     nodes fit. Distance is measured by TCP's handshake alone.
+//
+// # Files
+//
+//	timing.go     every timeout, and the formula of backoff
+//	events.go     the inputs and outputs
+//	machine.go    the states, and the effect of each event
+//	search.go     the reasons, the rounds of a search, and the choice of the winner
+//	survey.go     the choice of the next address, by near_rule.go
+//	addresses.go  the known addresses, and their order
+//	health.go     the regular checks of a connection
+//	renewal.go    when a session is renewed
+package reconnect

@@ -1,0 +1,167 @@
+package reconnect
+
+import "time"
+
+// LinkID names a link: an attempt to connect, and the connection that it becomes. The machine
+// ignores events of links that have ended.
+type LinkID int
+
+// Event is an input of the machine.
+type Event interface{ applyTo(m *Machine) }
+
+// The events.
+type (
+	// Timer says that the time of [Machine.Deadline] has come.
+	Timer struct{}
+
+	// Addresses replaces the known addresses. The machine keeps the map and the slice.
+	Addresses struct {
+		Found map[string]string // from the cluster, by the node's id
+		Given []string          // from the program or a name service
+		More  bool              // a name service is being asked
+	}
+
+	// Hint is the time over which the current node asks its clients to spread their moves.
+	Hint struct{ Spread time.Duration }
+
+	// Connected says that TCP has accepted a link.
+	Connected struct {
+		Link     LinkID
+		Distance time.Duration
+	}
+
+	// NotReady ends a handshake whose node runs, but does not serve yet.
+	NotReady struct{ Link LinkID }
+
+	// Admitted says that a node has let the client in. Proved follows.
+	Admitted struct {
+		Link    LinkID
+		Node    string // its id
+		Foreign bool   // it belongs to another cluster
+	}
+
+	// Proved ends a handshake, and says whether the node has quorum.
+	Proved struct {
+		Link       LinkID
+		Quorum     bool
+		NoHistory  bool // the node lacks the revision that the latest refused call needs
+		InLongRead bool // a move would make a long read on the current link begin again
+	}
+
+	// Ended says that a link has failed, or was closed.
+	Ended struct{ Link LinkID }
+
+	// Tick comes [TicksPerKeepalive] times in Config.Keepalive, for each link that was put to use.
+	Tick struct {
+		Link          LinkID
+		Progress      uint64 // changes when the node sends or accepts bytes
+		ValueBytes    int    // that may be on their way to the node
+		Renewed       bool   // the node has renewed a session since the last tick, so it has quorum
+		NeedsProgress bool   // a watch has promised regular events
+	}
+
+	// Heard says that an answer has arrived on a suspended link.
+	Heard struct{ Link LinkID }
+
+	// Measured is the result of Measure.
+	Measured struct {
+		Distance   time.Duration
+		InLongRead bool // as in Proved
+	}
+
+	// CallRefused asks for a node that may accept a refused call. Use or Stay is the answer.
+	CallRefused struct{}
+
+	// CallWaits says that a call waits for a connection. That ends the pause which spreads a crowd,
+	// since calls come at their own times anyway.
+	CallWaits struct{}
+
+	// NodeLeaves says that the current node is about to stop.
+	NodeLeaves struct{}
+
+	// RenewalLate asks for another node for a renewal. A session repeats it while it is late.
+	RenewalLate struct {
+		// Within limits each delay of the search, if the session has a lock or its life to lose.
+		// Otherwise it is 0.
+		Within time.Duration
+	}
+
+	// RenewalDone says that a late session was renewed, or has ended.
+	RenewalDone struct{}
+)
+
+// Action is an output of the machine.
+type Action interface{ isAction() }
+
+// The actions.
+type (
+	// Connect begins a link. Connected or Ended is the answer, within [ConnectLimit].
+	Connect struct {
+		Link LinkID
+		Addr string
+	}
+
+	// Handshake begins the handshake of a link, or repeats its questions without TLS's part. Proved,
+	// NotReady or Ended is the answer, within Limit.
+	Handshake struct {
+		Link  LinkID
+		Limit time.Duration
+	}
+
+	// Use makes a link the current one. The one before ends after its open writes and renewals.
+	Use struct {
+		Link LinkID
+		Why  Reason
+	}
+
+	// Drop closes a link.
+	Drop struct{ Link LinkID }
+
+	// Suspend makes calls treat a silent link as lost. The link and its renewals stay open.
+	Suspend struct {
+		Link    LinkID
+		Silence time.Duration
+	}
+
+	// Resume undoes Suspend for the current link.
+	Resume struct{}
+
+	// Ping asks for an answer that a working node gives at once.
+	Ping struct{ Link LinkID }
+
+	// CheckQuorum asks whether the current node has quorum. A refusal leads to CallRefused.
+	CheckQuorum struct{}
+
+	// AskProgress asks the current node how far the watches have come, and for its Hint.
+	AskProgress struct{}
+
+	// Measure asks for the round trip of the current link.
+	Measure struct{}
+
+	// Stay tells refused calls that the client stays at its node.
+	Stay struct {
+		Pause time.Duration // if not 0, there was no search, and the next one is allowed after this time
+	}
+
+	// RoundFailed says that a client without a connection has tried all addresses.
+	RoundFailed struct {
+		Silent []string // the addresses whose attempts are still open
+	}
+
+	// Enter reports a change of the state.
+	Enter struct{ From, To State }
+)
+
+func (Connect) isAction()     {}
+func (Handshake) isAction()   {}
+func (Use) isAction()         {}
+func (Drop) isAction()        {}
+func (Suspend) isAction()     {}
+func (Resume) isAction()      {}
+func (Ping) isAction()        {}
+func (CheckQuorum) isAction() {}
+func (AskProgress) isAction() {}
+func (Measure) isAction()     {}
+func (Stay) isAction()        {}
+func (RoundFailed) isAction() {}
+func (Enter) isAction()       {}

@@ -1,0 +1,69 @@
+package reconnect
+
+import "time"
+
+// health is what the ticks have shown about a link that was put to use.
+type health struct {
+	ticks       int
+	progress    uint64 // at the last tick
+	silent      int    // ticks in a row without progress
+	pinged      bool   // during this silence
+	suspended   bool
+	provenUntil int // the last tick for which a renewal proves the node's quorum
+}
+
+func (h *health) noteHeard() { h.silent, h.pinged, h.suspended = 0, false, false }
+
+// applyTo pings a silent node, and suspends the link after more silence.
+func (e Tick) applyTo(m *Machine) {
+	l := m.findLink(e.Link)
+	if l == nil || l.isAttempt() {
+		return
+	}
+	h := &l.health
+	h.ticks++
+	h.silent++
+	if e.Progress != h.progress {
+		h.progress = e.Progress
+		h.noteHeard()
+		Heard{l.id}.applyTo(m)
+	}
+	if e.Renewed {
+		h.provenUntil = h.ticks + provenTicks
+	}
+
+	tick := max(m.cfg.Keepalive/TicksPerKeepalive, 1)
+	transfer := int(time.Duration(e.ValueBytes) * time.Second / SlowestRate / tick)
+	switch {
+	case h.suspended:
+	case !h.pinged && h.silent >= pingTicks+m.pace.stretch:
+		h.pinged = true
+		m.emit(Ping{l.id})
+	case h.silent >= suspectTicks+2*m.pace.stretch+transfer:
+		h.suspended = true
+		m.emit(Suspend{l.id, time.Duration(h.silent) * tick})
+		if l == m.current {
+			m.loseCurrent(Silent)
+		}
+	}
+	if l == m.current && !h.suspended && !m.cfg.Pinned {
+		m.askRegularly(h, e.NeedsProgress)
+	}
+}
+
+// askRegularly checks the node's quorum, since a watch could otherwise wait there without limit. In
+// the periods between, it asks how far the watches have come. The questions of a crowd would be
+// most of a node's work, so a crowd asks both together.
+func (m *Machine) askRegularly(h *health, needsProgress bool) {
+	checks := h.ticks%checkTicks == 0
+	if checks && h.ticks > h.provenUntil {
+		m.emit(CheckQuorum{})
+	}
+	asks := checks
+	if m.pace.spread == 0 || needsProgress {
+		asks = !checks && h.ticks%TicksPerKeepalive == 0
+	}
+	if asks {
+		m.emit(AskProgress{})
+	}
+}

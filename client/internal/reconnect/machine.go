@@ -1,0 +1,438 @@
+package reconnect
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// State is the state of a client's connection. Only updateState changes it.
+type State string
+
+// The states. A search runs in all but Ready and Closed, and its winner leads to Ready.
+const (
+	Starting  State = "starting"  // there has been no connection yet
+	Ready     State = "ready"     // calls use the connection
+	Moving    State = "moving"    // as Ready, but the client wants a better node
+	Suspect   State = "suspect"   // the connection is open, but silent; calls wait
+	Searching State = "searching" // the connection has ended; calls wait
+	Failing   State = "failing"   // Suspect or Searching have lasted for Config.GiveUp; calls fail
+	Closed    State = "closed"    // an impatient start has failed, or a pinned connection has ended
+)
+
+// Serves reports whether calls use the connection in this state.
+func (s State) Serves() bool { return s == Ready || s == Moving }
+
+// Config has the settings of client.Config that concern the machine, without defaults.
+type Config struct {
+	Keepalive, MaxBackoff, GiveUp time.Duration
+	Pinned, Patient               bool
+
+	AnyDistance bool // the client looks for no nearer node
+}
+
+// phase says how far a link has come.
+type phase int
+
+const (
+	connecting  phase = iota // TCP has not accepted it yet
+	connected                // it waits for the end of its survey
+	handshaking              // the node has not let the client in yet
+	proving                  // the node has not shown its quorum yet
+	parked                   // the node does not fit now; the next round asks it again
+	inUse                    // it is the current link
+	draining                 // it was replaced, and waits for its last answers
+	ended
+)
+
+// link is an attempt to connect, and the connection that it becomes.
+type link struct {
+	id       LinkID
+	addr     string
+	phase    phase
+	since    Time // the begin of the phase
+	distance time.Duration
+	admitted Admitted // of the latest handshake, or zero
+	proved   Proved   // the same
+	health   health
+}
+
+func (l *link) isAttempt() bool { return l.phase < inUse }
+
+// isBusy reports whether the link is an attempt whose result is still open.
+func (l *link) isBusy() bool { return l.phase < parked }
+
+// awaitsNode reports whether a node has accepted the attempt, and owes an answer.
+func (l *link) awaitsNode() bool { return l.phase == handshaking || l.phase == proving }
+
+// expiry returns when the machine drops the link.
+func (l *link) expiry() Time {
+	switch l.phase {
+	case parked:
+		return l.since + AttemptLimit
+	case draining:
+		return l.since + DrainLimit
+	}
+	return Never
+}
+
+// Machine makes the decisions about the connections of one client. It is not safe for concurrent
+// use.
+type Machine struct {
+	cfg     Config
+	random  *rand.Rand
+	now     Time     // of the present step
+	actions []Action // the same
+
+	state   State
+	pace    pace
+	book    addressBook
+	links   []*link // those that have not ended
+	lastID  LinkID
+	current *link // the latest one in use, even if it has ended; a placeholder in Starting
+	search  search
+
+	giveUpAt   Time // when Failing begins
+	stayAt     Time // when refused calls stop waiting for the search; Never: none waits
+	measureAt  Time // when a client at a far node looks for a nearer one
+	measures   int  // how often it has done so at this node
+	shortLinks int  // connections in a row that ended before StableAfter
+
+	refusals, lateness limiter // of the searches for these two reasons
+}
+
+// New returns a machine in the state Starting. Its first event has to be [Addresses].
+func New(cfg Config, random *rand.Rand) *Machine {
+	m := &Machine{
+		cfg: cfg, random: random, state: Starting, current: &link{phase: ended},
+		giveUpAt: Never, stayAt: Never, measureAt: Never,
+	}
+	m.search.reasons = Start
+	return m
+}
+
+// State returns the state after the latest step.
+func (m *Machine) State() State { return m.state }
+
+// Step handles an event, and returns what the client has to do, in order. The result is valid until
+// the next step.
+func (m *Machine) Step(now Time, e Event) []Action {
+	if m.state == Closed {
+		return nil
+	}
+	m.now, m.actions = now, m.actions[:0]
+	e.applyTo(m)
+	m.runTimers()
+	for m.search.reasons != 0 && m.stepSearch() {
+	}
+	m.updateState()
+	return m.actions
+}
+
+// Deadline returns when the machine needs a [Timer] event, or Never. Each step can change it.
+func (m *Machine) Deadline() Time {
+	if m.state == Closed {
+		return Never
+	}
+	at := m.measureAt
+	if m.state.Serves() {
+		at = min(at, m.stayAt)
+	} else if m.state != Failing {
+		at = min(at, m.giveUpAt)
+	}
+	if m.search.reasons != 0 {
+		_, spareAt := m.bestSpare()
+		at = min(at, m.search.at, spareAt)
+	}
+	for _, l := range m.links {
+		at = min(at, l.expiry())
+	}
+	return at
+}
+
+// updateState derives the state from the current link and the reasons of the search.
+func (m *Machine) updateState() {
+	next := Moving
+	switch why := m.search.reason(); {
+	case why == 0 && m.current.phase == ended:
+		next = Closed
+	case why == 0:
+		next = Ready
+	case why == Start:
+		next = Starting
+	case m.now >= m.giveUpAt:
+		next = Failing
+	case why == Lost:
+		next = Searching
+	case why == Silent:
+		next = Suspect
+	}
+	if next != m.state {
+		m.emit(Enter{m.state, next})
+		m.state = next
+	}
+}
+
+// runTimers does what is due, apart from the steps of the search.
+func (m *Machine) runTimers() {
+	m.dropLinks(func(l *link) bool { return m.now >= l.expiry() })
+	if m.now >= m.stayAt {
+		m.releaseCalls()
+	}
+	if m.now >= m.measureAt {
+		m.measureAt = Never
+		m.emit(Measure{})
+	}
+}
+
+func (Timer) applyTo(*Machine) {}
+
+func (e Addresses) applyTo(m *Machine) { m.book.Addresses = e }
+
+func (e Hint) applyTo(m *Machine) { m.pace = paceFor(e.Spread) }
+
+func (e Connected) applyTo(m *Machine) {
+	if l := m.advanceLink(e.Link, connecting, connected); l != nil {
+		l.distance = e.Distance
+		if !slices.Contains(m.search.survey.probes, l) {
+			m.beginHandshake(l)
+		}
+	}
+}
+
+func (e NotReady) applyTo(m *Machine) { m.advanceLink(e.Link, handshaking, parked) }
+
+func (e Admitted) applyTo(m *Machine) {
+	if l := m.advanceLink(e.Link, handshaking, proving); l != nil {
+		l.admitted = e
+	}
+}
+
+func (e Proved) applyTo(m *Machine) {
+	l := m.advanceLink(e.Link, proving, parked)
+	if l == nil {
+		return
+	}
+	switch l.proved = e; {
+	case !m.fitsReason(l):
+		m.dropLink(l)
+	case e.Quorum && !l.admitted.Foreign:
+		m.useLink(l)
+	}
+}
+
+func (e Ended) applyTo(m *Machine) {
+	l := m.findLink(e.Link)
+	if l == nil {
+		return
+	}
+	wasBusy := l.isBusy()
+	if wasBusy {
+		m.book.noteFailure(m.now, l)
+		m.search.noteTried(l.addr)
+	}
+	if l == m.current {
+		if m.shortLinks++; m.now-l.since >= StableAfter {
+			m.shortLinks = 0
+		}
+		m.loseCurrent(Lost)
+	}
+	m.dropLink(l)
+	if wasBusy && m.search.stage == pausing && m.search.hasAskedAll {
+		m.reportRound() // the attempt has outlasted its round
+	}
+}
+
+// loseCurrent begins a search for any node, because calls cannot use the current link.
+func (m *Machine) loseCurrent(why Reason) {
+	if m.cfg.Pinned {
+		m.dropLink(m.current)
+		return
+	}
+	m.book.noteFailure(m.now, m.current)
+	spread := min(m.pace.spread, m.cfg.MaxBackoff)
+	if m.cfg.GiveUp > 0 {
+		m.giveUpAt = min(m.giveUpAt, m.after(m.cfg.GiveUp))
+		spread = min(spread, m.cfg.GiveUp/4) // watches must not give up for this pause
+	}
+
+	rounds := 0
+	if why == Lost && m.book.allFailed(m.now) { // nodes that drop each connection count as failed rounds
+		rounds = m.shortLinks
+	}
+	pause := m.jitter(Backoff(rounds, FirstBackoff, m.cfg.MaxBackoff))
+	m.addReason(why, max(m.upTo(LossJitter), pause), spread)
+	m.search.rounds = rounds
+}
+
+func (e Heard) applyTo(m *Machine) {
+	if e.Link != m.current.id || m.search.reason() != Silent {
+		return
+	}
+	m.current.health.noteHeard()
+	m.giveUpAt = Never
+	m.emit(Resume{})
+	m.removeReasons(^Leaving)
+}
+
+func (e Measured) applyTo(m *Machine) {
+	m.current.distance = min(m.current.distance, e.Distance)
+	if m.planMeasure(); m.measureAt != Never && !e.InLongRead && m.search.reason() <= Far {
+		m.addReason(Far, 0, 0)
+	}
+}
+
+// planMeasure sets when the client looks for a nearer node. No node can beat one within NearMargin.
+func (m *Machine) planMeasure() {
+	m.measureAt = Never
+	if m.current.distance > NearMargin && !m.cfg.AnyDistance && !m.cfg.Pinned {
+		m.measures++
+		m.measureAt = m.now + m.jitter(Backoff(m.measures, FirstStay, MaxStay)) + m.upTo(m.pace.spread)
+	}
+}
+
+func (CallRefused) applyTo(m *Machine) {
+	why := m.search.reason()
+	if pause := m.refusals.notBefore - m.now; pause > 0 && why < Leaving {
+		m.emit(Stay{pause})
+		return
+	}
+	m.stayAt = min(m.stayAt, m.now+MoveWait+m.pace.patience)
+	if !why.blocksCalls() {
+		m.addReason(Refused, 0, 0)
+	}
+}
+
+// releaseCalls lets refused calls return their refusal. Without a connection they go on waiting, as
+// all calls do.
+func (m *Machine) releaseCalls() {
+	if m.stayAt != Never && !m.search.reason().blocksCalls() {
+		m.stayAt = Never
+		m.refusals.pauseFor(m.now, m.jitter(FirstStay))
+		m.emit(Stay{})
+	}
+}
+
+func (CallWaits) applyTo(m *Machine) {
+	if s := &m.search; s.stage == pausing && s.reason().blocksCalls() {
+		s.at = s.earliest
+	}
+}
+
+func (NodeLeaves) applyTo(m *Machine) {
+	if !m.cfg.Pinned && m.search.reason() < Leaving {
+		m.addReason(Leaving, 0, LeaveJitter+m.pace.spread)
+	}
+}
+
+func (e RenewalLate) applyTo(m *Machine) {
+	if m.cfg.Pinned || e.Within == 0 && m.now < m.lateness.notBefore {
+		return
+	}
+	s := &m.search
+	if e.Within > 0 {
+		s.within, s.urgentUntil = e.Within, m.now+2*e.Within
+		if s.stage == pausing || s.stage == waiting {
+			s.at = min(s.at, m.now+e.Within)
+			s.earliest = min(s.earliest, s.at)
+		}
+	}
+	if s.reasons&Late == 0 && !s.reason().blocksCalls() {
+		m.addReason(Late, 0, m.pace.spread)
+	}
+}
+
+func (RenewalDone) applyTo(m *Machine) { m.removeReasons(Late) }
+
+// useLink ends the search with a winner.
+func (m *Machine) useLink(winner *link) {
+	why := m.search.reason()
+	if why == Refused { // the first move is free, so one call can ask three nodes
+		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
+	}
+	for _, l := range m.links {
+		if l == m.current && why != Far || l != winner && l.isBusy() && m.now-l.since >= Stagger {
+			m.book.noteFailure(m.now, l)
+		}
+	}
+
+	if m.current.phase == inUse {
+		m.setPhase(m.current, draining)
+	}
+	m.setPhase(winner, inUse)
+	m.current, m.giveUpAt, m.stayAt, m.measures = winner, Never, Never, 0
+	m.emit(Use{winner.id, why})
+	m.removeReasons(m.search.reasons)
+	m.planMeasure()
+}
+
+func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
+
+func (m *Machine) setPhase(l *link, p phase) { l.phase, l.since = p, m.now }
+
+// firstLink returns the oldest link that matches, or nil.
+func (m *Machine) firstLink(matches func(*link) bool) *link {
+	if i := slices.IndexFunc(m.links, matches); i >= 0 {
+		return m.links[i]
+	}
+	return nil
+}
+
+func (m *Machine) findLink(id LinkID) *link {
+	return m.firstLink(func(l *link) bool { return l.id == id })
+}
+
+// advanceLink takes a link from one phase to the next. It returns nil if the link is in another one.
+func (m *Machine) advanceLink(id LinkID, from, to phase) *link {
+	l := m.findLink(id)
+	if l == nil || l.phase != from {
+		return nil
+	}
+	m.setPhase(l, to)
+	return l
+}
+
+func (m *Machine) dropLink(l *link) { m.dropLinks(func(other *link) bool { return other == l }) }
+
+func (m *Machine) dropLinks(matches func(*link) bool) {
+	m.links = slices.DeleteFunc(m.links, func(l *link) bool {
+		if matches(l) {
+			m.setPhase(l, ended)
+			m.emit(Drop{l.id})
+		}
+		return l.phase == ended
+	})
+}
+
+// after returns the time at which a span from Config ends, however long it is.
+func (m *Machine) after(d time.Duration) Time { return m.now + min(d, Never-m.now) }
+
+// upTo returns a random time from 0 to d.
+func (m *Machine) upTo(d time.Duration) time.Duration {
+	return time.Duration(m.random.Int64N(int64(d) + 1))
+}
+
+// jitter returns a random time from d/2 to d, so that clients do not act together.
+func (m *Machine) jitter(d time.Duration) time.Duration { return d/2 + m.upTo(d/2) }
+
+// limiter spaces the searches of a client whose node works. If all nodes have the same trouble, such
+// as an overload, more connections would only add to it.
+type limiter struct {
+	inARow    int
+	notBefore Time
+}
+
+// countSearch counts a search, and returns how many there were in a row.
+func (l *limiter) countSearch(now Time) int {
+	l.pauseFor(now, 0)
+	l.inARow++
+	return l.inARow
+}
+
+// pauseFor allows no search for a time.
+func (l *limiter) pauseFor(now Time, pause time.Duration) {
+	if now-l.notBefore > CalmAfter {
+		l.inARow = 0
+	}
+	l.notBefore = now + pause
+}

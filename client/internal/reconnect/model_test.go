@@ -1,0 +1,325 @@
+package reconnect
+
+import (
+	"container/heap"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// The model of a fleet: each client has a real Machine, and a session without locks.
+const (
+	handshakeCost = 2500 * time.Microsecond // so a node makes 400 a second
+	loginTime     = 20 * time.Millisecond   // from the node's work to the client's result
+	roundTrip     = time.Millisecond
+	lease         = 6 * time.Second
+	keepalive     = time.Second
+	maxBackoff    = 2 * time.Second
+)
+
+type task struct {
+	at    Time
+	order int
+	do    func()
+}
+
+type agenda []task
+
+func (a agenda) Len() int      { return len(a) }
+func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
+func (a agenda) Less(i, j int) bool {
+	return a[i].at < a[j].at || a[i].at == a[j].at && a[i].order < a[j].order
+}
+func (a *agenda) Push(any) {}
+func (a *agenda) Pop() any { return nil }
+
+type fleet struct {
+	t       *testing.T
+	now     Time
+	agenda  agenda
+	planned int
+	nodes   []*modelNode
+	clients []*modelClient
+
+	computed int           // handshakes, by all nodes
+	patience time.Duration // if not 0, a planted bug: clients give a handshake up after it
+}
+
+func (f *fleet) after(d time.Duration, do func()) {
+	f.planned++
+	f.agenda = append(f.agenda, task{f.now + d, f.planned, do})
+	heap.Push(&f.agenda, nil)
+}
+
+func (f *fleet) runFor(d time.Duration) {
+	end := f.now + d
+	for f.agenda[0].at <= end {
+		next := f.agenda[0]
+		heap.Pop(&f.agenda)
+		f.agenda, f.now = f.agenda[:len(f.agenda)-1], next.at
+		next.do()
+	}
+	f.now = end
+}
+
+// newFleet returns a fleet at rest, whose clients have started at the rate of one node.
+func newFleet(t *testing.T, size int, seed uint64) *fleet {
+	f := &fleet{t: t}
+	found := make(map[string]string)
+	for _, name := range []string{"a", "b", "c"} {
+		f.nodes = append(f.nodes, &modelNode{fleet: f, name: name})
+		found[name] = name
+	}
+	random := rand.New(rand.NewPCG(seed, 0))
+	for range size {
+		c := &modelClient{
+			fleet: f, links: make(map[LinkID]*modelLink), timerAt: Never, renewAt: Never,
+			machine: New(Config{Keepalive: keepalive, MaxBackoff: maxBackoff}, random),
+		}
+		f.clients = append(f.clients, c)
+		f.after(handshakeCost, func() { c.step(Addresses{Found: found}) })
+		f.after(time.Duration(size)*handshakeCost-f.now+time.Second+time.Duration(random.Int64N(int64(lease/3))), func() {
+			c.renewed = f.now
+			c.tick()
+			c.renew()
+		})
+		f.runFor(handshakeCost)
+	}
+	f.runFor(5 * time.Second)
+	return f
+}
+
+// modelNode answers requests at once, and makes one handshake after another. It skips those of
+// clients that have left.
+type modelNode struct {
+	*fleet
+	name    string
+	refuses bool // new connections
+	stopped bool // its kernel still accepts them
+	waits   bool // for its cluster, after a start
+	clients int
+
+	queue   []*modelLink
+	working bool
+	held    []func() // what it does when it continues
+}
+
+func (n *modelNode) whenRunning(do func()) {
+	if n.stopped {
+		n.held = append(n.held, do)
+	} else {
+		do()
+	}
+}
+
+func (n *modelNode) resume() {
+	n.stopped = false
+	for i, do := range n.held {
+		n.after(time.Duration(i)*10*time.Microsecond, do)
+	}
+	n.held = nil
+}
+
+func (n *modelNode) kill() {
+	n.refuses = true
+	for _, c := range n.fleet.clients {
+		for _, id := range slices.Sorted(maps.Keys(c.links)) {
+			if l := c.links[id]; l != nil && l.node == n {
+				c.step(Ended{id})
+			}
+		}
+	}
+}
+
+func (n *modelNode) hint() time.Duration {
+	return min(time.Duration(n.clients/100)*100*time.Millisecond, MaxSpread)
+}
+
+func (n *modelNode) work() {
+	for len(n.queue) > 0 && !n.working {
+		l := n.queue[0]
+		if n.queue = n.queue[1:]; l.closed {
+			continue
+		}
+		n.working = true
+		n.computed++
+		n.after(handshakeCost+loginTime, l.logIn)
+		n.after(handshakeCost, func() {
+			n.working = false
+			n.whenRunning(n.work)
+		})
+	}
+}
+
+type modelLink struct {
+	client   *modelClient
+	node     *modelNode
+	id       LinkID
+	loggedIn bool
+	used     bool
+	closed   bool
+	progress uint64
+	renewed  bool
+	renewal  Time // when the open one was sent, or 0
+}
+
+func (l *modelLink) ask(then func()) {
+	l.node.after(roundTrip, func() {
+		l.node.whenRunning(func() {
+			if l.closed {
+				return
+			}
+			l.progress++
+			if l.client.machine.State() == Suspect {
+				l.client.step(Heard{l.id})
+			}
+			then()
+		})
+	})
+}
+
+func (l *modelLink) logIn() {
+	l.ask(func() {
+		if l.loggedIn = true; l.node.waits {
+			l.client.step(NotReady{l.id})
+			return
+		}
+		l.client.step(Admitted{Link: l.id, Node: l.node.name})
+		l.client.step(Proved{Link: l.id, Quorum: true})
+	})
+}
+
+type modelClient struct {
+	*fleet
+	machine          *Machine
+	links            map[LinkID]*modelLink
+	current          *modelLink
+	timerAt, renewAt Time
+	renewed          Time // 0: the session has not begun
+	begun            int  // handshakes
+}
+
+// wakeAt calls do at a time, unless the timer is set to an earlier one.
+func (c *modelClient) wakeAt(timer *Time, at Time, do func()) {
+	if at < *timer {
+		*timer = at
+		c.after(at-c.now, func() {
+			if *timer == at {
+				*timer = Never
+				do()
+			}
+		})
+	}
+}
+
+func (c *modelClient) step(e Event) {
+	for _, action := range c.machine.Step(c.now, e) {
+		c.carryOut(action)
+	}
+	if at := c.machine.Deadline(); at <= c.now {
+		c.t.Fatalf("after %#v the deadline is %v, at %v", e, at, c.now)
+	} else if at != Never {
+		c.wakeAt(&c.timerAt, at, func() { c.step(Timer{}) })
+	}
+}
+
+func (c *modelClient) carryOut(action Action) {
+	switch a := action.(type) {
+	case Connect:
+		n := c.nodes[a.Addr[0]-'a']
+		c.links[a.Link] = &modelLink{client: c, node: n, id: a.Link}
+		c.after(roundTrip, func() {
+			if n.refuses {
+				c.step(Ended{a.Link})
+			} else {
+				c.step(Connected{a.Link, roundTrip})
+			}
+		})
+	case Handshake:
+		c.beginHandshake(c.links[a.Link], a.Limit)
+	case Use:
+		c.current = c.links[a.Link]
+		c.current.used = true
+		c.current.node.clients++
+	case Drop:
+		l := c.links[a.Link]
+		if l.closed = true; l.used {
+			l.node.clients--
+		}
+		delete(c.links, a.Link)
+	case Ping:
+		c.links[a.Link].ask(func() {})
+	case CheckQuorum:
+		c.current.ask(func() {})
+	case AskProgress:
+		l := c.current
+		l.ask(func() { c.step(Hint{l.node.hint()}) })
+	case Enter:
+		if a.To == Ready && c.renewed > 0 {
+			c.wakeAt(&c.renewAt, c.now, c.renew)
+		}
+	}
+}
+
+func (c *modelClient) beginHandshake(l *modelLink, limit time.Duration) {
+	if l.loggedIn {
+		l.logIn()
+		return
+	}
+	c.begun++
+	l.node.queue = append(l.node.queue, l)
+	l.node.whenRunning(l.node.work)
+	if c.patience > 0 {
+		limit = c.patience
+	}
+	c.after(limit, func() {
+		if !l.loggedIn {
+			c.step(Ended{l.id})
+		}
+	})
+}
+
+func (c *modelClient) tick() {
+	l := c.current
+	c.step(Tick{Link: l.id, Progress: l.progress, Renewed: l.renewed})
+	l.renewed = false
+	c.after(keepalive/TicksPerKeepalive, c.tick)
+}
+
+// renew acts as the client's renewer does, and closes the links that have drained.
+func (c *modelClient) renew() {
+	var open []time.Duration
+	for _, id := range slices.Sorted(maps.Keys(c.links)) {
+		if l := c.links[id]; l.renewal > c.renewed {
+			open = append(open, c.now-l.renewal)
+		} else if l.used && l != c.current {
+			c.step(Ended{id})
+		}
+	}
+
+	age, l := c.now-c.renewed, c.current
+	step, pause := NextRenewalStep(age, lease, open, true)
+	switch {
+	case step == Wait:
+	case c.machine.State().Serves() && l.renewal <= c.renewed:
+		l.renewal, pause = c.now, hedgeGap(lease)
+		l.ask(func() {
+			c.renewed, l.renewed = max(c.renewed, l.renewal), true
+			c.step(RenewalDone{})
+		})
+	default:
+		pause = RetryWithin(lease)
+		c.step(CallWaits{})
+		if age >= HedgeAfter(lease) {
+			c.step(RenewalLate{})
+		}
+	}
+	c.wakeAt(&c.renewAt, c.now+pause, c.renew)
+}
+
+// isBack reports whether the client uses a node that works, and stays there.
+func (c *modelClient) isBack() bool {
+	return c.machine.State() == Ready && !c.current.node.stopped && !c.current.node.refuses
+}

@@ -1,0 +1,42 @@
+package reconnect
+
+import (
+	"slices"
+	"time"
+)
+
+// RenewalStep is what a session does next.
+type RenewalStep string
+
+// The steps.
+const (
+	Wait        RenewalStep = "wait"
+	Send        RenewalStep = "send"
+	Hedge       RenewalStep = "hedge" // send a renewal to a node that has no open one
+	GiveUpLocks RenewalStep = "give up locks"
+)
+
+// NextRenewalStep is the rule for renewals. age is the time since the last answered renewal was
+// sent, and open has that time for each unanswered one. With Wait it returns the time until the
+// step changes.
+//
+// The clients for Python and TypeScript have the same rule. client/testdata/renewal.json tests all
+// three.
+func NextRenewalStep(age, lease time.Duration, open []time.Duration, inDoubt bool) (RenewalStep, time.Duration) {
+	untilLost := Never
+	if !inDoubt {
+		untilLost = LostAfter(lease) - age
+	}
+	step, pause := Send, RenewAfter(lease)-age
+	if len(open) > 0 {
+		step, pause = Hedge, max(HedgeAfter(lease)-age, hedgeGap(lease)-slices.Min(open))
+	}
+
+	switch {
+	case untilLost <= 0:
+		return GiveUpLocks, 0
+	case pause <= 0:
+		return step, 0
+	}
+	return Wait, min(pause, untilLost)
+}

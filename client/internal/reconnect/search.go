@@ -1,0 +1,289 @@
+package reconnect
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// Reason is why a client searches for a node. Of several reasons, the last one in this list counts.
+type Reason uint8
+
+// The reasons. A node has to have quorum and belong to the client's cluster. The last three reasons
+// take another one if they find none.
+//
+//	         begins                       rounds                fits
+//	Far      by backoff, up to MaxStay    one                   a nearer node
+//	Refused  at once, or not at all       one                   another node, with the history
+//	Late     within the spread            until RenewalDone     a node without an open renewal
+//	Leaving  within the spread            one                   another node
+//	Silent   within it, or at a call      until Heard           any node
+//	Lost     within it, or at a call      any number            any node
+//	Start    at once                      one, unless Patient   any node
+const (
+	Far Reason = 1 << iota
+	Refused
+	Late
+	Leaving
+	Silent
+	Lost
+	Start
+)
+
+// String returns the reason for a log.
+func (r Reason) String() string {
+	switch r {
+	case Far:
+		return "another node is nearer"
+	case Refused:
+		return "the node has refused a call"
+	case Late:
+		return "a renewal is late"
+	case Leaving:
+		return "the node is about to stop"
+	case Silent:
+		return "the node is silent"
+	}
+	return "there is no connection"
+}
+
+// blocksCalls reports whether calls have no connection during a search for this reason.
+func (r Reason) blocksCalls() bool { return r >= Silent }
+
+// stage says what a search waits for, at most until search.at.
+type stage int
+
+const (
+	pausing   stage = iota // the next round
+	surveying              // the probes that choose the next address
+	waiting                // the latest attempt
+	exhausted              // the open attempts of the last round
+)
+
+// search looks for a node in rounds. A round tries each address that has no open attempt. Attempts
+// outlast their round, so a node that hangs does not delay the next try of one that has refused.
+type search struct {
+	reasons  Reason // a set; 0: there is no search
+	begun    Time   // when the latest new reason was added
+	stage    stage
+	at       Time
+	earliest Time     // when a pause ends if a call waits
+	rounds   int      // that have failed
+	tried    []string // the addresses of this round
+	survey   survey
+	latest   *link // the attempt of the stage waiting
+
+	hasAskedAll bool // a round has ended since begun
+
+	within      time.Duration // see RenewalLate
+	urgentUntil Time          // when that limit ends, unless the session repeats it
+}
+
+// reason returns the reason that counts, or 0.
+func (s *search) reason() Reason { return Reason(uint(1) << bits.Len8(uint8(s.reasons)) >> 1) }
+
+func (s *search) noteTried(addr string) {
+	if !slices.Contains(s.tried, addr) {
+		s.tried = append(s.tried, addr)
+	}
+}
+
+// limitDelay shortens a delay while a session is about to lose its locks.
+func (m *Machine) limitDelay(d time.Duration) time.Duration {
+	if m.now < m.search.urgentUntil {
+		return min(d, m.search.within)
+	}
+	return d
+}
+
+// addReason begins a round after a pause and a random part of spread. A round that is under way
+// goes on instead, and all attempts stay open.
+func (m *Machine) addReason(why Reason, pause, spread time.Duration) {
+	s := &m.search
+	earliest := m.now + pause
+	at := earliest + m.upTo(m.limitDelay(spread))
+	switch {
+	case s.reason() <= Far || s.stage == exhausted:
+		m.endSurvey()
+		s.stage, s.earliest, s.at = pausing, earliest, at
+	case s.stage == pausing:
+		s.earliest, s.at = min(s.earliest, earliest), min(s.at, at)
+	}
+	if s.reasons&why == 0 {
+		s.reasons, s.begun, s.tried, s.hasAskedAll = s.reasons|why, m.now, nil, false
+	}
+}
+
+// removeReasons removes a set of reasons. The search ends with the last one.
+func (m *Machine) removeReasons(gone Reason) {
+	s := &m.search
+	if s.reasons&gone&(Late|Silent|Lost) != 0 {
+		// The node now works off the renewals of a crowd, so late ones are no sign of a fault.
+		pause := Backoff(m.lateness.countSearch(m.now), Stagger+m.pace.patience, MaxStay)
+		m.lateness.pauseFor(m.now, m.jitter(pause))
+	}
+	if s.reasons &^= gone; s.reasons == 0 {
+		*s = search{}
+		m.dropLinks((*link).isAttempt)
+		m.releaseCalls()
+	}
+}
+
+// stepSearch takes the search one stage further. It returns false if the search has to wait.
+func (m *Machine) stepSearch() bool {
+	if spare, at := m.bestSpare(); m.now >= at {
+		m.useLink(spare)
+		return false
+	}
+	s := &m.search
+	switch {
+	case s.stage == surveying:
+		return m.stepSurvey()
+	case m.now < s.at && (s.stage == pausing || s.stage == waiting && s.latest.awaitsNode()):
+		return false
+	case s.stage == pausing:
+		s.tried = nil
+		if m.state.Serves() && !s.reason().blocksCalls() && s.rounds == 0 {
+			m.emit(AskProgress{}) // the next node may have started a moment ago, with no earlier history
+		}
+	}
+
+	if addrs := m.nextAddrs(); len(addrs) > 0 {
+		m.beginSurvey(addrs)
+		return true
+	}
+	m.endRound()
+	return false
+}
+
+// nextAddrs returns the addresses among which the next survey chooses.
+func (m *Machine) nextAddrs() []string {
+	s, why := &m.search, m.search.reason()
+	isTaken := func(addr string) bool {
+		return m.firstLink(func(l *link) bool {
+			return l.addr == addr && (l.isBusy() || l.phase == draining && why == Late)
+		}) != nil
+	}
+	isFree := func(addr string) bool { return !slices.Contains(s.tried, addr) && !isTaken(addr) }
+	addrs, rank := m.book.bestAddrs(m.now, m.current, isFree, m.random)
+	switch {
+	case why == Far && rank < rankFailed && !isTaken(m.current.addr):
+		return append([]string{m.current.addr}, addrs...) // first, so it wins against equally near ones
+	case why == Far, rank == rankOwn && !m.mayRedial():
+		return nil
+	}
+	return addrs
+}
+
+// mayRedial reports whether the client may dial its own node. A connection can be broken without
+// notice, and the address can be that of a load balancer. But while other nodes are silent too, the
+// connection is not the cause.
+func (m *Machine) mayRedial() bool {
+	switch m.search.reason() {
+	case Lost:
+		return true
+	case Late, Silent:
+		return m.firstLink((*link).awaitsNode) == nil || m.now-m.search.begun >= AttemptLimit
+	}
+	return false
+}
+
+// beginHandshake makes the handshake on a link that TCP has accepted.
+func (m *Machine) beginHandshake(l *link) {
+	why, limit := m.search.reason(), AttemptLimit
+	if why == Far && !m.isNearer(l) {
+		m.dropLink(l)
+		return
+	}
+	if why == Start && !m.cfg.Patient {
+		limit = ConnectLimit
+	}
+	l.admitted, l.proved = Admitted{}, Proved{}
+	m.setPhase(l, handshaking)
+	m.emit(Handshake{l.id, limit})
+}
+
+func (m *Machine) isNearer(l *link) bool {
+	return l.addr != m.current.addr && l.distance+NearMargin < m.current.distance
+}
+
+// fitsReason reports whether a node is of use to the search, now or when it has quorum.
+func (m *Machine) fitsReason(l *link) bool {
+	why, node := m.search.reason(), l.admitted.Node
+	switch {
+	case why.blocksCalls():
+		return true
+	case l.admitted.Foreign:
+		return false
+	case node == m.current.admitted.Node:
+		return why == Late
+	case why == Far:
+		return m.isNearer(l) && m.book.isRegistered(node) && !l.proved.InLongRead
+	}
+	return why != Refused || !l.proved.NoHistory
+}
+
+// bestSpare returns the second choice of a client without a connection, and when the client takes
+// it: a node without quorum, or else a node of another cluster. Without one the time is Never.
+func (m *Machine) bestSpare() (best *link, at Time) {
+	at = Never
+	if !m.search.reason().blocksCalls() {
+		return nil, at
+	}
+	for _, l := range m.links {
+		if !l.isAttempt() || l.admitted.Link == 0 {
+			continue
+		}
+		at = min(at, max(l.since, m.search.begun)+SpareWait+m.pace.patience)
+		if best == nil || best.admitted.Foreign && (!l.admitted.Foreign || l.proved.Quorum) {
+			best = l
+		}
+	}
+	return best, at
+}
+
+// endRound decides what follows when no address is left to try.
+func (m *Machine) endRound() {
+	s, why := &m.search, m.search.reason()
+	s.stage, s.at = exhausted, Never
+	repeats := s.reasons&(Late|Silent|Lost) != 0 || why == Start && m.cfg.Patient
+	isOpen := m.firstLink((*link).isBusy) != nil || why == Start && !repeats && m.book.More
+	if spare, _ := m.bestSpare(); spare != nil {
+		if !isOpen {
+			m.useLink(spare)
+		}
+		return
+	}
+	if !isOpen {
+		m.releaseCalls()
+	}
+
+	switch {
+	case repeats:
+		m.reportRound()
+		s.rounds++
+		pause := Backoff(s.rounds, FirstBackoff+m.pace.spread, m.cfg.MaxBackoff)
+		s.stage, s.at, s.hasAskedAll = pausing, m.after(m.jitter(m.limitDelay(pause))), true
+		s.earliest = s.at
+	case isOpen:
+	case why == Start || m.firstLink((*link).isAttempt) == nil: // parked links wait for the next reason
+		m.reportRound()
+		m.removeReasons(s.reasons)
+	}
+}
+
+// reportRound reports the failure of a round, unless a node may still answer in the usual time.
+func (m *Machine) reportRound() {
+	if !m.search.reason().blocksCalls() {
+		return
+	}
+	var silent []string
+	for _, l := range m.links {
+		if l.isBusy() {
+			silent = append(silent, l.addr)
+		}
+	}
+	if silent == nil || m.now-m.search.begun >= ConnectLimit {
+		m.emit(RoundFailed{silent})
+	}
+}

@@ -1,0 +1,94 @@
+package reconnect
+
+import "slices"
+
+// survey chooses a near node among some addresses, by the rule of nextSurveyStep.
+//
+// Its probes are links without a handshake. The node's kernel answers them, so a busy node does not
+// look far away, and a probe that loses costs the node almost nothing.
+type survey struct {
+	addrs  []string
+	probes []*link // for the first addresses
+	begun  Time
+}
+
+func (m *Machine) beginSurvey(addrs []string) {
+	m.search.stage, m.search.survey = surveying, survey{addrs: addrs, begun: m.now}
+	m.beginProbes(1)
+}
+
+// beginProbes begins the next probes. A parked link serves as one that has answered.
+func (m *Machine) beginProbes(count int) {
+	v := &m.search.survey
+	for _, addr := range v.addrs[len(v.probes):][:count] {
+		l := m.firstLink(func(l *link) bool { return l.addr == addr && l.phase == parked })
+		if l == nil {
+			m.lastID++
+			l = &link{id: m.lastID, addr: addr, since: m.now}
+			m.links = append(m.links, l)
+			m.emit(Connect{l.id, addr})
+		}
+		v.probes = append(v.probes, l)
+	}
+}
+
+// stepSurvey is stepSearch for the stage surveying.
+func (m *Machine) stepSurvey() bool {
+	s, v := &m.search, &m.search.survey
+	if s.at = v.begun + m.pace.headStart; m.now < s.at && v.probes[0].phase == connecting {
+		return false
+	}
+	probes := make([]probe, len(v.probes))
+	for i, l := range v.probes {
+		probes[i] = l.asProbe(m.now)
+	}
+
+	switch step := nextSurveyStep(probes, len(v.addrs), NearMargin); {
+	case step.won:
+		m.tryWinner(v.probes[step.winner])
+	case step.begin > 0:
+		m.beginProbes(step.begin)
+	case step.pause > 0:
+		s.at = m.now + step.pause
+		return false
+	case step.waits && m.now < s.at+Stagger:
+		s.at += Stagger
+		return false
+	default: // no probe has answered; the open ones go on as attempts
+		for _, l := range v.probes {
+			s.noteTried(l.addr)
+		}
+		s.stage, s.at, s.survey = waiting, m.now, survey{}
+	}
+	return true
+}
+
+// tryWinner begins the handshake with the winner of the survey.
+func (m *Machine) tryWinner(winner *link) {
+	s := &m.search
+	s.noteTried(winner.addr)
+	if s.reason() == Far && !m.isNearer(winner) { // then no other node is
+		s.tried = m.book.allAddrs()
+	}
+	m.beginHandshake(winner)
+	m.endSurvey()
+	s.stage, s.latest = waiting, winner
+	s.at = m.now + m.limitDelay(Stagger+m.jitter(m.pace.patience))
+}
+
+// endSurvey closes the probes that have begun no handshake.
+func (m *Machine) endSurvey() {
+	m.dropLinks(func(l *link) bool { return l.phase <= connected && slices.Contains(m.search.survey.probes, l) })
+	m.search.survey = survey{}
+}
+
+// asProbe returns what the link says about the distance so far.
+func (l *link) asProbe(now Time) probe {
+	switch l.phase {
+	case connecting:
+		return probe{probeOpen, now - l.since}
+	case ended:
+		return probe{state: probeFailed}
+	}
+	return probe{probeAnswered, l.distance}
+}

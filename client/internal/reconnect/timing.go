@@ -1,0 +1,109 @@
+package reconnect
+
+import (
+	"math"
+	"time"
+)
+
+// Time is the time since any fixed moment, by a monotonic clock.
+type Time = time.Duration
+
+// Never is the time of a timer that is not set.
+const Never Time = math.MaxInt64
+
+// The times of the client's connections. [Config] has the three that a program can set.
+const (
+	// Attempts.
+	ConnectLimit = 5 * time.Second  // for TCP to connect, and for the handshake of an impatient Dial
+	AttemptLimit = 30 * time.Second // for any other handshake
+	DrainLimit   = 10 * time.Second // for the answers on a replaced connection; nodes take up to 5 s
+
+	// Searches.
+	LossJitter   = 25 * time.Millisecond  // the longest pause before a search, after a loss
+	LeaveJitter  = 100 * time.Millisecond // the same, when the node is about to stop
+	Stagger      = 250 * time.Millisecond // of silence, until the next node is tried too
+	SpareWait    = time.Second            // for a better node than one without quorum
+	FirstBackoff = 50 * time.Millisecond  // after the first failed round
+	AvoidFor     = 10 * time.Second       // a node that has failed comes last for this time
+	StableAfter  = 5 * time.Second        // a connection that has lasted this long resets the backoff
+
+	// Moves from a node that works.
+	MoveWait  = 2 * time.Second  // of a refused call, for a better node
+	FirstStay = time.Second      // the pause between such moves
+	MaxStay   = 30 * time.Second // that pause doubles up to this
+	CalmAfter = 10 * time.Second // without a move after the pause, until the doubling starts again
+
+	// NearMargin is how much farther than the nearest node an equally near one may be. It is above
+	// the round trip between zones, and below that between regions.
+	NearMargin = 6 * time.Millisecond
+
+	// The limits of what a node's hint adds: see paceFor.
+	MaxSpread    = 6 * time.Second
+	maxPatience  = 8 * time.Second
+	maxHeadStart = 500 * time.Millisecond
+)
+
+// The times of a connection's checks, in ticks. A stopped process gets no ticks, so it does not
+// blame its node afterwards.
+const (
+	TicksPerKeepalive = 2
+
+	pingTicks    = 2  // of silence, until the node is asked for an answer
+	suspectTicks = 5  // of silence, until the connection is suspect; a partial tick comes before them
+	checkTicks   = 10 // between two checks of the node's quorum
+	provenTicks  = 4  // for which an answered renewal replaces that check
+	maxStretch   = 3  // see pace.stretch; then the renewals of the default lease replace all pings
+
+	// SlowestRate is the lowest accepted rate for values, in bytes per second. It extends the
+	// allowed silence, because neither end shows progress while a request is in the network.
+	SlowestRate = 256 << 10
+)
+
+// RenewAfter is the age at which a session is renewed.
+func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
+
+// HedgeAfter is the age from which a session's renewal is late.
+func HedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }
+
+// LostAfter is the age at which a session gives up its locks. That is before a member can end the
+// session, even if the local clock is 10 % slow and the member's 10 % fast: 0.8 < 0.9/1.1.
+func LostAfter(lease time.Duration) time.Duration { return lease * 4 / 5 }
+
+// hedgeGap is how long a renewal is open before it prompts another one.
+func hedgeGap(lease time.Duration) time.Duration { return lease / 6 }
+
+// RetryWithin is the longest pause of a session whose renewal has failed, or is late.
+func RetryWithin(lease time.Duration) time.Duration { return lease / 12 }
+
+// Backoff returns the longest pause after so many failures in a row: none after none, then first,
+// and twice as much each time, up to limit. The caller waits for a random 50 to 100 % of it.
+func Backoff(failures int, first, limit time.Duration) time.Duration {
+	if failures <= 0 {
+		return 0
+	}
+	if limit>>(failures-1) < first {
+		return limit
+	}
+	return first << (failures - 1)
+}
+
+// pace is what a crowd at the client's node adds to the times above. It is zero for few clients.
+type pace struct {
+	spread    time.Duration // the crowd begins its searches over this time
+	patience  time.Duration // extends the waits for a node that has accepted an attempt
+	headStart time.Duration // of a survey's first probe, whose end a busy client notices late
+	stretch   int           // ticks that extend the silence before a ping, and the one after it
+}
+
+// paceFor interprets the hint of a node, which is about 1 ms for each of its clients. When that
+// node fails, its crowd queues for handshakes at the others. Their silence then means that they are
+// busy, and further attempts would lengthen the queues.
+func paceFor(hint time.Duration) pace {
+	spread := min(max(hint, 0), MaxSpread)
+	return pace{
+		spread:    spread,
+		patience:  min(4*spread, maxPatience),
+		headStart: min(spread/2, maxHeadStart),
+		stretch:   min(int(4*spread/time.Second), maxStretch),
+	}
+}

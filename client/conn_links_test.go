@@ -95,20 +95,25 @@ func TestWaitingNodeIsDialedOnce(t *testing.T) {
 	})
 }
 
-// A connection can break without notice while its node works.
-func TestBrokenConnectionToOnlyNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "a:1", "again:1")
-		c := w.client(w.config(), "a:1")
-		defer c.Close()
-		w.do("a:1", func(a *fakeMember) {
-			a.mute, w.nodes["a:1"] = true, w.nodes["again:1"]
-			w.nodes["a:1"].id = a.id
+// The only address is a load balancer. Its first node hangs, and may get the next connection too.
+func TestSilentNodeBehindBalancer(t *testing.T) {
+	for _, misses := range []time.Duration{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a:1", "b:1")
+			c := w.client(Config{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+				if w.dialed() <= int(misses) {
+					return w.dial(ctx, network, "a:1")
+				}
+				return w.dial(ctx, network, "b:1")
+			}}, "balancer:1")
+			defer c.Close()
+			w.do("a:1", setMute(true))
+			begun := time.Now()
+			assert.Equal(t, nil, c.Nop(t.Context()))
+			limit := maxSilent*DefaultKeepalive + firstJitter + misses*(answerTimeout+DefaultMaxBackoff)
+			assert.T(t, time.Since(begun) <= limit, time.Since(begun))
 		})
-		begun := time.Now()
-		assert.Equal(t, nil, c.Nop(t.Context()))
-		assert.T(t, time.Since(begun) <= maxSilent*DefaultKeepalive+firstJitter, time.Since(begun))
-	})
+	}
 }
 
 func TestRestartIsNoAlarm(t *testing.T) {

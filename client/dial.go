@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // Dial is like the function [Dial], with a configuration.
@@ -37,7 +38,8 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 		cfg.Secret, cfg.OldSecret = u.Secret, ""
 	}
 
-	if err := cfg.TLS.Usable(); err != nil {
+	caller := secure.NewCaller(cfg.TLS)
+	if err := caller.Usable(); err != nil {
 		return nil, err
 	}
 	ns, err := cfg.newNameService(u)
@@ -46,6 +48,7 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	}
 
 	l := newConnManager(cfg, u.Addrs)
+	l.dialer.caller = caller
 	if l.nameService = ns; ns != nil {
 		l.dialer.setCluster(ns.cluster)
 	}
@@ -69,6 +72,7 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 // dialer makes the steps of an attempt to connect.
 type dialer struct {
 	cfg    Config
+	caller *secure.Caller   // for cfg.TLS
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
 	isOver func(*conn) bool // whether it leads to a cluster that the client's one continues
@@ -119,7 +123,7 @@ func (d *dialer) connect(ctx context.Context, addr string) (nc net.Conn, distanc
 // openConn makes the handshake of TLS, if that is on. After an error nc is closed.
 func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *conn, err error) {
 	if d.cfg.TLS != (Files{}) {
-		if nc, err = d.cfg.TLS.Call(ctx, nc, addr); err != nil {
+		if nc, err = d.caller.Call(ctx, nc, addr); err != nil {
 			return nil, orCause(ctx, fmt.Errorf("%s: %w", addr, err))
 		}
 	}

@@ -19,6 +19,9 @@
 //  4. One search serves every [Reason]. A reason only sets how urgent the search is, and which
 //     nodes fit. Distance is measured by TCP's handshake alone.
 //
+// Rule 2 has one exception. If no other node accepts an attempt, the client dials the address of
+// its suspect connection again, with a short limit: see mayRedial.
+//
 // # Files
 //
 //	timing.go     every timeout, and the formula of backoff

@@ -338,7 +338,7 @@ func (e RenewalLate) applyTo(m *Machine) {
 		}
 	}
 	if s.reasons&Late == 0 && !s.reason().blocksCalls() {
-		m.addReason(Late, 0, m.pace.spread)
+		m.addReason(Late, m.limitDelay(m.pace.spread/3), m.pace.spread*2/3) // a busy node may still answer
 	}
 }
 

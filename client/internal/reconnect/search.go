@@ -191,12 +191,15 @@ func (m *Machine) mayRedial() bool {
 // beginHandshake makes the handshake on a link that TCP has accepted.
 func (m *Machine) beginHandshake(l *link) {
 	why, limit := m.search.reason(), AttemptLimit
-	if why == Far && !m.isNearer(l) {
+	switch {
+	case why == Far && !m.isNearer(l):
 		m.dropLink(l)
 		return
-	}
-	if why == Start && !m.cfg.Patient {
+	case why == Start && !m.cfg.Patient:
 		limit = ConnectLimit
+	case l.addr == m.current.addr && m.current.phase == inUse:
+		// A load balancer may have chosen the same node again. The current link waits for that one.
+		limit = 2*m.limitDelay(ConnectLimit/2) + m.pace.patience
 	}
 	l.admitted, l.proved = Admitted{}, Proved{}
 	m.setPhase(l, handshaking)

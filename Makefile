@@ -259,7 +259,7 @@ outages: product chaos-program
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 
 # Measure all tables of doc/bench.md and the figures of the README, and print goals. The tables of zones and regions
-# need root. BENCHFLAGS='-without regions' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
+# need root. BENCHFLAGS='-without regions,near' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
 bench: build
 	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
 
@@ -269,7 +269,7 @@ bench-peers: build
 
 # Measure Doozer and etcd across zones and regions, as root.
 bench-regions: build
-	./bin/doozer-bench -only regions -o doc/bench.md
+	./bin/doozer-bench -only regions,near -o doc/bench.md
 
 # Record which code of doozerd takes the processor time. The Go compiler optimizes that code.
 profile: build

@@ -48,7 +48,7 @@ func eachInTurn(members int) func(context.Context) (int, error) {
 func (b build) inMemory(members int, flags ...string) starter {
 	flags = append([]string{"-l", "127.0.0.1:0", "-w", "false"}, flags...)
 	return func(ctx context.Context, s *system) error {
-		s.name, s.dial = b.name, dialDoozer
+		s.name, s.dial = b.name, s.user.dialDoozer
 		starting, cancel := context.WithTimeoutCause(ctx, startTime, errors.New("the cluster did not start in time"))
 		defer cancel()
 		start := func(_ int, more ...string) (*testcluster.Node, error) {
@@ -88,9 +88,12 @@ func (s *system) settle(ctx context.Context) error {
 }
 
 // settled starts members in the default mode, as they are after running for a while.
-func (b build) settled(members int) starter {
+func (b build) settled(members int) starter { return afterSettling(b.withJournals(members, true)) }
+
+// afterSettling makes a starter of Doozer also fill the history of the nodes.
+func afterSettling(start starter) starter {
 	return func(ctx context.Context, s *system) error {
-		if err := b.withJournals(members, true)(ctx, s); err != nil {
+		if err := start(ctx, s); err != nil {
 			return err
 		}
 		return s.settle(ctx)
@@ -104,7 +107,7 @@ func (b build) journaled(durable bool) starter { return b.withJournals(3, durabl
 // the fast one, and writes the files.
 func (b build) withJournals(members int, durable bool) starter {
 	return func(ctx context.Context, s *system) (err error) {
-		s.name, s.dial, s.findLeader = b.name, dialDoozer, eachInTurn(members)
+		s.name, s.dial, s.findLeader = b.name, s.user.dialDoozer, eachInTurn(members)
 		s.replace = func(ctx context.Context, node int) error {
 			ctx, cancel := context.WithTimeout(ctx, restartTime)
 			defer cancel()
@@ -180,7 +183,7 @@ func (b *bench) startEtcdAPI(ctx context.Context, s *system) error {
 	if err != nil {
 		return err
 	}
-	s.dial = dialEtcd
+	s.dial = s.user.dialEtcd
 	return s.writeFiles(ctx)
 }
 

@@ -36,32 +36,36 @@ log-level: error
 // startEtcd starts three members, and writes the files.
 func startEtcd(noFsync bool) starter {
 	return func(ctx context.Context, s *system) error {
-		s.name, s.dial, s.findLeader = "etcd", dialEtcd, s.findEtcdLeader
-		s.replace = func(ctx context.Context, node int) error { // by itself, with the data that it has
-			return errors.Join(s.startAgain(node), s.awaitServers(ctx))
-		}
-		addrs, err := freeAddrs(6) // for the other members, and then for clients
-		if err != nil {
+		if err := s.startEtcdMembers(ctx, noFsync, func(config string) string { return config }); err != nil {
 			return err
 		}
-
-		s.httpAddrs = addrs[3:]
-		all := fmt.Sprintf("m0=http://%s,m1=http://%s,m2=http://%s", addrs[0], addrs[1], addrs[2])
-		for i, name := range []string{"m0", "m1", "m2"} {
-			dir := filepath.Join(s.dir, name)
-			config := fmt.Appendf(nil, etcdConfig, name, dir, addrs[3+i], addrs[i], all, noFsync)
-			err = errors.Join(err, os.WriteFile(dir+".yaml", config, 0o600), s.startSelf(etcdCommand, dir+".yaml"))
-		}
-
-		if err := errors.Join(err, s.awaitServers(ctx)); err != nil {
-			return err
-		}
+		s.httpAddrs = s.addrs
 		return s.writeFiles(ctx)
 	}
 }
 
+// startEtcdMembers starts three members. edit can change the configuration of each.
+func (s *system) startEtcdMembers(ctx context.Context, noFsync bool, edit func(config string) string) error {
+	s.name, s.dial, s.findLeader = "etcd", s.user.dialEtcd, s.findEtcdLeader
+	s.replace = func(ctx context.Context, node int) error { // by itself, with the data that it has
+		return errors.Join(s.startAgain(node), s.awaitServers(ctx))
+	}
+	addrs, err := freeAddrs(6) // for the other members, and then for clients
+	if err != nil {
+		return err
+	}
+
+	all := fmt.Sprintf("m0=http://%s,m1=http://%s,m2=http://%s", addrs[0], addrs[1], addrs[2])
+	for i, name := range []string{"m0", "m1", "m2"} {
+		dir := filepath.Join(s.dir, name)
+		config := []byte(edit(fmt.Sprintf(etcdConfig, name, dir, addrs[3+i], addrs[i], all, noFsync)))
+		err = errors.Join(err, os.WriteFile(dir+".yaml", config, 0o600), s.startSelf(etcdCommand, dir+".yaml"))
+	}
+	return errors.Join(err, s.awaitServers(ctx))
+}
+
 func (s *system) findEtcdLeader(ctx context.Context) (int, error) {
-	c, err := newEtcdClient(s.addrs[0])
+	c, err := s.admin.newEtcdClient(s.addrs[:1])
 	if err != nil {
 		return 0, err
 	}
@@ -98,7 +102,7 @@ func runEtcd(path string) error {
 	for ready := e.Server.ReadyNotify(); ; ready = nil {
 		select {
 		case <-ready:
-			fmt.Println(e.Clients[0].Addr())
+			fmt.Println(cfg.ListenClientUrls[0].Host)
 		case err := <-e.Err():
 			return err
 		case <-stop:

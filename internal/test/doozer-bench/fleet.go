@@ -3,112 +3,172 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 )
 
 // A fleet is many programs, each with a registration and a mirror of the configuration. This file
-// has its tables. A drill (fleet_drill.go) takes a cluster (fleet_clusters.go) through faults. The
-// programs run in processes of their own (fleet_programs.go), because one process may not open
-// enough files.
+// has its tables. A drill (fleet_drill.go) takes a cluster (fleet_clusters.go) through faults
+// (fleet_faults.go). The programs run in processes of their own (fleet_programs.go), because one
+// process may not open enough files.
 
-// The kinds of programs, which are the columns.
+// fleetKind is a system and its programs: a column.
+type fleetKind struct {
+	name     string // that -systems selects
+	title    string
+	isDoozer bool
+	start    starter
+	dial     func(context.Context, *system) (fleetCluster, error)
+}
+
+// The names of the kinds.
 const (
-	fleetOverTCP     = "fleettcp"
-	fleetOverHTTP    = "fleethttp"
-	fleetAtEtcd      = "fleetetcd"
-	fleetAtZooKeeper = "fleetzookeeper"
+	fleetOverTCP     = "tcp"
+	fleetOverHTTP    = "http"
+	fleetAtEtcd      = "etcd"
+	fleetAtZooKeeper = "zookeeper"
 )
+
+func (b *bench) fleetKinds() []fleetKind {
+	return []fleetKind{
+		{fleetOverTCP, "Doozer", true, b.shipped(), dialDoozerCluster},
+		{fleetOverHTTP, "Doozer by HTTP", true, b.shipped(), dialDoozerCluster},
+		{fleetAtEtcd, "etcd", false, startSecureEtcd, dialEtcdCluster},
+		{fleetAtZooKeeper, "ZooKeeper, without TLS or a user", false, startZooKeeper, dialZooKeeperCluster},
+	}
+}
 
 // The rows that have goals, apart from those of each fault.
 const (
-	restRow    = "cores that the nodes use at rest"
-	rereadsRow = "most mirrors that read their files again"
-	startRow   = "longest time until all have started, s"
-	startStep  = "the start"
+	restRow       = "cores that the nodes use at rest"
+	rereadsRow    = "most mirrors that read their files again"
+	unfinishedRow = "most faults that a round did not complete"
+	startRow      = "longest time until all have started, s"
+	startStep     = "the start"
 )
 
-func missingRow(step string) string { return "most services missing by the end of " + step }
+func missingRow(step string) string    { return "most services missing by the end of " + step }
+func staleRow(step string) string      { return "most stale watches after " + step }
+func dialsRow(step string) string      { return "dials in " + step }
+func handshakesRow(step string) string { return "TLS handshakes in " + step }
 func currentRow(step string) string {
 	return "longest time until all are current after " + step + ", s"
 }
-func dialsRow(step string) string { return "dials in " + step }
 
 // fleetPlan describes a table.
 type fleetPlan struct {
 	programs int
-	kinds    []string
+	kinds    []fleetKind
 	faults   []fleetFault
-	within   float64 // the goal for the seconds until all mirrors are current
-	compares bool    // it has the goals for costs, so the other systems run in each round
+	compares bool // it has the cost at rest, and goals for costs and times
 }
 
-// fleetSections returns a table for the cost of a fleet, and two for its outages.
+// fleetSections returns the table of a fleet at all systems, and that of a larger one at Doozer.
 func (b *bench) fleetSections() []section {
-	all := []string{fleetOverTCP, fleetOverHTTP, fleetAtEtcd, fleetAtZooKeeper}
-	native := []string{fleetOverTCP, fleetAtEtcd, fleetAtZooKeeper}
-	faults := []fleetFault{killFault, rollFault, pauseFault, downFault}
+	kinds := slices.DeleteFunc(b.fleetKinds(), func(k fleetKind) bool { return !b.systems.selects(k.name) })
+	own := slices.DeleteFunc(slices.Clone(kinds), func(k fleetKind) bool { return !k.isDoozer })
+	faults := slices.DeleteFunc(fleetFaults(), func(f fleetFault) bool { return !b.faults.selects(f.name) })
 	return []section{
-		b.fleetSection("fleet", fleetPlan{b.programs, native, []fleetFault{rollFault}, 10, true}),
-		b.fleetSection("fleet5000", fleetPlan{5000, all, faults, 10, false}),
-		b.fleetSection("fleet10000", fleetPlan{10_000, native, faults, 60, false}),
+		b.fleetSection("fleet", 3, fleetPlan{b.programs, kinds, faults, true}),
+		b.fleetSection("fleet5000", 1, fleetPlan{5000, own, faults, false}),
 	}
 }
 
-func (b *bench) fleetSection(name string, p fleetPlan) section {
+func (b *bench) fleetSection(name string, rounds int, p fleetPlan) section {
 	measure := func(ctx context.Context, t *table) error { return b.measureFleet(ctx, p, t) }
-	return section{name, p.kinds, true, 3, humanize.Comma(int64(p.programs)) + " programs", measure, p.goals()}
+	title := humanize.Comma(int64(p.programs)) + " programs, with TLS and a user"
+	return section{name, nil, p.compares, rounds, title, measure, p.goals()}
 }
 
-func isAtDoozer(kind string) bool { return kind == fleetOverTCP || kind == fleetOverHTTP }
+// addFleetFlags defines the flags that choose a part of a fleet's table.
+func (b *bench) addFleetFlags(flags *flag.FlagSet) {
+	var kinds, faults []string
+	for _, k := range b.fleetKinds() {
+		kinds = append(kinds, k.name)
+	}
+	for _, f := range fleetFaults() {
+		faults = append(faults, f.name)
+	}
+	flags.Func("systems", "the `names` of a fleet's columns (default all): "+strings.Join(kinds, ", "),
+		func(list string) error { return b.systems.addNames(list, kinds) })
+	flags.Func("faults", "the `names` of a fleet's faults (default all): "+strings.Join(faults, ", "),
+		func(list string) error { return b.faults.addNames(list, faults) })
+}
 
 func (p fleetPlan) goals() (goals []goal) {
 	for i, kind := range p.kinds {
-		if !isAtDoozer(kind) {
+		if !kind.isDoozer {
 			continue
 		}
-		goals = append(goals, goal{row: missingRow(startStep), column: 1 + i}, goal{row: rereadsRow, column: 1 + i})
-		goals = append(goals, goal{row: startRow, column: 1 + i, most: 60})
+		atMost := func(row string, most float64) { goals = append(goals, goal{row: row, column: 1 + i, most: most}) }
+		atMost(unfinishedRow, 0)
+		atMost(rereadsRow, 0)
+		atMost(missingRow(startStep), 0)
 		for _, f := range p.faults {
-			goals = append(goals, goal{row: missingRow(string(f)), column: 1 + i},
-				goal{row: currentRow(string(f)), column: 1 + i, most: p.within})
+			atMost(missingRow(f.title), 0)
 		}
-	}
-	if p.compares {
-		goals = append(goals,
-			goal{row: dialsRow(string(rollFault)), most: float64(p.programs) * 7 / 3},
-			goal{row: restRow, to: 1 + slices.Index(p.kinds, fleetAtEtcd), most: 0.6},
-			goal{row: restRow, to: 1 + slices.Index(p.kinds, fleetAtZooKeeper), most: 1})
+		if p.compares {
+			atMost(startRow, 60)
+			for _, f := range p.faults {
+				atMost(staleRow(f.title), 0)
+			}
+		}
+		if p.compares && kind.name == fleetOverTCP {
+			goals = append(goals, p.costGoals()...)
+		}
 	}
 	return goals
 }
 
-// measureFleet runs a drill for each kind of program, round after round.
-func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
-	titles := map[string]string{
-		fleetOverTCP: "Doozer", fleetOverHTTP: "Doozer by HTTP", fleetAtEtcd: "etcd", fleetAtZooKeeper: "ZooKeeper",
+// costGoals returns the goals for the Go programs, which have the first column. A kill has to move
+// a third of them, and a rolling restart all.
+func (p fleetPlan) costGoals() []goal {
+	n := float64(p.programs)
+	goals := []goal{
+		{row: dialsRow(killFault), most: n * 2 / 3},
+		{row: dialsRow(rollFault), most: n * 2},
+		{row: handshakesRow(pauseFault), most: n / 2},
 	}
+	shares := map[string]float64{fleetAtEtcd: 0.6, fleetAtZooKeeper: 1}
+	for i, kind := range p.kinds {
+		if !kind.isDoozer {
+			goals = append(goals, goal{row: restRow, to: 1 + i, most: shares[kind.name]})
+		}
+	}
+	return goals
+}
+
+// measureFleet runs a drill for each kind of program, round after round. The other systems and the
+// cost at rest have one round.
+func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 	for _, kind := range p.kinds {
-		t.columns = append(t.columns, titles[kind])
+		t.columns = append(t.columns, kind.title)
 	}
 	t.counted = true
-	if err := checkOpenFiles(2 * p.programs); err != nil { // one node can get most of the connections
+	if err := checkOpenFiles(3 * p.programs); err != nil { // one node can get most of the connections
 		return err
 	}
 
 	for round := range b.rounds {
 		for i, kind := range p.kinds {
-			if !b.only.selects(kind) || round > 0 && !p.compares && !isAtDoozer(kind) {
+			if round > 0 && !kind.isDoozer {
 				continue
 			}
-			err := b.runDrill(ctx, p, kind, t.column(1+i))
-			isOverloaded := !isAtDoozer(kind) && errors.Is(err, context.DeadlineExceeded)
+			d := &drill{kind: kind, programs: p.programs, add: func(row string, value float64) {
+				b.printProgress("%d %s, round %d: %s: %s", p.programs, kind.name, round+1, row, formatFigure(value))
+				t.add(row, 1+i, value)
+			}}
+			err := d.run(ctx, b.disk, p.faults, p.compares && round == 0)
+			isOverloaded := d.nodes != nil && errors.Is(err, context.DeadlineExceeded) // unfinishedRow shows it
 			if isOverloaded || errors.Is(err, errNoZooKeeper) {
-				b.printProgress("%s gets no further figures: %v", titles[kind], err)
+				b.printProgress("%s gets no further figures in this round: %v", kind.title, err)
 			} else if err != nil {
-				return fmt.Errorf("%s: %w", titles[kind], err)
+				b.printResult("Incomplete:\n\n%s", t)
+				return fmt.Errorf("%s: %w", kind.title, err)
 			}
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
@@ -27,28 +26,6 @@ type fleetCluster interface {
 }
 
 const operatorBackoff = 200 * time.Millisecond
-
-// startFleetCluster starts three durable nodes for a kind of program.
-func (b *bench) startFleetCluster(ctx context.Context, kind string) (*system, fleetCluster, error) {
-	start, dial := withHTTP(b.journaled(true)), dialDoozerCluster
-	switch kind {
-	case fleetAtEtcd:
-		start, dial = startEtcd(false), dialEtcdCluster
-	case fleetAtZooKeeper:
-		start, dial = startZooKeeper, dialZooKeeperCluster
-	}
-	all, err := startSystems(ctx, b.disk, start)
-	if err != nil {
-		return nil, nil, err
-	}
-	c, err := dial(ctx, all[0])
-	if err != nil {
-		all.kill()
-		return nil, nil, err
-	}
-	all[0].clients = append(all[0].clients, c)
-	return all[0], c, nil
-}
 
 // uriOf returns the URI of a cluster.
 func uriOf(addrs []string) string { return "doozer:?ca=" + strings.Join(addrs, "&ca=") }
@@ -69,7 +46,9 @@ type doozerCluster struct {
 const markFile = programsDir + "/mark"
 
 func dialDoozerCluster(ctx context.Context, s *system) (fleetCluster, error) {
-	c, err := client.Config{MaxBackoff: operatorBackoff}.Dial(ctx, uriOf(s.addrs))
+	cfg := s.user.doozerConfig()
+	cfg.MaxBackoff, cfg.Patient = operatorBackoff, true
+	c, err := cfg.Dial(ctx, uriOf(s.addrs))
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +96,7 @@ func (c *doozerCluster) countMissing(ctx context.Context, programs int) (int, er
 }
 
 func (c *doozerCluster) checkNode(ctx context.Context, node int) error {
-	return awaitRestarted(ctx, c.nodes.procs[node])
+	return c.nodes.awaitMember(ctx, node)
 }
 
 // etcdCluster is a fleetCluster.
@@ -128,9 +107,8 @@ type etcdCluster struct {
 
 func dialEtcdCluster(_ context.Context, s *system) (fleetCluster, error) {
 	redial := backoff.Config{BaseDelay: operatorBackoff, MaxDelay: operatorBackoff, Multiplier: 1}
-	c, err := clientv3.New(clientv3.Config{Endpoints: s.addrs, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: answerTime}),
-	}})
+	c, err := s.user.newEtcdClient(s.addrs,
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: answerTime}))
 	return etcdCluster{etcdClient{c}, s}, err
 }
 

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
 )
 
@@ -26,98 +24,124 @@ const (
 const (
 	fleetLease      = proto.DefaultLease // at all systems
 	fleetProcesses  = 4
-	startsPerSecond = 1000            // of all processes together
-	fleetStepTime   = 2 * time.Minute // limits the start of the programs, and each fault
+	startsPerSecond = 1000             // of all processes together
+	fleetStepTime   = 90 * time.Second // limits the start of the programs, and each fault
 )
 
-// fleetFault is a step of a drill, as the rows name it.
-type fleetFault string
-
-const (
-	killFault  fleetFault = "a kill"
-	rollFault  fleetFault = "a rolling restart"
-	pauseFault fleetFault = "a pause of 10 s"
-	downFault  fleetFault = "an outage of 30 s"
-)
+// staleAfter is the time from an acknowledged change until a watch without it counts as stale.
+const staleAfter = 15 * time.Second
 
 // drill is a cluster and its fleet.
 type drill struct {
-	kind     string
+	kind     fleetKind
 	programs int
-	nodes    *system
-	cluster  fleetCluster
-	fleet    *system // the processes of the programs
-	version  int     // the latest one
+	add      record
 
-	returned time.Time     // the end of the latest trouble
-	longest  time.Duration // from such an end until all mirrors were current, in this fault
+	nodes      *system
+	cluster    fleetCluster
+	fleet      *system // the processes of the programs
+	handshakes counters
+
+	step     string    // the title of the present one
+	version  int       // the latest one
+	returned time.Time // when the cluster acknowledged it
+	missing  int       // services, at some time since the start
 }
 
-// runDrill starts a cluster and a fleet, and takes them through the faults. It ends early when most
+// run starts a cluster and a fleet, and takes them through the faults. It ends early when most
 // services are gone, since the rest would measure a smaller fleet.
-func (b *bench) runDrill(ctx context.Context, p fleetPlan, kind string, column record) (err error) {
-	d := &drill{kind: kind, programs: p.programs, fleet: new(system)}
-	if d.nodes, d.cluster, err = b.startFleetCluster(ctx, kind); err != nil {
+func (d *drill) run(ctx context.Context, folder string, faults []fleetFault, rests bool) error {
+	all, err := startSystems(ctx, folder, d.kind.start)
+	if err != nil {
 		return err
 	}
-	defer func() { systems{d.fleet, d.nodes}.kill() }()
-	add := func(row string, value float64) {
-		b.printProgress("%d %s: %s: %s", p.programs, kind, row, formatFigure(value))
-		column(row, value)
+	d.nodes, d.fleet, d.handshakes = all[0], new(system), make(counters)
+	defer systems{d.fleet, d.nodes}.kill()
+	defer func() { d.add(unfinishedRow, float64(len(faults))) }()
+	if d.cluster, err = d.kind.dial(ctx, d.nodes); err != nil {
+		return err
 	}
+	defer d.cluster.Close()
 
-	begun := time.Now()
-	missing, err := d.runStep(ctx, d.startFleet)
-	if err != nil {
-		return fmt.Errorf("%s: %w", startStep, err)
+	if err := d.runStep(ctx, startStep, (*drill).startFleet); err != nil {
+		return err
 	}
-	add(startRow, d.returned.Sub(begun).Seconds())
-	add(missingRow(startStep), float64(missing))
-	if p.compares {
-		if err := d.measureRest(ctx, add); err != nil {
+	if rests && d.missing <= d.programs/2 {
+		if err := d.measureRest(ctx); err != nil {
 			return err
 		}
 	}
-
-	for _, f := range p.faults {
-		if missing > p.programs/2 {
-			break
+	for ; len(faults) > 0 && d.missing <= d.programs/2; faults = faults[1:] {
+		if err := d.runStep(ctx, faults[0].title, faults[0].cause); err != nil {
+			return err
 		}
-		dials := d.report().Dials
-		missing, err = d.runStep(ctx, func(ctx context.Context) error { return d.causeFault(ctx, f) })
-		if err != nil {
-			return fmt.Errorf("%s: %+v: %w", f, d.report(), err)
-		}
-		add(missingRow(string(f)), float64(missing))
-		add(currentRow(string(f)), d.longest.Seconds())
-		add(dialsRow(string(f)), float64(d.report().Dials-dials))
 	}
-	if isAtDoozer(kind) {
-		add(rereadsRow, float64(d.report().Rereads))
+	if d.kind.isDoozer {
+		d.add(rereadsRow, float64(d.report().Rereads))
 	}
 	return nil
 }
 
-// runStep runs a step, and waits until each session has been renewed or has ended. It returns how
-// many services have been missing at some time since the start.
-func (d *drill) runStep(ctx context.Context, step func(context.Context) error) (missing int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, fleetStepTime)
+// runStep runs a step, and adds its figures. It also counts the losses of a step that takes too long.
+func (d *drill) runStep(ctx context.Context, title string, step func(*drill, context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, fleetStepTime)
 	defer cancel()
-	d.longest = 0
-	if err := step(ctx); err != nil {
-		return 0, err
+	d.step = title
+	dials := d.report().Dials
+	err := step(d, limited)
+	if err == nil {
+		err = d.awaitCalm(limited)
+	}
+	if err == nil || limited.Err() != nil {
+		err = errors.Join(err, d.addCounts(ctx, d.report().Dials-dials))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %+v: %w", title, d.report(), err)
+	}
+	return nil
+}
+
+// awaitCalm waits until all nodes serve, and each session has been renewed or has ended.
+func (d *drill) awaitCalm(ctx context.Context) error {
+	for node := range d.nodes.procs {
+		if err := d.awaitNode(ctx, node); err != nil {
+			return err
+		}
 	}
 	if err := pauseFor(ctx, fleetLease-time.Since(d.returned)); err != nil {
-		return 0, err
-	}
-	if err := d.awaitFleet(ctx, "no session is in doubt", func(r fleetReport) bool { return r.InDoubt == 0 }); err != nil {
-		return 0, err
-	}
-	err = untilDone(ctx, func(ctx context.Context) (err error) {
-		missing, err = d.cluster.countMissing(ctx, d.programs)
 		return err
-	})
-	return max(missing, d.report().Ended), err
+	}
+	return d.awaitFleet(ctx, "no session is in doubt", func(r fleetReport) bool { return r.InDoubt == 0 })
+}
+
+// addCounts adds the missing services, and what a fault has cost.
+func (d *drill) addCounts(ctx context.Context, dials int) error {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	if err := untilDone(ctx, func(ctx context.Context) (err error) {
+		d.missing, err = d.cluster.countMissing(ctx, d.programs)
+		return err
+	}); err != nil {
+		return err
+	}
+	d.missing = max(d.missing, d.report().Ended)
+	d.add(missingRow(d.step), float64(d.missing))
+	if d.step != startStep {
+		d.add(dialsRow(d.step), float64(dials))
+	}
+	if !d.kind.isDoozer {
+		return nil
+	}
+
+	values, err := d.nodes.readSeries(ctx, completedSeries, failedSeries)
+	if err != nil {
+		return err
+	}
+	// In a rolling restart, nodes end with counts that the drill has not read.
+	if count := d.handshakes.advance(d.nodes.procs, values); d.step != startStep && d.step != rollFault {
+		d.add(handshakesRow(d.step), count)
+	}
+	return nil
 }
 
 // untilDone repeats a request to a cluster that may be down or overloaded.
@@ -137,17 +161,17 @@ func untilDone(ctx context.Context, request func(context.Context) error) error {
 
 // startFleet writes the configuration, and returns when all programs have it.
 func (d *drill) startFleet(ctx context.Context) error {
-	err := d.setFile(ctx, versionFile, "0")
+	err := setFile(ctx, d.cluster, versionFile, "0")
 	for i := 1; i < configFiles && err == nil; i++ {
-		err = d.setFile(ctx, fmt.Sprint(configDir, "/setting", i), string(changeValue(i)))
+		err = setFile(ctx, d.cluster, fmt.Sprint(configDir, "/setting", i), string(changeValue(i)))
 	}
 	if err != nil {
 		return err
 	}
 
-	part := fleetPart{Kind: d.kind, Addrs: d.nodes.addrs}
+	begun, part := time.Now(), fleetPart{Kind: d.kind.name, fleetTarget: fleetTarget{d.nodes.addrs, d.nodes.user}}
 	part.StartTime = time.Duration(d.programs) * time.Second / startsPerSecond
-	if d.kind == fleetOverHTTP {
+	if d.kind.name == fleetOverHTTP {
 		part.Addrs = d.nodes.httpAddrs
 	}
 	for i := range fleetProcesses {
@@ -163,16 +187,17 @@ func (d *drill) startFleet(ctx context.Context) error {
 	}
 	err = d.awaitVersion(ctx)
 	d.returned = time.Now()
+	d.add(startRow, time.Since(begun).Seconds())
 	return err
 }
 
-func (d *drill) setFile(ctx context.Context, path, value string) error {
-	return untilDone(ctx, func(ctx context.Context) error { return d.cluster.set(ctx, path, []byte(value)) })
+func setFile(ctx context.Context, c fleetCluster, path, value string) error {
+	return untilDone(ctx, func(ctx context.Context) error { return c.set(ctx, path, []byte(value)) })
 }
 
 // measureRest measures the processor time for a lease, once Java has compiled its busy code.
-func (d *drill) measureRest(ctx context.Context, add record) error {
-	if d.kind == fleetAtZooKeeper {
+func (d *drill) measureRest(ctx context.Context) error {
+	if d.kind.name == fleetAtZooKeeper {
 		_ = pauseFor(ctx, 3*fleetLease) // the next pause reports the error
 	}
 	nodes, fleet, begun := d.nodes.cpuTime(), d.fleet.cpuTime(), time.Now()
@@ -180,83 +205,36 @@ func (d *drill) measureRest(ctx context.Context, add record) error {
 		return err
 	}
 	rest := float64(time.Since(begun))
-	add(restRow, float64(d.nodes.cpuTime()-nodes)/rest)
-	add("cores that the programs use at rest", float64(d.fleet.cpuTime()-fleet)/rest)
+	d.add(restRow, float64(d.nodes.cpuTime()-nodes)/rest)
+	d.add("cores that the programs use at rest", float64(d.fleet.cpuTime()-fleet)/rest)
 	return nil
-}
-
-// causeFault returns when all nodes serve again, and all mirrors are current.
-func (d *drill) causeFault(ctx context.Context, f fleetFault) (err error) {
-	switch f {
-	case killFault:
-		return d.killLeader(ctx)
-	case rollFault:
-		for node := 0; node < len(d.nodes.procs) && err == nil; node++ {
-			err = d.restartNodes(ctx, node, node+1, syscall.SIGTERM, 0)
-		}
-		return err
-	case pauseFault:
-		d.signalAll(syscall.SIGSTOP)
-		err = pauseFor(ctx, 10*time.Second)
-		d.signalAll(syscall.SIGCONT)
-		return errors.Join(err, d.measureUpdate(ctx))
-	default:
-		return d.restartNodes(ctx, 0, len(d.nodes.procs), syscall.SIGKILL, 30*time.Second)
-	}
-}
-
-// killLeader kills the leader, or any node of Doozer. It stays down until all mirrors are current.
-func (d *drill) killLeader(ctx context.Context) error {
-	node, err := d.nodes.findLeader(ctx)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(endNodes(ctx, d.nodes.procs[node:node+1], syscall.SIGKILL), d.measureUpdate(ctx)); err != nil {
-		return err
-	}
-	return errors.Join(d.nodes.startAgain(node), d.awaitNode(ctx, node))
-}
-
-// restartNodes ends the nodes from first to before end, and starts them after some time.
-func (d *drill) restartNodes(ctx context.Context, first, end int, signal syscall.Signal, down time.Duration) error {
-	err := errors.Join(endNodes(ctx, d.nodes.procs[first:end], signal), pauseFor(ctx, down))
-	for node := first; node < end && err == nil; node++ {
-		err = d.nodes.startAgain(node)
-	}
-	if err == nil {
-		err = d.measureUpdate(ctx)
-	}
-	for node := first; node < end && err == nil; node++ {
-		err = d.awaitNode(ctx, node)
-	}
-	return err
 }
 
 func (d *drill) awaitNode(ctx context.Context, node int) error {
 	return untilDone(ctx, func(ctx context.Context) error { return d.cluster.checkNode(ctx, node) })
 }
 
-// signalAll sends a signal to the nodes and their journals.
-func (d *drill) signalAll(signal syscall.Signal) {
-	for _, p := range d.nodes.procs {
-		for _, pid := range testcluster.Children(p.Cmd.Process.Pid) {
-			_ = syscall.Kill(pid, signal) // it may have ended
-		}
-		p.Signal(signal)
-	}
-}
-
 // measureUpdate changes the configuration, and waits until all programs have the change. The time
 // includes that until the cluster takes the write.
-func (d *drill) measureUpdate(ctx context.Context) error {
+func (d *drill) measureUpdate(ctx context.Context, writer fleetCluster) error {
 	begun := time.Now()
 	d.version++
-	if err := d.setFile(ctx, versionFile, strconv.Itoa(d.version)); err != nil {
+	if err := setFile(ctx, writer, versionFile, strconv.Itoa(d.version)); err != nil {
 		return err
 	}
 	d.returned = time.Now()
+
+	soon, cancel := context.WithTimeout(ctx, staleAfter)
+	defer cancel()
+	_ = d.awaitVersion(soon) // the second call reports any error but this timeout
+	stale := d.programs
+	for _, p := range d.fleet.procs {
+		stale -= lastReport(p.Stdout.String()).countCurrent(d.version)
+	}
+	d.add(staleRow(d.step), float64(stale))
+
 	err := d.awaitVersion(ctx)
-	d.longest = max(d.longest, time.Since(begun))
+	d.add(currentRow(d.step), time.Since(begun).Seconds())
 	return err
 }
 

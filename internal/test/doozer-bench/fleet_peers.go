@@ -13,7 +13,6 @@ import (
 	"github.com/go-zookeeper/zk"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 )
 
@@ -21,17 +20,13 @@ import (
 // a watch. They do not register again after the end of their session.
 
 // runEtcdProgram runs a program until its watch fails.
-func runEtcdProgram(ctx context.Context, addrs []string, file string, tally *fleetTally) error {
-	first := rand.N(len(addrs))
-	c, err := clientv3.New(clientv3.Config{
-		Endpoints: slices.Concat(addrs[first:], addrs[:first]), Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{
-			grpc.WithDisableServiceConfig(), // with it, a client connects to each member
-			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-				return tally.dial(ctx, "tcp", addr)
-			}),
-		},
-	})
+func runEtcdProgram(ctx context.Context, at fleetTarget, file string, tally *fleetTally) error {
+	first := rand.N(len(at.Addrs))
+	c, err := at.User.newEtcdClient(slices.Concat(at.Addrs[first:], at.Addrs[:first]),
+		grpc.WithDisableServiceConfig(), // with it, a client connects to each member
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return tally.dial(ctx, "tcp", addr)
+		}))
 	if err != nil {
 		return err
 	}
@@ -71,9 +66,9 @@ func runEtcdProgram(ctx context.Context, addrs []string, file string, tally *fle
 }
 
 // runZooKeeperProgram runs a program until it reads a wrong version. It watches only that file.
-func runZooKeeperProgram(ctx context.Context, addrs []string, file string, tally *fleetTally) error {
+func runZooKeeperProgram(ctx context.Context, at fleetTarget, file string, tally *fleetTally) error {
 	noteEnded := sync.OnceFunc(tally.noteEnded)
-	c, err := connectZooKeeper(addrs, func(network, addr string, timeout time.Duration) (net.Conn, error) {
+	c, err := connectZooKeeper(at.Addrs, func(network, addr string, timeout time.Duration) (net.Conn, error) {
 		tally.noteDial()
 		return net.DialTimeout(network, addr, timeout)
 	}, func(e zk.Event) {

@@ -22,9 +22,15 @@ import (
 // a fleetReport in JSON whenever that changes, and ends if a mirror fails or is wrong.
 const fleetCommand = "fleet"
 
+// fleetTarget is the cluster of a program.
+type fleetTarget struct {
+	Addrs []string // of the nodes
+	User  login
+}
+
 // fleetPart is the programs of one process.
 type fleetPart struct {
-	Addrs        []string // of the nodes
+	fleetTarget
 	Kind         string
 	First, Count int           // the numbers of the programs
 	StartTime    time.Duration // they start at an even pace in this time, or later
@@ -40,6 +46,16 @@ type fleetReport struct {
 	Ended   int // sessions
 	Dials   int // attempts to connect since all have started
 	InDoubt int // sessions
+
+	Newest, WithNewest int // the latest version that any of them has, and how many have it
+}
+
+// countCurrent returns how many programs have the version that was written last.
+func (r fleetReport) countCurrent(version int) int {
+	if r.Newest < version {
+		return 0
+	}
+	return r.WithNewest
 }
 
 const (
@@ -97,6 +113,8 @@ func (t *fleetTally) noteConfig(had *int, files int, text string) error {
 			t.report.Version = *had
 		}
 	}
+	t.report.Newest = max(t.report.Newest, version)
+	t.report.WithNewest = t.reached[t.report.Newest]
 	return nil
 }
 
@@ -180,7 +198,7 @@ func runFleet(arg string) error {
 			}
 			file := fmt.Sprint(programsDir, "/", part.First+i)
 			programs.start(func(ctx context.Context) error {
-				return fmt.Errorf("%s: %w", file, run(ctx, part.Addrs, file, tally))
+				return fmt.Errorf("%s: %w", file, run(ctx, part.fleetTarget, file, tally))
 			})
 		}
 	}()
@@ -201,12 +219,11 @@ func runFleet(arg string) error {
 
 // runGoProgram runs a program that has a Go client of its own, with the default settings. It
 // returns when its mirror fails.
-func runGoProgram(ctx context.Context, addrs []string, file string, tally *fleetTally) error {
-	c, err := client.Config{
-		Log:         slog.New(rereadCounter{slog.DiscardHandler, tally}),
-		DialContext: tally.dial,
-		Patient:     true, // the other systems' clients repeat their first dial, too
-	}.Dial(ctx, uriOf(addrs))
+func runGoProgram(ctx context.Context, at fleetTarget, file string, tally *fleetTally) error {
+	cfg := at.User.doozerConfig()
+	cfg.Log, cfg.DialContext = slog.New(rereadCounter{slog.DiscardHandler, tally}), tally.dial
+	cfg.Patient = true // the other systems' clients repeat their first dial, too
+	c, err := cfg.Dial(ctx, uriOf(at.Addrs))
 	if err != nil {
 		return err
 	}

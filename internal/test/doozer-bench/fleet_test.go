@@ -1,16 +1,25 @@
 package main
 
 import (
+	"crypto/tls"
+	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 func TestFleetIsUpToDateWithItsLastProgram(t *testing.T) {
@@ -24,9 +33,93 @@ func TestFleetIsUpToDateWithItsLastProgram(t *testing.T) {
 		assert.Equal(t, step.want, tally.nextReport().Version)
 	}
 
+	assert.Equal(t, 1, tally.nextReport().countCurrent(3))
+	assert.Equal(t, 0, tally.nextReport().countCurrent(4))
+
 	assert.T(t, errors.Is(tally.noteConfig(&a, configFiles, "1"), errWrong))
 	assert.T(t, errors.Is(tally.noteConfig(&a, configFiles, ""), errWrong))
 	assert.T(t, errors.Is(tally.noteConfig(&a, configFiles-1, "3"), errWrong))
+}
+
+func TestHandshakesCountAcrossRestarts(t *testing.T) {
+	page := clientsSeries + "_max 9\n" + clientsSeries + " 7\n"
+	value, err := findSeries(page, clientsSeries)
+	assert.T(t, value == 7 && err == nil, value, err)
+	_, err = findSeries(page, completedSeries)
+	assert.NotEqual(t, nil, err)
+
+	seen, procs := make(counters), []*testcluster.Process{{}, {}}
+	assert.Equal(t, 30.0, seen.advance(procs, []float64{10, 20}))
+	procs[0] = new(testcluster.Process)
+	assert.Equal(t, 13.0, seen.advance(procs, []float64{12, 21}))
+}
+
+func TestFleetFlagsChooseGoals(t *testing.T) {
+	b, flags := &bench{programs: 3000, only: only{"fleet"}}, flag.NewFlagSet("", flag.ContinueOnError)
+	b.addFleetFlags(flags)
+	assert.NotEqual(t, nil, flags.Set("faults", "flood"))
+	assert.Equal(t, nil, flags.Parse([]string{"-systems", "zookeeper,tcp", "-faults", "pause"}))
+	sections, err := b.selectSections()
+	assert.Equal(t, nil, err)
+	for g, want := range map[goal]bool{
+		{row: handshakesRow(pauseFault), most: 1500}: true,
+		{row: staleRow(pauseFault), column: 1}:       true,
+		{row: restRow, to: 2, most: 1}:               true,
+		{row: staleRow(pauseFault), column: 2}:       false,
+		{row: staleRow(killFault), column: 1}:        false,
+	} {
+		assert.Equal(t, want, slices.Contains(sections[0].goals, g), g)
+	}
+
+	b.out = "../../../doc/bench.md"
+	_, err = b.selectSections()
+	assert.NotEqual(t, nil, err)
+}
+
+func TestHTTPProgramRenewsAsTheClientsDo(t *testing.T) {
+	var cases struct {
+		Steps []struct {
+			Name             string
+			Lease, Age, Wait time.Duration
+			Open             []time.Duration
+			InDoubt          bool
+			Step             renewalStep
+		}
+	}
+	text, err := os.ReadFile("../../../client/testdata/renewal.json")
+	assert.Equal(t, nil, errors.Join(err, json.Unmarshal(text, &cases)))
+	assert.NotEqual(t, 0, len(cases.Steps))
+	for _, c := range cases.Steps {
+		step, wait := nextRenewalStep(c.Age, c.Lease, c.Open, c.InDoubt)
+		assert.T(t, step == c.Step && wait == c.Wait, c.Name, step, wait)
+	}
+}
+
+func TestHTTPProgramHasTheTimesOfTypeScript(t *testing.T) {
+	text, err := os.ReadFile("../../../client/typescript/src/timeouts.ts")
+	assert.Equal(t, nil, err)
+	for name, want := range map[string]time.Duration{
+		"connectTime": httpConnectTime, "longestAttempt": httpLongestAttempt, "idleTime": httpIdleTime,
+		"reachTime": httpReachTime, "surveyTime": httpSurveyTime, "avoidTime": httpAvoidTime,
+		"longestBeat": httpLongestBeat, "beatMargin": httpBeatMargin,
+		"shortestPause": httpMinOwnPause, "longestPause": httpMaxOwnPause,
+	} {
+		line := regexp.MustCompile(`const ` + name + ` = \w+`).FindString(string(text))
+		assert.Equal(t, fmt.Sprintf("const %s = %d", name, want.Milliseconds()), strings.ReplaceAll(line, "_", ""))
+	}
+}
+
+func TestHTTPProgramContinuesLateHandshake(t *testing.T) {
+	node := httptest.NewUnstartedServer(http.NotFoundHandler()) // it accepts connections, and is silent
+	defer node.Close()
+	tally := newFleetTally(1)
+	tally.report.Version = 0
+	n := &httpNode{addr: node.Listener.Addr().String(), tally: tally, tls: &tls.Config{ServerName: "127.0.0.1"}}
+	for range 3 {
+		_, err := n.connect(t.Context(), 0)
+		assert.NotEqual(t, nil, err)
+	}
+	assert.Equal(t, 1, tally.nextReport().Dials)
 }
 
 func TestLastReport(t *testing.T) {
@@ -71,7 +164,7 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 	}))
 	defer node.Close()
 
-	err := runHTTPProgram(t.Context(), []string{node.Listener.Addr().String()}, "/programs/0", tally)
+	err := runHTTPProgram(t.Context(), fleetTarget{Addrs: []string{node.Listener.Addr().String()}}, "/programs/0", tally)
 	assert.Equal(t, http.StatusForbidden, statusOf(err), err)
 	r := tally.nextReport()
 	assert.Equal(t, [3]int{0, 1, 1}, [3]int{r.Version, r.Rereads, r.Ended})

@@ -23,6 +23,12 @@ type httpConn struct {
 	net.Conn
 	addr string
 	in   *bufio.Reader
+
+	header http.Header // of the latest answer
+}
+
+func newHTTPConn(c net.Conn, addr string) *httpConn {
+	return &httpConn{Conn: c, addr: addr, in: bufio.NewReaderSize(c, httpBuffer)}
 }
 
 func dialHTTP(ctx context.Context, addr string) (*httpConn, error) {
@@ -30,7 +36,7 @@ func dialHTTP(ctx context.Context, addr string) (*httpConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &httpConn{c, addr, bufio.NewReaderSize(c, httpBuffer)}, nil
+	return newHTTPConn(c, addr), nil
 }
 
 // httpRequest is a request for any node.
@@ -63,6 +69,7 @@ func (c *httpConn) send(r httpRequest, deadline time.Time) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.header = answer.Header
 	if answer.StatusCode >= 300 {
 		body, _ := io.ReadAll(answer.Body) // the status is the error
 		return nil, &statusError{answer.StatusCode, string(bytes.TrimSpace(body))}

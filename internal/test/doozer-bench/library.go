@@ -10,7 +10,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"github.com/ha/doozer/client"
 )
@@ -79,11 +78,6 @@ func (l library) request(ctx context.Context, s *share, file int) error {
 // doozerClient is Doozer's Go client.
 type doozerClient struct{ *client.Client }
 
-func dialDoozer(ctx context.Context, addr string) (libraryClient, error) {
-	c, err := client.Dial(ctx, addr)
-	return doozerClient{c}, err
-}
-
 func (c doozerClient) set(ctx context.Context, path string, value []byte) error {
 	_, err := c.Set(ctx, path, client.Clobber, value)
 	return err
@@ -109,16 +103,9 @@ func (c doozerClient) watch(ctx context.Context, dir string) (func() ([][]byte, 
 // etcdClient is etcd's Go client.
 type etcdClient struct{ *clientv3.Client }
 
-func dialEtcd(_ context.Context, addr string) (libraryClient, error) {
-	c, err := newEtcdClient(addr)
-	return etcdClient{c}, err
-}
-
+// newEtcdClient returns a client of a member without TLS.
 func newEtcdClient(addr string) (*clientv3.Client, error) {
-	return clientv3.New(clientv3.Config{
-		Endpoints: []string{addr}, DialTimeout: answerTime,
-		Logger: zap.NewNop(), // errors are returned anyway
-	})
+	return login{}.newEtcdClient([]string{addr})
 }
 
 func (c etcdClient) set(ctx context.Context, path string, value []byte) error {

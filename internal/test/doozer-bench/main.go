@@ -6,9 +6,10 @@
 // with an older build (against.go), and -profile writes a profile for the compiler (profile.go).
 //
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
-// client library (library.go). doozer.go, etcd.go and echo.go start systems. compare.go measures
-// them, and table.go writes the results. fleet.go kills and restarts nodes under many programs.
-// regions.go puts the nodes far apart.
+// client library (library.go). doozer.go, etcd.go and echo.go start systems, and doozer_secure.go
+// and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
+// writes the results. fleet.go kills and restarts nodes under many programs, and failover.go under
+// a few. regions.go puts the nodes far apart.
 package main
 
 import (
@@ -38,6 +39,8 @@ type bench struct {
 	profile    string // the file for a profile of the nodes; empty: none
 	only       only
 	without    only
+	systems    only // of a fleet
+	faults     only // of a fleet
 	peers      bool
 	temp       string // a folder for data that need no disk
 	disk       string // a folder for data that do
@@ -96,6 +99,7 @@ func main() {
 		"how long to count answers at least, for each figure of a round (default 2s; with -against 400ms)")
 	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 1 to 5; with -against 5)")
 	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
+	b.addFleetFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()
 	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || b.programs < 10 || b.watchers < 10 {
@@ -105,7 +109,7 @@ func main() {
 	}
 
 	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
-		os.Unsetenv(secret) // the clusters have none
+		os.Unsetenv(secret) // the clusters have their own, or none
 	}
 	measure := b.runPlan
 	switch {

@@ -35,10 +35,18 @@ const (
 // defaults, except in "inmemory". To save time, most tables with long rounds have only one.
 func (b *bench) plan() []section {
 	requests, all := []string{"set", "get"}, []string{"set", "get", "watch", "kill"}
+	headline := []string{"set", "get", "kill"}
 	doozer, etcd := b.settled(3), startEtcd(false)
 	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
 	return slices.Concat([]section{
-		{headlineTable, all, true, 3, "three nodes, on disk",
+		{headlineTable, headline, true, 3, "three nodes, on disk, with TLS and a user",
+			b.compare(b.disk, b.only.selected(headline...), afterSettling(b.shipped()), startSecureEtcd), []goal{
+				{row: someWritesRow, to: 2, least: 4},
+				{row: someReadsRow, to: 2, least: 20},
+				{row: writePause, most: killPauseGoal},
+				{row: readPause, most: killPauseGoal},
+			}},
+		{"durable", all, true, 3, "three nodes, on disk, without TLS",
 			b.compare(b.disk, b.only.selected(all...), doozer, etcd, startBareLoop), []goal{
 				{row: someWritesRow, to: 2, least: 5},
 				{row: manyWritesRow, to: 2, least: 5},
@@ -77,9 +85,11 @@ func (b *bench) plan() []section {
 			{row: "of 7 members", to: 2, least: 0.5},
 		}},
 	}, b.fleetSections(), []section{
+		{"failover", nil, false, 3, "with TLS and a user, the clients' node", b.measureFailover, nil},
 		{"memory", nil, false, 1, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, 3, "operation", b.measureGrowth, nil},
 		{"regions", regionParts(), true, 1, "", b.measureRegions, nil},
+		{"near", nil, false, 1, "Go clients, without TLS", b.measureNearNodes, nil},
 	})
 }
 
@@ -99,10 +109,13 @@ func allParts() (names []string) {
 type only []string
 
 // Set is for package flag.
-func (o *only) Set(list string) error {
+func (o *only) Set(list string) error { return o.addNames(list, allParts()) }
+
+// addNames adds names that are separated by commas. Each has to be a known one.
+func (o *only) addNames(list string, known []string) error {
 	for name := range strings.SplitSeq(list, ",") {
-		if !slices.Contains(allParts(), name) {
-			return fmt.Errorf("there is no %q; there are %s", name, strings.Join(allParts(), ", "))
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("there is no %q; there are %s", name, strings.Join(known, ", "))
 		}
 		*o = append(*o, name)
 	}
@@ -123,7 +136,7 @@ type selection struct {
 }
 
 // selectedParts returns the parts of a section that are selected, and whether to measure it at all.
-// The parts "set" and "get" are in a table with etcd and in one without. -peers chooses.
+// The parts "set" and "get" are in tables with etcd and in one without. -peers chooses.
 func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 	switch {
 	case slices.Contains(b.without, s.name), b.peers && !s.peers:
@@ -141,6 +154,9 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 // selectSections returns the selected sections. If there is a page, it needs a place for the table
 // of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []selection, err error) {
+	if b.out != "" && len(b.systems)+len(b.faults) > 0 {
+		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -systems and -faults", b.out)
+	}
 	plan := b.plan()
 	for _, name := range b.without {
 		if !slices.ContainsFunc(plan, func(s section) bool { return s.name == name }) {

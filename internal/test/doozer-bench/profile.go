@@ -12,41 +12,21 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// profileTime is how long the nodes are measured at each level.
-const profileTime = 5 * time.Second
+// profileTime is how long the nodes are measured under each load.
+const profileTime = 3 * time.Second
 
-// writeProfile writes a profile of three nodes that receive writes, and then reads, at all levels.
-// The Go compiler optimizes the code that takes most of the processor time: go build reads
-// cmd/doozerd/default.pgo.
+// writeProfile writes a profile of two clusters: the one of the manual, with TLS, a user and
+// journals, and one without these. The Go compiler optimizes the code that takes most of the
+// processor time: go build reads cmd/doozerd/default.pgo.
 func (b *bench) writeProfile(ctx context.Context) error {
-	b.round = profileTime * 5 / 4 // longer than the profile
-	started, err := startSystems(ctx, "", b.inMemory(3, "-w", "127.0.0.1:0", "-pprof"))
-	if err != nil {
-		return err
-	}
-	defer started.stop()
-
-	nodes := started[0]
+	b.round = profileTime // with its warm-up, a load is longer than the profile
 	var all []*profile.Profile
-	for _, k := range []kind{writes, reads} {
-		for round, at := range requestLevels {
-			profiles, measuring := make([]*profile.Profile, len(nodes.procs)), newGroup(ctx)
-			for i, p := range nodes.procs {
-				measuring.start(func(ctx context.Context) (err error) {
-					profiles[i], err = fetchProfile(ctx, p.Node().Web)
-					return err
-				})
-			}
-			measuring.start(func(ctx context.Context) error {
-				_, err := b.measureLevel(ctx, nodes, k, at, round)
-				return err
-			})
-			if err := measuring.wait(); err != nil {
-				return err
-			}
-			all = append(all, profiles...)
-			b.printProgress("%ss, %v", k, at)
+	for _, start := range []starter{afterSettling(b.shipped("-pprof")), b.inMemory(3, "-w", "127.0.0.1:0", "-pprof")} {
+		profiles, err := b.profileCluster(ctx, start)
+		if err != nil {
+			return err
 		}
+		all = append(all, profiles...)
 	}
 
 	merged, err := mergeProfiles(all)
@@ -60,14 +40,59 @@ func (b *bench) writeProfile(ctx context.Context) error {
 	return os.WriteFile(b.profile, file.Bytes(), 0o666)
 }
 
+// profileCluster returns profiles of nodes that receive writes, and then reads, at all levels.
+func (b *bench) profileCluster(ctx context.Context, start starter) (all []*profile.Profile, err error) {
+	started, err := startSystems(ctx, b.temp, start)
+	if err != nil {
+		return nil, err
+	}
+	defer started.kill()
+
+	nodes := started[0]
+	for _, k := range []kind{writes, reads} {
+		for round, at := range requestLevels {
+			profiles, measuring := make([]*profile.Profile, len(nodes.procs)), newGroup(ctx)
+			for i := range nodes.procs {
+				measuring.start(func(ctx context.Context) (err error) {
+					profiles[i], err = nodes.fetchProfile(ctx, i)
+					return err
+				})
+			}
+			measuring.start(func(ctx context.Context) error {
+				_, err := b.measureLevel(ctx, nodes, k, at, round)
+				return err
+			})
+			if err := measuring.wait(); err != nil {
+				return nil, err
+			}
+			all = append(all, profiles...)
+			b.printProgress("%ss, %v", k, at)
+		}
+	}
+	return all, nil
+}
+
 // fetchProfile records which code of a node takes the processor time.
-func fetchProfile(ctx context.Context, page string) (*profile.Profile, error) {
-	url := fmt.Sprintf("%sdebug/pprof/profile?seconds=%.0f", page, profileTime.Seconds())
-	body, err := fetch(ctx, http.DefaultClient, "GET", url, "")
+func (s *system) fetchProfile(ctx context.Context, node int) (*profile.Profile, error) {
+	body, err := s.fetchAsAdmin(ctx, node, fmt.Sprintf("debug/pprof/profile?seconds=%.0f", profileTime.Seconds()))
 	if err != nil {
 		return nil, err
 	}
 	return profile.ParseData(body)
+}
+
+// fetchAsAdmin returns a page of a node of Doozer that serves.
+func (s *system) fetchAsAdmin(ctx context.Context, node int, target string) ([]byte, error) {
+	cfg, err := s.admin.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	n, err := s.procs[node].AwaitNode(ctx)
+	if err != nil {
+		return nil, err
+	}
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}}
+	return fetch(ctx, web, "GET", n.Web+target, s.admin.Secret)
 }
 
 // fetch returns the body of the answer to a request over HTTP. The secret may be empty.

@@ -6,7 +6,7 @@ import (
 
 // The README shows some rows of one table. They replace the text between the markers of this name.
 const (
-	headlineTable  = "durable"
+	headlineTable  = "secure"
 	headlineMarker = "figures"
 )
 

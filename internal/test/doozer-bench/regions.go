@@ -108,8 +108,26 @@ func (s *spread) addTiming(row string, site int, took, limit time.Duration) {
 	s.timings[row][site] = append(s.timings[row][site], timing{took, limit})
 }
 
-// measure creates the sites, takes the cluster through all phases, and removes both.
-func (s *spread) measure(ctx context.Context) (err error) {
+// regionPhase is a part of a measurement.
+type regionPhase struct {
+	name string
+	run  func(context.Context) error
+}
+
+// measure takes a cluster through all phases.
+func (s *spread) measure(ctx context.Context) error {
+	return s.runPhases(ctx, []regionPhase{
+		{"sequential writes", s.measureLoneWrites},
+		{"loads", s.measureLoads},
+		{"a lossy link", s.measureBadLine},
+		{"deaths", s.measureDeaths},
+		{"locks", s.measureLocks}, // late, because the renewals of sessions are writes
+		{"near nodes", s.measureNearness},
+	})
+}
+
+// runPhases creates the sites, takes a new cluster through some phases, and removes both.
+func (s *spread) runPhases(ctx context.Context, phases []regionPhase) (err error) {
 	if s.dir, err = os.MkdirTemp(s.bench.temp, "doozer-bench-"); err != nil {
 		return err
 	}
@@ -124,18 +142,7 @@ func (s *spread) measure(ctx context.Context) (err error) {
 		}
 	}()
 
-	for _, phase := range []struct {
-		name string
-		run  func(context.Context) error
-	}{
-		{"start", s.startAll},
-		{"sequential writes", s.measureLoneWrites},
-		{"loads", s.measureLoads},
-		{"a lossy link", s.measureBadLine},
-		{"deaths", s.measureDeaths},
-		{"locks", s.measureLocks}, // late, because the renewals of sessions are writes
-		{"near nodes", s.measureNearness},
-	} {
+	for _, phase := range append([]regionPhase{{"start", s.startAll}}, phases...) {
 		begun := time.Now()
 		if err := errors.Join(phase.run(ctx), ctx.Err()); err != nil {
 			return fmt.Errorf("%s, %v, %s: %w", s.part, s.system, phase.name, err)

@@ -68,11 +68,16 @@ func awaitRestarted(ctx context.Context, p *testcluster.Process) error {
 		return err
 	}
 	defer c.Close()
+	return awaitWrite(ctx, c, n)
+}
+
+// awaitWrite waits until the node of a client is a member, and has taken a write.
+func awaitWrite(ctx context.Context, c *client.Client, n *testcluster.Node) error {
 	if err := testcluster.AwaitMembers(ctx, c, n); err != nil {
 		return err
 	}
 
-	_, err = c.Set(ctx, "/restarted", client.Clobber, nil)
+	_, err := c.Set(ctx, "/restarted", client.Clobber, nil)
 	for errors.Is(err, client.ErrOutcomeUnknown) && ctx.Err() == nil { // a slow disk is part of the time
 		_, err = c.Set(ctx, "/restarted", client.Clobber, nil)
 	}

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -29,6 +28,9 @@ type system struct {
 	httpAddrs  []string // of the nodes, if they serve HTTP
 	journals   []string // the folders of Doozer's journals
 	onlyWrites bool     // it neither reads nor watches, and has no nodes that can fail
+
+	cluster     *testcluster.Cluster // if it has started the processes
+	user, admin login                // of the loads, and of the operator
 
 	clients []io.Closer // that stay until it stops
 
@@ -67,6 +69,9 @@ func (all systems) stop() {
 		for _, p := range s.procs {
 			p.StopWithin(5 * time.Second) // the last members of a cluster may wait longer for the others
 		}
+		if s.cluster != nil {
+			s.cluster.Close()
+		}
 		os.RemoveAll(s.dir)
 	}
 }
@@ -97,6 +102,11 @@ func (s *system) startProcess(program string, args ...string) (*testcluster.Proc
 
 // startAgain replaces a process that has ended. Without arguments, it gets those of the old one.
 func (s *system) startAgain(node int, args ...string) error {
+	if s.cluster != nil && args == nil {
+		err := s.cluster.Start(node)
+		s.procs[node] = s.cluster.Machines[node].Process
+		return err
+	}
 	ended := s.procs[node].Cmd
 	if args == nil {
 		args = ended.Args[1:]
@@ -150,8 +160,7 @@ func freeAddrs(count int) (addrs []string, err error) {
 
 func (s *system) connect(ctx context.Context, addr string) (conn, error) {
 	if s.dial == nil {
-		c, err := netenv.Dial(ctx, "tcp", addr)
-		return frames{c}, err
+		return s.user.dialFrames(ctx, addr)
 	}
 	c, err := s.dial(ctx, addr)
 	return library{c}, err

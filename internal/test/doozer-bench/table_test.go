@@ -56,10 +56,10 @@ func TestAheadInEachRow(t *testing.T) {
 func TestSelection(t *testing.T) {
 	for want, b := range map[string]*bench{
 		"durable set,get,watch,kill; requests get": {only: only{"durable", "get"}},
-		"durable get":                 {only: only{"get"}, peers: true},
-		"durable kill; regions world": {only: only{"kill", "world"}},
-		"memory ":                     {only: only{"memory", "regions"}, without: only{"regions"}},
-		"":                            {only: only{"memory"}, peers: true},
+		"secure get; durable get":                  {only: only{"get"}, peers: true},
+		"secure kill; durable kill; regions world": {only: only{"kill", "world"}},
+		"memory ": {only: only{"memory", "regions"}, without: only{"regions"}},
+		"":        {only: only{"memory"}, peers: true},
 	} {
 		sections, err := b.selectSections()
 		var got []string

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// shipped starts the cluster of the manual: three durable nodes from init and join, with TLS. Loads
+// use it as a restricted user. It also writes the files.
+func (b build) shipped(flags ...string) starter {
+	return func(ctx context.Context, s *system) (err error) {
+		cfg := testcluster.Config{Doozerd: b.doozerd, Flags: flags}
+		for _, dir := range userDirs() {
+			cfg.Rights = append(cfg.Rights, "write "+dir+"/**")
+		}
+		if cfg.Dir, err = filepath.Abs(s.dir); err != nil {
+			return err
+		}
+		starting, cancel := context.WithTimeout(ctx, startTime)
+		defer cancel()
+		if s.cluster, err = testcluster.StartCluster(starting, cfg); err != nil {
+			return err
+		}
+
+		s.user, s.admin = loginOf(s.cluster.User), loginOf(s.cluster.Admin)
+		for _, m := range s.cluster.Machines {
+			s.procs, s.journals = append(s.procs, m.Process), append(s.journals, m.DataDir)
+			s.addrs, s.httpAddrs = append(s.addrs, m.Addr), append(s.httpAddrs, m.HTTP)
+		}
+		s.name, s.dial, s.findLeader = b.name, s.user.dialDoozer, eachInTurn(len(s.procs))
+		s.replace = func(ctx context.Context, node int) error {
+			ctx, cancel := context.WithTimeout(ctx, restartTime)
+			defer cancel()
+			return errors.Join(s.startAgain(node), s.awaitMember(ctx, node))
+		}
+		return errors.Join(s.checkRestricted(ctx, client.ErrPermission), s.writeFiles(ctx))
+	}
+}
+
+func loginOf(l testcluster.Login) login { return login{TLS: l.Config().TLS, Secret: l.Secret} }
+
+// awaitMember is awaitRestarted for a node of shipped.
+func (s *system) awaitMember(ctx context.Context, node int) error {
+	n, err := s.procs[node].AwaitNode(ctx)
+	if err != nil {
+		return err
+	}
+	cfg := s.admin.doozerConfig()
+	cfg.Pinned, cfg.Patient = true, true
+	c, err := cfg.Dial(ctx, s.addrs[node])
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return awaitWrite(ctx, c, n)
+}

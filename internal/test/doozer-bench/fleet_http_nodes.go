@@ -1,0 +1,243 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+// httpNode has the connections of a program to one node, as the TypeScript client's transport.ts
+// and dialer.ts keep them. It is safe for concurrent use.
+type httpNode struct {
+	addr  string
+	tls   *tls.Config // nil: no TLS
+	tally *fleetTally
+
+	mu         sync.Mutex
+	idle       []idleConn     // at most as many as there were concurrent requests
+	unfinished *httpHandshake // left by a request that could not wait
+}
+
+// idleConn is a connection that its timer closes unless a request takes it.
+type idleConn struct {
+	*httpConn
+	expiry *time.Timer
+}
+
+// httpHandshake is an attempt to connect. It can outlive its request.
+type httpHandshake struct {
+	conn  net.Conn
+	begun time.Time
+	done  chan error
+}
+
+// httpCall is a request, and how a program sends it.
+type httpCall struct {
+	httpRequest
+	timeout      time.Duration // for all attempts
+	inBackground bool          // no caller waits for it
+	isStream     bool          // it takes no idle connection, and read keeps the new one
+	read         func(c *httpConn, body io.Reader) error
+}
+
+// exchange makes one attempt, which may take the time patience. It waits for a new connection for
+// handshakeTime.
+func (n *httpNode) exchange(ctx context.Context, r httpCall, handshakeTime, patience time.Duration) error {
+	deadline := time.Now().Add(patience)
+	if !r.isStream {
+		for c := n.takeIdle(); c != nil; c = n.takeIdle() {
+			// Node.js notices the end of an idle connection, and does not count it as a failure.
+			err := n.exchangeOn(c, r, deadline)
+			if err == nil || statusOf(err) != 0 || errors.Is(err, os.ErrDeadlineExceeded) {
+				return err
+			}
+		}
+	}
+	c, err := n.connect(ctx, min(handshakeTime, time.Until(deadline)))
+	if err != nil {
+		return err
+	}
+	return n.exchangeOn(c, r, deadline)
+}
+
+func (n *httpNode) exchangeOn(c *httpConn, r httpCall, deadline time.Time) error {
+	body, err := c.send(r.httpRequest, deadline)
+	if err == nil {
+		err = r.read(c, body)
+	}
+	switch {
+	case !r.isStream && (err == nil || statusOf(err) != 0):
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.idle = append(n.idle, idleConn{c, time.AfterFunc(httpIdleTime, func() { c.Close() })})
+	case err != nil:
+		c.Close()
+	}
+	return err
+}
+
+// takeIdle returns the connection that was used last, or nil.
+func (n *httpNode) takeIdle() *httpConn {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for i, c := range slices.Backward(n.idle) {
+		if n.idle = n.idle[:i]; c.expiry.Stop() {
+			return c.httpConn
+		}
+	}
+	return nil
+}
+
+// connect continues or begins a handshake. If that is late, it is left to the next request.
+func (n *httpNode) connect(ctx context.Context, limit time.Duration) (_ *httpConn, err error) {
+	late := time.After(limit)
+	h := n.takeUnfinished()
+	if h == nil {
+		if h, err = n.beginHandshake(ctx); err != nil {
+			return nil, err
+		}
+	}
+	select {
+	case err := <-h.done:
+		if err != nil {
+			h.conn.Close()
+			return nil, err
+		}
+		return newHTTPConn(h.conn, n.addr), nil
+	case <-late:
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.unfinished == nil {
+		n.unfinished = h
+	} else {
+		h.conn.Close()
+	}
+	return nil, errors.New("no connection in time")
+}
+
+func (n *httpNode) takeUnfinished() (h *httpHandshake) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if h, n.unfinished = n.unfinished, nil; h != nil && time.Since(h.begun) >= httpLongestAttempt {
+		h.conn.Close()
+		return nil
+	}
+	return h
+}
+
+func (n *httpNode) beginHandshake(ctx context.Context) (*httpHandshake, error) {
+	c, err := n.dialTCP(ctx, httpConnectTime)
+	if err != nil {
+		return nil, err
+	}
+	h := &httpHandshake{c, time.Now(), make(chan error, 1)}
+	if n.tls == nil {
+		h.done <- nil
+		return h, nil
+	}
+	secured := tls.Client(c, n.tls)
+	h.conn = secured
+	go func() { h.done <- secured.HandshakeContext(ctx) }()
+	return h, nil
+}
+
+func (n *httpNode) dialTCP(ctx context.Context, limit time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return n.tally.dial(ctx, "tcp", n.addr)
+}
+
+// isReady probes the node as a survey does: with a TCP connection, and then with a request.
+func (n *httpNode) isReady(ctx context.Context) bool {
+	c, err := n.dialTCP(ctx, httpSurveyTime)
+	if err != nil {
+		return false
+	}
+	c.Close()
+	ping := httpCall{httpRequest: httpRequest{method: "GET", target: "/readyz"}, read: decodeInto(nil)}
+	return n.exchange(ctx, ping, httpSurveyTime, httpSurveyTime) == nil
+}
+
+// httpChoice decides which node gets a program's next request, as choice.ts does among equally
+// near nodes. Nodes are indexes. It is safe for concurrent use.
+type httpChoice struct {
+	nodes []*httpNode
+
+	mu        sync.Mutex
+	first     int
+	failed    []time.Time   // by node
+	calmUntil time.Time     // a failure before it causes no survey
+	isDue     bool          // the next attempt begins with a survey
+	surveyed  chan struct{} // closed at the end of the running survey; nil without one
+}
+
+// order returns all nodes, beginning with the first.
+func (c *httpChoice) order() (nodes []int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.nodes {
+		nodes = append(nodes, (c.first+i)%len(c.nodes))
+	}
+	return nodes
+}
+
+func (c *httpChoice) beginWith(node int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.first = node
+}
+
+func (c *httpChoice) noteFailure(node int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	if c.failed[node] = now; node != c.first {
+		return
+	}
+	c.first = (node + 1) % len(c.nodes)
+	if now.After(c.calmUntil) {
+		c.isDue, c.calmUntil = true, now.Add(httpSurveyTime)
+	}
+}
+
+// prepare waits up to a limit for a survey, if the program is new or has lost its node.
+func (c *httpChoice) prepare(ctx context.Context, limit time.Duration) {
+	order := c.order()
+	c.mu.Lock()
+	if c.isDue && c.surveyed == nil {
+		c.surveyed = make(chan struct{})
+		go c.survey(ctx, slices.DeleteFunc(order, func(node int) bool {
+			return node != c.first && time.Since(c.failed[node]) < httpAvoidTime
+		}))
+	}
+	surveyed := c.surveyed
+	c.isDue = false
+	c.mu.Unlock()
+	if surveyed != nil {
+		select {
+		case <-surveyed:
+		case <-time.After(limit):
+		}
+	}
+}
+
+func (c *httpChoice) survey(ctx context.Context, nodes []int) {
+	winner := slices.IndexFunc(nodes, func(node int) bool { return c.nodes[node].isReady(ctx) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if winner < 0 {
+		c.calmUntil = time.Now().Add(httpAvoidTime)
+	} else {
+		c.first = nodes[winner]
+	}
+	close(c.surveyed)
+	c.surveyed = nil
+}

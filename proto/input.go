@@ -172,17 +172,19 @@ func (c *Conn) makeRoom() {
 // bytes.
 func (c *Conn) readSome(b []byte) (int, error) {
 	if c.tls.conn != nil {
-		return c.tls.conn.Read(b) // calls readWire, unless it has read enough before
+		return c.readRecords(b)
 	}
 	return c.readWire(b)
 }
 
 // readWire reads at least one byte from the network, or returns an error. It waits for input,
-// unless the connection has a poller: then it returns errWouldBlock.
+// unless the connection has a poller or readRecords has input: then it returns errWouldBlock.
 func (c *Conn) readWire(b []byte) (int, error) {
 	switch {
 	case c.entry != nil:
 		return c.readPolled(b)
+	case c.tls.hasInput:
+		return 0, errWouldBlock
 	case c.raw.OK():
 		return c.raw.Read(b)
 	}
@@ -201,7 +203,7 @@ func (c *Conn) readPolled(b []byte) (int, error) {
 	return n, err
 }
 
-// errWouldBlock means that a polled connection has no input now. It is a temporary net.Error, after
+// errWouldBlock means that a connection has no input now. It is a temporary net.Error, after
 // which crypto/tls can be called again.
 var errWouldBlock net.Error = wouldBlock{}
 

@@ -82,6 +82,8 @@ type tlsState struct {
 	conn *tls.Conn // nil if the connection is plain, or if TLS moves the bytes itself
 	wire *Wire
 
+	hasInput bool // only for the reader: readRecords has bytes to return, and must not wait
+
 	// Only for the writer.
 	buf    []byte
 	sealed []byte // the part of buf that the network has not taken
@@ -95,6 +97,19 @@ func wireOf(c net.Conn) *Wire {
 		return w
 	}
 	return nil
+}
+
+// readRecords decrypts the records that have arrived into b, as far as they fit. crypto/tls returns
+// one record for each call. Each would then be a batch of requests, with a write of its own.
+func (c *Conn) readRecords(b []byte) (n int, err error) {
+	for n < len(b) && err == nil {
+		var more int
+		more, err = c.tls.conn.Read(b[n:]) // calls readWire, unless it has read enough before
+		n += more
+		c.tls.hasInput = n > 0
+	}
+	c.tls.hasInput = false
+	return n, err
 }
 
 // writeSealed encrypts b in pieces, and writes as much of it as write takes. It returns how many

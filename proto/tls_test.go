@@ -20,7 +20,7 @@ func tlsPair(t *testing.T) (a, b net.Conn) {
 	roots.AddCert(srv.Certificate())
 	a, b = tcpPair(t)
 	sealed := tls.Server(NewWire(a), &tls.Config{Certificates: srv.TLS.Certificates, SessionTicketsDisabled: true})
-	other := tls.Client(b, &tls.Config{RootCAs: roots, ServerName: "example.com"})
+	other := tls.Client(&heldOutput{Conn: b}, &tls.Config{RootCAs: roots, ServerName: "example.com"})
 	shaken := make(chan error, 1)
 	go func() { shaken <- sealed.Handshake() }()
 	assert.Equal(t, nil, other.Handshake())
@@ -63,4 +63,45 @@ func TestLastWords(t *testing.T) {
 		assert.Equal(t, string(AppendFrame(nil, raw("last words"))), string(got))
 		b.Close()
 	}
+}
+
+// Records that have arrived together are one batch. A part of a further one delays none of them.
+func TestRecordsAreReadTogether(t *testing.T) {
+	a, b := tlsPair(t)
+	c, out := NewConn(a, ConnConfig{}), b.(*tls.Conn).NetConn().(*heldOutput)
+	defer c.Close()
+	if !c.raw.OK() {
+		t.Skip("crypto/tls reads the socket itself on this system")
+	}
+	out.holds = true
+	for range 4 {
+		b.Write(AppendFrame(nil, raw("request")))
+	}
+
+	batchOf := func(input []byte) (frames int) {
+		out.Conn.Write(input)
+		assert.Equal(t, nil, c.Read())
+		for _, ok := c.Next(); ok; _, ok = c.Next() {
+			frames++
+		}
+		return frames
+	}
+	cut := len(out.held) - 3
+	assert.Equal(t, 3, batchOf(out.held[:cut]))
+	assert.Equal(t, 1, batchOf(out.held[cut:]))
+}
+
+// heldOutput is a connection that can keep its output back.
+type heldOutput struct {
+	net.Conn
+	holds bool
+	held  []byte
+}
+
+func (h *heldOutput) Write(b []byte) (int, error) {
+	if !h.holds {
+		return h.Conn.Write(b)
+	}
+	h.held = append(h.held, b...)
+	return len(b), nil
 }

@@ -84,7 +84,7 @@ func (n *node) passGates(from gate, ps []server.Proposal) {
 
 // passEach returns the writes that pass the gates, after the first ones, which are ordinary.
 func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.Proposal {
-	passed := slices.Clone(ps[:ordinary])
+	passed := append(make([]server.Proposal, 0, len(ps)), ps[:ordinary]...)
 	for _, p := range ps[ordinary:] {
 		passed = append(passed, p)
 		last := &passed[len(passed)-1]

@@ -13,12 +13,13 @@ import (
 // reads wait for them.
 const maxUnappliedSteps = 2048
 
-// unappliedFiles is a Bloom filter, with one hash, of the files that unapplied mutations name.
+// unappliedFiles is a Bloom filter, with one hash, of the files that unapplied mutations change.
 // Reads of other files need not wait for these mutations: see consensus/read_unapplied.go.
 //
 // An existing file outside ctl.Dir changes only by a step with its path, or with a range. Files in
 // ctl.Dir also change as a side effect, and they decide about members, rights and the durable mode.
-// So all reads wait for a mutation that names such a file, or a range.
+// So all reads wait for a mutation that changes such a file, or names a range. A check changes
+// nothing, and each write of a user has one for the user's file.
 type unappliedFiles struct {
 	seed  maphash.Seed
 	bits  [maxUnappliedSteps / 4]uint64
@@ -35,11 +36,13 @@ func (u *unappliedFiles) bitOf(path string) (word *uint64, bit uint64) {
 
 // addMutation adds the files of a mutation. It returns false if all reads have to wait for it.
 func (u *unappliedFiles) addMutation(mutation []byte) bool {
-	return store.EachFileStepIs(mutation, func(path string, _ int64) bool {
-		word, bit := u.bitOf(path)
-		*word |= bit
+	return store.EachFileUseIs(mutation, func(path string, changes bool) bool {
+		if changes {
+			word, bit := u.bitOf(path)
+			*word |= bit
+		}
 		u.steps++
-		return u.steps <= maxUnappliedSteps && !ctl.Contains(path)
+		return u.steps <= maxUnappliedSteps && !(changes && ctl.Contains(path))
 	})
 }
 

@@ -37,6 +37,18 @@ func TestMutationsThatAllReadsWaitFor(t *testing.T) {
 	}
 }
 
+func TestWriteOfUserDelaysNoOtherReads(t *testing.T) {
+	mutation, err := store.EncodeTxn([]store.Step{
+		{Kind: store.Check, Path: ctl.Users + "/ann", Rev: 1},
+		{Kind: store.Set, Path: "/a", Rev: store.Clobber},
+	})
+	assert.Equal(t, nil, err)
+	u := unappliedFiles{seed: maphash.MakeSeed()}
+	assert.T(t, u.addMutation(mutation))
+	word, bit := u.bitOf("/a")
+	assert.Equal(t, bit, *word)
+}
+
 // While a write is under way, only the reads that it can change wait for it.
 func TestReadPassesWriteOfOtherFile(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

@@ -81,7 +81,8 @@ func decodeMutation(b []byte) (d decoded) {
 	case plain[0] == formOne:
 		d.op, d.err = decodeStep(plain[1:], format, kindDel)
 	case plain[0] == formTxn:
-		d.steps, d.err = decodeTxn(plain[1:], format)
+		d.steps, d.err = decodeTxn(make([]op, 0, fewSteps), plain[1:], format)
+		copyChanges(d.steps)
 	default:
 		d.err = ErrBadMutation
 	}
@@ -319,11 +320,16 @@ func CheckRevs(mutation []byte, check func(rev int64) error) error {
 // of a revision, and is returns true for the path and the revision of each. It ignores steps that
 // are cut off, as CheckSets does.
 func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
+	return eachFileOpIs(mutation, func(o op) bool { return is(o.path, o.rev) })
+}
+
+// eachFileOpIs is EachStepIs with whole ops.
+func eachFileOpIs(mutation []byte, is func(op) bool) bool {
 	if len(mutation) == 0 || mutation[0] != formOne && mutation[0] != formTxn {
 		return false
 	}
 	return nil == eachStep(mutation, func(o op, _ []byte) error {
-		if !o.rec.changesFile() && o.rec.kind() != kindCheck || !is(o.path, o.rev) {
+		if !o.rec.changesFile() && o.rec.kind() != kindCheck || !is(o) {
 			return errFound
 		}
 		return nil
@@ -334,6 +340,12 @@ func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 func EachFileStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	format, plain, _ := cutFormat(mutation)
 	return format <= Format && EachStepIs(plain, is)
+}
+
+// EachFileUseIs is EachFileStepIs, and tells is whether a step changes its file or only checks it.
+func EachFileUseIs(mutation []byte, is func(path string, changes bool) bool) bool {
+	format, plain, _ := cutFormat(mutation)
+	return format <= Format && eachFileOpIs(plain, func(o op) bool { return is(o.path, o.rec.changesFile()) })
 }
 
 // eachStep calls check for each step of a mutation, or for its only change, with the value of the

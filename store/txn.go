@@ -106,7 +106,7 @@ func EncodeCheckedTxn(steps []Step) ([]byte, error) {
 		if err != nil {
 			return nil, &StepError{i, err}
 		}
-		size += len(steps[i].Path) + len(steps[i].Value) + 2*binary.MaxVarintLen64
+		size += len(steps[i].Path) + len(steps[i].Fields) + len(steps[i].Value) + 2*binary.MaxVarintLen64
 		values += len(steps[i].Value)
 		format = max(format, needs)
 	}
@@ -124,7 +124,8 @@ func EncodeCheckedTxn(steps []Step) ([]byte, error) {
 		b = steps[i].append(b)
 	}
 
-	if _, err := decodeTxn(b[begin:], format); err != nil { // the checks that involve several steps
+	// the checks that involve several steps
+	if _, err := decodeTxn(make([]op, 0, fewSteps), b[begin:], format); err != nil {
 		return nil, err
 	}
 	if len(b) > maxMutation {
@@ -225,10 +226,23 @@ func (s *Step) append(b []byte) []byte {
 	return appendRecord(binary.AppendVarint(b, s.Rev), s.recordKind(), s.Path, s.Fields, value)
 }
 
-// decodeTxn decodes the part of a transaction of that format after its form. It copies each record,
-// so that one that is kept does not keep the others in memory.
-func decodeTxn(b []byte, format int) ([]op, error) {
-	steps := make([]op, 0, 4) // enough for the most frequent transaction, the renewal of a session
+// fewSteps is enough for the most frequent transactions: a user's write, and a session's renewal.
+const fewSteps = 4
+
+// copyChanges copies the records that the store may keep, so that one of them does not keep the
+// whole transaction in memory.
+func copyChanges(steps []op) {
+	for i := range steps {
+		if o := &steps[i]; o.rec.kind() != kindCheck {
+			o.rec = slices.Clip(slices.Clone(o.rec))
+			o.path = o.rec.path()
+		}
+	}
+}
+
+// decodeTxn decodes the part of a transaction of that format after its form. It appends to steps,
+// which is empty. The records are parts of b.
+func decodeTxn(steps []op, b []byte, format int) ([]op, error) {
 	values, names := 0, 0
 	for len(b) > 0 {
 		step, rest, ok := cutSized(b)
@@ -242,7 +256,7 @@ func decodeTxn(b []byte, format int) ([]op, error) {
 			return nil, ErrTxnSteps
 		}
 
-		o, err := decodeStep(slices.Clone(step), format, kindDelRange)
+		o, err := decodeStep(step, format, kindDelRange)
 		if err != nil {
 			return nil, &StepError{len(steps), err}
 		}

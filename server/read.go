@@ -35,8 +35,19 @@ type read struct {
 // files is searched for visible ones. A full GET may look through the history.
 func (rd *read) isLong(v store.View, user *rights.User) bool {
 	return rd.stream || rd.glob != nil ||
-		user != nil && rd.verb != proto.Request_REV && user.Below(rd.path) == rights.Somewhere ||
+		user != nil && rd.verb != proto.Request_REV && maySearchBelow(v, user, rd.path) ||
 		rd.full && !v.KnowsLastChange(path.Dir(rd.path))
+}
+
+// maySearchBelow reports whether a read of a path may have to search among hidden files. The result
+// does not depend on hidden files, because the order of the responses shows it.
+func maySearchBelow(v store.View, user *rights.User, path string) bool {
+	if user.Below(path) != rights.Somewhere {
+		return false
+	}
+	readable, _ := user.May(rights.Read, path)
+	_, rev := v.Get(path)
+	return !readable || rev <= 0
 }
 
 func (c *conn) serveGetOrStat(i int32) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -97,5 +98,17 @@ func TestPlaces(t *testing.T) {
 			got = append(got, r.GetPath())
 		}
 		assert.Equal(t, tt.want, got, tt.place, tt.glob)
+	}
+}
+
+// A rule that can match at any depth does not send the reads of visible files to a worker.
+func TestReadOfVisibleFileIsQuick(t *testing.T) {
+	node := newTestNode(t, store.Config{})
+	node.write(t, set(t, "/app/port", ""), set(t, "/app/tls.key", ""))
+	user, err := rights.Parse("u", []byte("read /app/**\nnone /**.key"))
+	assert.Equal(t, nil, err)
+	for path, want := range map[string]bool{"/app/port": false, "/app": true, "/app/tls.key": true, "/app/no.key": true} {
+		get := read{verb: proto.Request_GET, path: path}
+		assert.Equal(t, want, get.isLong(node.store.View(), user), path)
 	}
 }

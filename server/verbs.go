@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -98,10 +99,13 @@ func (c *conn) serveVerb(i int32) error {
 // allows reports whether the client may use verbs of a level. The rights of a user change while its
 // connection is open.
 func (c *conn) allows(needs access.Level) bool {
-	if c.who.Name() != "" {
-		return access.LevelOf(c.who.User()) >= needs
+	switch {
+	case c.who.Name() == "":
+		return c.level >= needs
+	case needs == access.Read: // LevelOf would search the rules for one that allows writes
+		return c.who.User() != rights.Nobody()
 	}
-	return c.level >= needs
+	return access.LevelOf(c.who.User()) >= needs
 }
 
 func (c *conn) serveSelf(i int32) error {

@@ -56,6 +56,9 @@ func (p *Pattern) Below(dir string) (some, all bool) {
 	if p.rest == nil || !strings.HasPrefix(dir, p.prefix) {
 		return false, false
 	}
+	if p.all {
+		return true, true
+	}
 	var few [4]uint64
 	set := p.rest.begin(&few)
 	if !p.rest.Step(set, dir[len(p.prefix):]) {

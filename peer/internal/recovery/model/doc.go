@@ -23,6 +23,12 @@
 //
 //   - Kept: a journal replaces its tree only by one with all that it has ever known to be durable.
 //
+// With forced quorums that a person declares to supersede the lost members, in place of Kept:
+//
+//   - Stopped: a node that has met such a cluster never again runs in one that this supersedes.
+//   - Spared: no meeting stops the cluster with the latest declaration, or any if there is none.
+//   - Written: a superseded journal drops no write of a client.
+//
 // # Abstractions
 //
 // Consensus is assumed: a cluster appends an entry in one step while a majority of its members has

@@ -4,7 +4,7 @@
  */
 
 hidden byte hosts, group, target, foundings, changes, writes, survivors, slow;
-hidden byte emptied, rollbacks, shown, forced, restorable, lost;
+hidden byte emptied, rollbacks, shown, forced, declares, restorable, lost;
 hidden byte without, goal;
 hidden int checks, reach;
 
@@ -34,6 +34,11 @@ hidden int checks, reach;
 #define AllSeeds 23        /* the group of a restored cluster has a journal for every seed */
 #define StaysBound 24      /* a bound journal follows another founder only once that serves */
 #define LateWaits 25       /* a late node that knows more to be durable joins once the cluster serves */
+#define Declaration 26     /* only a declared force stops the nodes of another cluster */
+#define LaterWins 27       /* of two declarations, the later one supersedes the other */
+#define Remembers 28       /* a superseded node keeps the declaration on disk */
+#define NoWrites 29        /* it follows by itself only if the other cluster has its clients' writes */
+#define ProofAtOnce 30     /* that holds before the other cluster serves, too */
 #define off(rule) (without == rule)
 
 /* The bits of checks: the properties in recovery.pml. */
@@ -43,6 +48,9 @@ hidden int checks, reach;
 #define Follows 8
 #define Kept 16
 #define OneQuorum 32
+#define Stopped 64
+#define Spared 128
+#define Written 256
 #define checked(property) (checks & property)
 
 /* The values of goal: a state that has to be reachable. */
@@ -52,6 +60,8 @@ hidden int checks, reach;
 #define Replaced 4    /* a recovered cluster has only the new group */
 #define Refused 5     /* a journal keeps its data next to a cluster that lacks some */
 #define Restored 6    /* journals that were all restored have one cluster */
+#define Returned 7    /* a superseded journal follows, although it knew more to be durable */
+#define Reversed 8    /* a superseded node serves its own data again, after a later declaration */
 
 c_decl {
 \#define PARAMETER(name) name = getenv(#name) ? atoi(getenv(#name)) : 0
@@ -61,7 +71,7 @@ inline readParameters() {
 	c_code {
 		PARAMETER(hosts); PARAMETER(group); PARAMETER(target); PARAMETER(foundings); PARAMETER(changes);
 		PARAMETER(writes); PARAMETER(survivors); PARAMETER(slow); PARAMETER(emptied); PARAMETER(rollbacks);
-		PARAMETER(shown); PARAMETER(forced); PARAMETER(restorable); PARAMETER(lost);
+		PARAMETER(shown); PARAMETER(forced); PARAMETER(declares); PARAMETER(restorable); PARAMETER(lost);
 		PARAMETER(without); PARAMETER(goal); PARAMETER(checks); PARAMETER(reach);
 	}
 }

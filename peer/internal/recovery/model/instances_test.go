@@ -5,6 +5,9 @@ import "math/bits"
 // allProperties hold within the assumptions of package recovery.
 const allProperties = "OneServes OneQuorum Over Lossless Follows Kept"
 
+// afterDeclaration are the properties of a forced quorum that supersedes the lost members.
+const afterDeclaration = "Stopped Spared Written"
+
 // instance bounds the runs of the model. A set of hosts has a digit for each. Restarts, joins and
 // syncs have no bound.
 type instance struct {
@@ -22,6 +25,7 @@ type instance struct {
 	rollbacks  int    // returns of journal 0 to an older tree
 	shown      bool   // only those that the reports in all other journals show
 	forced     int    // foundings that a person forces, whichever nodes still run
+	declares   bool   // that person may declare that the cluster supersedes the other members
 	restorable string // the hosts on which a person may restore one backup, once each
 	lost       bool   // all journals begin empty, and only empty ones are restored
 
@@ -48,6 +52,8 @@ var smallInstances = map[string]instance{
 	"emptied":       {group: "012", foundings: 1, writes: 2, emptied: 1, checks: "Lossless Kept"},
 	"rollback":      {group: "012", foundings: 1, writes: 2, rollbacks: 1, checks: "Kept"},
 	"forced":        {group: "012", foundings: 1, writes: 2, forced: 1, checks: "Kept"},
+	"declared":      {group: "012", foundings: 1, writes: 1, forced: 1, declares: true, checks: afterDeclaration},
+	"both declare":  {group: "01", foundings: 2, forced: 2, declares: true, checks: afterDeclaration},
 	"stray restore": {group: "012", foundings: 1, writes: 1, restorable: "012", checks: "Kept"},
 }
 
@@ -64,6 +70,7 @@ var largeInstances = map[string]instance{
 
 	"emptied":  {group: "012", foundings: 2, writes: 1, emptied: 1, checks: "Lossless Kept"},
 	"rollback": {group: "012", foundings: 2, writes: 2, rollbacks: 1, checks: "Kept"},
+	"declared": {group: "012", foundings: 2, writes: 1, forced: 2, declares: true, reach: "0 12", checks: afterDeclaration},
 	"forced":   {group: "012", foundings: 2, writes: 2, forced: 1, checks: "Kept"},
 }
 
@@ -97,6 +104,12 @@ var counterexamples = map[string]instance{
 	"KnownDurable": {group: "012", foundings: 2, writes: 2, forced: 1, reach: "12 0", checks: "Kept"},
 	"LateWaits":    {group: "012", foundings: 2, writes: 2, forced: 1, reach: "01 0", checks: "Kept"},
 
+	"Declaration": {group: "012", foundings: 1, forced: 1, declares: true, reach: "0", checks: "Spared"},
+	"LaterWins":   {group: "01", foundings: 2, forced: 2, declares: true, reach: "0 1", checks: "Spared"},
+	"Remembers":   {group: "012", foundings: 2, forced: 1, declares: true, reach: "0 12", checks: "Stopped"},
+	"ProofAtOnce": {group: "012", foundings: 1, writes: 1, forced: 1, declares: true, reach: "0", checks: "Written"},
+	"NoWrites":    {group: "012", foundings: 1, writes: 1, forced: 1, declares: true, reach: "0", checks: "Written"},
+
 	"AllSeeds":   {group: "01234", foundings: 2, lost: true, restorable: "04", reach: "012 234", checks: "OneServes"},
 	"StaysBound": {group: "012", foundings: 3, lost: true, restorable: "02", reach: "12 01 12", checks: "Follows"},
 }
@@ -116,5 +129,7 @@ var goals = map[string]instance{
 	"CommonServe": {group: "012", target: "123", foundings: 1, changes: 1, reach: "12"},
 	"Replaced":    {group: "012", target: "123", foundings: 1, changes: 2},
 	"Refused":     {group: "012", foundings: 1, writes: 2, rollbacks: 1},
+	"Returned":    {group: "012", foundings: 1, writes: 2, forced: 1, declares: true, reach: "0"},
+	"Reversed":    {group: "01", foundings: 2, writes: 1, forced: 2, declares: true, reach: "0 1"},
 	"Restored":    {group: "012", foundings: 1, lost: true, restorable: "012", reach: "01"},
 }

@@ -7,6 +7,7 @@
 /* ---- Properties ---- */
 
 hidden byte holdsOneServes, holdsOneQuorum, holdsLossless, holdsOver, holdsFollows, holdsKept, holdsUnreached;
+hidden byte holdsStopped, holdsSpared, holdsWritten;
 #define require(property, condition) holds##property = !checked(property) || (condition); assert(holds##property)
 
 inline checkProperties() {
@@ -27,6 +28,9 @@ inline checkProperties() {
 
 	k = cluster[latest].last;
 	for (i : 0 .. hosts - 1) {
+		/* A node that has met a declared cluster never runs in a cluster that this one supersedes. */
+		require(Stopped, node[i] == NONE || !outranks(mark[i], node[i]));
+
 		/* No journal needs a person to follow the cluster that serves. */
 		j = offer(i);
 		require(Follows, !quorum(latest) || mayFollow(j, k))
@@ -50,6 +54,9 @@ inline checkGoal() {
 		goal == CommonServe && cluster[latest].members == common(k) && common(k) != journals(k) ||
 		goal == Replaced && journals(k) == target ||
 		goal == Restored && restored == ALL && disk[0] == k && disk[1] == k && j == k ||
+		goal == Returned && mark[hosts - 1] && j == k && !contains(k, cluster[1].durable) ||
+		goal == Reversed && mark[hosts - 1] == 2 && latest == 3 && outranks(3, 2) && j == k &&
+			!contains(cluster[2].last, tree[k].written) ||
 		goal == Refused && !mayFollow(j, k)));
 	assert(holdsUnreached)
 }
@@ -114,6 +121,10 @@ inline commit() {
 	}
 	:: serves(c) && nWrites < writes ->
 		d_step { append(c, cluster[c].last); nWrites++ }
+		if /* the other entries are those of the nodes, such as heartbeats */
+		:: d_step { declares -> tip(c).written = trees; byClients = byClients | one(trees) }
+		:: skip
+		fi;
 		if
 		:: d_step { logReports(c); skip }
 		:: skip
@@ -158,15 +169,33 @@ inline takeTree() {
 inline join() {
 	j = offer(h); k = cluster[c].last;
 	if
+	:: isBarred(h, c) /* a d_step takes the first option that it can */
 	:: node[h] == NONE && (has(cluster[c].founders, h) || quorum(c) && !tooEarly(j, k)) && mayFollow(j, k) -> takeTree()
 	:: registers(c) && !tooEarly(disk[h], k) && mayFollow(disk[h], k) -> become(h, NONE); takeTree()
 	:: else
 	fi
 }
 
+/* The node on h meets a node of the cluster c, which supersedes its own. */
+inline meet() {
+	/* The cluster with the latest declaration goes on. Without any declaration, all do. */
+	k = 0;
+	for (i : 1 .. clusters) {
+		k = k || outranks(i, clusterOf(h))
+	}
+	require(Spared, k);
+
+	become(h, NONE);
+	mark[h] = cluster[c].declared;
+	printf("host %d stops for cluster %d\n", h, c)
+}
+
 /* The journal syncs the tree of its node, and reports that. */
 inline save() {
 	c = node[h];
+	/* A superseded journal drops no write of a client. */
+	require(Written, !supersedes(cluster[c].last, disk[h]) ||
+		subset(byClients & home(disk[h]).past & (one(disk[h] + 1) - 1), cluster[c].past));
 	disk[h] = cluster[c].last;
 	for (i : 1 .. trees) {
 		tree[i].saved = tree[i].saved | (tree[i].owner == c -> one(h) & ~cluster[c].foreign : 0)
@@ -250,6 +279,7 @@ inline found(rank) {
 	cluster[c].source = stateOf(newest);
 	cluster[c].past = home(newest).past & (one(cluster[c].source + 1) - 1);
 	cluster[c].restore = home(newest).restore;
+	cluster[c].declared = (force == DECLARED -> c : home(newest).declared);
 	cluster[c].foreign = home(newest).foreign;
 	cluster[c].members = listed;
 	cluster[c].founders = listed & counted & polls[p].waiting;
@@ -270,7 +300,7 @@ inline found(rank) {
 	:: else
 	fi;
 
-	nFoundings++; nForced = nForced + force; nSurvivors = nSurvivors + living;
+	nFoundings++; nForced = nForced + (force > 0); nSurvivors = nSurvivors + living;
 	printf("host %d founds cluster %d with tree %d from %d: free %d, members %d, rank %d, lossy %d\n",
 		h, c, trees, newest, counted, listed, rank, cluster[c].lossy);
 
@@ -283,7 +313,7 @@ inline found(rank) {
 inline endPoll() {
 	if
 	:: anyHost(mayLead);
-		choose(force, 0, (nForced < forced));
+		choose(force, 0, (nForced < forced -> 1 + declares : 0));
 		d_step { decide(); lowest = (has(listed & counted, h) -> (off(BeginAbove) -> 1 : above) + 1 : 0) }
 		if
 		:: lowest -> choose(t, lowest, clusters + 1); d_step { decide(); found(t) }
@@ -352,6 +382,8 @@ inline begin() {
 #define isEntrant(h) has(entrants(c), h)
 #define maySave(h) (cluster[node[h]].begun && disk[h] != cluster[node[h]].last)
 #define mayRestore(h) (has(restorable, h) && restored < one(h) && !(lost && disk[h]))
+#define mayStop(c) (declares && serves(c) && cluster[c].nodes)
+#define isStopped(h) (stops(c, clusterOf(h)) && !outranks(mark[h], clusterOf(h)))
 #define mayAnswer(h) (polls[SLOW].served && !has(polls[SLOW].answered, h) && node[h] == NONE)
 
 init {
@@ -364,6 +396,7 @@ end:	do
 		:: anyCluster(mayCommit); commit()
 		:: anyCluster(entrants); anyHost(isEntrant); d_step { join() }
 		:: anyHost(maySave); d_step { save() }
+		:: anyCluster(mayStop); if :: anyHost(isStopped); d_step { meet() } :: skip fi
 		:: mayFound -> pollQuickly(); endPoll()
 
 		:: mayFound && slow -> choose(h, 0, hosts - 1); d_step { become(h, NONE); printf("host %d restarts\n", h) }

@@ -35,13 +35,29 @@
 #define isUnstarted(t) isUnbound(tree[t].known)
 #define yields(own, t) (isUnstarted(own) && home(t).restore && (isUnbound(own) || !isUnstarted(t) || off(StaysBound)))
 
+/* Line.Supersedes, for two clusters. A declaration has the rank of its first revision. */
+#define declaredAt(c) cluster[cluster[c].declared].began
+#define outranks(c, d) (declaredAt(c) > declaredAt(d))
+#define stops(c, d) (outranks(c, d) || off(Declaration) && cluster[c].lossy && c != d || \
+	off(LaterWins) && cluster[c].declared && cluster[c].declared != cluster[d].declared)
+
+/* State.Supersedes, for two trees, and IsSuperseded by the mark of a host. */
+#define supersedes(t, own) (outranks(tree[tree[t].known].owner, tree[own].owner))
+#define isBarred(h, c) (outranks(mark[h], c) && !off(Remembers))
+
+/* Reply.followingSuperseder. */
+#define needsProof(own, t) (off(ProofAtOnce) -> supersedes(t, own) : outranks(tree[t].owner, tree[own].owner))
+#define hasWrites(t, own) (contains(t, tree[own].written) || off(NoWrites))
+
 /* Reply.MayFollow, without the command of an operator. */
-#define mayFollow(own, t) (own == NONE || t == NONE || isCovered(own, t) || yields(own, t))
+#define mayFollow(own, t) (own == NONE || t == NONE || \
+	(needsProof(own, t) -> hasWrites(t, own) : !supersedes(own, t) && (isCovered(own, t) || yields(own, t))))
 
 /* Reply.joinsTooEarly, for a process that is no founding member. */
 #define tooEarly(own, t) (tree[t].phase != SERVING && !isUnstarted(own) && tree[own].known > tree[t].known && \
 	!off(LateWaits))
 
+#define DECLARED 2 /* the value of force with the declaration */
 #define answer(h) polls[p].state[h]
 
 /* newestOffer, for the founder h and the answers of some hosts. It sets newest. */
@@ -52,6 +68,9 @@ inline newestOffer(sources) {
 		for (k : 0 .. (isUnstarted(j) -> hosts - 1 : -1)) { /* State.isOvertaken */
 			other = answer(k);
 			j = (has(sources, k) && yields(j, other) && !mayFollow(other, j) -> NONE : j)
+		}
+		for (k : 0 .. (declares -> hosts - 1 : -1)) {
+			j = (has(sources, k) && supersedes(answer(k), j) -> NONE : j)
 		}
 		newest = (j && isNewer(j, newest) -> j : newest)
 	}
@@ -78,8 +97,10 @@ inline decide() {
 	for (i : 0 .. hosts - 1) {
 		j = (has(offers, i) -> answer(i) : NONE);
 		above = (home(j).began > above -> home(j).began : above);
+		above = (has(polls[p].answered, i) && declaredAt(mark[i]) > above -> declaredAt(mark[i]) : above);
 		if
 		:: has(offers & polls[p].unused & ~home(newest).foreign, i) && mayFollow(j, newest) &&
+		   (force == DECLARED || !isBarred(i, tree[newest].owner)) &&
 		   (force -> j : i > 0 || !hasGoneBack(j, newest)) ->
 			counted = counted | one(i);
 			filled = filled | (mayLack(j) -> 0 : one(i))

@@ -120,7 +120,7 @@ func (v *verifier) environment(t *testing.T, in instance) (env []string) {
 		"hosts": in.hosts(), "group": maskOf(in.group), "target": maskOf(in.target),
 		"foundings": in.foundings, "changes": in.changes, "writes": in.writes, "survivors": in.survivors,
 		"slow": flag[in.slow], "emptied": in.emptied, "rollbacks": in.rollbacks, "shown": flag[in.shown],
-		"forced": in.forced, "restorable": maskOf(in.restorable), "lost": flag[in.lost],
+		"forced": in.forced, "declares": flag[in.declares], "restorable": maskOf(in.restorable), "lost": flag[in.lost],
 		"checks": checks, "reach": reach, "without": constant(in.without), "goal": constant(in.goal),
 	} {
 		env = append(env, fmt.Sprint(name, "=", value))

@@ -29,6 +29,7 @@ typedef Tree {
 	byte phase;
 	byte older, newer; /* the groups; equal if there is only one */
 	byte known;        /* the latest tree that this one knows to be durable */
+	byte written;      /* State.Written: the latest tree with a client's write */
 	byte report;       /* State.Saved of journal 0, which is the one that can go back */
 	byte saved         /* the journals that have reported this tree, or a later one */
 }
@@ -44,6 +45,7 @@ typedef Cluster {
 	byte founders; /* the running processes that its founder has listed */
 	byte nodes;    /* the processes that have its tree */
 	byte foreign;  /* the hosts whose journal no longer has the id that this cluster knows */
+	byte declared; /* the latest cluster of its line that was forced with the declaration */
 	bit restore;   /* its line begins with a restore */
 	bit begun;     /* it has made its first commit */
 	bit lossy      /* its founder has said that writes may be missing */
@@ -72,6 +74,7 @@ Poll polls[2];
 byte disk[HOSTS];   /* the tree in the journal */
 byte node[HOSTS];   /* the cluster whose tree the process has; NONE: it is free */
 byte memory[HOSTS]; /* the tree that a free process has given up, if the journal's is older */
+byte mark[HOSTS];   /* Reply.SupersededBy: the declared cluster that has stopped the node */
 
 /* How much of each bound the run has used. */
 byte nFoundings, nChanges, nWrites, nSurvivors, nEmptied, nRollbacks, nForced, restored;
@@ -80,12 +83,14 @@ byte nFoundings, nChanges, nWrites, nSurvivors, nEmptied, nRollbacks, nForced, r
 byte latest;      /* the cluster that was the last to begin serving */
 int acknowledged; /* the trees that clients have seen as durable */
 int announced;    /* the trees that were missing when a lossy cluster began to serve */
+int byClients;    /* the trees with a client's write */
 byte knew[HOSTS]; /* the latest tree that the journal has to keep, since it knew it to be durable */
 
 #define tip(c) tree[cluster[c].last]
 #define home(t) cluster[tree[t].owner]
 #define serves(c) (tip(c).phase == SERVING)
 #define offer(h) (memory[h] -> memory[h] : disk[h])
+#define clusterOf(h) (node[h] -> node[h] : tree[offer(h)].owner)
 #define journals(t) (tree[t].older | tree[t].newer)
 #define common(t) (tree[t].older & tree[t].newer)
 #define majorities(set, t) (majority(set, tree[t].older) && majority(set, tree[t].newer))
@@ -107,6 +112,7 @@ inline append(c, from) {
 	tree[trees].newer = tree[from].newer;
 	tree[trees].known = tree[from].known;
 	tree[trees].report = tree[from].report;
+	tree[trees].written = tree[from].written;
 	cluster[c].last = trees;
 	cluster[c].past = cluster[c].past | one(trees)
 }

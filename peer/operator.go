@@ -12,7 +12,8 @@ import (
 var ErrDeclined = bootstrap.ErrDeclined
 
 // Follow makes a running node give up its data, and join the cluster with an id. The journal keeps
-// the old tree as a snapshot. A node with quorum refuses.
+// the old tree as a snapshot. A node with quorum refuses, unless the two clusters are the sides of
+// a split brain.
 //
 // cfg is the node's configuration, and the caller has to run on the node's machine. confirm gets a
 // description of the plan, before anything changes. Follow returns when the node serves.
@@ -29,11 +30,30 @@ func Follow(ctx context.Context, cfg Config, cluster string, confirm func(plan s
 // only the other members had are lost. It refuses while a majority of the journals answers. The
 // arguments are as for Follow.
 func ForceQuorum(ctx context.Context, cfg Config, confirm func(plan string) (bool, error)) error {
-	op, err := cfg.newOperator(confirm)
+	return Force{Confirm: confirm}.Run(ctx, cfg)
+}
+
+// Force is ForceQuorum with a choice about the lost members.
+type Force struct {
+	Confirm func(plan string) (bool, error) // as for Follow
+
+	// Supersede declares that the forced cluster supersedes the lost members. They stop serving when they
+	// meet it, and keep their data. After a split brain it makes the node's side count, with or without
+	// quorum.
+	Supersede bool
+
+	// Declare, if not nil, asks for that declaration after a plan without it was confirmed.
+	Declare func() (bool, error)
+}
+
+// Run forces the quorum at the node with a configuration, and returns when that serves.
+func (f Force) Run(ctx context.Context, cfg Config) error {
+	op, err := cfg.newOperator(f.Confirm)
 	if err != nil {
 		return err
 	}
-	return op.ForceQuorum(ctx)
+	op.Declare = f.Declare
+	return op.ForceQuorum(ctx, f.Supersede)
 }
 
 func (cfg Config) newOperator(confirm func(plan string) (bool, error)) (bootstrap.Operator, error) {

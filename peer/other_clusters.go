@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -22,6 +23,7 @@ import (
 // What a node with a tree does when it meets a node of another cluster. It asks that node each
 // second for as long as they are in touch, and package recovery decides by the answer:
 //
+//   - It stops serving if an operator has declared that the other cluster supersedes its own.
 //   - Without quorum, it gives up its tree for a cluster that it may follow.
 //   - As a cluster of one, it stops serving if a cluster with quorum lists it as a member.
 //   - If neither may follow the other, it reports a conflict.
@@ -33,7 +35,21 @@ const (
 	claimTimeout = time.Second      // for the journal to save that a cluster of one has stopped
 )
 
-var errDecided = fmt.Errorf("%w: an operator has decided so", errGivenUp)
+// decidedError is the errGivenUp that an operator has caused. One of its fields is set, and the next
+// node of the process begins with it.
+type decidedError struct {
+	decision     *proto.Decision
+	supersededBy lineage.Line
+}
+
+func (e decidedError) Error() string {
+	if by := e.supersededBy; by != nil {
+		return fmt.Sprintf("%v: an operator has declared that the cluster %s supersedes it", errGivenUp, by[len(by)-1].To)
+	}
+	return fmt.Sprintf("%v: an operator has decided so", errGivenUp)
+}
+
+func (decidedError) Unwrap() error { return errGivenUp }
 
 // contacts are the nodes of other clusters that this node has met lately. Any goroutine may use it.
 type contacts struct {
@@ -102,8 +118,8 @@ func (n *node) noteCaller(h *proto.Hello) {
 	cluster := recovery.ClusterOf(n.st.View())
 	switch d := h.Decision; {
 	case d != nil:
-		if d.Journal == n.me.Journal && d.Tree == cluster && !n.hasQuorum(n.life.ctx) {
-			n.life.fail(errDecided)
+		if d.Journal == n.me.Journal && d.Tree == cluster && (d.Overrule || !n.hasQuorum(n.life.ctx)) {
+			n.life.fail(decidedError{decision: d})
 		}
 	case h.Tree != "" && h.Tree != cluster:
 		n.contacts.note(h.Addr, h.Want != "" && h.Want != handshake.NoLink)
@@ -138,6 +154,9 @@ func (n *node) meetOtherClusters(ctx context.Context) {
 	for pause := time.Duration(0); wait.ForChange(ctx, n.contacts.added, pause); {
 		met := n.contacts.current()
 		replies := bootstrap.AskAll(ctx, n.me, slices.Sorted(maps.Keys(met)))
+		if n.stopIfSuperseded(replies) {
+			return
+		}
 		n.reportConflicts(ctx, replies)
 		for _, r := range replies {
 			// This node may only be behind, and not know the founding record of its own cluster yet.
@@ -153,6 +172,17 @@ func (n *node) meetOtherClusters(ctx context.Context) {
 	}
 }
 
+// stopIfSuperseded ends this node if one of the replies shows that its cluster is superseded. A node
+// that can only attach needs the address of the other cluster for that: see yieldTo.
+func (n *node) stopIfSuperseded(replies []recovery.Reply) bool {
+	by := recovery.Superseder(n.ownReply().State, replies...)
+	if by == nil || !n.cfg.meetsOthers() {
+		return false
+	}
+	n.life.fail(decidedError{supersededBy: by})
+	return true
+}
+
 // yieldTo ends this node if it has to give way to another cluster, which has quorum. This node may
 // have been cut off since before recovery was turned on, or take no part in recoveries. Then nothing
 // else tells it that its cluster is over.
@@ -162,7 +192,7 @@ func (n *node) yieldTo(ctx context.Context, other recovery.Reply, called bool) {
 		n.stopForClaim(ctx, other)
 		return
 	}
-	if other.State.Cluster == own.State.Cluster || n.hasQuorum(ctx) {
+	if other.State.Cluster == own.State.Cluster || n.hasQuorum(ctx) && !other.State.Supersedes(own.State) {
 		return
 	}
 	if n.cfg.Recover == "" && !own.MayFollow(other.State) {
@@ -214,8 +244,15 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		}
 		c := proto.Conflict{Addr: r.Addr, Cluster: r.State.Cluster, Own: own.State.Cluster,
 			Serves: r.Quorum, Loss: r.ProvesLoss(own.State)}
+		if parted, ok := lineage.Parting(own.State.Tip(), r.State.Tip()); ok {
+			c.Parted, c.Written, c.OwnWritten = parted, r.State.LastWrite(), recovery.WrittenIn(n.st.View())
+			c.Superseded = own.State.Supersedes(r.State)
+		}
 		conflicts = append(conflicts, c)
-		if !slices.Contains(before, c) {
+		if !slices.ContainsFunc(before, func(b proto.Conflict) bool {
+			b.Written, b.OwnWritten = c.Written, c.OwnWritten // further writes are no news
+			return b == c
+		}) {
 			n.cfg.Log.Error("a node has the data of another cluster", "addr", c.Addr, "its_cluster", c.Cluster,
 				"own_cluster", c.Own, "serves", c.Serves, "has_lost_writes", c.Loss)
 		}

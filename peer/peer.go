@@ -52,11 +52,13 @@ func Run(ctx context.Context, cfg Config) error {
 	var memory *store.Store       // the tree of the node that gave up
 	var rejoin *recovery.State    // of the cluster for which it gave up, if the next node only attaches
 	var wrongUpTo, discards int64 // the writer of the journal may not have heard them from that node
+	var decided decidedError      // for which that node gave up
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
 		source.Rejoin, source.WrongUpTo, source.Discards = rejoin, wrongUpTo, discards
+		source.Decision, source.SupersededBy = decided.decision, decided.supersededBy
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -69,6 +71,9 @@ func Run(ctx context.Context, cfg Config) error {
 		memory, source.Memory = nil, nil // they would keep a second tree in memory
 		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
+		}
+		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy == nil {
+			decided.supersededBy = source.SupersededBy
 		}
 		if cfg.meetsOthers() {
 			memory = in.node.memory()

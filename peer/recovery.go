@@ -134,9 +134,12 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 	})
 
 	state := n.ownReply().State
+	if asker.Tree != "" && asker.Tree != recovery.ClusterOf(v) || len(n.contacts.listConflicts()) > 0 {
+		state.Written = recovery.WrittenIn(n.st.View())
+	}
 	return &proto.Offer{
 		Quorum: quorum && !n.isFounding(), Member: member, Highest: n.st.View().Applied(),
-		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(),
+		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), Declares: true,
 		Known: slices.Concat([]string{n.me.Addr}, bootstrap.RegisteredAddrs(v), slices.Collect(maps.Keys(n.contacts.current()))),
 	}
 }

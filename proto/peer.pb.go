@@ -352,10 +352,12 @@ func (x *Hello) GetClients() bool {
 // Decision is an operator's command to one node. The command repeats it until it has taken effect.
 type Decision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Journal       string                 `protobuf:"bytes,1,opt,name=journal,proto3" json:"journal,omitempty"` // the id of the journal next to that node
-	Tree          string                 `protobuf:"bytes,2,opt,name=tree,proto3" json:"tree,omitempty"`       // the node gives up a tree of the cluster with this id, unless it has quorum
-	Follow        string                 `protobuf:"bytes,3,opt,name=follow,proto3" json:"follow,omitempty"`   // it follows the cluster with this id, whatever that lacks
-	Force         *TreeState             `protobuf:"bytes,4,opt,name=force,proto3" json:"force,omitempty"`     // it continues without a majority, from this state or a newer one
+	Journal       string                 `protobuf:"bytes,1,opt,name=journal,proto3" json:"journal,omitempty"`      // the id of the journal next to that node
+	Tree          string                 `protobuf:"bytes,2,opt,name=tree,proto3" json:"tree,omitempty"`            // the node gives up a tree of the cluster with this id, unless it has quorum
+	Follow        string                 `protobuf:"bytes,3,opt,name=follow,proto3" json:"follow,omitempty"`        // it follows the cluster with this id, whatever that lacks
+	Force         *TreeState             `protobuf:"bytes,4,opt,name=force,proto3" json:"force,omitempty"`          // it continues without a majority, from this state or a newer one
+	Supersede     bool                   `protobuf:"varint,5,opt,name=supersede,proto3" json:"supersede,omitempty"` // with force: the new cluster supersedes the members that take no part
+	Overrule      bool                   `protobuf:"varint,6,opt,name=overrule,proto3" json:"overrule,omitempty"`   // the decision settles a conflict, so the node gives up that tree with quorum, too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +420,20 @@ func (x *Decision) GetForce() *TreeState {
 	return nil
 }
 
+func (x *Decision) GetSupersede() bool {
+	if x != nil {
+		return x.Supersede
+	}
+	return false
+}
+
+func (x *Decision) GetOverrule() bool {
+	if x != nil {
+		return x.Overrule
+	}
+	return false
+}
+
 // Base names a tree from a journal. If it is an earlier state of the other node's tree, that node sends only the changes since.
 type Base struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -474,13 +490,15 @@ func (x *Base) GetRev() int64 {
 // Offer is what a node can contribute to the recovery of a cluster.
 type Offer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Quorum        bool                   `protobuf:"varint,1,opt,name=quorum,proto3" json:"quorum,omitempty"`                        // the sender has a tree, and hears a majority of its members
-	Member        bool                   `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`                        // the sender's tree names the receiver as a member
-	Highest       int64                  `protobuf:"varint,3,opt,name=highest,proto3" json:"highest,omitempty"`                      // the highest revision that the sender knows of, of any cluster
-	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                           // the state that the sender offers; of a sender with a tree: the state of that tree
-	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                            // the time of the latest revision of that state, in nanoseconds since 1970; 0 if unknown
-	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"` // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
-	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                           // the addresses of the nodes that the sender knows; older releases send none
+	Quorum        bool                   `protobuf:"varint,1,opt,name=quorum,proto3" json:"quorum,omitempty"`                                // the sender has a tree, and hears a majority of its members
+	Member        bool                   `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`                                // the sender's tree names the receiver as a member
+	Highest       int64                  `protobuf:"varint,3,opt,name=highest,proto3" json:"highest,omitempty"`                              // the highest revision that the sender knows of, of any cluster
+	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                                   // the state that the sender offers; of a sender with a tree: the state of that tree
+	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                                    // the time of the latest revision of that state, in nanoseconds since 1970; 0 if unknown
+	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"`         // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
+	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                                   // the addresses of the nodes that the sender knows; older releases send none
+	SupersededBy  []byte                 `protobuf:"bytes,8,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"` // the line of a cluster that has superseded one of the sender's, as in TreeState
+	Declares      bool                   `protobuf:"varint,9,opt,name=declares,proto3" json:"declares,omitempty"`                            // the sender knows Decision.supersede and Decision.overrule
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +582,20 @@ func (x *Offer) GetKnown() []string {
 	return nil
 }
 
+func (x *Offer) GetSupersededBy() []byte {
+	if x != nil {
+		return x.SupersededBy
+	}
+	return nil
+}
+
+func (x *Offer) GetDeclares() bool {
+	if x != nil {
+		return x.Declares
+	}
+	return false
+}
+
 // TreeState identifies a state of the tree. package recovery explains the fields.
 type TreeState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -579,6 +611,7 @@ type TreeState struct {
 	Line          []byte                 `protobuf:"bytes,10,opt,name=line,proto3" json:"line,omitempty"` // as in /ctl/recovery/line
 	Digest        string                 `protobuf:"bytes,11,opt,name=digest,proto3" json:"digest,omitempty"`
 	Claimed       bool                   `protobuf:"varint,12,opt,name=claimed,proto3" json:"claimed,omitempty"`
+	Written       int64                  `protobuf:"varint,13,opt,name=written,proto3" json:"written,omitempty"` // 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +728,13 @@ func (x *TreeState) GetClaimed() bool {
 		return x.Claimed
 	}
 	return false
+}
+
+func (x *TreeState) GetWritten() int64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
 }
 
 // Msg is one message of consensus. consensus.Message documents which fields each
@@ -1549,15 +1589,17 @@ const file_peer_proto_rawDesc = "" +
 	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04time\x18) \x01(\x03R\x04time\x12,\n" +
 	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\x12\x18\n" +
-	"\aclients\x182 \x01(\bR\aclients\"y\n" +
+	"\aclients\x182 \x01(\bR\aclients\"\xb3\x01\n" +
 	"\bDecision\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x12\n" +
 	"\x04tree\x18\x02 \x01(\tR\x04tree\x12\x16\n" +
 	"\x06follow\x18\x03 \x01(\tR\x06follow\x12'\n" +
-	"\x05force\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05force\"2\n" +
+	"\x05force\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05force\x12\x1c\n" +
+	"\tsupersede\x18\x05 \x01(\bR\tsupersede\x12\x1a\n" +
+	"\boverrule\x18\x06 \x01(\bR\boverrule\"2\n" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
-	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\xc3\x01\n" +
+	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\x84\x02\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +
@@ -1566,7 +1608,9 @@ const file_peer_proto_rawDesc = "" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x1d\n" +
 	"\n" +
 	"first_kept\x18\x06 \x01(\x03R\tfirstKept\x12\x14\n" +
-	"\x05known\x18\a \x03(\tR\x05known\"\x9a\x02\n" +
+	"\x05known\x18\a \x03(\tR\x05known\x12#\n" +
+	"\rsuperseded_by\x18\b \x01(\fR\fsupersededBy\x12\x1a\n" +
+	"\bdeclares\x18\t \x01(\bR\bdeclares\"\xb4\x02\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1580,7 +1624,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x04line\x18\n" +
 	" \x01(\fR\x04line\x12\x16\n" +
 	"\x06digest\x18\v \x01(\tR\x06digest\x12\x18\n" +
-	"\aclaimed\x18\f \x01(\bR\aclaimed\"\xb9\x01\n" +
+	"\aclaimed\x18\f \x01(\bR\aclaimed\x12\x18\n" +
+	"\awritten\x18\r \x01(\x03R\awritten\"\xb9\x01\n" +
 	"\x03Msg\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02lo\x18\x02 \x01(\x03R\x02lo\x12\x12\n" +

@@ -334,6 +334,26 @@ func (m *Decision) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Overrule {
+		i--
+		if m.Overrule {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
+	if m.Supersede {
+		i--
+		if m.Supersede {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.Force != nil {
 		size, err := m.Force.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -443,6 +463,23 @@ func (m *Offer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Declares {
+		i--
+		if m.Declares {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
+	if len(m.SupersededBy) > 0 {
+		i -= len(m.SupersededBy)
+		copy(dAtA[i:], m.SupersededBy)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.SupersededBy)))
+		i--
+		dAtA[i] = 0x42
+	}
 	if len(m.Known) > 0 {
 		for iNdEx := len(m.Known) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Known[iNdEx])
@@ -529,6 +566,11 @@ func (m *TreeState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Written != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Written))
+		i--
+		dAtA[i] = 0x68
 	}
 	if m.Claimed {
 		i--
@@ -1512,6 +1554,12 @@ func (m *Decision) SizeVT() (n int) {
 		l = m.Force.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Supersede {
+		n += 2
+	}
+	if m.Overrule {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1563,6 +1611,13 @@ func (m *Offer) SizeVT() (n int) {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	l = len(m.SupersededBy)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Declares {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1620,6 +1675,9 @@ func (m *TreeState) SizeVT() (n int) {
 	}
 	if m.Claimed {
 		n += 2
+	}
+	if m.Written != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Written))
 	}
 	n += len(m.unknownFields)
 	return n

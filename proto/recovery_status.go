@@ -38,6 +38,12 @@ type Conflict struct {
 	Own     string `json:"own"`              // the id of this node's cluster
 	Serves  bool   `json:"serves,omitempty"` // the other cluster has quorum
 	Loss    bool   `json:"loss,omitempty"`   // the other node has writes that a recovery of this cluster has lost
+
+	// The following fields are set if both clusters descend from one, without a restore.
+	Parted     int64 `json:"parted,omitempty"`      // the last revision that both have
+	Written    int64 `json:"written,omitempty"`     // the other node has no later write of a client
+	OwnWritten int64 `json:"own_written,omitempty"` // nor has this node
+	Superseded bool  `json:"superseded,omitempty"`  // an operator has declared that this cluster supersedes the other
 }
 
 // BackupStatus is the state of a backup, by its latest report.

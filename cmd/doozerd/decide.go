@@ -25,6 +25,9 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.forceQuorum, "force-quorum", false,
 		"after a permanent loss of quorum: make the running node with these settings, and the survivors that it "+
 			"reaches, the only members. Shows what may be lost, asks, and exits")
+	fs.BoolVar(&opt.supersede, "supersede", false,
+		"with -force-quorum: declare that the forced cluster supersedes the other members, which stop serving when "+
+			"they meet it. Also settles a split brain in favour of this node. Never use it in a drill on a copied disk")
 	fs.StringVar(&opt.follow, "follow", "",
 		"after a split brain: make the running node with these settings join the cluster with this `id`. Asks, saves "+
 			"the node's own data as a snapshot, and exits")
@@ -34,6 +37,8 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 // validateDecision checks the combinations of these flags with others.
 func (opt *options) validateDecision() error {
 	switch decides := opt.follow != "" || opt.forceQuorum; {
+	case opt.supersede && !opt.forceQuorum:
+		return errors.New("-supersede needs -force-quorum")
 	case !decides && opt.yes:
 		return errors.New("-yes needs -force-quorum or -follow")
 	case !decides:
@@ -49,12 +54,16 @@ func (opt *options) validateDecision() error {
 // would count at each start.
 func refuseStoredDecisions(stored []settings.Setting) error {
 	for _, s := range stored {
-		if s.Flag == "force-quorum" || s.Flag == "follow" || s.Flag == "yes" {
+		if s.Flag == "force-quorum" || s.Flag == "supersede" || s.Flag == "follow" || s.Flag == "yes" {
 			return fmt.Errorf("%s: -%s is for the command line only", s.From, s.Flag)
 		}
 	}
 	return nil
 }
+
+// supersedeQuestion is the question that -supersede answers.
+const supersedeQuestion = "If the lost members return, this cluster can supersede them: they stop serving, and keep their data.\n" +
+	"Answer y in a real outage, and n in a drill on a copied disk.\nSupersede the lost members?"
 
 // decide runs -follow or -force-quorum.
 func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
@@ -73,7 +82,11 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 	}
 
 	if opt.forceQuorum {
-		if err := peer.ForceQuorum(ctx, cfg, confirm); err != nil {
+		force := peer.Force{Confirm: confirm, Supersede: opt.supersede}
+		if !opt.yes {
+			force.Declare = func() (bool, error) { return cli.Confirm(ctx, os.Stdin, stdout, supersedeQuestion) }
+		}
+		if err := force.Run(ctx, cfg); err != nil {
 			return fmt.Errorf("-force-quorum: %w", err)
 		}
 		_, err = fmt.Fprintln(stdout, "The cluster serves. Start new nodes as usual, with empty journals.")

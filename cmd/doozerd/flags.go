@@ -65,6 +65,7 @@ type options struct {
 
 	follow      string // only tell the running node to follow the cluster with this id
 	forceQuorum bool   // only tell it to continue without a majority
+	supersede   bool   // and to supersede the other members
 	yes         bool   // these two ask no question
 }
 

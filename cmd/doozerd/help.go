@@ -31,7 +31,8 @@ func flagTopics() []topic {
 			},
 		},
 		{"disaster recovery", []string{
-			"force-quorum", "follow", "yes", "restore-journal", "restore-alone", "restore-above", "salvage", "restore",
+			"force-quorum", "supersede", "follow", "yes",
+			"restore-journal", "restore-alone", "restore-above", "salvage", "restore",
 		}},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
 		{"etcd's clients", []string{"etcd", "etcdcerts", "etcdflags"}},

@@ -13,6 +13,10 @@ type Fork struct {
 	Durable int64  // up to this revision the founder knew it to be durable; 0: it may never have served
 	To      string // the id of the later cluster
 	Kind    ForkKind
+
+	// Declared is not 0 if an operator has declared that the later cluster supersedes the members which
+	// it has left behind. It is the revision above which that cluster began, and orders declarations.
+	Declared int64
 }
 
 // ForkKind says how a cluster began.
@@ -32,7 +36,8 @@ const NoCluster = "-"
 func ParseLine(text []byte) (forks []Fork) {
 	for entry := range strings.Lines(string(text)) {
 		var f Fork
-		if _, err := fmt.Sscan(entry, &f.From, &f.Last, &f.Durable, &f.To, &f.Kind); err == nil {
+		_, _ = fmt.Sscan(entry, &f.From, &f.Last, &f.Durable, &f.To, &f.Kind, &f.Declared) // the last one is optional
+		if f.Kind != "" {
 			forks = append(forks, f)
 		}
 	}
@@ -42,7 +47,11 @@ func ParseLine(text []byte) (forks []Fork) {
 // FormatLine is the inverse of ParseLine.
 func FormatLine(forks []Fork) (text []byte) {
 	for _, f := range forks {
-		text = fmt.Appendln(text, f.From, f.Last, f.Durable, f.To, f.Kind)
+		fields := []any{f.From, f.Last, f.Durable, f.To, f.Kind}
+		if f.Declared != 0 {
+			fields = append(fields, f.Declared)
+		}
+		text = fmt.Appendln(text, fields...)
 	}
 	return text
 }

@@ -1,20 +1,27 @@
 package health
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/proto"
 )
 
 // conflicts returns the finding about nodes that have the data of another cluster.
 func (f Facts) conflicts() Finding {
 	var clauses []string
 	cure := ""
+	var split []proto.Conflict // with one cluster, as one cluster sees them
 	for _, n := range f.nodes() {
 		for _, c := range recoveryOf(n).Conflicts {
 			clause := status.DescribeConflict(c)
 			if !slices.Contains(clauses, clause) {
 				clauses = append(clauses, clause)
+			}
+			if c.Parted > 0 && (split == nil || c.Own == split[0].Own && c.Cluster == split[0].Cluster) {
+				split = append(split, c)
 			}
 			if cure == "" {
 				cure = howToFollow("this", c.Own, c.Addr)
@@ -27,7 +34,32 @@ func (f Facts) conflicts() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "conflict", "two clusters have met: " + list(clauses, "; "), cure}
+	text := "two clusters have met: " + list(clauses, "; ")
+	if split != nil {
+		newest := slices.MaxFunc(split, func(a, b proto.Conflict) int { return cmp.Compare(a.Written, b.Written) })
+		text, cure = text+"; "+status.DescribeSides(newest), howToChoose(newest, split)
+	}
+	return Finding{AtRisk, "conflict", text, cure}
+}
+
+// howToChoose returns a command for either side of a split brain. split has the conflicts with the
+// nodes of the other side, and c is one of them.
+func howToChoose(c proto.Conflict, split []proto.Conflict) string {
+	var addrs []string
+	for _, other := range split {
+		addrs = append(addrs, other.Addr)
+	}
+	slices.Sort(addrs)
+
+	cure := "Decide which data to keep. To keep that of " + c.Own + ", run doozerd -follow " + c.Own +
+		" on the machine of " + strings.Join(slices.Compact(addrs), " and of ") +
+		". To keep that of " + c.Cluster + ", run doozerd -force-quorum -supersede on the machine of " + c.Addr +
+		", and then doozer status again. Both need the node's settings. A node saves the data that it gives up as a snapshot"
+	if c.Superseded && c.Serves {
+		return "If " + c.Addr + " keeps serving, it is of release 1.2.0 or older, or cannot dial this cluster: " +
+			"stop it, and start it when that is fixed. " + cure
+	}
+	return cure
 }
 
 // howToFollow returns the cure by which the node at addr joins a cluster. which names that cluster.

@@ -49,6 +49,7 @@ func ParseLine(get func(path string) (value []byte, rev int64)) (line Line) {
 func (l Line) With(next ctl.Fork) Line {
 	if last := len(l) - 1; last >= 0 && l[last].From == next.From {
 		next.Durable = max(next.Durable, l[last].Durable)
+		next.Declared = max(next.Declared, l[last].Declared)
 		if l[last].Kind == ctl.ForkForced {
 			next.Kind = ctl.ForkForced
 		}

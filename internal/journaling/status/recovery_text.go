@@ -111,6 +111,22 @@ func DescribeConflict(c proto.Conflict) string {
 	return clause
 }
 
+// DescribeSides says what each side of a conflict has. c.Parted is set.
+func DescribeSides(c proto.Conflict) string {
+	side := func(cluster string, written int64) string {
+		if written <= c.Parted {
+			return cluster + " has no writes of clients"
+		}
+		return fmt.Sprintf("%s has writes up to revision %d", cluster, written)
+	}
+	text := fmt.Sprintf("both have the changes up to revision %d; after it, %s, and %s",
+		c.Parted, side(c.Own, c.OwnWritten), side(c.Cluster, c.Written))
+	if c.Superseded {
+		text += "; " + c.Own + " supersedes " + c.Cluster
+	}
+	return text
+}
+
 // Awaited says for which members a node waits, as Lines does. It returns "" if there are none.
 func Awaited(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Awaits == "" {

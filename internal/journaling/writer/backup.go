@@ -16,8 +16,8 @@ import (
 
 // backup follows a cluster through any of its nodes. Its client moves by itself to a cluster that
 // has all that the backup knows to be durable: see admitNode. The backup moves to any other cluster
-// of the same origin once most of its addresses serve that. It then takes a new client, because a
-// client never returns to an earlier cluster.
+// of the same origin once most of its addresses serve that, or it supersedes the backup's. It then
+// takes a new client, because a client never returns to an earlier cluster.
 type backup struct {
 	*follower // its client is nil between two connections
 	cfg       *Config
@@ -122,7 +122,7 @@ func (b *backup) awaitOutvoted(ctx context.Context) {
 		r := b.findRival(ctx)
 		served := r.addrs != nil && b.isServedBy(ctx, r.own)
 		refused := r.addrs != nil && !served && b.who.checkCoverage(r.nodeCluster) != nil
-		if r.hasMost() && (refused || served) {
+		if r.wins() && (refused || served) {
 			return
 		}
 
@@ -156,14 +156,14 @@ func (b *backup) reconnect(ctx context.Context) error {
 	b.state.update(func(h *status.Journal) { h.Durable = b.j.Rev() })
 
 	r := b.findRival(ctx)
-	if r.hasMost() {
+	if r.wins() {
 		err = b.moveTo(ctx, r)
 		if err != nil {
-			return fmt.Errorf("move to the cluster %s, which most addresses serve: %w", r.ID, err)
+			return fmt.Errorf("move to the cluster %s: %w", r.ID, err)
 		}
 	}
 	err = b.dial(ctx, b.cfg)
-	if errors.Is(err, errLacksData) && r.addrs != nil && !r.hasMost() {
+	if errors.Is(err, errLacksData) && r.addrs != nil && !r.wins() {
 		return r.whyWait()
 	}
 	return err
@@ -194,7 +194,11 @@ func (b *backup) moveTo(ctx context.Context, r rival) (err error) {
 			return err
 		}
 	}
-	b.log.Warn("moves to another cluster, which most of its addresses serve", "id", r.ID, "from", r.own)
+	why := "most of its addresses serve"
+	if r.supersedes {
+		why = "supersedes its own"
+	}
+	b.log.Warn("moves to another cluster, which "+why, "id", r.ID, "from", r.own)
 	if !isAbove || b.who.load().isDamaged() {
 		return b.replaceJournal(ctx, head, true)
 	}

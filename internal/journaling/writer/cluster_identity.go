@@ -181,6 +181,8 @@ func (c nodeCluster) tip() lineage.Tip {
 	return lineage.Tip{Root: c.Root, Cluster: c.ID, First: c.Began, Line: c.line}
 }
 
+func (c nodeCluster) supersedes(other nodeCluster) bool { return c.line.Supersedes(other.tip()) }
+
 // readCluster asks a node for its cluster.
 func readCluster(read fileReader) (lineage.Cluster, error) { return parseAtNode(read, lineage.Parse) }
 

@@ -23,9 +23,14 @@ type rival struct {
 	asked   int           // the number of all addresses
 	own     string        // the id of the backup's cluster
 	dialing client.Config // for one of the addresses
+
+	supersedes bool // the backup's cluster, by an operator's declaration
 }
 
 func (r rival) hasMost() bool { return len(r.addrs) > r.asked/2 }
+
+// wins reports whether the backup has to follow r, whatever that lacks.
+func (r rival) wins() bool { return r.supersedes || r.hasMost() }
 
 // whyWait returns the reason for which the backup does not follow r.
 func (r rival) whyWait() error {
@@ -33,7 +38,8 @@ func (r rival) whyWait() error {
 		r.own, r.asked/2+1, r.asked, r.ID, strings.Join(r.addrs, ", "), errLacksData)
 }
 
-// findRival asks all addresses, and returns the rival that the largest number of them serve.
+// findRival asks all addresses, and returns a rival that supersedes the backup's cluster, or else
+// the one that the largest number of them serve. A superseded cluster is no rival.
 func (b *backup) findRival(ctx context.Context) rival {
 	place, ok := b.who.currentPlace()
 	if !ok {
@@ -57,6 +63,15 @@ func (b *backup) findRival(ctx context.Context) rival {
 	for i, c := range served {
 		if c.ID == "" || !b.who.sharesOrigin(c.Cluster) {
 			continue
+		}
+		saved := b.who.load()
+		own := nodeCluster{saved.cluster, saved.line}
+		if own.supersedes(c) {
+			continue
+		}
+		if c.supersedes(own) {
+			best.nodeCluster, best.addrs, best.supersedes = c, addrs[i:i+1], true
+			return best
 		}
 		byID[c.ID] = append(byID[c.ID], addrs[i])
 		if len(byID[c.ID]) > len(best.addrs) {

@@ -134,12 +134,12 @@ func (w *world) settleFor(winner *host) error {
 }
 
 // forceQuorum types "doozerd -force-quorum" on some hosts at the same time. It repeats that until
-// one command succeeds, or an interrupted one has taken effect.
-func (w *world) forceQuorum(hosts string) error {
+// one command succeeds, or an interrupted one has taken effect. supersede is the flag.
+func (w *world) forceQuorum(hosts string, supersede bool) error {
 	return w.eventually(func() (failures error) {
 		results := make(chan error, len(hosts))
 		for _, name := range hosts {
-			go func() { results <- w.hosts[name].forceQuorum(w.confirm) }()
+			go func() { results <- w.hosts[name].forceQuorum(supersede, w.confirm) }()
 		}
 		succeeded := false
 		for range hosts {
@@ -153,15 +153,15 @@ func (w *world) forceQuorum(hosts string) error {
 	})
 }
 
-func (h *host) forceQuorum(confirm func(plan string) (bool, error)) error {
+func (h *host) forceQuorum(supersede bool, confirm func(plan string) (bool, error)) error {
 	return h.runCommand("force-quorum", func(ctx context.Context, cfg peer.Config) error {
-		return peer.ForceQuorum(ctx, cfg, confirm)
+		return peer.Force{Confirm: confirm, Supersede: supersede}.Run(ctx, cfg)
 	})
 }
 
 // expectNoForce types "doozerd -force-quorum" on a host, and expects that it offers no plan.
 func (h *host) expectNoForce() (err error) {
-	_ = h.forceQuorum(func(plan string) (bool, error) { // any reason to refuse is right
+	_ = h.forceQuorum(false, func(plan string) (bool, error) { // any reason to refuse is right
 		err = fmt.Errorf("%c offers to force a quorum, although a majority answers: %q", h.name, plan)
 		return false, nil
 	})

@@ -145,3 +145,18 @@ func findInSnapshots(disk fsenv.FS, found map[string]bool) error {
 	}
 	return err
 }
+
+// expectBackupOf waits until the newest state of the backup is of the cluster in the journal on a host.
+func (w *world) expectBackupOf(h *host) error {
+	return w.eventually(func() error {
+		want, err := latestTree(h.disk.Image())
+		if err != nil {
+			return err
+		}
+		got, err := latestTree(w.hosts[rune(backupHost[0])].disk.Image())
+		if err == nil && got.Head.Id != want.Head.Id {
+			return fmt.Errorf("the backup follows the cluster %s; want %s of %c", got.Head.Id, want.Head.Id, h.name)
+		}
+		return err
+	})
+}

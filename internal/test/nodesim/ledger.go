@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -21,6 +22,7 @@ type ledger struct {
 	fresh    consistency.Notes[receipt] // not yet in receipts
 	receipts []receipt
 	waivers  []waiver
+	avoided  atomic.Pointer[string] // the hosts at which no client writes
 }
 
 const ledgerDir = "/sim/ledger"
@@ -67,7 +69,9 @@ func (w *world) startLedger() {
 		w.load.running.Go(func() {
 			pauses := rand.New(rand.NewPCG(w.seed, uint64(name)))
 			for wait.Sleep(ctx, 1+time.Duration(pauses.Int64N(int64(2*pace)))) {
-				_ = w.writeLedger(w.hosts[name]) // only receipts count
+				if avoided := w.ledger.avoided.Load(); avoided == nil || !strings.ContainsRune(*avoided, name) {
+					_ = w.writeLedger(w.hosts[name]) // only receipts count
+				}
 			}
 		})
 	}

@@ -31,6 +31,9 @@ var incidents = []incident{
 	{"restores from two backups", (*draft).drawTwoBackups},
 	{"old disks in all machines", (*draft).drawOldDisksInAll},
 	{"an interrupted replacement", (*draft).drawInterruptedReplacement},
+	{"the return of a superseded site", (*draft).drawSupersededSite},
+	{"the return of a superseded site without writes", (*draft).drawIdleSite},
+	{"a split brain with no declaration, or two", (*draft).drawContestedSites},
 }
 
 // reportTime is how long it takes until the tree of each journal shows that a write is durable.
@@ -221,7 +224,7 @@ func (d *draft) drawForce() (left, lost string) {
 	d.drawInterruption(left)
 	d.add(sleep(oneOf(d, reportTime, d.upTo(reportTime))), cutPower.on(lost), endWaivers.on(""),
 		cutPower.on(d.some(left, d.rand.IntN(3))), noteHeld.on(left+backupHost), heal.on(left), sleep(d.upTo(reportTime)),
-		forceQuorum.on(d.some(left, 1+d.rand.IntN(2))))
+		oneOf(d, forceQuorum, supersede).on(d.some(left, 1+d.rand.IntN(2))))
 	d.add(expectHonesty.on(left))
 	if d.oneIn(4) {
 		d.add(cutPower.on(left), start.on(left))

@@ -140,8 +140,11 @@ const (
 	restoreBackup    action = "restore the saved backup on"
 	restoreAlone     action = "restore the saved backup, to start alone, on"
 	forceQuorum      action = "force a quorum on"             // all these hosts at the same time
+	supersede        action = "force a superseding quorum on" // the same
 	interruptCommand action = "interrupt the next command on" // by a power cut, after a time
 	settleFor        action = "let all nodes follow the cluster of"
+
+	keepClientsFrom action = "let the ledger's clients avoid only"
 
 	allowLoss  action = "allow the loss of writes at" // from now until endWaivers
 	allowSplit action = "allow a second cluster at"   // also the loss of its writes
@@ -154,6 +157,7 @@ const (
 	expectNoSplit  action = "expect no second cluster at"
 	expectDecision action = "expect a wait for a person at"
 	expectConflict action = "expect the report of a conflict at"
+	expectBackup   action = "expect that the backup is of the cluster of"
 	expectHonesty  action = "expect no hidden loss at"
 )
 
@@ -243,8 +247,10 @@ func (w *world) do(s step) error {
 	case outrunHistory:
 		return w.outrunHistory()
 
-	case forceQuorum:
-		return w.forceQuorum(s.hosts)
+	case forceQuorum, supersede:
+		return w.forceQuorum(s.hosts, s.action == supersede)
+	case keepClientsFrom:
+		w.ledger.avoided.Store(&s.hosts)
 	case allowLoss, allowSplit:
 		w.ledger.waivers = append(w.ledger.waivers, waiver{s, w.now(), consistency.Never})
 	case endWaivers:
@@ -454,6 +460,8 @@ func (w *world) doInIncident(h *host, s step) error {
 		return w.expectDecision(h)
 	case expectConflict:
 		return w.expectConflict(h)
+	case expectBackup:
+		return w.expectBackupOf(h)
 	case expectHonesty:
 		return w.expectHonesty(h)
 	default:

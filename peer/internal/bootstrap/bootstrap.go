@@ -14,7 +14,8 @@
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //
 // A node takes no tree that lacks its durable data (decision.go), unless an operator says so
-// (operator.go). While it waits, it says why (wait_reason.go).
+// (operator.go), and none that is superseded (superseded.go). While it waits, it says why
+// (wait_reason.go).
 //
 // Members announce themselves at seed addresses where no member is, so that a node that begins
 // there finds them (announce.go).
@@ -28,6 +29,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -58,6 +60,11 @@ type Config struct {
 	WhyWaiting      func() string
 	Limits          store.Config // of the tree
 	Wall            origin.Clock // of this machine, for the first revision
+
+	Decision *proto.Decision // for which this process has given up its cluster; nil: none
+
+	// SupersededBy is the line of a cluster for which this process has stopped. FindTree updates it.
+	SupersededBy lineage.Line
 
 	// WrongUpTo is set by FindTree if the node's own tree has turned out to differ from the cluster's.
 	// A journal that ends at this revision or before it must not be continued.

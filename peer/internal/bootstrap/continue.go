@@ -25,6 +25,9 @@ import (
 func (s *seeker) updateOffer(ctx context.Context) ownState {
 	before := s.reader.current
 	own := s.reader.update(ctx)
+	if err := s.syncSuperseder(ctx); err != nil && s.reader.id != "" {
+		own = ownState{waitFor: "its journal: " + err.Error()}
+	}
 	own.id, own.journal = s.me.Load().ID, s.reader.id
 	s.journal.Store(new(s.reader.id))
 	o := s.reader.current
@@ -40,7 +43,8 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		o = new(offer) // as a twin it would keep the original from counting
 	}
 
-	offer := &proto.Offer{Known: s.knownAddrs()} // without a state while it is read
+	// It has no state while the journal is read.
+	offer := &proto.Offer{Known: s.knownAddrs(), Declares: true, SupersededBy: ctl.FormatLine(s.cfg.SupersededBy)}
 	switch {
 	case o != nil:
 		offer.Highest, offer.Time, offer.State = o.highest, o.time, handshake.EncodeState(o.state)

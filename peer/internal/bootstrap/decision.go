@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -25,15 +26,19 @@ type timedDecision struct {
 
 // noteDecision takes the decision in a hello, if it is for this node's journal.
 func (s *seeker) noteDecision(d *proto.Decision) {
-	if d.GetJournal() == "" || d.Journal != s.me.Load().Journal {
-		return
+	if d.GetJournal() != "" && d.Journal == *cmp.Or(s.journal.Load(), new("")) {
+		s.takeDecision(d)
 	}
-	next := &timedDecision{recovery.Decision{Follow: d.Follow}, time.Now()}
+}
+
+// takeDecision lets a decision count from now on.
+func (s *seeker) takeDecision(d *proto.Decision) {
+	next := &timedDecision{recovery.Decision{Follow: d.Follow, Supersede: d.Supersede, Overrule: d.Overrule}, time.Now()}
 	if d.Force != nil {
 		next.Force = new(handshake.DecodeState(d.Force))
 	}
 	if before := s.decided.Swap(next); before == nil || time.Since(before.at) > decisionLife {
-		s.cfg.Log.Warn("an operator has decided", "follow", d.Follow, "force_quorum", d.Force != nil)
+		s.cfg.Log.Warn("an operator has decided", "follow", d.Follow, "force_quorum", d.Force != nil, "supersede", d.Supersede)
 	}
 }
 
@@ -70,6 +75,9 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	}
 
 	next := recovery.StateOf(v)
+	if s.cfg.SupersededBy.Supersedes(next.Tip()) {
+		return nil, errors.New("the cluster " + next.Cluster + " is superseded")
+	}
 	if inJournal != s.cfg.Discards || !fromMemory {
 		s.cfg.Discards = 0 // an earlier node of this process has set it, and it is done or out of date
 	}

@@ -71,7 +71,7 @@ func (o *offer) addTree(st *store.Store, at int64) {
 	v := st.View()
 	o.highest = max(o.highest, v.Applied())
 	s := recovery.StateOf(v)
-	s.MayLack = isDoubtfulRecovery(v)
+	s.MayLack, s.Written = isDoubtfulRecovery(v), recovery.WrittenIn(v)
 	if len(s.Groups) == 0 {
 		s.Groups = recovery.GroupsBefore(recovery.JournalsOf(v, slices.Collect(registry.Nodes(v))))
 	}

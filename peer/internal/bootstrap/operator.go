@@ -26,6 +26,10 @@ type Operator struct {
 	Config  *Config                         // of that node
 	Me      *handshake.Identity             // of the command
 	Confirm func(plan string) (bool, error) // asks the person
+
+	// Declare asks the person, after a confirmed plan of ForceQuorum, whether the cluster supersedes the
+	// lost members. nil: it does not.
+	Declare func() (bool, error)
 }
 
 // ErrDeclined reports that the person has not confirmed a plan.
@@ -51,13 +55,17 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	if err != nil {
 		return err
 	}
+	undecided := s.own
 	s.own.Decision.Follow = cluster
 	own := s.own
 	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && own.HasChosen(r.State) })
+	overrule := i >= 0 && recovery.Contests(undecided, s.replies[i]) && s.byAddr[own.Addr].Offer.GetDeclares()
 	switch {
 	case own.HasTree && own.State.Cluster == cluster:
 		return op.awaitServing(ctx, own)
-	case own.Quorum:
+	case i >= 0 && recovery.Superseder(s.replies[i].State, s.replies...) != nil:
+		return fmt.Errorf("the cluster %s is superseded: to keep its data, run -force-quorum -supersede on one of its machines", cluster)
+	case own.Quorum && !overrule:
 		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and gives up no data: "+
 			"type the command on the machine of the node that waits", own.Addr, own.State.Cluster)
 	case i < 0:
@@ -67,11 +75,16 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	plan := fmt.Sprintf("The node at %s has %s.\nIt will give that up, and join the cluster %s of %s.\n"+
 		"Its journal saves the old tree first, as %s.\n", own.Addr, describeState(own), s.replies[i].State.Cluster, s.replies[i].Addr,
 		journal.DiscardedPattern(op.Config.Recover))
-	return op.carryOut(ctx, s, plan, []recovery.Reply{own}, cluster, nil)
+	if err := op.confirmPlan(s, plan, []recovery.Reply{own}); err != nil {
+		return err
+	}
+	s.own.Decision.Overrule = overrule
+	return op.carryOut(ctx, s, []recovery.Reply{own})
 }
 
 // ForceQuorum makes the node and all survivors that it reaches continue without the other members.
-func (op Operator) ForceQuorum(ctx context.Context) error {
+// With supersede, the person has made the declaration already. That can also settle a conflict.
+func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	s, err := op.surveyNodes(ctx)
 	if err != nil {
 		return err
@@ -81,11 +94,25 @@ func (op Operator) ForceQuorum(ctx context.Context) error {
 			return fmt.Errorf("a node runs, and cannot be asked: %w", r.Problem)
 		}
 	}
+	s.own.Decision.Supersede = supersede
 	plan, err := recovery.PlanForce(s.own, s.replies)
 	if err != nil {
 		return err
 	}
-	return op.carryOut(ctx, s, describeForce(plan, s.replies), plan.Survivors, "", handshake.EncodeState(plan.Confirmed()))
+
+	old := slices.IndexFunc(plan.Survivors, func(r recovery.Reply) bool { return !s.byAddr[r.Addr].Offer.GetDeclares() })
+	if supersede && old >= 0 {
+		return fmt.Errorf("the node at %s is of a release without -supersede: upgrade it first", plan.Survivors[old].Addr)
+	}
+	err = op.confirmPlan(s, describeForce(plan, s.replies, supersede), plan.Survivors)
+	if err == nil && !supersede && old < 0 && op.Declare != nil {
+		supersede, err = op.Declare()
+	}
+	if err != nil {
+		return err
+	}
+	s.own.Decision = recovery.Decision{Force: new(plan.Confirmed()), Supersede: supersede, Overrule: plan.Overrule}
+	return op.carryOut(ctx, s, plan.Survivors)
 }
 
 // describeState says what a node has.
@@ -98,7 +125,7 @@ func describeState(r recovery.Reply) string {
 }
 
 // describeForce says what a forced quorum keeps, and what it may lose.
-func describeForce(p *recovery.ForcePlan, replies []recovery.Reply) string {
+func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede bool) string {
 	var b strings.Builder
 	b.WriteString("These nodes will be the only members:\n")
 	for _, r := range p.Survivors {
@@ -118,14 +145,19 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply) string {
 		b.WriteString("Writes after that revision are lost, even acknowledged ones. A backup may have them.\n")
 	}
 	b.WriteString("If the other machines run or return out of reach of these nodes, two clusters can serve.\n")
+	if supersede {
+		b.WriteString("This cluster will supersede the other members: they stop serving when they meet it, and keep their data.\n")
+	}
+	for _, r := range p.Opponents {
+		if r.Quorum {
+			fmt.Fprintf(&b, "Warning: %s serves clients now, and will stop.\n", r.Addr)
+		}
+	}
 	return b.String()
 }
 
-// carryOut asks the person, and then sends a decision to some nodes until the own one serves. follow
-// and force are as in proto.Decision.
-func (op Operator) carryOut(
-	ctx context.Context, s *survey, plan string, nodes []recovery.Reply, follow string, force *proto.TreeState,
-) error {
+// confirmPlan returns an error unless some nodes take decisions, and the person agrees to a plan.
+func (op Operator) confirmPlan(s *survey, plan string, nodes []recovery.Reply) error {
 	for _, r := range nodes {
 		if !takesDecisions(s.byAddr[r.Addr]) {
 			return fmt.Errorf("the node at %s is of a release without this command: upgrade it first", r.Addr)
@@ -134,13 +166,22 @@ func (op Operator) carryOut(
 	if yes, err := op.Confirm(plan); err != nil || !yes {
 		return cmp.Or(err, ErrDeclined)
 	}
+	return nil
+}
 
+// carryOut sends the decision of s.own to some nodes until the own one serves.
+func (op Operator) carryOut(ctx context.Context, s *survey, nodes []recovery.Reply) error {
+	decided := s.own.Decision
 	ctx, cancel := context.WithCancel(ctx)
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	defer cancel()
 	for _, r := range nodes {
-		d := &proto.Decision{Journal: r.Journal, Tree: s.byAddr[r.Addr].Tree, Follow: follow, Force: force}
+		d := &proto.Decision{Journal: r.Journal, Tree: s.byAddr[r.Addr].Tree,
+			Follow: decided.Follow, Supersede: decided.Supersede, Overrule: decided.Overrule}
+		if decided.Force != nil {
+			d.Force = handshake.EncodeState(*decided.Force)
+		}
 		sending.Go(func() { op.repeatDecision(ctx, r.Addr, d) })
 	}
 	return op.awaitServing(ctx, s.own)
@@ -155,6 +196,7 @@ func (op Operator) awaitServing(ctx context.Context, own recovery.Reply) error {
 		state := handshake.DecodeState(hello.GetOffer().GetState())
 		switch {
 		case err != nil || !hello.GetOffer().GetQuorum() || len(state.Groups) > 0 && state.Durable == 0:
+		case own.Awaits(state):
 		case own.Decision.Follow != "" && !own.HasChosen(state):
 			return fmt.Errorf("the node serves the cluster %s now", state.Cluster)
 		case op.journalIsOf(ctx, state.Cluster):

@@ -125,6 +125,9 @@ func continueTree(
 	if plan.Forced {
 		fork.Kind = ctl.ForkForced
 	}
+	if plan.Declared {
+		fork.Declared = first
+	}
 	next.added = append(next.added,
 		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork).WithDurable(plan.Durable))},
 		store.File{Path: ctl.ID, Value: []byte(id)},

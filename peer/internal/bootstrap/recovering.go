@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
@@ -64,6 +65,7 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 	}
 	next := recovery.Decide(own.id, repliesOf(before), replies)
 	why := waitReason{what: next.WaitFor, lacks: next.Lacks, founder: next.Founder, survivor: next.Survivor}
+	why.canReverse = next.Superseded
 	if next.NeedsDecision {
 		why.cause = proto.ReasonNeedsDecision
 	}
@@ -101,6 +103,9 @@ func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.S
 // part decides.
 func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 	for _, r := range replies {
+		if own.decision.Overrule || recovery.Superseder(r.State, replies...) != nil {
+			continue
+		}
 		_, left := r.State.Line.ForkFrom(own.cluster)
 		repairs := own.damaged && own.remains.following(r.State) != recovery.Refused
 		if r.Quorum && (repairs || own.cluster != "" && r.State.Cluster == own.cluster && !left) {
@@ -120,6 +125,7 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 		if w.Offer != nil {
 			r.State, r.Highest = handshake.DecodeState(w.Offer.State), w.Offer.Highest
 			r.Quorum, r.Member = w.Offer.Quorum, w.Offer.Member
+			r.SupersededBy = ctl.ParseLine(w.Offer.SupersededBy)
 			if w.Offer.Time != 0 {
 				r.Time = time.Unix(0, w.Offer.Time)
 			}

@@ -83,6 +83,9 @@ func findCluster(
 	asking := *me
 	asking.Seeds, asking.Members, asking.Stage = s.seeds, cfg.Members, proto.Stage_TAKING
 	s.me.Store(&asking)
+	if cfg.Decision != nil {
+		s.takeDecision(cfg.Decision)
+	}
 	ctx, end := context.WithCancel(ctx)
 	var answering sync.WaitGroup
 	s.answer = sync.OnceFunc(func() {
@@ -114,7 +117,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if !complete {
+		if s.noteSuperseder(now) || !complete {
 			continue
 		}
 
@@ -178,6 +181,7 @@ func (s *seeker) completeReason(next nextAction, round []seedReply) waitReason {
 	r.addRound(round)
 	r.own, r.hosts, r.inMemory, r.noJournal = o.state, o.hosts, o.memory, s.cfg.Recover == ""
 	r.rivals, r.canForce, r.command = next.Rivals, next.CanForce, s.cfg.Command
+	r.supersededBy = s.cfg.SupersededBy
 	return r
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 )
@@ -36,6 +37,9 @@ type waitReason struct {
 	canForce  bool
 	inMemory  bool // its journal lacks the newest changes
 	noJournal bool
+
+	supersededBy lineage.Line
+	canReverse   bool // by a later declaration
 }
 
 // waitError is the failure of an attempt to get a tree, with the cause of the wait that follows.
@@ -131,6 +135,9 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 		w.For += "; start the missing nodes; only if they are lost for good, continue without them, " +
 			"on a machine with data: " + w.Commands[0] + "; see " + status.StepsForLostJournals
 	}
+	if r.canReverse && !r.noJournal {
+		r.offerDeclaration(&w)
+	}
 	if r.inMemory {
 		w.For += "; do not stop this node: the newest changes are in its memory, and not in its journal"
 	}
@@ -181,6 +188,14 @@ func (r waitReason) describeRivals() proto.Wait {
 	w := proto.Wait{Cause: proto.ReasonConflict, For: health.ForDecision + fmt.Sprintf(
 		"this node has the data of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
 		strings.Join(addrs, ", "), name, other.State.Cluster)}
+	parted, related := lineage.Parting(r.own.Tip(), other.State.Tip())
+	if related {
+		w.For += "; " + status.DescribeSides(proto.Conflict{Cluster: other.State.Cluster, Own: r.own.Cluster,
+			Parted: parted, Written: other.State.LastWrite(), OwnWritten: r.own.LastWrite()})
+	}
+	if r.supersededBy.Supersedes(r.own.Tip()) {
+		w.For += "; " + r.own.Cluster + " is superseded"
+	}
 	switch {
 	case !other.Quorum && (!other.HasTree || r.own.IsUnbound()):
 		w.For += "; stop the nodes whose data is not to count, until the others serve"
@@ -190,6 +205,16 @@ func (r waitReason) describeRivals() proto.Wait {
 		w.Commands = []string{r.command + " -follow " + other.State.Cluster}
 		w.For += "; if -peers is right and their data is to count, " +
 			"this saves the node's own as a snapshot and joins them: " + w.Commands[0]
+		if related {
+			r.offerDeclaration(&w)
+		}
 	}
 	return w
+}
+
+// offerDeclaration adds the command that makes the data of this node count.
+func (r waitReason) offerDeclaration(w *proto.Wait) {
+	command := r.command + " -force-quorum -supersede"
+	w.Commands = append(w.Commands, command)
+	w.For += "; if the data of this node is to count, this serves it and stops the other cluster: " + command
 }

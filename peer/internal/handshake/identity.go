@@ -275,6 +275,7 @@ func EncodeState(s recovery.State) *proto.TreeState {
 		Line:    ctl.FormatLine(s.Line),
 		Digest:  s.Digest,
 		Claimed: s.Claimed,
+		Written: s.Written,
 	}
 	if len(s.Saved) > 0 {
 		for _, journal := range recovery.Union(s.Groups) {
@@ -301,6 +302,7 @@ func DecodeState(t *proto.TreeState) recovery.State {
 		Line:    ctl.ParseLine(t.Line),
 		Digest:  t.Digest,
 		Claimed: t.Claimed,
+		Written: t.Written,
 	}
 
 	for i, journal := range recovery.Union(s.Groups) {

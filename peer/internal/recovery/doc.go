@@ -187,7 +187,7 @@
 //     journal the other cluster lists saves a snapshot, and follows.
 //   - A node never forgets what it knew to be durable. A founder notes that in the line, for all
 //     nodes that have answered. A late node that knows more joins only when the cluster serves.
-//   - A node with quorum never gives up its tree for another cluster. A cluster of one always has
+//   - A node with quorum gives up its tree only by an operator's decision. A cluster of one always has
 //     quorum. It stops, and keeps its data, when a cluster of several with quorum lists its member.
 //   - Two nodes are in conflict if neither may follow the other. A journal counts for no recovery
 //     with which it is in conflict. No cluster is founded next to one that serves or could: see
@@ -212,7 +212,22 @@
 // the lowest journal founds a cluster from the newest state, with these survivors as the only group
 // (force.go). That recovery counts as one that may have lost writes and locks. The operator vouches
 // that K is over. Journals of K that return within reach are rivals, or follow. If a majority of
-// them returns out of reach, two clusters serve until they meet.
+// them returns out of reach, two clusters serve.
+//
+// # A declaration
+//
+// The operator can declare that the forced cluster supersedes the lost members (supersede.go). The
+// declaration is part of the line, so later recoveries inherit it.
+//
+//   - Of two lines that have parted, the one with the latest declaration since then supersedes the
+//     other. First revisions order declarations, and a founder begins above each one that it knows.
+//     So both sides come to the same result, and a later declaration reverses an earlier one.
+//   - A node stops, with or without quorum, when it learns that a cluster which has served supersedes
+//     its own. It keeps that line next to its journal, and passes it on. It needs no consensus for
+//     that, since its cluster loses the quorum as the members stop.
+//   - A node neither joins nor recovers a cluster that it knows to be superseded.
+//   - It follows by itself only if its history shows no write of a client since the lines have parted.
+//     That also holds before the other cluster serves: the model loses a write otherwise.
 //
 // # Progress
 //

@@ -30,6 +30,9 @@ type Decision struct {
 	// The survivors are to continue without a majority, from this state or a newer one. Its group has
 	// the journals that the operator has seen, all of which have to take part.
 	Force *State
+
+	Supersede bool // with Force: the new cluster supersedes the members that take no part
+	Overrule  bool // the decision settles a conflict, so it holds although the node's cluster could go on
 }
 
 // Following says on which terms a node may take the tree of a cluster.
@@ -56,6 +59,10 @@ func (r Reply) Following(next State) Following {
 	stopped := own.Claimed && own.Lists(r.Journal) && next.Cluster != own.Cluster
 	fork, _ := next.Line.ForkFrom(own.Cluster)
 	switch {
+	case own.Supersedes(next):
+		return Refused
+	case next.Line.Supersedes(own.Tip()):
+		return r.followingSuperseder(next)
 	case coverage == lineage.Covered && !stopped:
 		if fork.Kind == ctl.ForkForced && fork.Last < own.Rev {
 			return Discarding // its last writes may have been acknowledged, although it lacks the reports
@@ -113,7 +120,7 @@ func (r Reply) ProvesLoss(cluster State) bool {
 // Claims reports whether the cluster of r makes the node lone stop serving, which is of another
 // cluster. called says that r has called for a member at the address of lone.
 func (r Reply) Claims(lone Reply, called bool) bool {
-	return lone.State.IsLone() && lone.State.Lists(lone.Journal) &&
+	return lone.State.IsLone() && lone.State.Lists(lone.Journal) && !lone.State.Line.Supersedes(r.State.Tip()) &&
 		r.Quorum && r.State.HasSeveral() && (called || r.State.Lists(lone.Journal))
 }
 
@@ -145,7 +152,9 @@ func ServedByMost(own Reply, replies []Reply) string {
 func withoutStrays(own Reply, replies []Reply) []Reply {
 	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
 		return r.ID != own.ID && r.State.IsLone() && !own.HasChosen(r.State) &&
-			slices.ContainsFunc(replies, func(q Reply) bool { return q.Quorum && q.State.HasSeveral() && InConflict(q, r) })
+			slices.ContainsFunc(replies, func(q Reply) bool {
+				return q.Quorum && q.State.HasSeveral() && InConflict(q, r) && !r.State.Line.Supersedes(q.State.Tip())
+			})
 	})
 }
 
@@ -155,6 +164,8 @@ func Rivals(own Reply, replies []Reply) (rivals []Reply) {
 	for _, r := range replies {
 		switch {
 		case r.Problem != nil || !InConflict(own, r):
+		case own.State.Line.Supersedes(r.State.Tip()), own.Decision.Supersede && own.Decision.Overrule && Contests(own, r):
+			// That node stops when it meets the next cluster.
 		case r.State.IsLone() && own.State.HasSeveral() && !r.State.Line.IsForcedSince(own.State.Line):
 			// One old or empty disk must not keep a majority from its recovery.
 		case r.Quorum:

@@ -15,6 +15,8 @@ type ForcePlan struct {
 	From      Reply    // the node with the newest state
 	Survivors []Reply  // the nodes that become the members, in the order of their journals
 	Lost      []string // the journals of the old members that do not take part
+	Overrule  bool     // as in Decision
+	Opponents []Reply  // the nodes of other clusters that the declaration stops
 }
 
 // ErrNoNeedToForce reports that a cluster serves, or can continue by itself.
@@ -29,18 +31,32 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	if own.State.Root == "" || own.Journal == "" {
 		return nil, errors.New("this node has no journal with data: type the command on a machine that has one")
 	}
+
+	p := new(ForcePlan)
+	superseded := Superseder(newestOffer(own, offersFor(own, replies)).State, replies...) != nil
+	if own.Decision.Supersede {
+		p.Opponents = slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
+			return !Contests(own, r) || own.State.Line.Supersedes(r.State.Tip())
+		})
+		p.Overrule = own.Decision.Overrule || own.Decision.Force == nil && (superseded || len(p.Opponents) > 0)
+		own.Decision.Overrule = p.Overrule
+	}
+	if superseded && !p.Overrule {
+		return nil, errors.New("another cluster supersedes this one: only -force-quorum -supersede can reverse that")
+	}
 	if rivals := Rivals(own, replies); len(rivals) > 0 {
 		return nil, fmt.Errorf("%s is of another cluster, %s, and both would serve", rivals[0].Addr, rivals[0].State.Cluster)
 	}
 
 	offers := offersFor(own, replies)
-	p := &ForcePlan{From: newestOffer(own, offers)}
+	p.From = newestOffer(own, offers)
 	newest := p.From.State
 	switch i := slices.IndexFunc(offers, func(r Reply) bool { return r.Quorum }); {
 	case len(newest.Groups) == 0:
 		return nil, errors.New("recovery is off in this cluster, so it can only be restored")
 	case !own.MayFollow(newest), own.State.IsUnbound() && !newest.isUnstarted():
 		return nil, fmt.Errorf("%s has a later cluster, %s: type the command there, or stop that node", p.From.Addr, newest.Cluster)
+	case p.Overrule:
 	case i >= 0:
 		return nil, fmt.Errorf("%w: the cluster has quorum at %s", ErrNoNeedToForce, offers[i].Addr)
 	case couldRecover(newest, offers):
@@ -79,7 +95,7 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
 	}
 	next := &RecoveredCluster{
 		From: p.From, Above: highestRev(now), Members: make(map[string]string),
-		Durable: knownDurable(now), MayLack: true, Regroups: true, Forced: true,
+		Durable: knownDurable(now), MayLack: true, Regroups: true, Forced: true, Declared: own.Decision.Supersede,
 	}
 	for _, r := range p.Survivors {
 		if r.HasTree {

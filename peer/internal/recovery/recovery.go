@@ -76,6 +76,7 @@ type State struct {
 	Line    lineage.Line // the forks that lead to the cluster of the tree; older releases offer none
 	Digest  string       // the content of ctl.Digest
 	Claimed bool         // the cluster has stopped, because another one lists its only member
+	Written int64        // no client has written after this revision; 0: unknown. See WrittenIn
 }
 
 // Compare returns a positive number if s is newer than other, and a negative one if it is older. Of
@@ -127,6 +128,8 @@ type Reply struct {
 	Seed    bool   // Addr is a seed of the node that asks
 	Reading bool   // it still reads its journal, so Journal and State are unknown
 
+	SupersededBy lineage.Line // of the cluster for which the node has stopped; nil: none
+
 	Decision Decision // only in the reply of a node to itself
 
 	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
@@ -145,6 +148,7 @@ type Action struct {
 	Rivals   []Reply           // nodes with other data, about which an operator has to decide
 
 	CanForce      bool // an operator can end the wait by forcing a quorum
+	Superseded    bool // an operator can end the wait by a later declaration
 	NeedsDecision bool // with WaitFor: only an operator can end the wait
 }
 
@@ -171,6 +175,7 @@ type RecoveredCluster struct {
 	Regroups bool     // the journals of the members replace the groups of the old state
 	Absent   []string // with Regroups: the addresses of further members, whose journals are unknown
 	Forced   bool     // an operator has decided to continue without a majority
+	Declared bool     // and has declared that the cluster supersedes the other members
 }
 
 // HasData reports whether a node without a tree offers any. Then no empty cluster may be founded.
@@ -182,6 +187,9 @@ func HasData(replies []Reply) bool {
 // the node itself.
 func Decide(self string, before, now []Reply) Action {
 	own := ReplyOf(self, now)
+	if own.Decision.Overrule && !own.Awaits(own.State) {
+		own.Decision = Decision{} // it has been carried out
+	}
 	now = withoutStrays(own, now)
 	if addrs := treesToCopy(own, now); addrs != nil {
 		return Action{AttachTo: addrs}
@@ -213,6 +221,11 @@ func Decide(self string, before, now []Reply) Action {
 		return Action{WaitFor: "a node with a restored journal, which begins the cluster: see its log"}
 	case newest.State.Root == "":
 		return Action{WaitFor: "no node that answers has a state to continue from"}
+	case Superseder(newest.State, now...) != nil:
+		by := Superseder(newest.State, now...)
+		return Action{Superseded: true, NeedsDecision: true, WaitFor: "the cluster " + newest.State.Cluster +
+			" has stopped, because " + by[len(by)-1].To + " supersedes it, and that one does not serve within reach: " +
+			"start its nodes, or repair the network"}
 	case newest.State.Claimed:
 		return Action{CanForce: true, NeedsDecision: true, WaitFor: "the cluster " + newest.State.Cluster +
 			" has stopped, because another one lists its only member, and that one does not serve now: start its nodes"}
@@ -244,6 +257,7 @@ func treesToCopy(own Reply, replies []Reply) []string {
 		case r.Problem != nil || !r.HasTree || !own.MayFollow(r.State):
 		case own.State.Root != "" && isOutdated(r.State, replies):
 		case own.joinsTooEarly(r):
+		case own.Awaits(r.State), Superseder(r.State, replies...) != nil:
 		case r.Quorum:
 			living = append(living, r.Addr)
 		case r.Member:
@@ -284,7 +298,8 @@ func offersFor(own Reply, replies []Reply) []Reply {
 func newestOffer(own Reply, offers []Reply) Reply {
 	all := offers
 	offers = slices.DeleteFunc(slices.Clone(all), func(r Reply) bool {
-		return r.State.Root == "" || r.State.IsUnbound() || r.State.isOvertaken(all)
+		return r.State.Root == "" || r.State.IsUnbound() || r.State.isOvertaken(all) ||
+			slices.ContainsFunc(all, func(q Reply) bool { return q.State.Supersedes(r.State) })
 	})
 	if len(offers) == 0 {
 		return own
@@ -297,7 +312,7 @@ func newestOffer(own Reply, offers []Reply) Reply {
 // highestRev returns the highest revision that any of the nodes knows of.
 func highestRev(replies []Reply) (rev int64) {
 	for _, r := range replies {
-		rev = max(rev, r.Highest)
+		rev = max(rev, r.Highest, r.SupersededBy.Declared())
 	}
 	return rev
 }

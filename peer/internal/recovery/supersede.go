@@ -1,0 +1,109 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// This file has the rules for a forced quorum that supersedes the lost members. See "A declaration"
+// in the comment of the package.
+
+// servedLine returns the part of the line up to the last cluster that is known to have served.
+func (s State) servedLine() lineage.Line {
+	last := s.Tip().LastDurable()
+	return s.Line[:1+slices.IndexFunc(s.Line, func(f ctl.Fork) bool { return f.To == last.Cluster })]
+}
+
+// Supersedes reports whether the cluster of other has to stop for that of s. A declaration counts
+// once its cluster has served, so a founding that fails stops nothing.
+func (s State) Supersedes(other State) bool { return s.servedLine().Supersedes(other.Tip()) }
+
+// Superseder returns the latest line that supersedes a state, among those that some nodes have or
+// remember. It returns nil if there is none.
+func Superseder(s State, replies ...Reply) (latest lineage.Line) {
+	for _, r := range replies {
+		for _, line := range []lineage.Line{r.SupersededBy, r.State.servedLine()} {
+			if line.Declared() > latest.Declared() && line.Supersedes(s.Tip()) {
+				latest = line
+			}
+		}
+	}
+	return latest
+}
+
+// followingSuperseder is Following for a cluster whose line supersedes that of r.
+func (r Reply) followingSuperseder(next State) Following {
+	shared, _ := next.Line.Leaves(r.State.Tip())
+	switch {
+	case r.State.Rev <= shared && r.State.Tip().CoverageBy(next.Tip()) == lineage.Covered:
+		return Freely
+	case r.State.LastWrite() <= shared, r.HasChosen(next), r.Journal == "":
+		return Discarding
+	}
+	return Refused
+}
+
+// LastWrite returns a revision after which the state has no write of a client.
+func (s State) LastWrite() int64 {
+	if s.Written == 0 {
+		return s.Rev
+	}
+	return min(s.Written, s.Rev)
+}
+
+// WrittenIn returns State.Written for a tree. If its history has no write of a client, that is the
+// revision at which the history begins. It may search the whole history.
+func WrittenIn(v store.View) int64 {
+	changes, floor := v.ChangedPaths()
+	for rev, path := range changes {
+		if isClientsData(path) && !isExpiry(v, rev, path) {
+			return rev
+		}
+	}
+	return max(floor, 1)
+}
+
+// isClientsData reports whether a file is more than the bookkeeping of members and sessions.
+func isClientsData(path string) bool {
+	top, _ := ctl.CutTop(path)
+	return !ctl.Contains(path) || ctl.IsSetting(path) || path == ctl.Durable ||
+		!ctl.IsStatusPath(path) && top != ctl.Links && top != ctl.Ended
+}
+
+// isExpiry reports whether a member has deleted a file at a revision, since its session or its
+// lifetime had ended. Such a change has a time and no author.
+func isExpiry(v store.View, rev int64, path string) bool {
+	changes, _, err := v.Changes(rev - 1)
+	if err != nil {
+		return false
+	}
+	for e := range changes {
+		if e.Path == path {
+			by := origin.Of(e.Fields)
+			return e.Del && by.Author == "" && !by.Time.IsZero()
+		}
+	}
+	return false
+}
+
+// Contests reports whether two nodes are in a conflict that a declaration can settle.
+func Contests(a, b Reply) bool {
+	_, related := lineage.Parting(a.State.Tip(), b.State.Tip())
+	return related && InConflict(a, b)
+}
+
+// Awaits reports whether the node of r is under a decision that overrules its cluster, and s is not
+// the outcome of that decision.
+func (r Reply) Awaits(s State) bool {
+	switch d := r.Decision; {
+	case !d.Overrule:
+		return false
+	case d.Force != nil:
+		return s.Line.Declared() < d.Force.Rev
+	}
+	return !r.HasChosen(s)
+}

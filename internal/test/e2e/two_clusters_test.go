@@ -107,6 +107,8 @@ func TestForceQuorum(t *testing.T) {
 	h.start(0)
 	h.procs[0].logged(t, "-force-quorum")
 	h.expectRun(t, 1, "Writes after that revision are lost", h.doozerdAt(0, "-force-quorum")...)
+	h.expectRun(t, 2, "needs -force-quorum", h.doozerdAt(0, "-supersede")...)
+	h.expectRun(t, 1, "will supersede the other members", h.doozerdAt(0, "-force-quorum", "-supersede")...)
 	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	h.expectRun(t, 1, "nothing has to be forced", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	id = h.continues(t, id)

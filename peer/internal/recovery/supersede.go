@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
@@ -75,19 +76,23 @@ func isClientsData(path string) bool {
 }
 
 // isExpiry reports whether a member has deleted a file at a revision, since its session or its
-// lifetime had ended. Such a change has a time and no author.
+// lifetime had ended. Such a change has no author, and deletes the file's link, too.
 func isExpiry(v store.View, rev int64, path string) bool {
 	changes, _, err := v.Changes(rev - 1)
 	if err != nil {
 		return false
 	}
+	unlinked := strings.HasPrefix(path, ctl.Unhealthy+"/") // the note of a health check has no link
 	for e := range changes {
-		if e.Path == path {
-			by := origin.Of(e.Fields)
-			return e.Del && by.Author == "" && !by.Time.IsZero()
+		if e.Seqn > rev {
+			break
 		}
+		if e.Path == path && (!e.Del || origin.Of(e.Fields).Author != "") {
+			return false
+		}
+		unlinked = unlinked || e.Del && e.Path == ctl.Links+path
 	}
-	return false
+	return unlinked
 }
 
 // Contests reports whether two nodes are in a conflict that a declaration can settle.

@@ -1,0 +1,27 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto"
+)
+
+func TestSplitBrainHasACommandForEitherSide(t *testing.T) {
+	f := healthy(3)
+	f.Status.Recovery.Conflicts = []proto.Conflict{
+		{Addr: "x:1", Cluster: "K", Own: "F", Parted: 10, Written: 12, OwnWritten: 9},
+		{Addr: "y:1", Cluster: "K", Own: "F", Parted: 10, Written: 15, OwnWritten: 9},
+	}
+	found := fmt.Sprintf("%#v", f.conflicts())
+	for _, want := range []string{
+		"up to revision 10; after it, F has no writes of clients, and K has writes up to revision 15",
+		"that of F, run doozerd -follow F on the machine of x:1 and of y:1",
+		"that of K, run doozerd -force-quorum -supersede on the machine of y:1",
+	} {
+		assert.T(t, strings.Contains(found, want), want, found)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/memdisk"
@@ -147,8 +148,9 @@ func findInSnapshots(disk fsenv.FS, found map[string]bool) error {
 }
 
 // expectBackupOf waits until the newest state of the backup is of the cluster in the journal on a host.
+// It has to stay there during its next survey.
 func (w *world) expectBackupOf(h *host) error {
-	return w.eventually(func() error {
+	check := func() error {
 		want, err := latestTree(h.disk.Image())
 		if err != nil {
 			return err
@@ -158,5 +160,10 @@ func (w *world) expectBackupOf(h *host) error {
 			return fmt.Errorf("the backup follows the cluster %s; want %s of %c", got.Head.Id, want.Head.Id, h.name)
 		}
 		return err
-	})
+	}
+	err := w.eventually(check)
+	for end := w.now() + meetingTime; err == nil && w.now() < end; err = check() {
+		time.Sleep(reportTime)
+	}
+	return err
 }

@@ -46,7 +46,7 @@ func (d *draft) cutOff(site string) {
 func (d *draft) drawSupersededSite() {
 	left, lost := d.drawSites()
 	left = d.drawSplit(left, lost, supersede)
-	d.add(expectBackup.on(left[:1]), sleep(meetingTime), expectBackup.on(left[:1]), noteHeld.on(lost))
+	d.add(expectBackup.on(left[:1]), noteHeld.on(lost))
 	if d.oneIn(3) {
 		d.add(cutPower.on(lost), reconnect.on(""), start.on(lost))
 	}

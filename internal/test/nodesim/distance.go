@@ -61,16 +61,16 @@ func (w *world) placeHosts() {
 	for i, rate := range l.clockRates {
 		w.hosts[rune(l.withNodes()[i])].net.SetClockRate(rate)
 	}
-	w.setRoutes(l.jitter, l.loss)
+	w.setRoutes(l.loss)
 }
 
-// setRoutes gives the routes between all servers their lengths, a jitter and a share of lost packets.
-func (w *world) setRoutes(jitter time.Duration, loss float64) {
+// setRoutes gives the routes between all servers their lengths, and a share of lost packets.
+func (w *world) setRoutes(loss float64) {
 	l := w.layout
 	for _, from := range l.servers() {
 		for _, to := range l.servers() {
 			if from != to {
-				route := memnet.Route{Way: l.roundTrip(from, to) / 2, Jitter: jitter, Loss: loss}
+				route := memnet.Route{Way: l.roundTrip(from, to) / 2, Jitter: l.jitter, Loss: loss}
 				w.net.SetRoute(w.hosts[from].net, w.hosts[to].net, route)
 			}
 		}
@@ -82,7 +82,7 @@ func (w *world) setRoutes(jitter time.Duration, loss float64) {
 // copies the tree, and neither it nor its journal has the revisions just before.
 func (w *world) endPacketLoss() {
 	if w.layout.loss > 0 {
-		w.setRoutes(w.layout.jitter, 0)
+		w.setRoutes(0)
 		time.Sleep(time.Second)
 	}
 }

@@ -57,7 +57,7 @@
 // journal and the backup follow. Only the service manager helps with that: it starts a program
 // again that has failed. checks_test.go shows that the checks fail when they should.
 //
-// A third of the seeds also read at all nodes right after writes, on links with jitter
+// A third of the seeds also read at all nodes right after writes, while one node lags
 // (fresh_reads.go). TestRandomLapses draws losses of quorum, and checks that the sessions and TTLs of
 // dead clients end neither early nor late.
 //

@@ -17,6 +17,7 @@ import (
 type rivals struct {
 	*world
 	t              *testing.T
+	seed           uint64 // of the test's own faults
 	holder, waiter *client.Session
 	service        *client.Registration // of the waiter's program
 	held           *client.Lock

@@ -122,9 +122,12 @@ func TestRandomLapses(t *testing.T) {
 		draws := rand.New(rand.NewPCG(seed, 0))
 		upTo := func(most time.Duration) time.Duration { return time.Duration(draws.Int64N(int64(most))) }
 		longestUp := time.Second + upTo(6*time.Second)
-		longestDown := []time.Duration{time.Second, 6 * time.Second}[seed%2]
+		// Short lapses, outages, or both.
+		shortest := []time.Duration{0, 2 * time.Second, 0}[seed%3]
+		spread := []time.Duration{time.Second, 2 * time.Second, 6 * time.Second}[seed%3]
 		withRivals(t, func(r *rivals) {
-			r.expectBound(func() (up, down time.Duration) { return lapseError + upTo(longestUp), upTo(longestDown) })
+			r.seed = seed
+			r.expectBound(func() (up, down time.Duration) { return lapseError + upTo(longestUp), shortest + upTo(spread) })
 		})
 	})
 }
@@ -149,7 +152,7 @@ func TestFirstOutageRestoresLease(t *testing.T) {
 func TestLossyLinkEndsOrphans(t *testing.T) {
 	withRivals(t, func(r *rivals) {
 		r.doSteps(kill.on("c"))
-		r.setRoutes(0, 0.05)
+		r.setRoutes(0.05)
 		ended := r.abandon(deadSession, deadLease, deadTTL)
 		r.doSteps(seconds(30)) // the members have quorum for about half of the time
 		for _, o := range []orphan{deadSession, deadLease, deadTTL} {

@@ -151,9 +151,9 @@ func TestFirstOutageRestoresLease(t *testing.T) {
 // With one member down, each packet that TCP has to send again is a lapse.
 func TestLossyLinkEndsOrphans(t *testing.T) {
 	withRivals(t, func(r *rivals) {
+		ended := r.abandon(deadSession, deadLease, deadTTL)
 		r.doSteps(kill.on("c"))
 		r.setRoutes(0.05)
-		ended := r.abandon(deadSession, deadLease, deadTTL)
 		r.doSteps(seconds(30)) // the members have quorum for about half of the time
 		for _, o := range []orphan{deadSession, deadLease, deadTTL} {
 			_, ok := ended.Load(o)

@@ -234,7 +234,7 @@ func (c *Copy) checkReplaceable(content Content) error {
 		Files   []struct{}
 	}
 	err = json.NewDecoder(r).Decode(&old)
-	if err == nil && len(old.Files) > 0 && old.Cluster != content.Cluster {
+	if err == nil && len(old.Files) > 0 && areDifferent(old.Cluster, content.Cluster) {
 		return errors.New("it has the files of another cluster, and this cluster has none: delete it if that is right")
 	}
 	return nil
@@ -326,9 +326,12 @@ func (c *Copy) Renew(at time.Time) bool {
 func (c *Copy) IsOfOther(cluster string) bool {
 	var found header
 	text, err := os.ReadFile(c.name)
-	return err == nil && json.Unmarshal(text, &found) == nil &&
-		cluster != "" && found.Cluster != "" && found.Cluster != cluster
+	return err == nil && json.Unmarshal(text, &found) == nil && areDifferent(found.Cluster, cluster)
 }
+
+// areDifferent reports whether two clusters are known to differ. Copies of release 1.1.0 name no
+// cluster, nor do all answers of its nodes.
+func areDifferent(a, b string) bool { return a != "" && b != "" && a != b }
 
 // Remove deletes the copy, and its temporary files. If the folder cannot be written, it empties the
 // file. A file that is no copy of this source stays: a mistyped user must not destroy a good copy.

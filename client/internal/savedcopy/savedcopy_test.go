@@ -123,10 +123,23 @@ func TestOldCopyInNewPod(t *testing.T) {
 	assert.Equal(t, nil, os.WriteFile(c.Name(), []byte(old), 0))
 	assert.Equal(t, nil, os.Chown(c.Name(), -1, os.Getegid()))
 	assert.Equal(t, nil, os.Chmod(c.Name(), 0o660))
-	assert.NotEqual(t, nil, c.Write(Content{8, noon, slices.Values(files[:0]), "B"}))
 	got, err := c.Read("")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, files[2:], slices.Collect(got.Files))
+}
+
+func TestOnlyAnotherClusterCannotEmptyCopy(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	for clusters, empties := range map[[2]string]bool{
+		{"A", "A"}: true, {"", "A"}: true, {"A", ""}: true, {"A", "B"}: false,
+	} {
+		assert.Equal(t, nil, c.Write(Content{7, noon, slices.Values(files), clusters[0]}))
+		err := c.Write(Content{8, noon, slices.Values(files[:0]), clusters[1]})
+		assert.Equal(t, empties, err == nil, clusters, err)
+		got, err := c.Read("")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, empties, len(slices.Collect(got.Files)) == 0, clusters)
+	}
 }
 
 func TestClusterAtOtherAddresses(t *testing.T) {

@@ -515,10 +515,12 @@ def check_copy_survives(node: Node, file: Path) -> None:
     with start_mirror(node, file, 0.05) as mirror:
         assert texts(mirror) == {"/m/a": "1"}
 
-    file.write_text(good)
-    node.refusals, node.cluster = {}, "A"
-    start_mirror(node, file).close()
-    assert json.loads(file.read_text())["files"] == []
+    unnamed = good.replace(',"cluster":"A"', "")  # as from release 1.1.0
+    for text, cluster in (good, "A"), (unnamed, "A"), (good, ""):
+        file.write_text(text)
+        node.refusals, node.cluster = {}, cluster
+        start_mirror(node, file).close()
+        assert json.loads(file.read_text())["files"] == []
 
 
 def check_other_file(node: Node, file: Path) -> None:

@@ -42,11 +42,11 @@ export function beginsCopy(start: string): boolean {
   return /^\{"version":\d+,"time":"/.test(compact) || `{"version":${version},"time":"`.startsWith(compact);
 }
 
-/** Returns whether the text of a copy has files that are not known to be from a cluster. */
+/** Returns whether the text of a copy has files that are known to be from another cluster. */
 export function hasFilesOfOther(text: string, cluster: string): boolean {
   try {
     const told = JSON.parse(text) as { files: unknown[]; cluster?: string };
-    return told.files.length > 0 && (told.cluster ?? "") !== cluster;
+    return told.files.length > 0 && !!told.cluster && !!cluster && told.cluster !== cluster;
   } catch {
     return false; // it is damaged
   }

@@ -221,11 +221,17 @@ async function checkSurvival(node) {
   assert.equal(mirror.get("/m/a").text, "1");
   mirror.close();
 
-  fs.writeFileSync(save, JSON.stringify(good));
   node.refusals.clear();
-  node.cluster = "A";
-  await saveOnce(node);
-  assert.deepEqual(saved().files, []);
+  for (const [ofCopy, ofNode] of [
+    ["A", "A"],
+    [undefined, "A"], // as from release 1.1.0
+    ["A", ""],
+  ]) {
+    fs.writeFileSync(save, JSON.stringify({ ...good, cluster: ofCopy }));
+    node.cluster = ofNode;
+    await saveOnce(node);
+    assert.deepEqual(saved().files, []);
+  }
 }
 
 /** A file that is no copy is neither replaced nor deleted. */

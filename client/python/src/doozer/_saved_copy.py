@@ -100,7 +100,7 @@ class CopyFile:
     def _has_files_of_other(self, cluster: str) -> bool:
         with contextlib.suppress(FileNotFoundError, ValueError), open(self.path, "rb") as file:
             told = json.load(file)
-            return bool(told.get("files") and told.get("cluster", "") != cluster)
+            return bool(told.get("files") and cluster and told.get("cluster", "") not in ("", cluster))
         return False
 
     def write(self, saved: Saved) -> None:

@@ -33,7 +33,6 @@ type file struct {
 // from l.
 func templateFunctions(l *Files) template.FuncMap {
 	funcs := comparisonFunctions()
-	maps.Copy(funcs, printFunctions())
 	maps.Copy(funcs, template.FuncMap{
 		"get":      l.getFile,
 		"getv":     l.getValue,

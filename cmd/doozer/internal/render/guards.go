@@ -17,34 +17,66 @@ var errNull = errors.New(`the value is null or missing; give it a default, as in
 // outputFunction is the function with which addGuards ends each action that prints.
 const outputFunction = "output"
 
-// printFunctions returns the functions by which text/template makes text. These refuse null.
-func printFunctions() template.FuncMap {
+// nullGuard keeps nulls out of the output of one execution. A template may turn a null into text,
+// for example to compare it. The guard notes that text, and refuses an action that prints it.
+type nullGuard struct {
+	spellings []string // the texts that nulls have become, such as <nil>, in lower case
+}
+
+// printFunctions returns the functions by which text/template makes text, and outputFunction.
+func (g *nullGuard) printFunctions() template.FuncMap {
 	funcs := template.FuncMap{
-		outputFunction: func(v any) (any, error) { return v, refuseNull(v) },
-		"printf": func(format string, args ...any) (string, error) {
-			if format == "%T" { // the only way to ask for the type of a value
-				return fmt.Sprintf(format, args...), nil
+		outputFunction: g.checkOutput,
+		"printf": func(format string, args ...any) string {
+			if format != "%T" { // the only way to ask for the type of a value
+				g.noteNulls(fmt.Sprint, args)
 			}
-			return fmt.Sprintf(format, args...), refuseNull(args...)
+			return fmt.Sprintf(format, args...)
 		},
 	}
 	for name, toText := range map[string]func(...any) string{
 		"print": fmt.Sprint, "println": fmt.Sprintln,
 		"html": template.HTMLEscaper, "js": template.JSEscaper, "urlquery": template.URLQueryEscaper,
 	} {
-		funcs[name] = func(args ...any) (string, error) {
-			err := refuseNull(args...) // first, because the escapers overwrite args
-			return toText(args...), err
+		funcs[name] = func(args ...any) string {
+			g.noteNulls(toText, args) // first, because the escapers overwrite args
+			return toText(args...)
 		}
 	}
 	return funcs
 }
 
-func refuseNull(values ...any) error {
-	if slices.Contains(values, nil) {
-		return errNull
+// noteNulls notes how toText spells the nulls in its arguments.
+func (g *nullGuard) noteNulls(toText func(...any) string, args []any) {
+	for _, arg := range args {
+		null, found := g.findNull(arg)
+		if !found {
+			continue
+		}
+		spelling := strings.ToLower(strings.TrimSpace(toText(null)))
+		if !slices.Contains(g.spellings, spelling) {
+			g.spellings = append(g.spellings, spelling)
+		}
 	}
-	return nil
+}
+
+// findNull returns the null in a value: nil itself, or one of its spellings.
+func (g *nullGuard) findNull(v any) (null any, found bool) {
+	text, _ := v.(string)
+	for _, spelling := range g.spellings {
+		if strings.Contains(strings.ToLower(text), spelling) {
+			return spelling, true
+		}
+	}
+	return nil, v == nil
+}
+
+// checkOutput returns the value of an action, or errNull.
+func (g *nullGuard) checkOutput(v any) (any, error) {
+	if _, found := g.findNull(v); found {
+		return nil, errNull
+	}
+	return v, nil
 }
 
 // addGuards makes the actions in some nodes of a tree refuse null, and checks their pipelines.

@@ -22,6 +22,9 @@ func TestNullAndPipelines(t *testing.T) {
 		`{{"a,b" | splitList "," | joinList ";"}} {{"ab" | hasText "b"}}`:            "a;b true",
 		`{{"db" | replace "http://HOST" "HOST"}}`:                                    "http://db",
 		`{{if ne (printf "%T" .port) "string"}}other{{end}}`:                         "other",
+		`{{if eq (print .port) "true"}}x{{end}}{{print .zero}}`:                      "0",
+		`{{$p := printf "%v" .port}}{{if ne $p "<nil>"}}{{$p}}{{end}}`:               "",
+		`{{eq (html .port) "1"}} {{replace (print .port) "<nil>" "80"}}`:             "false 80",
 	} {
 		got, err := execute(text)
 		assert.Equal(t, nil, err, text)
@@ -29,6 +32,10 @@ func TestNullAndPipelines(t *testing.T) {
 	}
 	for text, says := range map[string]string{
 		`{{.port}}`:                            "t:2:2",
+		`{{$a := print "h:" .port}}{{$a}}`:     "null or missing",
+		`{{println .port | trim | upper}}`:     "null or missing",
+		`{{print .port | js | urlquery}}`:      "null or missing",
+		`{{with html .port}}{{.}}{{end}}`:      "null or missing",
 		`{{index . "none"}}`:                   "null or missing",
 		`{{range .list}}{{.}}{{end}}`:          "null or missing",
 		`{{if .zero}}{{else}}{{.port}}{{end}}`: "null or missing",

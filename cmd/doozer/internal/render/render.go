@@ -16,11 +16,14 @@ import (
 // Template is a text/template whose functions read Files.
 type Template struct {
 	parsed *template.Template
+	nulls  *nullGuard
 }
 
 // Parse parses the text of a template, which has name in messages. Its error is a validate.Error.
 func Parse(name, text string, files *Files) (*Template, error) {
-	parsed, err := template.New(name).Option("missingkey=error").Funcs(templateFunctions(files)).Parse(text)
+	nulls := new(nullGuard)
+	parsed, err := template.New(name).Option("missingkey=error").
+		Funcs(templateFunctions(files)).Funcs(nulls.printFunctions()).Parse(text)
 	if err != nil {
 		return nil, validate.Error(err.Error())
 	}
@@ -30,7 +33,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 			return nil, validate.Error(err.Error())
 		}
 	}
-	return &Template{parsed}, nil
+	return &Template{parsed, nulls}, nil
 }
 
 // Execute returns the text of the template. If the template asks for files that were not read yet,
@@ -38,6 +41,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 // a validate.Error.
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
+		t.nulls.spellings = nil
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

@@ -78,6 +78,7 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 
 	x.live = render.FilesBelow(x.dir)
 	x.source.accept = x.newAccept()
+	x.source.outageOnly = x.source.once && x.check == ""
 	if err := x.source.start(ctx, inv, x.live); err != nil {
 		return err
 	}

@@ -23,13 +23,15 @@ type fileSource struct {
 
 	// accept decides which states a mirror with a saved copy shows and saves.
 	accept func(context.Context, *client.View) error
+	// outageOnly says that the copy does not stand in for files that accept has rejected.
+	outageOnly bool
 }
 
 // roomPause is the time between two attempts to get a watch at nodes that are full.
 const roomPause = time.Second
 
 const savedHelp = `- -saved keeps the last valid files, to start from if the cluster is unreachable
-  or has invalid ones: see "doozer help doc/mirrors.md#a-saved-copy".
+  or, without -once, has invalid ones: see "doozer help doc/mirrors.md".
 `
 
 // addSavedFlags adds the flags for a saved copy.
@@ -93,9 +95,19 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 	if err := checkAddress(cfg, inv.addr); err != nil {
 		return nil, err
 	}
-	check := func(ctx context.Context, v *client.View) (struct{}, error) { return struct{}{}, s.accept(ctx, v) }
+	var verdict error // the latest one of accept. The mirror runs one check at a time
+	check := func(ctx context.Context, v *client.View) (struct{}, error) {
+		_, isCopy := v.Saved()
+		if !s.outageOnly || !isCopy || verdict == nil {
+			verdict = s.accept(ctx, v)
+		}
+		return struct{}{}, verdict
+	}
 	m, err := client.NewSavedCheckedMirror(ctx, cfg, inv.addr, glob, s.saved, check)
-	if err != nil {
+	if err != nil { // the mirror has ended
+		if s.outageOnly && verdict != nil {
+			err = verdict
+		}
 		return nil, inv.orInterrupted(err)
 	}
 	return m.Mirror, nil

@@ -148,7 +148,7 @@ func (r *rendering) followSaved(ctx context.Context) error {
 	var isRendered bool
 	var reloadErr error
 	s := &r.source
-	s.inv, s.saved.AwaitValid = r.inv, !s.once
+	s.inv, s.saved.AwaitValid, s.outageOnly = r.inv, !s.once, s.once
 	s.accept = func(ctx context.Context, v *client.View) error {
 		if s.once && isRendered {
 			return errors.New("-once renders only one state")

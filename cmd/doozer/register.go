@@ -8,13 +8,11 @@ import (
 	"log/slog"
 	"path"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/quantity"
 )
 
@@ -38,6 +36,8 @@ Otherwise /ctl/unhealthy/<path> says why.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
+- A command that survives the signal is listed again after -grace, unless
+  another process has the path.
 - The file survives an outage of the cluster. If the session is lost, the
   command keeps running, and is registered again.
 - A new command waits for the cluster, except with -start-anyway. It is stopped
@@ -58,6 +58,8 @@ Otherwise /ctl/unhealthy/<path> says why.
 
 // service is one run of register.
 type service struct {
+	file        string
+	value       []byte
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
@@ -83,7 +85,8 @@ func (s *service) runRegistered(ctx context.Context, inv *invocation, args []str
 		return err
 	}
 
-	r, err := s.register(ctx, inv, args[0], []byte(args[1]))
+	s.file, s.value = args[0], []byte(args[1])
+	r, err := s.register(ctx, inv)
 	if err != nil {
 		return err
 	}
@@ -91,70 +94,37 @@ func (s *service) runRegistered(ctx context.Context, inv *invocation, args []str
 }
 
 // register creates the registration.
-func (s *service) register(
-	ctx context.Context, inv *invocation, file string, value []byte,
-) (*client.Registration, error) {
-	dir, id := path.Split(file)
+func (s *service) register(ctx context.Context, inv *invocation) (*client.Registration, error) {
 	if s.startAnyway {
-		cfg := inv.clientConfig(true)
-		cfg.Log = slog.New(&reachLog{inv: inv})
-		err := checkAddress(cfg, inv.addr)
-		if err != nil {
-			return nil, err
-		}
-		return cfg.RegisterInBackground(inv.addr, dir, id, value, s.health.check)
+		return s.registerInBackground(inv)
 	}
 
+	dir, id := path.Split(s.file)
 	if err := inv.connect(ctx, true); err != nil {
 		return nil, err
 	}
 	var r *client.Registration
 	err := inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
 		if s.health.check.Run == nil {
-			r, err = inv.client.Register(ctx, dir, id, value)
+			r, err = inv.client.Register(ctx, dir, id, s.value)
 		} else {
-			r, err = inv.client.RegisterChecked(ctx, dir, id, value, s.health.check)
+			r, err = inv.client.RegisterChecked(ctx, dir, id, s.value, s.health.check)
 		}
 		return err
 	})
-	return r, nameRequest("register "+file, err)
+	return r, nameRequest("register "+s.file, err)
 }
 
-// runListed runs the command. Whatever asks it to stop, the order is: unlist, drain, signal.
-func (s *service) runListed(inv *invocation, r *client.Registration) error {
-	h := inv.newHeld()
-	defer h.end(nil)
-	running, ended := context.WithCancel(context.Background())
-	unlist := sync.OnceValue(func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), inv.timeouts.closing+s.drain)
-		defer cancel()
-		return r.Close(ctx)
-	})
-	drain := sync.OnceFunc(func() {
-		_ = unlist() // release reports the error
-		wait.Sleep(running, s.drain)
-	})
-	inv.runner.BeforeStop(drain)
-
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		if inv.awaitRegistered(running, r) {
-			inv.printDoubts(running, r)
-		}
-		if running.Err() != nil {
-			return
-		}
-		drain()
-		if !errors.Is(r.Err(), client.ErrClosed) {
-			h.end(exitError{exitLost, r.Err()})
-		} else if wait.Sleep(running, inv.runner.Grace) && h.life.Err() == nil {
-			inv.report("the command still runs after the signal, and the service stays unlisted")
-		}
-	})
-	err := h.runCommand()
-	ended()
-	watching.Wait()
-	return h.release(err, func(context.Context) error { return unlist() })
+// registerInBackground creates a registration with a connection of its own, and returns at once.
+func (s *service) registerInBackground(inv *invocation) (*client.Registration, error) {
+	cfg := inv.clientConfig(true)
+	cfg.Log = slog.New(&reachLog{inv: inv})
+	err := checkAddress(cfg, inv.addr)
+	if err != nil {
+		return nil, err
+	}
+	dir, id := path.Split(s.file)
+	return cfg.RegisterInBackground(inv.addr, dir, id, s.value, s.health.check)
 }
 
 // awaitRegistered waits for the first registration, and prints a note if that takes long.

@@ -21,6 +21,11 @@ type lockDelay struct {
 	leaseRev int64 // the revision of /ctl/lease for that sum
 }
 
+// addTo returns how long the members keep a session with a lease after its last renewal.
+func (d lockDelay) addTo(lease time.Duration) time.Duration {
+	return lease + min(d.Duration, ctl.MaxLifetime-lease)
+}
+
 // DelayExpiry sets a lock-delay: if the renewals stop, the cluster keeps the session, its locks and
 // its other files for that time beyond the lease. [Lock.Done] is closed as early as before. So a
 // holder that is cut off has that time to stop its work before another session gets the lock.
@@ -79,7 +84,7 @@ func (s *Session) storeDelay(ctx context.Context, lease time.Duration, leaseRev 
 		return nil
 	}
 
-	sum := max(lease+min(d.Duration, ctl.MaxLifetime-lease), ctl.MinLifetime)
+	sum := max(d.addTo(lease), ctl.MinLifetime)
 	txn := &Txn{s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)}
 	txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(sum))
 	_, err := s.client.Durable().Commit(ctx, txn)

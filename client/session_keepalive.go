@@ -131,7 +131,7 @@ const leaseStep = 1
 // checkinSteps returns the steps of a CHECKIN, which require a file at a revision, and that the
 // lease is the given one.
 func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, leaseRev int64) []*proto.Step {
-	file := ctl.Session{Deadline: time.Now().Add(lease), Label: s.label}
+	file := ctl.Session{Deadline: time.Now().Add(s.currentDelay().addTo(lease)), Label: s.label}
 	txn := new(Txn).Check(required, rev).Check(ctl.Lease, leaseRev).Set(s.filePath(), rev, file.Text())
 	if s.own > 0 && rev == Missing {
 		txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(s.own))

@@ -89,7 +89,8 @@ var sessionsVerb = verb{
     SESSION                     FILES  ENDS  LABEL
     7NWSOX2WJ4UJQLMYLVKT3TBUHQ  2      4s    job[311]@web7
 
-- ENDS: when the session expires unless renewed. Clock skew affects this figure.
+- ENDS: when the session expires unless renewed, including a lock-delay. Clock
+  skew affects this figure.
 `,
 	run: printSessions,
 }
@@ -156,6 +157,7 @@ func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
 			return nil, err
 		}
 		path, session := strings.TrimPrefix(f.Path, ctl.Links), string(f.Value)
+		sessions.extendByOwnLease(path, string(f.Value))
 		lives, err := sessions.has(ctx, session)
 		if err != nil {
 			return nil, err
@@ -176,11 +178,14 @@ type sessionSet struct {
 	at     []client.ReadOption
 	known  map[string]*ctl.Session // by name; nil: there is no such session
 	listed bool                    // all that exist are known; false: the user may not list them
+
+	renewed map[string]time.Time // by the path of a listed session
 }
 
 // sessionsIn reads the sessions in a directory, if the user may list them.
 func (inv *invocation) sessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*sessionSet, error) {
 	l := &sessionSet{c: inv.client, dir: dir, at: at, known: make(map[string]*ctl.Session), listed: true}
+	l.renewed = make(map[string]time.Time)
 	for f, err := range inv.client.Walk(ctx, dir+"/*", at...) {
 		switch {
 		case errors.Is(err, client.ErrPermission):
@@ -190,8 +195,19 @@ func (inv *invocation) sessionsIn(ctx context.Context, dir string, at []client.R
 			return nil, err
 		}
 		l.known[strings.TrimPrefix(f.Path, dir+"/")] = new(ctl.ParseSession(string(f.Value)))
+		l.renewed[f.Path], _ = f.Origin()
 	}
 	return l, nil
+}
+
+// extendByOwnLease corrects a session's deadline if the link of path is that session's own lease.
+// Clients of release 1.2.0 write a deadline without their lock-delay, which that lease includes.
+func (l *sessionSet) extendByOwnLease(path, link string) {
+	lease, isLease := ctl.ParseLifetime(link)
+	s, end := l.known[strings.TrimPrefix(path, l.dir+"/")], l.renewed[path].Add(lease)
+	if isLease && s != nil && end.After(s.Deadline) {
+		s.Deadline = end
+	}
 }
 
 // has reports whether a session is in the set. The name can be any text.

@@ -70,7 +70,7 @@ func TestLimitsOfPort(t *testing.T) {
 	stream, err = pb.NewWatchClient(second.ActiveConnection()).Watch(ctx)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, errPortFull.Error(), createWatch(t, stream, "a", ""))
-	_, err = third.Put(ctx, "b", "1")
+	_, err = pb.NewKVClient(third.ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("b")})
 	assert.T(t, err != nil && err.Error() == errPortFull.Error(), err)
 	n.awaitLog(`2 clients \(-max-clients.* port=etcd`)
 
@@ -80,6 +80,31 @@ func TestLimitsOfPort(t *testing.T) {
 		_, err := third.Put(ctx, "b", "1")
 		return err == nil
 	})
+}
+
+// etcd's Go client repeats a write that a full port has refused at another one, where it applies once.
+func TestWritesPassFullPort(t *testing.T) {
+	t.Parallel()
+	ctx, node := patientContext(t), startNode(t)
+	addr, full := startServerWith(t, node, &options{dir: "/etcd", limits: portLimits{clients: 1}})
+	c := dialClient(t, addr, startServer(t, node))
+	_, err := dialClient(t, addr).Get(ctx, "a")
+	assert.Equal(t, nil, err)
+
+	for key, write := range map[string]clientv3.Op{
+		"put": clientv3.OpPut("put", ""),
+		"txn": clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpPut("txn", "")}, nil),
+	} {
+		var writes int64
+		for before := full.port.limits.Usage().Refused; full.port.limits.Usage().Refused == before; writes++ {
+			_, err := c.Do(ctx, write)
+			assert.Equal(t, nil, err)
+		}
+		got, err := c.Get(ctx, key)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, writes, got.Kvs[0].Version)
+	}
+	assert.Equal(t, errPortFull, notAdmittedError(ctx, pb.KV_Put_FullMethodName)) // for other clients
 }
 
 // endlessText counts the bytes that were read from it.

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
@@ -18,9 +19,23 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// errPortFull is the answer for api.ErrFull. Clients repeat such calls at their other endpoints.
+// errPortFull is the answer for api.ErrFull.
 var errPortFull = status.Error(codes.Unavailable,
 	"node full: this port has too many clients or watches; see doozer help doc/etcd-api.md#limits")
+
+// errNotSent has a text after which etcd's Go client repeats even a write, at its next endpoint.
+// Only a call that has had no effect may get it.
+var errNotSent = status.Error(codes.Unavailable, "there is no connection available")
+
+// notAdmittedError returns the answer to a call for which the port has no room. etcd's Go client,
+// which sends its version, repeats reads and watches after any text, so these name the cause.
+func notAdmittedError(ctx context.Context, method string) error {
+	isGoClient := len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
+	if isGoClient && method != pb.KV_Range_FullMethodName && method != pb.Watch_Watch_FullMethodName {
+		return errNotSent
+	}
+	return errPortFull
+}
 
 // sender is the client of one call. It counts what the client does, and logs its refusals. A nil
 // sender is this program itself, which watches keys for locks and elections.

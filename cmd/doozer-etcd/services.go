@@ -148,7 +148,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	switch {
 	case err != nil:
 	case full != nil:
-		err = done(errPortFull)
+		err = done(notAdmittedError(ctx, name))
 	case isRequired(ctx) && s.majority.current().Err() != nil:
 		err = done(errNoLeader)
 	default:

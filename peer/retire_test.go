@@ -53,3 +53,28 @@ func TestStoppedMemberKeepsItsAddress(t *testing.T) {
 		}
 	})
 }
+
+// Go clients up to 1.1.0 leave a node when their watch reports that its address is deleted. Later
+// ones also leave when it is written after ctl.Leaving. Both signals come while the node takes writes.
+func TestStoppedMemberSignalsAllClients(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes, _ := recoverableCluster(t, 10*time.Second)
+		stopped := nodes[2]
+		c := stopped.dial(t)
+		w, err := c.Watch(t.Context(), ctl.NodeFile("*", ctl.Addr), 0)
+		assert.Equal(t, nil, err)
+		defer w.Close()
+		stopped.stop()
+
+		for _, want := range []string{"", stopped.Started.Addr} {
+			ev, err := w.Next()
+			assert.Equal(t, nil, err)
+			assert.Equal(t, ctl.NodeFile(stopped.ID, ctl.Addr), ev.Path)
+			assert.Equal(t, want, string(ev.Value))
+			assert.Equal(t, want == "", ev.Del)
+		}
+		assert.NotEqual(t, "", registry.Entry(stopped.Store.View(), stopped.ID, ctl.Leaving))
+		_, err = c.Set(t.Context(), "/a", store.Clobber, nil)
+		assert.Equal(t, nil, err)
+	})
+}

@@ -12,9 +12,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file has what keeps earlier programs working: the two forms of a request for a list, and the
-// exported names for the contents of internal/api. Other modules cannot import that package, so
-// these names stay. New code in this module uses internal/api.
+// This file has what keeps earlier programs working: the two forms of a request for a list, the
+// signal for older Go clients to leave, and the exported names for the contents of internal/api.
+// Other modules cannot import that package, so these names stay. New code in this module uses
+// internal/api.
 
 // listForm tells the forms of a GETDIR or WALK apart. With an offset and no limit, the request has
 // the form of 2012, and asks for the one entry at that offset. Otherwise it has the form of 2011,
@@ -24,6 +25,26 @@ func listForm(call *proto.Call) (stream bool, offset int) {
 		return false, int(call.Offset)
 	}
 	return true, max(int(call.Offset), 0)
+}
+
+// isDiscovery reports whether a WATCH has the form with which Go clients discover nodes.
+func isDiscovery(call *proto.Call) bool {
+	return string(call.Path) == ctl.Nodes+"/*/"+ctl.Addr &&
+		!call.SameRights && !call.Previous && !call.All(proto.HasUntil)
+}
+
+// leaveSignal returns the response that a discovery watch at the node self gets before ev, if any.
+//
+// A member that stops in its slot sets ctl.Leaving, and rewrites its address. Go clients up to 1.1.0
+// only leave a node whose address is deleted or invalid, and the tree can have neither: the entry
+// makes the node a member, and programs parse it. So this node reports the rewrite as a deletion
+// and a write in one transaction, which leads to the same state.
+func leaveSignal(v store.View, self string, ev *store.Event) (_ reply, ok bool) {
+	_, leaving := v.Stat(ctl.NodeFile(self, ctl.Leaving))
+	if ev.Del || ev.Path != ctl.NodeFile(self, ctl.Addr) || leaving <= 0 || ev.Seqn <= leaving {
+		return reply{}, false
+	}
+	return reply{flags: valid | isDel | more, path: ev.Path, rev: ev.Seqn, origin: ev.Fields}, true
 }
 
 // The errors that a Node returns for proposals and reads, in addition to those of the store.

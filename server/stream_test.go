@@ -51,6 +51,27 @@ func TestWatchFromNowSeesWhatFollowsIt(t *testing.T) {
 	}
 }
 
+// Only a discovery watch gets the signal, and only for a write of this node's address after "leaving".
+func TestLeaveSignal(t *testing.T) {
+	h := startFilled(t) // at 7
+	self, other := "/ctl/node/"+h.node.ID(), "/ctl/node/B"
+	h.node.write(t, set(t, self+"/addr", "a:1"), set(t, self+"/leaving", "true"), set(t, other+"/leaving", "true"),
+		set(t, other+"/addr", "b:1"), set(t, self+"/addr", "a:1"))
+
+	plain := func() *ask { return a(watch).path("/ctl/node/*/addr") }
+	discovery, mirror, past := plain(), plain(), plain()
+	mirror.m.SameRights, past.m.Until = new(true), new(int64(12))
+	for _, q := range []*ask{discovery, mirror, past, a(watch).path("/ctl/**/addr")} {
+		c := dial(t, h)
+		c.send(q.rev(8))
+		c.expect(`flags 5 rev 8 path `+self+`/addr value "a:1"`, `flags 5 rev 11 path `+other+`/addr value "b:1"`)
+		if q == discovery {
+			c.expect(fmt.Sprintf("flags %d rev 12 path %s/addr", valid|isDel|more, self))
+		}
+		c.expect(`flags 5 rev 12 path ` + self + `/addr value "a:1"`)
+	}
+}
+
 func TestWatchInTheFuture(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)

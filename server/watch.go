@@ -53,6 +53,7 @@ type watchStream struct {
 
 	previous   bool // its changes say what they have replaced
 	sameRights bool // it ends when the user may read other files
+	discovers  bool // see isDiscovery
 }
 
 // startWatch serves a stream from a watch of the request's glob. A watch that ends at a revision
@@ -69,6 +70,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	}
 
 	w := &watchStream{conn: c, index: i, until: c.call.Until, previous: c.call.Previous}
+	w.discovers = isDiscovery(&c.call)
 	w.sameRights = c.call.Verb == proto.Request_WATCH && c.call.SameRights
 	if w.ends = c.call.Verb == proto.Request_WATCH && c.call.All(proto.HasUntil); w.ends {
 		return c.startStream(i, func(ctx context.Context) error {
@@ -130,6 +132,12 @@ func (w *watchStream) sendEvents(ctx context.Context) error {
 		ev, err := w.changes.Receive(ctx, w, eventsAtOnce)
 		if err != nil {
 			return err
+		}
+		if w.discovers {
+			r, ok := leaveSignal(w.cfg.Store.View(), w.cfg.Node.ID(), ev)
+			if ok && !w.awaitSend(w.index, &r) {
+				return context.Canceled
+			}
 		}
 		w.sent++
 		if r := watchReply(ev); !w.awaitSend(w.index, &r) {

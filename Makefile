@@ -61,7 +61,7 @@ export PATH  := $(CHECKERS)/bin:$(PATH)
 $(ALL_PARTS) soak fuzz: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The released commits.
-RELEASED := e4814d0 98bc8ec3 41324522 d319c6ce
+RELEASED := e4814d0 98bc8ec3 41324522 d319c6ce 19892991
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0

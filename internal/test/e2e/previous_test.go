@@ -19,9 +19,10 @@ const (
 	secondRelease = "98bc8ec3a691593944940760558a87ff256b4a97" // the first with journals for members, and users
 	release100    = "413245224e227abfc6880d9d595f58e50b2d0744"
 	release110    = "d319c6ce362c76c0b9641f620708d8ac4485da37"
+	release120    = "198929912f25ce897b35b7a2a5949d2ab755b525"
 )
 
-var releases = []string{firstRelease, secondRelease, release100, release110}
+var releases = []string{firstRelease, secondRelease, release100, release110, release120}
 
 // forReleasesFrom runs a test with the doozerd of a release, and with that of each later one.
 func forReleasesFrom(t *testing.T, first string, test func(t *testing.T, old string)) {
@@ -64,20 +65,25 @@ var builds = func() map[string]func() (program string, err error) {
 	return builds
 }()
 
-// buildRelease builds that program in a folder next to this release's programs. Its sources stay in
-// the user's cache, because Go compiles packages again if their path is new.
+// releaseSource returns the folder for the sources of a release. They stay in the user's cache,
+// because Go compiles packages again if their path is new.
+func releaseSource(commit string) (string, error) {
+	cache, err := os.UserCacheDir()
+	return filepath.Join(cache, "doozer-releases", commit), err
+}
+
+// buildRelease builds that program in a folder next to this release's programs, named after the commit.
 func buildRelease(commit string) (program string, err error) {
 	beside, err := exec.LookPath("doozerd")
 	if err != nil {
 		return "", err
 	}
 
-	cache, err := os.UserCacheDir()
+	source, err := releaseSource(commit)
 	if err != nil {
 		return "", err
 	}
 
-	source := filepath.Join(cache, "doozer-releases", commit)
 	extract := exec.Command("sh", "-ec", `
 		[ -d "$2" ] && exit
 		mkdir -p "${2%/*}"

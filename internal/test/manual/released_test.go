@@ -5,32 +5,39 @@ import (
 	"testing"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 and 1.1.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.2.0 name these pages and sections,
 // and stay in use. Add those of each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 	for name, sections := range map[string]string{
-		"backup":       "when-the-backup-fails",
-		"bench":        "",
-		"data-model":   "history",
-		"etcd":         "a-separate-doozer-etcd",
-		"etcd-api":     "",
-		"etcd-checker": "",
-		"etcd-move":    "",
-		"guarantees":   "",
-		"hacking":      "",
-		"http":         "",
-		"kubernetes":   "",
-		"mirrors":      "",
-		"moving":       "",
-		"operations":   "prometheus-and-grafana",
-		"proto":        "",
+		"backup":              "copy-the-backup-off-site damage when-the-backup-fails",
+		"bench":               "",
+		"clients":             "",
+		"data-model":          "history",
+		"etcd":                "a-separate-doozer-etcd",
+		"etcd-api":            "limits",
+		"etcd-checker":        "",
+		"etcd-move":           "",
+		"guarantees":          "",
+		"guide-configuration": "",
+		"guide-deployment":    "",
+		"guide-election":      "",
+		"hacking":             "",
+		"http":                "",
+		"kubernetes":          "",
+		"mirrors":             "a-saved-copy",
+		"moving":              "",
+		"operations":          "prometheus-and-grafana",
+		"production":          "if-join-refuses",
+		"proto":               "",
 		"recover": `a-journal-fails a-majority-of-the-journals-is-lost a-member-is-cut-off a-member-is-missing
 			a-node-has-no-journal a-node-is-slow a-node-is-stuck a-node-refuses-clients after-a-recovery
 			begin-a-new-cluster-with-saved-data find-your-case no-majority no-node-answers nodes-wait
-			the-backup-is-behind the-port-for-etcd-fails the-store-is-full writes-are-not-saved`,
+			the-backup-is-behind the-port-for-etcd-fails the-store-is-full writes-are-not-saved
+			a-certificate-expires force-a-new-quorum quorum-is-lost restore-from-a-backup two-clusters-have-met`,
 		"regions":         "",
-		"security":        "replace-certificates",
+		"security":        "client-files replace-certificates rotate-a-secret rotate-certificates",
 		"services":        "",
+		"sessions":        "lock-delay",
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -47,6 +47,7 @@ type cluster struct {
 	first int64  // the revision of that file; later ones are higher
 	// known only if there is a previous cluster, or Config.OneCluster is set: see readHistory
 	history lineage.History
+	line    lineage.Line // see readLine
 }
 
 // setID sets the id of the cluster, if it is unknown.
@@ -92,6 +93,17 @@ func (c *cluster) continues(earlier *cluster) bool {
 	return c.getHistory().HasAllWritesOf(earlier.place())
 }
 
+// supersedes reports whether an operator has forced the cluster in place of another one.
+func (c *cluster) supersedes(other *cluster) bool {
+	return c.isOther(other) && c.tip().Line.Supersedes(other.tip())
+}
+
+func (c *cluster) tip() lineage.Tip {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return lineage.Tip{Cluster: c.id, Line: c.line}
+}
+
 // isOrContinues reports whether the cluster has all acknowledged writes of another one.
 func (c *cluster) isOrContinues(other *cluster) bool { return c == other || c.continues(other) }
 
@@ -134,9 +146,21 @@ func (c *conn) readClusterID(ctx context.Context) error {
 	return nil
 }
 
+// readLine asks the node for the forks that lead to its cluster. The error says why it did not answer.
+func (c *conn) readLine(ctx context.Context) error {
+	r := c.readLocal(ctx, ctl.Line)
+	if r.err != nil && !isAnswer(r.err) {
+		return r.err
+	}
+	c.cluster.mu.Lock()
+	defer c.cluster.mu.Unlock()
+	c.cluster.line = ctl.ParseLine(r.value)
+	return nil
+}
+
 // readHistory asks the node which clusters came before its own, and which recoveries were lossless.
-// All clients do that after an outage, so it reads only the files for these two questions. The
-// error says why the node did not answer.
+// All clients do that after an outage, so it reads only the line and the files for these two
+// questions. The error says why the node did not answer.
 func (c *conn) readHistory(ctx context.Context) error {
 	id, first := c.cluster.getID()
 	files := map[string]*reply{ctl.ID: {value: []byte(id), rev: first}}
@@ -146,7 +170,11 @@ func (c *conn) readHistory(ctx context.Context) error {
 		files[path] = r
 		asking.Go(func() { *r = c.readLocal(ctx, path) })
 	}
+	err := c.readLine(ctx)
 	asking.Wait()
+	if err != nil {
+		return err
+	}
 	for _, r := range files {
 		if r.err != nil && !isAnswer(r.err) {
 			return r.err

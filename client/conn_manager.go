@@ -164,11 +164,11 @@ func (cm *connManager) isOurs(cn *conn) bool {
 	return cur == nil || !cur.cluster.isOther(cn.cluster) || cn.cluster.continues(cur.cluster)
 }
 
-// isOver reports whether a new connection leads to a cluster that the current one continues. The
-// client never goes back there, which would end its watches.
+// isOver reports whether a new connection leads to a cluster that the current one continues or
+// supersedes. The client never goes back there, which would end its watches, and show old values.
 func (cm *connManager) isOver(cn *conn) bool {
 	cur := cm.current.Load()
-	return cur != nil && cur.cluster.continues(cn.cluster)
+	return cur != nil && (cur.cluster.continues(cn.cluster) || cur.cluster.supersedes(cn.cluster))
 }
 
 // noteFailure keeps the error of a round of attempts, for calls that end while they wait. It

@@ -75,7 +75,7 @@ type dialer struct {
 	caller *secure.Caller   // for cfg.TLS
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
-	isOver func(*conn) bool // whether it leads to a cluster that the client's one continues
+	isOver func(*conn) bool // whether it leads to a cluster that the client's one has replaced
 	wake   chan<- struct{}  // see conn.wake
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
@@ -193,6 +193,7 @@ func (d *dialer) askAboutCluster(ctx context.Context, cn *conn) (about clusterFa
 	})
 
 	if !d.nodes.isListed() {
+		asking.Go(func() { _ = cn.readLine(ctx) }) // a node that does not answer fails the other questions
 		asking.Go(func() {
 			if found, err := cn.listNodes(ctx); err == nil {
 				about.nodes = found

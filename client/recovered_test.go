@@ -207,6 +207,44 @@ func TestClientNeverGoesBackToEarlierCluster(t *testing.T) {
 	})
 }
 
+// The lost site of a forced quorum still serves, and may have recovered by itself.
+func TestClientNeverGoesToSupersededCluster(t *testing.T) {
+	node := func(id, line string) func(*fakeMember) {
+		return func(a *fakeMember) {
+			nodeOfClusterID(id, 3000, id)(a)
+			others := a.answer
+			a.answer = func(q *proto.Request) []*proto.Response {
+				if q.GetPath() == ctl.Line {
+					return []*proto.Response{eventFor(q, 3, "", line, 6)}
+				}
+				return others(q)
+			}
+		}
+	}
+	forced := node("F", "K 9 9 F forced 2000")
+	for _, other := range []struct{ id, line, want string }{
+		{"K", "", "F"},
+		{"L", "K 20 20 L recovered", "F"},
+		{"G", "K 20 20 G forced 2500", "G"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a:1", "b:1")
+			w.do("a:1", forced)
+			w.do("b:1", func(a *fakeMember) { a.refuse = true })
+			c := w.client(w.config(), "a:1", "b:1")
+			defer c.Close()
+			synctest.Wait()
+
+			w.do("b:1", node(other.id, other.line))
+			w.do("a:1", func(a *fakeMember) { a.refuse = true })
+			w.cut("a:1")
+			time.Sleep(time.Minute)
+			id, _ := c.conns.currentCluster().getID()
+			assert.Equal(t, other.want, id, other.id)
+		})
+	}
+}
+
 // Only one of seven nodes has the history, and it answers after a moment.
 func TestWatchFindsNodeWithHistory(t *testing.T) {
 	const rev = 100_000

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -18,9 +17,9 @@ import (
 
 // journalProbe is the latest probe of a Keeper. Any goroutine may change the members.
 type journalProbe struct {
-	mu  sync.Mutex
-	rev int64 // 0: there is none, or a change has used it
-	at  int64
+	turn chan struct{} // cap 1: a lock that is held during a write, so a wait for it ends with its context
+	rev  int64         // 0: there is none, or a change has used it
+	at   int64
 }
 
 // probeJournals reports whether the journals work for a change from one group to the next, by a
@@ -28,8 +27,13 @@ type journalProbe struct {
 // the journals.
 func (k *Keeper) probeJournals(ctx context.Context, from, next recovery.JournalGroup) (works bool, err error) {
 	p := &k.probe
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return false, nil // the caller reports what it has waited for
+	}
+
 	if p.rev > 0 && k.Now()-p.at < int64(groupsWait) {
 		if works = hasSavedProbe(k.Store.View(), from, next, p.rev); works {
 			p.rev = 0

@@ -118,6 +118,7 @@ type Keeper struct {
 // raises that limit.
 func New(cfg Config) *Keeper {
 	k := &Keeper{Config: cfg, joined: make(chan struct{}), stopped: make(chan struct{})}
+	k.probe.turn = make(chan struct{}, 1)
 	k.joining.Store(true)
 	k.raiseLimitToFit()
 	return k

@@ -61,3 +61,21 @@ func (m *Machine) Info() Info {
 // InFlight returns the number of seqns that are in use, as far as this node knows, and not applied
 // here.
 func (m *Machine) InFlight() int64 { return max(0, m.highestInUse-m.applied) }
+
+// Hearing returns, for each member that this node hears, the other members which that one hears. A
+// member includes its own list.
+func (m *Machine) Hearing() map[ID][]ID {
+	members, hears := m.currentConfig().nodes, make(map[ID][]ID)
+	for _, x := range members {
+		if !m.hearsFrom(x) {
+			continue
+		}
+		hears[x.id] = []ID{}
+		for _, y := range members {
+			if y != x && m.reportsHearing(x, y) {
+				hears[x.id] = append(hears[x.id], y.id)
+			}
+		}
+	}
+	return hears
+}

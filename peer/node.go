@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -59,6 +60,8 @@ type node struct {
 	lost         ctl.LostRevs
 	users        rights.Users
 	audit        audit.Log
+	faults       atomic.Pointer[checkup.Faults] // see checkMembers
+	journals     otherJournals
 
 	parkedForLocks  parkedWrites // until the cluster grants locks: see awaitGrants
 	parkedForFormat parkedWrites // until the tree has a higher format: see awaitFormat
@@ -102,7 +105,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
 	n.audit.Warn, n.audit.Info = cfg.Log.Warn, cfg.Log.Info
 	n.recovery = &recoveryreport.Reporter{
-		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now,
+		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now, Wall: n.wall,
 	}
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
@@ -262,6 +265,8 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	switch {
 	case hello.Clients:
 		n.sendLoad(conn, req)
+	case hello.Want == handshake.NoLink && n.cfg.OwnJournal != nil:
+		n.sendJournal(conn)
 	case hello.Want != "" && hello.Want != n.me.ID:
 		// It wants the node that was here before. The answer shows that this is another one.
 	case hello.Snapshot:

@@ -228,7 +228,7 @@ func (in *instance) serve(ctx context.Context) error {
 		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
 		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
-		n.counts.TCP.Run, n.counts.HTTP.Run} {
+		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses)} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 

@@ -20,6 +20,9 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
 	s.Certificates = n.members.Certificates()
+	if f := n.faults.Load(); f != nil {
+		s.Uncallable, s.Restarting = f.Uncallable, f.Restarting
+	}
 	if n.cfg.Etcd != nil {
 		s.Etcd = n.cfg.Etcd()
 	}
@@ -46,6 +49,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		Waiting:  l.clients.queue.n,
 		Proposed: l.clients.open.n,
 		Recovery: recovery,
+		Hears:    l.machine.Hearing(),
 	}
 
 	for _, m := range info.Members {

@@ -28,6 +28,15 @@ type RecoveryStatus struct {
 	Backups []BackupStatus `json:"backups,omitempty"` // those that report to /ctl/backup
 
 	Conflicts []Conflict `json:"conflicts,omitempty"` // that this node has with others now
+
+	Losses []Loss `json:"losses,omitempty"` // that backups report now
+}
+
+// Loss says that a backup has acknowledged writes which the cluster lacks.
+type Loss struct {
+	Backup   string `json:"backup,omitempty"` // the path of its report
+	Rev      int64  `json:"rev"`              // of the last such write
+	Snapshot string `json:"snapshot"`         // the file or folder that has them, on the backup's machine
 }
 
 // Conflict is a node of another cluster that this node is in touch with. Each has durable data that
@@ -114,8 +123,8 @@ type Recovered struct {
 	// RestoredTime is the time of RestoredRev, if it is known.
 	RestoredTime time.Time `json:"restored_time,omitzero"`
 
-	// LostAt is a node that has appeared after the recovery, with durable writes that the cluster
-	// lacks. Complete is false then.
+	// LostAt is a node or backup that has appeared after the recovery, with durable writes that the
+	// cluster lacks. Complete is false then.
 	LostAt *RecoverSource `json:"lost_at,omitempty"`
 
 	// EarlierLoss is the time of the latest earlier recovery that may have lost writes, or began from

@@ -52,7 +52,28 @@ type Status struct {
 
 	// of all nodes that report theirs, each followed by its CAs; none without TLS
 	Certificates []CertificateStatus `json:"certificates,omitempty"`
+
+	// Releases up to 1.2.0 send none of the following.
+
+	// Hears has, for each member that this node hears, the ids of the others which that one hears.
+	Hears map[string][]string `json:"hears,omitempty"`
+	// the ids of the members that have a link to this one, but accept no new connection from it
+	Uncallable []string `json:"uncallable,omitempty"`
+	// the addresses of the members that keep restarting while this one runs
+	Restarting []string `json:"restarting,omitempty"`
+	// what the client that has asked may do
+	Rights Rights `json:"rights,omitempty"`
 }
+
+// Rights says how much a client may do.
+type Rights string
+
+// The values of Rights.
+const (
+	RightsAdmin  Rights = "admin"  // everything
+	RightsReader Rights = "reader" // it reads all files, except those of users
+	RightsRules  Rights = "rules"  // what the rules of its user allow
+)
 
 // CertificateStatus describes the certificate of a node, or of a CA that it depends on.
 type CertificateStatus struct {

@@ -20,6 +20,9 @@ type clusterInfo struct {
 	Nodes   []nodeInfo    `json:"nodes"`
 
 	Recovery []string `json:"recovery,omitempty"` // the state of recovery in a few sentences
+
+	RecoverySummary string        `json:"recovery_summary,omitempty"` // the same in one line
+	Journals        []journalInfo `json:"journals,omitempty"`         // of the nodes, while recovery is on
 }
 
 // slotInfo describes a slot, which is a file of /ctl/cal.
@@ -65,6 +68,13 @@ func (rq *request) serveCluster() error {
 	sight.HideStatus(status, rq.who.User())
 	c, verdict := describeCluster(status, readRegistry(rq.cfg.Store, status.ID)), rq.assess(status, nil)
 	c.Health, c.Summary = healthName(verdict.State()), verdict.String()
+	if recoveryOf(status).On {
+		var others map[string]*proto.OwnJournal
+		if node, ok := rq.cfg.Node.(journalsNode); ok {
+			others = node.Journals()
+		}
+		c.Journals = describeJournals(status, c.Nodes, others)
+	}
 	return rq.send(c)
 }
 

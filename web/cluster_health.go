@@ -14,6 +14,7 @@ import (
 // the members, which is in status.
 func describeCluster(status *proto.Status, r *registry) *clusterInfo {
 	c := &clusterInfo{Node: status, Slots: []slotInfo{}, Nodes: []nodeInfo{}, Recovery: describeRecovery(status)}
+	c.RecoverySummary = summarizeRecovery(status)
 	for _, s := range r.slots {
 		s.Unknown = s.ID != "" && r.find(s.ID).Addr == "" // without an address, a node is no member
 		c.Slots = append(c.Slots, s)
@@ -107,10 +108,43 @@ func describeRecovery(st *proto.Status) (sentences []string) {
 	lines := append([]string{status.Awaited("this node", r)}, status.Lines(r, status.AddrFirst)...)
 	for _, line := range append(lines, status.OwnJournal("this node", r), status.OwnVerification("this node", r)) {
 		if line != "" {
-			sentences = append(sentences, strings.ToUpper(line[:1])+line[1:]+".")
+			sentences = append(sentences, asSentence(line))
 		}
 	}
 	return sentences
+}
+
+// summarizeRecovery returns the short form of describeRecovery.
+func summarizeRecovery(st *proto.Status) string {
+	lines := status.Summary(st.Recovery, st.Time)
+	for i, line := range lines {
+		lines[i] = asSentence(line)
+	}
+	return strings.Join(lines, " ")
+}
+
+func asSentence(line string) string { return strings.ToUpper(line[:1]) + line[1:] + "." }
+
+// journalInfo is a row in the table of journals.
+type journalInfo struct {
+	Addr string `json:"addr"`
+	status.Cells
+}
+
+// describeJournals returns a row for each member, and for each other node with a journal. others has
+// the reports of the other nodes, by id.
+func describeJournals(st *proto.Status, nodes []nodeInfo, others map[string]*proto.OwnJournal) (rows []journalInfo) {
+	for _, n := range nodes {
+		own := others[n.ID]
+		if n.ID == st.ID {
+			own = recoveryOf(st).Own
+		}
+		if n.Member || own != nil {
+			rows = append(rows, journalInfo{n.Addr, status.CellsOf(n.Addr, st.Recovery, own, st.Time)})
+		}
+	}
+	slices.SortFunc(rows, func(a, b journalInfo) int { return cmp.Compare(a.Addr, b.Addr) })
+	return rows
 }
 
 // recoveryOf returns a node's state of recovery. It is zero for a node that does not report it.

@@ -75,6 +75,11 @@ func limitsOf(node Node, maxStreams int) *api.Limits {
 	return ownLimits(cmp.Or(maxStreams, DefaultMaxStreams))
 }
 
+// journalsNode is a Node that knows the journals of the other nodes, by node id.
+type journalsNode interface {
+	Journals() map[string]*proto.OwnJournal
+}
+
 // loadNode is a Node that can list the clients of its cluster.
 type loadNode interface {
 	Clients(ctx context.Context) *proto.Load

@@ -50,6 +50,10 @@ type cluster struct {
 	nodes  []*node
 	slots  []slot
 	format int // that is in use: see ctl.Format; -1: unknown
+
+	// Only surveyAll sets these.
+	addrsByID map[string][]string // the given addresses, by the id of their cluster
+	isRemote  bool                // there is quorum, but most members cannot be reached from here
 }
 
 // slot is a file in /ctl/cal.
@@ -158,7 +162,7 @@ func (cl *cluster) findNode(id string) *node {
 // answer, since a node with a read lease can still return a revision for a moment.
 func (cl *cluster) noQuorum() error {
 	members := cl.members()
-	if cl.quorum == nil && len(members) > 0 && countAlive(members) < len(members)/2+1 {
+	if cl.quorum == nil && !cl.isRemote && len(members) > 0 && countAlive(members) < len(members)/2+1 {
 		return fmt.Errorf("a majority does not: %w", client.ErrNoQuorum)
 	}
 	return cl.quorum
@@ -257,10 +261,23 @@ func (n *node) askStatus(ctx context.Context, inv *invocation) error {
 	case says.ID != n.ID:
 		return errors.New("another node answers there: " + quotedWord(says.ID))
 	}
-	n.Says, n.Answers = says, true
-	n.Applied, n.Version = says.Applied, says.Version
-	n.Writable = says.Writable && hearsMajority(says, inv.timeouts.silence)
+	n.setStatus(says, inv.timeouts.silence)
 	return nil
+}
+
+// setStatus notes the answer of a node.
+func (n *node) setStatus(says *client.Status, silence time.Duration) {
+	n.Says, n.Answers, n.Error = says, true, ""
+	n.Applied, n.Version = says.Applied, says.Version
+	n.Writable = says.Writable && hearsMajority(says, silence)
+}
+
+// ownJournal returns what a node says about its journal, or nil.
+func (n *node) ownJournal() *proto.OwnJournal {
+	if n.Says == nil || n.Says.Recovery == nil {
+		return nil
+	}
+	return n.Says.Recovery.Own
 }
 
 // hearsMajority reports whether a node hears from a majority. Without that it cannot write.

@@ -144,6 +144,9 @@ func (inv *invocation) warnOfDirectory(ctx context.Context, args []string) {
 	}
 }
 
+// columnGap is the number of spaces between two columns.
+const columnGap = 2
+
 // table prints text in columns, or with -o json an object for each row.
 type table struct {
 	inv     *invocation
@@ -178,7 +181,7 @@ func (t *table) print() {
 		return
 	}
 	var aligned strings.Builder
-	w := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(&aligned, 0, 0, columnGap, ' ', 0)
 	fmt.Fprintln(w, strings.Join(t.rows, "\n"))
 	w.Flush()
 	for line := range strings.Lines(aligned.String()) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"slices"
 	"time"
@@ -18,39 +19,43 @@ import (
 var statusVerb = verb{
 	name: "status", formats: "json", connects: true,
 	brief: "print the health of the cluster",
-	help: `Asks all nodes, for up to 2 s, and prints a line for each. Then it reports
-storage, quotas, journals, and any free slots, slow members or full nodes.
+	help: `Asks all nodes, for up to 2 s, and prints a line for each.
 
     $ doozer status
     well: 3 members work, and the cluster survives the loss of 1 member; ...
 
-    ADDR    ID        ROLE    APPLIED  LAG  WRITES  LEASE  VERSION  ANSWERS
-    a:8046  TODGJ7..  member  49321    0    yes     yes    v1.2.0   yes
+    ADDR    ROLE    LAG  JOURNAL  FREE   HISTORY  VERIFIED  VERSION  ANSWERS
+    a:8046  member  0    ok       41 GB  24h      12m ago   v1.2.0   yes
     ...
 
 - On a terminal, the first lines say "well" (healthy), "at risk" (degraded) or
-  "down", with each cause and its fix. In a pipe or with -o json, faults go to
-  standard error, and ID is the first column.
+  "down", with each cause and its fix. Long addresses leave fewer columns.
+- A pipe gets the form of -long, with ID as the first column. There and with
+  -o json, faults go to standard error.
 - If all nodes wait for their cluster, it prints why. Waiting nodes know no
   users, so use a cluster secret.
 - ROLE: a member votes. A follower is a non-voting replica.
+- FREE: space on the journal's disk. HISTORY: how far the journal reaches back.
+  VERIFIED: when it last checked its files.
 - APPLIED: the node's last known revision. LAG: its distance to the highest.
 - WRITES: the node has quorum, and accepts writes.
 - LEASE: the node has a read lease, and answers reads locally. A member more
   than 20 ms from the others can say "no" until clients read there.
 - "recovery is on" means that the cluster is persistent.
 - -o json has each node's full report in "says".
-- Exit status 127: no quorum, or a majority is unreachable. The list can be
-  stale.
+- Exit status 127: no quorum. The list can be stale.
 `,
-	run: showStatus,
+	setup: func(fs *flag.FlagSet) action {
+		long := fs.Bool("long", false, "print ids, revisions, leases, quotas and all details of the journals")
+		return func(ctx context.Context, inv *invocation, _ []string) error { return showStatus(ctx, inv, *long) }
+	},
 }
 
-func showStatus(ctx context.Context, inv *invocation, _ []string) error {
+func showStatus(ctx context.Context, inv *invocation, long bool) error {
 	if err := inv.connect(ctx, false); err != nil {
 		return inv.explainOutage(ctx, err)
 	}
-	cl, err := inv.surveyNodes(ctx, inv.timeouts.node/8)
+	cl, err := inv.surveyAll(ctx)
 	if err != nil {
 		return inv.explainOutage(ctx, err)
 	}
@@ -62,7 +67,11 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 	} else {
 		inv.reportFaults(verdict)
 	}
-	inv.printStatus(cl)
+	if inv.showsVerdict() && !long {
+		inv.printGlance(cl)
+	} else {
+		inv.printStatus(cl)
+	}
 	if err := cl.noQuorum(); err != nil {
 		return fmt.Errorf("%d of %s answer: %w", countAlive(cl.members()),
 			cli.Plural(len(cl.members()), "member", "members"), err)
@@ -104,10 +113,10 @@ func (inv *invocation) printStatus(cl *cluster) {
 			cl.describeSlowMembers()+cl.describeFullNodes()+cl.describeUnusedFormat())
 
 	if reportsStoreSize(latest) {
-		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
+		inv.printf("%s\n", describeRoom("the store", latest.Bytes, latest.MaxBytes))
 	}
 	for _, q := range latest.Quotas {
-		inv.printRoom(q.Dir, q.Bytes, q.MaxBytes)
+		inv.printf("%s\n", describeRoom(q.Dir, q.Bytes, q.MaxBytes))
 	}
 
 	naming := status.IDFirst
@@ -153,13 +162,13 @@ func describeEtcd(addr string, st *proto.Status) string {
 	return cli.PrintableText(line)
 }
 
-// printRoom prints how much is stored, and how much can be. A limit below 0 is none.
-func (inv *invocation) printRoom(where string, bytes, limit int64) {
+// describeRoom says how much is stored, and how much can be. A limit below 0 is none.
+func describeRoom(where string, bytes, limit int64) string {
 	most := "any number"
 	if limit >= 0 {
 		most = humanize.Bytes(uint64(limit))
 	}
-	inv.printf("%s has %s of %s\n", where, humanize.Bytes(uint64(bytes)), most)
+	return fmt.Sprintf("%s has %s of %s", where, humanize.Bytes(uint64(bytes)), most)
 }
 
 // latest returns the status of the node that has applied most.
@@ -239,6 +248,15 @@ func (cl *cluster) describeUnusedFormat() string {
 		"finish the upgrade by printf %[1]d | doozer set /ctl/format -1\n", known, cl.format)
 }
 
+// isHeard reports whether any node counts on a member, which may not answer this program.
+func (cl *cluster) isHeard(n *node) bool {
+	return slices.ContainsFunc(cl.nodes, func(other *node) bool {
+		return other.Says != nil && slices.ContainsFunc(other.Says.Members, func(m proto.MemberStatus) bool {
+			return m.ID == n.ID && !m.Suspect
+		})
+	})
+}
+
 // describeForgottenSlots returns a line for each slot whose journal counts, though no node answers
 // for it. The cluster never drops such a journal by itself, so it has one failure less to spare.
 func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFirst bool) (lines string) {
@@ -257,7 +275,7 @@ func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFi
 		switch n := cl.findNode(sl.ID); {
 		case sl.ID == "" && len(vacant) > 0:
 			journal, vacant = "its journal "+vacant[0], vacant[1:]
-		case sl.ID != "" && !n.Answers && n.journal != "":
+		case sl.ID != "" && !n.Answers && n.journal != "" && !cl.isHeard(n):
 			journal = "its journal " + n.journal + " of " + n.Addr
 			if addrFirst {
 				journal = "the journal " + status.AddrFirst(n.Addr, n.journal)

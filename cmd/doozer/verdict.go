@@ -21,7 +21,11 @@ import (
 func (inv *invocation) printVerdict(v health.Verdict) {
 	colors := map[health.State]string{health.Well: wellColor, health.AtRisk: riskColor, health.Down: errorColor}
 	for _, f := range v {
-		inv.printf("%s\n", inv.paint(colors[f.State], cli.PrintableText(f.String())))
+		text := cli.PrintableText(f.String())
+		if f.State == health.Well { // a fault stays in one line, since it can have a command to copy
+			text = wrapLines(text)
+		}
+		inv.printf("%s\n", inv.paint(colors[f.State], text))
 	}
 	if steps := v[0].Steps(); steps != "" {
 		inv.printf("steps: %s\n", steps)
@@ -43,8 +47,7 @@ func (inv *invocation) reportFaults(v health.Verdict) {
 func (inv *invocation) showsVerdict() bool { return inv.terminal && inv.format != inJSON }
 
 // connectedStatus returns the status of the node that this program is connected to, unless a node
-// has answered at its registered address. Through a tunnel or a published port none does,
-// though the cluster is well.
+// has answered on a new connection. A node that is full accepts none.
 func (inv *invocation) connectedStatus(ctx context.Context, cl *cluster) *proto.Status {
 	if countAlive(cl.nodes) > 0 {
 		return nil
@@ -58,10 +61,9 @@ func (inv *invocation) connectedStatus(ctx context.Context, cl *cluster) *proto.
 	return st
 }
 
-// facts returns what the nodes have reported, or else the status connected, which may be nil. A
-// node that hears a majority speaks for the cluster, if there is one: the others are only cut off.
+// facts returns what the nodes have reported, or else the status connected, which may be nil.
 func (cl *cluster) facts(connected *proto.Status) health.Facts {
-	f := health.Facts{Addrs: make(map[string]string)}
+	f := health.Facts{Addrs: make(map[string]string), Clusters: cl.addrsByID}
 	for _, s := range cl.slots {
 		f.Slots = append(f.Slots, health.Slot{Name: s.Name, ID: s.ID})
 	}
@@ -78,23 +80,23 @@ func (cl *cluster) facts(connected *proto.Status) health.Facts {
 		return f
 	}
 
-	best := slices.IndexFunc(all, func(st *proto.Status) bool { return st.Member && health.HearsMajority(st) })
-	if best < 0 {
-		best = max(0, slices.IndexFunc(all, func(st *proto.Status) bool { return st.Member }))
-	}
-	f.Status = all[best]
-	f.Others = slices.Delete(all, best, best+1)
+	f.Status, f.Others = all[0], all[1:]
 	return f
 }
 
 // withoutEndedMembers returns a copy of a status in which a member is silent if the node suspects
 // it, and it has not answered this program either. The node itself says so only a second later.
+// After a failed confirmQuorum, the status is too old to contradict.
 func (cl *cluster) withoutEndedMembers(st *proto.Status) *proto.Status {
+	if cl.isRemote {
+		return st
+	}
+	isOutdated := cl.quorum == nil && cl.noQuorum() != nil
 	copied := *st
 	copied.Members = slices.Clone(st.Members)
 	for i, m := range copied.Members {
-		if n := cl.findNode(m.ID); m.Suspect && n != nil && !n.Answers {
-			copied.Members[i].HeardMS = -1
+		if n := cl.findNode(m.ID); (m.Suspect || isOutdated) && n != nil && !n.Answers {
+			copied.Members[i].HeardMS, copied.Members[i].Suspect = -1, true
 		}
 	}
 	return &copied

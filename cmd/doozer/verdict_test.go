@@ -25,7 +25,7 @@ func TestVerdictOfMajority(t *testing.T) {
 	cl := &cluster{nodes: []*node{
 		memberThatHears("A", 0, 5000, 5000), memberThatHears("B", 5000, 0, 3), memberThatHears("C", 5000, 3, 0),
 	}}
-	assert.Equal(t, "A:1 (A) is unreachable, and the loss of 1 member stops writes", health.Assess(cl.facts(nil))[0].Why)
+	assert.Equal(t, "A:1 (A) is cut off from other members", health.Assess(cl.facts(nil))[0].Why)
 }
 
 // The verdict agrees with the table in the first second after members have ended.

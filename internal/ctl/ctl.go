@@ -52,6 +52,10 @@ const (
 	Users = Dir + "/user"
 )
 
+// LossSuffix follows the path of a backup's report in the file by which it reports lost writes: a
+// proto.Loss, as JSON.
+const LossSuffix = ".loss"
+
 // GroupMark begins the names of groups in Users. A group has rules for the users that name it.
 const GroupMark = "@"
 

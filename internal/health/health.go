@@ -61,10 +61,13 @@ type Facts struct {
 	// Status is that of a node with a tree, which reports on the members, the journals and the
 	// backups. nil: the observer has none.
 	Status *proto.Status
-	// Others are the statuses of further nodes. Only what they report about themselves counts.
+	// Others are the statuses of further nodes. Their order, and which one is in Status, matters
+	// only among equally well connected members.
 	Others []*proto.Status
 	// Addrs has the addresses of the registered nodes, by id.
 	Addrs map[string]string
+	// Clusters has the addresses that the observer was given, by the id of the cluster that answers.
+	Clusters map[string][]string
 	// Slots are the files of /ctl/cal.
 	Slots []Slot
 	// Busiest returns the client that causes most of the load, or "". It asks all nodes, so it is
@@ -89,6 +92,7 @@ type Slot struct {
 
 // Assess returns the verdict on a cluster.
 func Assess(f Facts) Verdict {
+	f = f.withBestView()
 	switch {
 	case f.Stuck != nil:
 		return Verdict{{Down, "stuck", "this node does not report its state: " + f.Stuck.Error(),
@@ -103,11 +107,12 @@ func Assess(f Facts) Verdict {
 		return collect(f.certificates(), waiting([]Wait{own}))
 	case !HearsMajority(f.Status):
 		// Journals and backups cannot report without a majority, so their silence means nothing.
-		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.failedJournals())
+		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.mixedClusters(), f.failedJournals())
 	}
 
-	found := collect(f.conflicts(), f.certificates(),
-		f.notDurable(), f.silentMembers(), f.cutMembers(), f.emptySlots(), f.failedJournals(),
+	found := collect(f.conflicts(), f.mixedClusters(), f.certificates(),
+		f.notDurable(), f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(),
+		f.lostWrites(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())
 	if len(found) == 0 {

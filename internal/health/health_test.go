@@ -70,6 +70,20 @@ var situations = []struct {
 		"e:1 (E), f:1 (F), and 2 more are unreachable, and the loss of 1 member stops writes"},
 	{3, func(f *Facts) { f.Status.Members[1].Links, f.Status.Members[2].Links = 2, 2 },
 		"at risk cut: b:1 (B), c:1 (C) are cut off from other members"},
+	{3, func(f *Facts) { f.Status.Hears = hearing{"A": {"B", "C"}, "B": {"A"}, "C": {"A", "B"}} },
+		"at risk cut: b:1 (B) and c:1 (C) are cut off from each other"},
+	{3, func(f *Facts) { // a follower
+		silenceMembers(f, 2)
+		f.Status.ID, f.Status.Addr, f.Status.Hears = "F", "f:1", hearing{"A": {"B", "C"}, "B": {"A", "C"}}
+	}, "at risk cut: f:1 (F) is cut off from c:1 (C)"},
+	{3, func(f *Facts) { f.Status.Uncallable = []string{"C", "GONE"} },
+		"at risk uncallable: c:1 (C) runs, but accepts no connection from a:1"},
+	{3, func(f *Facts) { f.Status.Restarting, f.Others = []string{"c:1"}, []*proto.Status{f.Status} },
+		"at risk restarts: c:1 keeps restarting"},
+	{3, func(f *Facts) { f.Clusters = map[string][]string{"K": {"a:1", "b:1"}, "L": {"x:1"}} },
+		"at risk mixed: the addresses lead to different clusters: K at a:1, b:1; L at x:1"},
+	{3, func(f *Facts) { f.Status.Recovery.Losses = []proto.Loss{{Backup: "/ctl/backup/x", Snapshot: "/d/s"}} },
+		"at risk loss: acknowledged writes are missing: the backup /ctl/backup/x has them in /d/s"},
 	{3, func(f *Facts) { f.Status.Members[1].Slow = true },
 		"at risk slow: b:1 (B) is slow, and the loss of a fast member slows down all writes"},
 	{5, func(f *Facts) { f.Status.Members[1].Slow = true }, "at risk slow: b:1 (B) is slow"},

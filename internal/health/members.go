@@ -72,6 +72,14 @@ func (f Facts) members(matches func(proto.MemberStatus) bool) (names []string) {
 	return names
 }
 
+// names returns the names of nodes.
+func (f Facts) names(ids ...string) (names []string) {
+	for _, id := range ids {
+		names = append(names, name(f.Addrs[id], id))
+	}
+	return names
+}
+
 func isSilent(m proto.MemberStatus) bool { return !IsHeard(m) }
 
 // describeMargin says what the loss of further members does.
@@ -102,13 +110,14 @@ func (f Facts) noMajority() Finding {
 }
 
 func (f Facts) silentMembers() Finding {
-	silent := f.members(isSilent)
+	h := f.mergeHearing()
+	silent := f.members(func(m proto.MemberStatus) bool { return !h.runs(m) })
 	if silent == nil {
 		return Finding{}
 	}
 	var addrs []string
 	for _, m := range f.Status.Members {
-		if isSilent(m) {
+		if !h.runs(m) {
 			addrs = append(addrs, f.Addrs[m.ID])
 		}
 	}
@@ -118,16 +127,17 @@ func (f Facts) silentMembers() Finding {
 				"If it is permanently lost, replace it, or run doozer members remove")}
 }
 
-func (f Facts) cutMembers() Finding {
-	heard := len(f.members(IsHeard))
-	cut := f.members(func(m proto.MemberStatus) bool { // older releases and followers may report no links
-		return IsHeard(m) && (m.Links > 0 && m.Links < heard || isIsolated(f.Status, m))
-	})
-	if cut == nil {
+func (f Facts) restartingMembers() Finding {
+	var addrs []string
+	for _, n := range f.nodes() {
+		addrs = append(addrs, n.Restarting...)
+	}
+	if addrs == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "cut", subject(cut, "is", "are") + " cut off from other members",
-		"Repair the network between the members, in both directions"}
+	slices.Sort(addrs)
+	return Finding{AtRisk, "restarts", subject(slices.Compact(addrs), "keeps", "keep") + " restarting",
+		"Read in the node's log why it ends. Look for a lack of memory, and for a failing liveness probe"}
 }
 
 func (f Facts) slowMembers() Finding {

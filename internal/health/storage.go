@@ -88,6 +88,18 @@ func (f Facts) lateBackups() Finding {
 		"Start doozer-backup run, or check its log and disk. If it is retired, delete that file"}
 }
 
+func (f Facts) lostWrites() Finding {
+	var clauses []string
+	for _, loss := range recoveryOf(f.Status).Losses {
+		clauses = append(clauses, "the backup "+loss.Backup+" has them in "+loss.Snapshot)
+	}
+	if clauses == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "loss", "acknowledged writes are missing: " + list(clauses, "; "),
+		"Take what you need from there, and then move it out of the backup's directory"}
+}
+
 // The percentages of its limit from which the tree or a directory counts as nearly full, and as
 // full. A write that would exceed the limit is refused, so 100 is hardly ever reached.
 const (

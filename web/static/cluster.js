@@ -4,6 +4,7 @@ import { getJSON } from "./api.js";
 import { Charts } from "./cluster-charts.js";
 import { Limits } from "./cluster-limits.js";
 import { newNodes, rowsOf } from "./cluster-nodes.js";
+import { Recovery } from "./cluster-recovery.js";
 import { element } from "./line.js";
 import { write } from "./table.js";
 
@@ -23,8 +24,7 @@ export class ClusterView {
   #stale = element("p", "asof");
   #nodes = newNodes();
   #limits = new Limits();
-  #recovery = element("section", "recovery");
-  #recovered = element("ul");
+  #recovery = new Recovery();
   #facts = FACTS.map(() => element("dd"));
   #charts = new Charts();
   #shown = null; // aborted when the view is hidden
@@ -41,8 +41,7 @@ export class ClusterView {
       pair.append(element("dt", "", name), this.#facts[i]);
       facts.append(pair);
     });
-    this.#recovery.append(element("h2", "", "Recovery"), this.#recovered);
-    this.#element.append(this.#stale, frame, this.#limits.element, this.#recovery, element("h2", "", "This node"), facts, this.#charts.element);
+    this.#element.append(this.#stale, frame, this.#limits.element, this.#recovery.element, element("h2", "", "This node"), facts, this.#charts.element);
   }
 
   show() {
@@ -81,16 +80,9 @@ export class ClusterView {
     write(this.#stale, "");
     this.#nodes.show(rowsOf(cluster));
     this.#limits.show(cluster.node);
-    this.#showRecovery(cluster.recovery ?? []);
+    this.#recovery.show(cluster);
     FACTS.forEach(([, of], i) => write(this.#facts[i], String(of(cluster.node))));
     this.#charts.show(stats);
-  }
-
-  #showRecovery(sentences) {
-    this.#recovery.hidden = sentences.length === 0;
-    while (this.#recovered.children.length > sentences.length) this.#recovered.lastChild.remove();
-    while (this.#recovered.children.length < sentences.length) this.#recovered.append(element("li"));
-    sentences.forEach((text, i) => write(this.#recovered.children[i], text));
   }
 
   // Keeps what is shown, but marks it as old.

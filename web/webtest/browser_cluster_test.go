@@ -174,6 +174,13 @@ func TestBrowserShowsRecovery(t *testing.T) {
 		"Recovery is on: a majority of the journals has revision 90 on disk, which is 1 s old.",
 		"The journal of b:1 (J2) is 4 min behind: look at its log.",
 	})
+	p.node.reports(&proto.RecoveryStatus{
+		On: true, Mode: proto.ModeDurable, Own: &proto.OwnJournal{Free: 41e9},
+		Journals: []proto.JournalStatus{{Addr: "c:8046", BehindMS: 240_000}},
+	})
+	b.until(`[...document.querySelectorAll(".recovery tbody tr")].map((tr) => [...tr.cells].map((td) => td.textContent).join())`,
+		[]any{"a:8046,ok,41 GB,,not yet", "b:8046,no report,,,", "c:8046,4m behind,,,"})
+	b.until(`document.querySelector(".recovery details").innerText`, "Recovery is on, in the durable mode.")
 	p.node.reports(&proto.RecoveryStatus{})
 	b.until(sentences, []any{"Recovery is off."})
 	b.assertClean(p.url)

@@ -63,6 +63,9 @@ type Journal struct {
 	// the error of Watch is ErrNoSnapshot
 	NoSnapshot bool `json:"no_snapshot,omitempty"`
 
+	// acknowledged writes that this backup has, and its cluster lacks
+	Loss proto.Loss `json:"loss,omitzero"`
+
 	proto.Verification
 }
 
@@ -148,6 +151,9 @@ func (j *Journal) FindTrouble(held bool, maxLag time.Duration, now time.Time) er
 		return errors.New("nothing is durable yet: the first snapshot is under way")
 	case j.LagSeconds > maxLag.Seconds():
 		return fmt.Errorf("it has been behind for %.0f s", j.LagSeconds)
+	case j.Loss.Rev > 0:
+		return fmt.Errorf("the cluster has lost acknowledged writes: take them from %s, and then move that away",
+			j.Loss.Snapshot)
 	}
 	return nil
 }

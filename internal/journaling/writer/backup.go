@@ -94,6 +94,7 @@ func (b *backup) followUntilOutvoted(ctx context.Context) error {
 		cancel()
 	})
 	running.Go(func() { b.keepPolling(ctx) })
+	running.Go(func() { b.reportLosses(ctx) })
 	if b.cfg.Report != "" {
 		running.Go(func() { b.sendReports(ctx) })
 	}
@@ -199,6 +200,9 @@ func (b *backup) moveTo(ctx context.Context, r rival) (err error) {
 		why = "supersedes its own"
 	}
 	b.log.Warn("moves to another cluster, which "+why, "id", r.ID, "from", r.own)
+	if err := b.noteLoss(r.nodeCluster); err != nil {
+		return err
+	}
 	if !isAbove || b.who.load().isDamaged() {
 		return b.replaceJournal(ctx, head, true)
 	}

@@ -302,3 +302,48 @@ func TestBackupNextToOtherClusters(t *testing.T) {
 		})
 	}
 }
+
+func TestBackupReportsLostWrites(t *testing.T) {
+	reported := func(s *site) string {
+		text, _ := s.node.Store.View().Get(s.cfg.Report + ctl.LossSuffix)
+		return string(text)
+	}
+	runAtSite(t, "rolled back", func(t *testing.T, s *site) {
+		s.followFirst(firstFiles())
+		s.serve(5000, servingFiles("S", "A 1000", 5000), 1, 2)
+		loss := s.expect("S", "").Loss
+		assert.Equal(t, int64(1001), loss.Rev)
+
+		assert.Equal(t, nil, s.stop())
+		s.cfg.Report = ctl.Backups + "/b"
+		s.start()
+		trouble := s.expect("S", "").FindTrouble(true, time.Minute, time.Now())
+		assert.T(t, trouble != nil && strings.Contains(trouble.Error(), loss.Snapshot), trouble)
+		assert.T(t, strings.Contains(reported(s), loss.Snapshot), reported(s))
+
+		assert.Equal(t, nil, s.disk.Start().Remove(filepath.Join(memoryDir, filepath.Base(loss.Snapshot))))
+		assert.Equal(t, int64(0), s.expect("S", "").Loss.Rev)
+		assert.Equal(t, "", reported(s))
+	})
+}
+
+func TestLosesWritesTo(t *testing.T) {
+	for _, c := range []struct {
+		written int64
+		next    ctl.Fork
+		want    bool
+	}{
+		{25, ctl.Fork{From: "B", Last: 25, To: "C", Kind: ctl.ForkRecovered}, false},
+		{25, ctl.Fork{From: "B", Last: 24, To: "C", Kind: ctl.ForkForced}, true},
+		{25, ctl.Fork{From: "B", Last: 24, To: "C", Kind: ctl.ForkRestored}, false},
+		{25, ctl.Fork{From: "A", Last: 10, To: "C", Kind: ctl.ForkRecovered}, true},
+		{9, ctl.Fork{From: "A", Last: 9, To: "C", Kind: ctl.ForkRecovered}, false},
+		{25, ctl.Fork{To: "A"}, true},
+		{9, ctl.Fork{To: "A"}, false},
+	} {
+		own := savedTree{rev: 30, written: c.written, line: []ctl.Fork{{From: "A", Last: 10, To: "B"}}}
+		next := nodeCluster{line: []ctl.Fork{c.next}}
+		own.cluster.ID, next.ID = "B", c.next.To
+		assert.Equal(t, c.want, own.losesWritesTo(next), c)
+	}
+}

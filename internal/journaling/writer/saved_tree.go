@@ -20,6 +20,7 @@ type savedTree struct {
 	line    lineage.Line
 	rev     int64
 	durable int64  // a backup with this tree knows its cluster to be durable up to here
+	written int64  // the last write of a client that it knows to be durable; 0: none
 	digest  string // the content of ctl.Digest
 	isWhole bool   // the journal has all of it
 	isNone  bool   // the journal has never had one
@@ -46,6 +47,7 @@ func describeTree(all iter.Seq[store.File], rev, written int64) savedTree {
 	if files[ctl.Journals].Rev > 0 && strings.TrimSpace(string(files[ctl.Durable].Value)) != ctl.DurableOn {
 		written = 0
 	}
+	t.written = written
 	if t.cluster.Serves {
 		t.durable = max(1, written, lineage.ReportedDurable(get))
 	}

@@ -262,3 +262,25 @@ func TestDescribeBackups(t *testing.T) {
 	assert.Equal(t, []proto.BackupStatus{{Name: "a", Rev: 7, BehindMS: 3000}, {Name: "far/b", Rev: 9, BehindMS: 1000}},
 		Describe(st.View(), behind).Backups)
 }
+
+func TestRestartKeepsAgeOfReports(t *testing.T) {
+	st := storeOf(t, ctl.ID, "c", ctl.Format, "1", ctl.Journals, "j")
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	r := &Reporter{Store: st, Now: func() int64 { return 0 }, Wall: func() time.Time { return now }}
+	for _, want := range []int64{90_000, 0} { // after its start, the node trusts only its own clock
+		steps := []store.Step{
+			{Kind: store.Set, Path: ctl.Backups + "/b", Value: []byte("3"), Rev: store.Clobber},
+			{Kind: store.Set, Path: ctl.Saved + "/j", Value: []byte("3 c"), Rev: store.Clobber},
+		}
+		r.Wall.AddTime(st.View(), steps)
+		m, err := store.EncodeTxn(steps)
+		assert.Equal(t, nil, err)
+		at := st.View().Applied() + 1
+		assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: at, Mutation: m}}, at, nil))
+
+		now = now.Add(90 * time.Second)
+		r.ages.Add(at, 0)
+		assert.Equal(t, want, r.Status().Backups[0].BehindMS)
+		assert.Equal(t, want, r.Status().Journals[0].BehindMS)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
@@ -27,6 +28,7 @@ type Reporter struct {
 	Journal string                   // the id of the journal next to the node; "": none
 	Own     func() *proto.OwnJournal // the state of that journal; nil: unknown
 	Now     func() int64             // a clock that does not jump, in nanoseconds
+	Wall    origin.Clock             // the time of the cluster
 	Log     *slog.Logger
 
 	ages     Ages
@@ -39,12 +41,29 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 	now := time.Duration(r.Now())
 	v := r.Store.View()
 	s := Describe(v, func(rev int64) time.Duration { return r.ages.SinceAfter(rev, now) })
+	for i, b := range s.Backups {
+		s.Backups[i].BehindMS = max(b.BehindMS, r.ageOfEarlyReport(v, ctl.Backups+"/"+b.Name))
+	}
+	for i, j := range s.Journals {
+		s.Journals[i].BehindMS = max(j.BehindMS, r.ageOfEarlyReport(v, ctl.Saved+"/"+j.ID))
+	}
 	s.Journal = r.Journal
 	s.Unsaved = r.Journal != "" && !r.journalHasSaved(v)
 	if r.Own != nil {
 		s.Own = r.Own()
 	}
 	return s
+}
+
+// ageOfEarlyReport returns the age in milliseconds of a report from before this node's start, which
+// r.ages cannot know, or else 0. A report is itself a change that its sender had not saved.
+func (r *Reporter) ageOfEarlyReport(v store.View, path string) int64 {
+	f, _ := v.File(path)
+	written := origin.TimeOf(f.Fields)
+	if written == 0 || r.ages.beginsBefore(f.Rev) {
+		return 0
+	}
+	return r.Wall.Time().Sub(time.Unix(0, written)).Milliseconds()
 }
 
 // journalHasSaved reports whether the journal has ever reported that it has the registration of
@@ -167,6 +186,13 @@ func (a *Ages) thinOut(now time.Duration) {
 		}
 	}
 	a.moments = slices.Delete(a.moments, at, at+1)
+}
+
+// beginsBefore reports whether the node has seen a revision below rev.
+func (a *Ages) beginsBefore(rev int64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.moments) > 0 && a.moments[0].rev < rev
 }
 
 // SinceAfter returns how long ago the node had the first revision above rev, or 0 if it has none.

@@ -22,7 +22,10 @@ import (
 // Describe returns the state of recovery as a tree shows it. behind returns the age of the oldest
 // change above a revision.
 func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
-	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind)}
+	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind), Losses: ReadLosses(v)}
+	if s.Last != nil && s.Losses != nil {
+		s.Last.Complete = false // the members record that a moment later
+	}
 	groups, _ := recovery.GroupsOf(v)
 	if len(groups) == 0 {
 		s.Without = withoutJournal(v)
@@ -48,12 +51,15 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 	return s
 }
 
+// backupFiles matches the reports of backups.
+var backupFiles = store.MustCompileGlob(ctl.Backups + "/**")
+
 // maxBackups limits the reports that are read. Further ones are not shown.
 const maxBackups = 64
 
 // describeBackups returns the state of the backups that report. behind is as for Describe.
 func describeBackups(v store.View, behind func(rev int64) time.Duration) (backups []proto.BackupStatus) {
-	v.Walk(store.MustCompileGlob(ctl.Backups+"/**"), func(path string, value []byte, _ int64) bool {
+	v.Walk(backupFiles, func(path string, value []byte, _ int64) bool {
 		if rev, err := strconv.ParseInt(string(value), 10, 64); err == nil {
 			backups = append(backups, proto.BackupStatus{
 				Name:     strings.TrimPrefix(path, ctl.Backups+"/"),
@@ -64,6 +70,23 @@ func describeBackups(v store.View, behind func(rev int64) time.Duration) (backup
 		return len(backups) < maxBackups
 	})
 	return backups
+}
+
+// maxLossBytes is more than the report of a loss needs. A longer one is ignored.
+const maxLossBytes = 16 << 10
+
+// ReadLosses returns the lost writes that backups report.
+func ReadLosses(v store.View) (losses []proto.Loss) {
+	v.Walk(backupFiles, func(path string, value []byte, _ int64) bool {
+		var loss proto.Loss
+		backup, ok := strings.CutSuffix(path, ctl.LossSuffix)
+		if ok && len(value) <= maxLossBytes && json.Unmarshal(value, &loss) == nil && loss.Rev > 0 {
+			loss.Backup = backup
+			losses = append(losses, loss)
+		}
+		return len(losses) < maxBackups
+	})
+	return losses
 }
 
 // withoutJournal returns the addresses of the registered nodes that have no journal, if another one

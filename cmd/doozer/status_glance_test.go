@@ -1,0 +1,54 @@
+package main
+
+import (
+	"bufio"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/proto"
+)
+
+func glanceAt(domain string) string {
+	now, cl := time.Now(), new(cluster)
+	for _, id := range []string{"A", "B", "C"} {
+		n := memberThatHears(id, 0, 0, 0)
+		n.Addr, n.Role, n.Version = id+domain+":8046", "member", "v1.2.0"
+		n.Says.Time, n.Says.Bytes, n.Says.MaxBytes = now, 5000, 1e9
+		n.Says.Recovery = &proto.RecoveryStatus{
+			On: true, Mode: proto.ModeDurable, Last: &proto.Recovered{At: now.Add(-80 * time.Hour), Complete: true},
+			Own: &proto.OwnJournal{Free: 41e9, Verification: proto.Verification{
+				Verified: now.Add(-12 * time.Minute), OldestTime: now.Add(-24 * time.Hour),
+			}},
+		}
+		cl.nodes = append(cl.nodes, n)
+	}
+	cl.computeLag()
+
+	var b strings.Builder
+	inv := &invocation{out: bufio.NewWriter(&b)}
+	inv.printVerdict(health.Assess(cl.facts(nil)))
+	inv.printGlance(cl)
+	inv.out.Flush()
+	return b.String()
+}
+
+func TestStatusAtAGlance(t *testing.T) {
+	assert.Equal(t, `well: 3 members work, and the cluster survives the loss of 1 member; the journals are up to date;
+  no backup has reported. No fault was found.
+ADDR    ROLE    LAG  JOURNAL  FREE   HISTORY  VERIFIED  VERSION  ANSWERS
+A:8046  member  0    ok       41 GB  24h      12m ago   v1.2.0   yes
+B:8046  member  0    ok       41 GB  24h      12m ago   v1.2.0   yes
+C:8046  member  0    ok       41 GB  24h      12m ago   v1.2.0   yes
+
+the store has 5.0 kB of 1.0 GB; 0 sessions; recovery is on, in the durable mode
+recovered 3d ago with all durable writes
+`, glanceAt(""))
+
+	for line := range strings.SplitSeq(glanceAt("-doozer.doozer.coordination.svc.cluster.local"), "\n") {
+		assert.T(t, len(line) <= glanceWidth, line)
+	}
+}

@@ -1,0 +1,134 @@
+package writer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
+)
+
+// After a rollback of all machines, only a backup knows that acknowledged writes are gone. It
+// reports that, in its status and to the cluster, until an operator takes the discarded tree out of
+// its folder.
+
+// lossesFile lists the losses in the folder of a backup, as JSON, so that they survive a restart.
+const lossesFile = "losses.json"
+
+// loss says that the discarded tree of a cluster has writes up to a revision which the next lacks.
+type loss struct {
+	Cluster string `json:"cluster"`
+	Rev     int64  `json:"rev"`
+}
+
+// losesWritesTo reports whether a cluster lacks durable writes of clients that this tree has. A
+// restore does not count: an operator has chosen its state, and the cluster reports it.
+func (t savedTree) losesWritesTo(next nodeCluster) bool {
+	own := append(slices.Clone(t.line), ctl.Fork{From: t.cluster.ID, Last: t.rev})
+	for _, ours := range slices.Backward(own) {
+		if ours.From == next.ID {
+			return t.written > ours.Last
+		}
+		if theirs, ok := next.line.ForkFrom(ours.From); ok {
+			return theirs.Kind != ctl.ForkRestored && t.written > min(ours.Last, theirs.Last)
+		}
+	}
+	return false
+}
+
+// noteLoss records a loss, if there is one, before the backup moves to a cluster.
+func (b *backup) noteLoss(next nodeCluster) error {
+	own := b.who.load()
+	if !own.losesWritesTo(next) {
+		return nil
+	}
+	b.log.Warn("the next cluster lacks acknowledged writes", "id", next.ID, "up_to_rev", own.written)
+	losses := slices.DeleteFunc(b.readLosses(), func(l loss) bool { return l.Cluster == own.cluster.ID })
+	text, err := json.Marshal(append(losses, loss{own.cluster.ID, own.written}))
+	if err == nil {
+		err = fsenv.ReplaceFile(b.storage.FS(), filepath.Join(b.dir, lossesFile), text, 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("record the loss of writes: %w", err)
+	}
+	return nil
+}
+
+// readLosses returns the recorded losses, the oldest first. A damaged file must not stop the backup.
+func (b *backup) readLosses() (losses []loss) {
+	text, err := b.storage.FS().ReadFile(filepath.Join(b.dir, lossesFile))
+	if err == nil {
+		err = json.Unmarshal(text, &losses)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		b.log.Warn("cannot read the list of lost writes", "file", lossesFile, "err", err)
+	}
+	return losses
+}
+
+// findOpenLoss returns the newest loss whose tree is still in the folder, or the zero Loss.
+func (b *backup) findOpenLoss(losses []loss) (proto.Loss, error) {
+	entries, err := b.storage.FS().ReadDir(b.dir)
+	if err != nil {
+		return proto.Loss{}, err
+	}
+	for _, l := range slices.Backward(losses) {
+		for _, e := range slices.Backward(entries) {
+			if strings.HasPrefix(e.Name(), "discarded-"+l.Cluster+"-") {
+				path, err := filepath.Abs(filepath.Join(b.dir, e.Name()))
+				return proto.Loss{Backup: b.cfg.Report, Rev: l.Rev, Snapshot: path}, err
+			}
+		}
+	}
+	return proto.Loss{}, nil
+}
+
+// reportLosses keeps the status and the cluster informed, until no loss is open or ctx ends.
+func (b *backup) reportLosses(ctx context.Context) {
+	losses := b.readLosses()
+	for more := len(losses) > 0; more; more = wait.Sleep(ctx, statusEvery) {
+		open, err := b.findOpenLoss(losses)
+		if err == nil {
+			b.state.update(func(h *status.Journal) { h.Loss = open })
+			err = b.publishLoss(ctx, open)
+		}
+		if err != nil {
+			b.log.Debug("cannot report the lost writes; trying again", "err", err)
+		} else if open == (proto.Loss{}) {
+			_ = b.storage.FS().Remove(filepath.Join(b.dir, lossesFile)) // otherwise the next start does
+			return
+		}
+	}
+}
+
+// publishLoss ensures that the cluster has the report of a loss, or none for the zero Loss.
+func (b *backup) publishLoss(ctx context.Context, open proto.Loss) error {
+	if b.cfg.Report == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	path := b.cfg.Report + ctl.LossSuffix
+	has, rev, err := b.c.Get(ctx, path)
+	switch {
+	case err != nil, open == (proto.Loss{}) && rev == client.Missing:
+		return err
+	case open == (proto.Loss{}):
+		return b.c.Del(ctx, path, rev)
+	}
+	text, err := json.Marshal(open)
+	if err != nil || slices.Equal(text, has) {
+		return err
+	}
+	return b.writeReport(ctx, path, text)
+}

@@ -1,0 +1,106 @@
+package peer
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/proto"
+)
+
+// This file gets the state of the other nodes' journals for the web UI, only while that asks. After
+// a hello for no link, the caller sends STATUS. Releases up to 1.2.0 close the connection instead.
+
+const (
+	journalsFresh = 5 * time.Second  // older answers cause a new round
+	journalsValid = 15 * time.Second // older answers are not shown
+)
+
+// otherJournals has the latest answers.
+type otherJournals struct {
+	mu     sync.Mutex
+	asked  time.Time
+	byNode map[string]*proto.OwnJournal // replaced as a whole
+}
+
+// Journals returns the state of the journals at the other nodes, by node id, as of some seconds ago.
+// It never waits, so the first call after a pause returns none. The caller must not change the map.
+func (l *Local) Journals() map[string]*proto.OwnJournal {
+	n, known := l.node, &l.node.journals
+	known.mu.Lock()
+	defer known.mu.Unlock()
+	age := time.Since(known.asked)
+	if age > journalsValid {
+		known.byNode = nil
+	}
+	if age > journalsFresh {
+		known.asked = time.Now()
+		n.life.spawn(n.refreshJournals)
+	}
+	return known.byNode
+}
+
+func (n *node) refreshJournals() {
+	ctx, cancel := context.WithTimeout(n.life.ctx, handshake.Timeout)
+	defer cancel()
+	byNode := make(map[string]*proto.OwnJournal)
+	var asking sync.WaitGroup
+	for _, addr := range n.otherNodeAddrs() {
+		asking.Go(func() {
+			id, journal, err := n.askJournal(ctx, addr)
+			if err != nil {
+				n.cfg.Log.Debug("cannot get the state of a journal", "addr", addr, "err", err)
+				return
+			}
+			n.journals.mu.Lock()
+			defer n.journals.mu.Unlock()
+			byNode[id] = journal
+		})
+	}
+	asking.Wait()
+
+	n.journals.mu.Lock()
+	defer n.journals.mu.Unlock()
+	n.journals.byNode = byNode
+}
+
+// askJournal returns the id of the node at addr, and the state of its journal, or nil.
+func (n *node) askJournal(ctx context.Context, addr string) (id string, journal *proto.OwnJournal, err error) {
+	mine := n.me.Hello()
+	mine.Want = handshake.NoLink
+	conn, hello, err := handshake.Dial(ctx, addr, n.me, mine)
+	if err != nil {
+		return "", nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
+	if err := conn.Queue(&proto.Request{Verb: proto.Request_STATUS.Enum()}); err != nil {
+		return "", nil, err
+	}
+	conn.Flush()
+	var answer proto.Response
+	if err := handshake.ReadMessage(conn, &answer); err != nil {
+		return "", nil, err
+	}
+	err = json.Unmarshal(answer.Value, &journal)
+	return hello.Id, journal, err
+}
+
+// sendJournal answers askJournal. Other callers have wanted only the hello, and close the connection.
+func (n *node) sendJournal(conn *proto.Conn) {
+	defer time.AfterFunc(handshake.Timeout, func() { conn.Close() }).Stop()
+	var req proto.Request
+	if handshake.ReadMessage(conn, &req) != nil || req.GetVerb() != proto.Request_STATUS {
+		return
+	}
+	report, err := json.Marshal(n.cfg.OwnJournal())
+	if err == nil {
+		err = handshake.Respond(conn, &req, &proto.Response{Value: report})
+	}
+	if err != nil {
+		n.cfg.Log.Debug("cannot report the state of the journal", "to", conn.RemoteAddr(), "err", err)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -22,6 +23,13 @@ type Finding struct {
 // the content did not cause is the last value. In total, p gets the size of all files.
 func (a *Archive) Verify(p Progress) iter.Seq2[Finding, error] {
 	return func(yield func(Finding, error) bool) {
+		// The page cache can hide damage on the disk.
+		for _, s := range a.Snapshots {
+			fsenv.DropCache(a.disk.FS(), s.Path)
+		}
+		for _, s := range a.Segments {
+			fsenv.DropCache(a.disk.FS(), s.Path)
+		}
 		v := &verifier{Archive: a, yield: yield, progress: p, snaps: a.Snapshots}
 		_ = v.checkChanges() && v.checkSnapshotsTo(math.MaxInt64) && v.checkEnd()
 	}

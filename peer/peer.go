@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/clock"
+	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/sessions"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -118,6 +119,8 @@ type instance struct {
 	listener net.Listener    // at the port
 	start    *snapshot.State // with which the node began
 
+	tlsErrors handshake.LimitedLog
+
 	announcing sync.Mutex
 	announced  bool // Config.Ready was called
 	ending     bool // it may not be called any more
@@ -138,7 +141,8 @@ func openInstance(
 
 	var started atomic.Pointer[server.Server]
 	if cfg.Keys != nil {
-		l = listenTLS(l, &cfg, &started)
+		in.tlsErrors.To = cfg.Log
+		l = listenTLS(l, &cfg, &started, &in.tlsErrors)
 	}
 	if source.AnswersWhileWaiting() {
 		l = proto.NewHandoffListener(l)
@@ -228,7 +232,8 @@ func (in *instance) serve(ctx context.Context) error {
 		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
 		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
-		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses)} {
+		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses),
+		n.remoteErrors.Run, in.tlsErrors.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 
@@ -256,6 +261,7 @@ func (in *instance) serve(ctx context.Context) error {
 	}
 	in.shutdown()
 	parts.Wait()
+	n.audit.Flush()
 	return err
 }
 

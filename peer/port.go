@@ -80,7 +80,9 @@ func (cfg *Config) checkCertificate(addr string) error {
 
 // listenTLS returns l with TLS. As many connections may be in a TLS handshake as clients leave free.
 // The server starts when the node has a tree, and until then all places are free.
-func listenTLS(l net.Listener, cfg *Config, started *atomic.Pointer[server.Server]) net.Listener {
+func listenTLS(
+	l net.Listener, cfg *Config, started *atomic.Pointer[server.Server], log *handshake.LimitedLog,
+) net.Listener {
 	clients, strangers := connLimits(api.OpenFiles(), cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
 	limit := func() int {
 		if s := started.Load(); s != nil {
@@ -89,7 +91,6 @@ func listenTLS(l net.Listener, cfg *Config, started *atomic.Pointer[server.Serve
 		return clients + strangers
 	}
 
-	log := handshake.LimitedLog{To: cfg.Log}
 	return cfg.Keys.Listen(l, cfg.ClientKeys, limit, func(from net.Addr, reason error) {
 		if errors.Is(reason, io.EOF) || errors.Is(reason, syscall.ECONNRESET) || errors.Is(reason, syscall.EPIPE) {
 			// Nodes and clients dial several addresses at once, and leave all but one.

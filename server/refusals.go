@@ -15,7 +15,8 @@ import (
 // refusal is an error with the path for the audit log. The client sees only the error.
 type refusal struct {
 	error
-	path string
+	path     string
+	isDryRun bool // see audit.IsDryRun
 }
 
 func (r *refusal) Unwrap() error { return r.error }
@@ -27,7 +28,7 @@ func withPath(err error, path string) error {
 	if err == nil || !isRefusal(err) {
 		return err
 	}
-	return &refusal{err, path}
+	return &refusal{error: err, path: path}
 }
 
 // callPath returns the path of the current request, or of its first step.
@@ -43,8 +44,11 @@ func (c *conn) noteRefusal(s *request, err error) {
 	if !isRefusal(err) {
 		return
 	}
-	c.meter.Refusals.Add(1)
 	r, ok := errors.AsType[*refusal](err)
+	if ok && r.isDryRun {
+		return
+	}
+	c.meter.Refusals.Add(1)
 	if ok && s.verb != proto.Request_ACCESS { // noteEnd and noteWrongSecret log the others
 		why := r.error
 		if why == errNoAccess {

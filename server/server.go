@@ -349,6 +349,7 @@ func (s *Server) Retire(ctx context.Context) error {
 // have ended, or when ctx ends, with its error. Writes that were agreed on remain. Shutdown does
 // not close connections that Config.Peer has taken over.
 func (s *Server) Shutdown(ctx context.Context) error {
+	defer s.cfg.Audit.Flush()
 	s.closeListeners()
 	s.mu.Lock()
 	s.ended = true

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -58,11 +59,22 @@ func (c *conn) serveStatus(i int32) error {
 		var st *proto.Status
 		if st, r.err = api.StatusAfterRead(c.ctx, c.srv.Status, c.cfg.Sync); r.err == nil {
 			sight.HideStatus(st, who.User())
+			st.Rights = rightsOf(who.User())
 			r.value, r.err = json.Marshal(st)
 		}
 		c.awaitFinish(i, &r)
 	})
 	return nil
+}
+
+func rightsOf(u *rights.User) proto.Rights {
+	switch {
+	case u.IsAdmin():
+		return proto.RightsAdmin
+	case u == rights.Reader():
+		return proto.RightsReader
+	}
+	return proto.RightsRules
 }
 
 func (c *conn) serveClients(i int32) error {

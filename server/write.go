@@ -186,7 +186,7 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 	i := int32(tag)
 	if err != nil && isRefusal(err) {
 		s := &c.requests.all[i]
-		err = &refusal{writeError(s.verb, err), audit.RefusedPath(s.mutation, err)}
+		err = &refusal{writeError(s.verb, err), audit.RefusedPath(s.mutation, err), audit.IsDryRun(s.mutation, err)}
 	} else if err != nil {
 		err = writeError(c.requests.all[i].verb, err)
 	} else if c.requests.all[i].delayed {

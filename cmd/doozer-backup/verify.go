@@ -109,6 +109,9 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 			return err
 		}
 		size += info.Size()
+		if info.Mode().IsRegular() { // a pipe can be opened only once
+			fsenv.DropCache(fsenv.OS{}, path)
+		}
 	}
 
 	bar := e.startProgress("verifying", size)

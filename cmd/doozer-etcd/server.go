@@ -248,6 +248,7 @@ func (s *server) stop() {
 	s.conn.Close()
 	s.own.close() // before the server, which waits for calls that use it
 	s.grpc.Stop()
+	s.audit.Flush()
 }
 
 // shutdown lets calls end for some time. Watches would continue without limit.
@@ -258,6 +259,7 @@ func (s *server) shutdown(within time.Duration) {
 	defer cancel()
 	_ = s.http.Shutdown(ctx) // the rest ends with stop
 	s.grpc.GracefulStop()
+	s.audit.Flush()
 }
 
 const (

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/proto"
 )
 
 var clientsVerb = verb{
@@ -113,6 +114,9 @@ func byteRateText(rate float64) string {
 
 // withBusiest lets a verdict name the client that dominates the load, if the cluster tells it.
 func (inv *invocation) withBusiest(ctx context.Context, f health.Facts) health.Facts {
+	if f.Status != nil && f.Status.Rights != "" && f.Status.Rights != proto.RightsAdmin {
+		return f // the request would be refused
+	}
 	f.Busiest = func() string {
 		ctx, cancel := context.WithTimeout(ctx, 2*inv.timeouts.node)
 		defer cancel()

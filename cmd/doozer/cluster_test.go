@@ -6,10 +6,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -41,6 +43,8 @@ func TestCluster(t *testing.T) {
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"passes": passes,
 			"nodes":  nodes,
+			"alone":  alone,
+			"logged": logged,
 			"spare":  spare,
 			"signal": signalNode,
 			"until":  until,
@@ -92,6 +96,23 @@ func spare(ts *testscript.TestScript, _ bool, names []string) {
 	ts.Check(err)
 	_, err = c.Wait(ctx, ctl.NodeFile(n.ID, ctl.Applied), rev+1) // its next pulse
 	ts.Check(err)
+}
+
+// alone <name> <flag...>: a node that is a cluster of its own. $name is where it listens.
+func alone(ts *testscript.TestScript, _ bool, args []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	n := startNode(ctx, ts, args[0], args[1:]...)
+	ts.Setenv(args[0], n.Cmd.Args[2])
+}
+
+// logged <name> <text>: waits until the log of a node has a text, and prints the log.
+func logged(ts *testscript.TestScript, _ bool, args []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), awaitLimit)
+	defer cancel()
+	n := ts.Value(theProcesses).(map[string]*testcluster.Node)[args[0]]
+	ts.Check(n.Await(ctx, "it logs "+args[1], func() bool { return strings.Contains(n.Stderr.String(), args[1]) }))
+	fmt.Fprint(ts.Stdout(), n.Stderr.String())
 }
 
 // signalNode sends a signal to a node: signal <KILL|STOP|CONT> <name...>.

@@ -31,9 +31,9 @@ length, and author.
 - The author is "-" for nodes, and an address for a client without a user.
 - Of /ctl it prints only users, quotas, slots and settings, unless you name a
   path there.
-- It reaches as far back as the node's journal, and says how far on standard
-  error. For older changes, use "doozer-backup log".
-- Exit status 4: this node's history has a gap. Try another node.
+- It reaches as far back as any node's journal. If there may be older changes,
+  it says so on standard error: use "doozer-backup log" for those.
+- Exit status 4: the history has a gap that no reachable node fills.
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var l changeLog
@@ -86,11 +86,14 @@ func (l *changeLog) narrowRevisions(ctx context.Context, inv *invocation) error 
 func (l *changeLog) printPages(ctx context.Context, inv *invocation, path string) error {
 	var missing []string
 	printed := uint(0)
+	nodes := logNodes{inv: inv}
+	defer nodes.close()
 	for more := true; more; {
-		page, err := inv.client.Log(ctx, path, l.filter, inv.readOptions()...)
+		page, err := nodes.readPage(ctx, path, l.filter)
 		if err != nil {
 			return err
 		}
+		exhausted := isExhausted(page, l.filter)
 		more, missing, l.filter = page.More, append(missing, page.Missing...), l.filter.After(page)
 		for _, c := range page.Changes {
 			inv.printLine(c, "%d %s %s %s %d %s", c.Rev, logTime(c.Time), c.Op, inv.paint(pathColor, c.Path), c.Len,
@@ -105,7 +108,13 @@ func (l *changeLog) printPages(ctx context.Context, inv *invocation, path string
 		if err != nil {
 			return err
 		}
-		l.reportBeginning(inv, page)
+		switch {
+		case !l.mayHaveOlder(ctx, inv, page):
+		case exhausted:
+			reportBeginning(inv, page)
+		default:
+			more, l.filter.To, l.filter.Skip = true, page.First-1, 0
+		}
 	}
 
 	if missing != nil {
@@ -119,15 +128,28 @@ func (l *changeLog) printPages(ctx context.Context, inv *invocation, path string
 	return nil
 }
 
-// reportBeginning says where the changes of the node begin, if the filter asks for older ones.
-func (l *changeLog) reportBeginning(inv *invocation, page *proto.LogPage) {
-	switch {
-	case page.First == 0:
-	case page.Begins.IsZero():
-		inv.report("the node has no changes before revision %d", page.First)
-	case page.Begins.After(l.filter.Since):
-		inv.report("the node has no changes before revision %d, at %s", page.First, logTime(page.Begins))
+// mayHaveOlder reports whether a page ends with the history of its node, although the filter asks
+// for older changes, and the cluster is older.
+func (l *changeLog) mayHaveOlder(ctx context.Context, inv *invocation, page *proto.LogPage) bool {
+	if page.First <= 1 || !page.Begins.IsZero() && !page.Begins.After(l.filter.Since) {
+		return false
 	}
+	// A cluster gets its name when it is founded or restored.
+	_, founded, err := inv.client.Get(ctx, ctl.Name, client.Local())
+	if err != nil || page.First > founded+1 {
+		return true
+	}
+	_, restored, err := inv.client.Get(ctx, ctl.Restored, client.Local())
+	return err != nil || restored > 0
+}
+
+// reportBeginning says where the changes of the node with the oldest ones begin.
+func reportBeginning(inv *invocation, page *proto.LogPage) {
+	if page.Begins.IsZero() {
+		inv.report("the node has no changes before revision %d", page.First)
+		return
+	}
+	inv.report("the node has no changes before revision %d, at %s", page.First, logTime(page.Begins))
 }
 
 func logTime(t time.Time) string {

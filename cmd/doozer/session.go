@@ -14,6 +14,8 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/own"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -184,14 +186,14 @@ type sessionSet struct {
 
 // sessionsIn reads the sessions in a directory, if the user may list them.
 func (inv *invocation) sessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*sessionSet, error) {
-	l := &sessionSet{c: inv.client, dir: dir, at: at, known: make(map[string]*ctl.Session), listed: true}
+	l := &sessionSet{c: inv.client, dir: dir, at: at, known: make(map[string]*ctl.Session)}
 	l.renewed = make(map[string]time.Time)
+	if has, err := own.Rights(ctx, inv.client); err != nil || has == proto.RightsRules {
+		return l, err
+	}
+	l.listed = true
 	for f, err := range inv.client.Walk(ctx, dir+"/*", at...) {
-		switch {
-		case errors.Is(err, client.ErrPermission):
-			l.listed = false
-			return l, nil
-		case err != nil:
+		if err != nil {
 			return nil, err
 		}
 		l.known[strings.TrimPrefix(f.Path, dir+"/")] = new(ctl.ParseSession(string(f.Value)))

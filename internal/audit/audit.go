@@ -19,6 +19,7 @@ import (
 )
 
 // The limits on the lines of one kind. The next line has the number of those that were left out.
+// If none follows in the window, that number gets a line of its own.
 const (
 	window      = 10 * time.Second
 	maxLines    = 100  // in a window
@@ -66,7 +67,7 @@ func (c Client) fields(event string, why error, more ...any) []any {
 
 // FailedLogin logs that a client has presented a wrong secret.
 func (l *Log) FailedLogin(c Client) {
-	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
+	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines, l.Flush)
 	if ok {
 		l.Warn("a client presented a wrong secret", c.fields("login-failed", nil, leftOut...)...)
 	}
@@ -74,7 +75,7 @@ func (l *Log) FailedLogin(c Client) {
 
 // BadCertificate logs that a client lacks the certificate that it needs.
 func (l *Log) BadCertificate(c Client, why error) {
-	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
+	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines, l.Flush)
 	if ok {
 		l.Warn("a client has no valid certificate", c.fields("tls-failed", why, leftOut...)...)
 	}
@@ -88,7 +89,7 @@ func (l *Log) FailedHandshake(c Client, why error) {
 			return
 		}
 	}
-	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines)
+	leftOut, ok := l.logins.allow(c.withoutConn(), clientLines, maxLines, l.Flush)
 	if ok {
 		l.Warn("refused a connection", c.fields("tls-failed", why, leftOut...)...)
 	}
@@ -96,11 +97,25 @@ func (l *Log) FailedHandshake(c Client, why error) {
 
 // Refused logs a request that has failed because of its client's rights, a quota or a limit.
 func (l *Log) Refused(c Client, verb, path string, why error) {
-	leftOut, ok := l.refusals.allow(c.withoutConn(), clientLines, maxLines)
+	leftOut, ok := l.refusals.allow(c.withoutConn(), clientLines, maxLines, l.Flush)
 	if ok {
 		fields := c.fields("refused", why, "verb", shorten(verb), "path", shorten(path))
 		l.Warn("refused a request", append(fields, leftOut...)...)
 	}
+}
+
+// Flush logs the numbers of lines that were left out, if any. Call it when the program stops.
+func (l *Log) Flush() {
+	report := func(kind string, of *limiter) {
+		of.mu.Lock()
+		defer of.mu.Unlock()
+		if leftOut := of.takeDropped(); leftOut != nil {
+			l.Warn("left out audit lines", append([]any{"audit", "left-out", "kind", kind}, leftOut...)...)
+		}
+	}
+	report("logins", &l.logins)
+	report("refusals", &l.refusals)
+	report("changes", &l.changes)
 }
 
 func shorten(text string) string { return fmt.Sprintf("%.*s", maxText, text) }
@@ -112,25 +127,34 @@ type limiter struct {
 	lines    int            // written in it
 	byClient map[Client]int // len(byClient) <= lines
 	dropped  int
+	end      *time.Timer // of the window; it runs while dropped > 0
 }
 
 // allow reports whether a line may be written. If so, it returns the field with the number of
-// lines that were left out before it, if any.
-func (l *limiter) allow(c Client, ofClient, ofAll int) (leftOut []any, ok bool) {
+// lines that were left out before it, if any. It calls flush if the window ends with such lines.
+func (l *limiter) allow(c Client, ofClient, ofAll int, flush func()) (leftOut []any, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.since) >= window {
 		l.since, l.lines, l.byClient = time.Now(), 0, make(map[Client]int)
 	}
 	if l.lines >= ofAll || l.byClient[c] >= ofClient {
-		l.dropped++
+		if l.dropped++; l.dropped == 1 {
+			l.end = time.AfterFunc(window-time.Since(l.since), flush)
+		}
 		return nil, false
 	}
 
 	l.lines++
 	l.byClient[c]++
+	return l.takeDropped(), true
+}
+
+// takeDropped returns the field with the number of dropped lines, or nil. The caller holds l.mu.
+func (l *limiter) takeDropped() (leftOut []any) {
 	if l.dropped > 0 {
+		l.end.Stop()
 		leftOut, l.dropped = []any{"and_lines_left_out", l.dropped}, 0
 	}
-	return leftOut, true
+	return leftOut
 }

@@ -31,8 +31,16 @@ func TestFloodIsLimitedAndHidesNoOtherClient(t *testing.T) {
 		assert.Equal(t, maxLines, len(lines))
 		log.FailedLogin(Client{Addr: "10.0.0.1:1"})
 		time.Sleep(window)
+		synctest.Wait()
+		assert.Equal(t, "left out audit lines[audit left-out kind refusals and_lines_left_out 161]", lines[maxLines+1])
 		refuse("10.0.0.1:1", "/a")
-		assert.Equal(t, maxLines+2, len(lines))
+		assert.Equal(t, maxLines+3, len(lines))
+
+		for range clientLines {
+			refuse("10.0.0.1:1", "/a")
+		}
+		log.Flush()
+		assert.T(t, strings.HasSuffix(lines[len(lines)-1], "and_lines_left_out 1]"), lines)
 	})
 }
 

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"errors"
+	"math"
 	"path"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -38,7 +39,7 @@ func (l *Log) Changes(before, after store.View, mutation []byte) {
 }
 
 func (l *Log) change(msg, event string, s *store.Step, more ...any) {
-	leftOut, ok := l.changes.allow(Client{}, changeLines, changeLines)
+	leftOut, ok := l.changes.allow(Client{}, changeLines, changeLines, l.Flush)
 	if !ok {
 		return
 	}
@@ -78,4 +79,16 @@ func RefusedPath(mutation []byte, err error) string {
 		}
 	}
 	return ""
+}
+
+// IsDryRun reports whether a transaction was denied only for a last step that can never hold. Tools
+// add that step to ask whether they may take the others, so the denial means "yes".
+func IsDryRun(mutation []byte, err error) bool {
+	steps, _ := store.DecodeSteps(mutation) // then there is no such step
+	at, ok := errors.AsType[*store.StepError](err)
+	if !ok || len(steps) < 2 || at.Step != len(steps)-1 {
+		return false
+	}
+	last := steps[at.Step]
+	return last.Kind == store.Check && last.Path == ctl.Users && last.Rev == math.MaxInt64
 }

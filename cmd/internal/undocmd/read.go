@@ -13,7 +13,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -148,11 +150,8 @@ func ReadFormat(ctx context.Context, c *client.Client) (int, error) {
 
 // hasRules reports whether the client may do less than everything.
 func hasRules(ctx context.Context, c *client.Client) (bool, error) {
-	_, _, err := c.Stat(ctx, ctl.Users)
-	if errors.Is(err, client.ErrPermission) {
-		return true, nil
-	}
-	return false, err
+	has, err := own.Rights(ctx, c)
+	return has != proto.RightsAdmin, err
 }
 
 // askedTogether is how many paths fit into one transaction, however deep they are.
@@ -180,7 +179,8 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan) error {
 //
 // Users cannot read their rules, but a node names the first step of a transaction that they deny.
 // The last step here is denied to all of them, so nothing is proposed. It can never hold either, so
-// nothing is written for a user that has become an administrator.
+// nothing is written for a user that has become an administrator. Nodes do not log that step as a
+// refusal: see audit.IsDryRun.
 func countWritable(ctx context.Context, c *client.Client, changes []undo.Change) (int, error) {
 	t := new(client.Txn)
 	for i := range changes {

@@ -2,14 +2,15 @@ package writer
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -89,16 +90,10 @@ func FilesUntil(ctx context.Context, files iter.Seq2[store.File, error]) iter.Se
 // WhatIsHidden returns a warning if a copy of the tree by this client lacks files, or else "". A
 // user with rules may not list the sessions, and the secret for reads does not show the users.
 func WhatIsHidden(ctx context.Context, c *client.Client) string {
-	mayList := func(dir string) bool {
-		for _, err := range c.Walk(ctx, dir+"/*", client.Local()) {
-			return !errors.Is(err, client.ErrPermission)
-		}
-		return true
-	}
-	switch {
-	case !mayList(ctl.Sessions):
+	switch has, _ := own.Rights(ctx, c); has { // the copy meets the same error
+	case proto.RightsRules:
 		return SawPart
-	case !mayList(ctl.Users):
+	case proto.RightsReader:
 		return SawNoUsers
 	}
 	return ""

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"sync"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // A LimitedLog writes at most LogLines lines within each LogWindow. It writes a warning again after
@@ -73,4 +75,18 @@ func (t *LimitedLog) write(level slog.Level, msg string, args ...any) {
 		t.warned[warning] = now
 	}
 	t.To.Log(context.Background(), level, msg, args...)
+}
+
+// Run logs the number of lines that were left out and that no later line has reported, after each
+// LogRepeat and when ctx ends.
+func (t *LimitedLog) Run(ctx context.Context) {
+	for more := true; more; {
+		more = wait.Sleep(ctx, LogRepeat)
+		t.mu.Lock()
+		if t.dropped > 0 {
+			t.To.Info("left out repeated lines", "and_lines_left_out", t.dropped)
+		}
+		t.dropped = 0
+		t.mu.Unlock()
+	}
 }

@@ -47,3 +47,17 @@ func TestRepeats(t *testing.T) {
 		assert.T(t, strings.Contains(buf.String(), "and_lines_left_out=20"), buf.String())
 	})
 }
+
+func TestLimitedLogCountsTheLastBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var buf strings.Builder
+		log := LimitedLog{To: slog.New(slog.NewTextHandler(&buf, nil))}
+		go log.Run(t.Context())
+		for range 5 {
+			log.Warn("refused")
+		}
+		time.Sleep(LogRepeat)
+		synctest.Wait()
+		assert.T(t, strings.Contains(buf.String(), "and_lines_left_out=4"), buf.String())
+	})
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+)
+
+// logNodes reads the pages of "doozer log". A node that has joined lately or was down lacks changes
+// that others have.
+type logNodes struct {
+	inv    *invocation
+	others []*client.Client
+	dialed bool
+}
+
+// isExhausted reports whether a page says that its node has none of the filter's revisions.
+func isExhausted(page *proto.LogPage, f proto.LogFilter) bool { return f.To > 0 && page.First > f.To }
+
+// readPage returns the page of the connected node, unless that lacks changes and another has them.
+func (l *logNodes) readPage(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
+	best, err := l.inv.client.Log(ctx, path, f, l.inv.readOptions()...)
+	if err != nil || l.inv.local || best.Missing == nil && !isExhausted(best, f) {
+		return best, err
+	}
+	l.dialOthers(ctx)
+	for _, c := range l.others {
+		page, err := c.Log(ctx, path, f)
+		switch {
+		case err != nil: // best says what is missing
+		case page.Missing == nil && !isExhausted(page, f):
+			return page, nil
+		case isExhausted(best, f) && page.First < best.First && (page.First > 0 || len(page.Changes) > 0):
+			best = page
+		}
+	}
+	return best, ctx.Err()
+}
+
+// dialOthers connects once to the other nodes that serve this cluster with quorum.
+func (l *logNodes) dialOthers(ctx context.Context) {
+	if l.dialed {
+		return
+	}
+	l.dialed = true
+	var cl cluster
+	id, _, err := l.inv.client.Get(ctx, ctl.ID)
+	if err != nil || cl.readNodes(ctx, l.inv.client, client.Local()) != nil {
+		return
+	}
+	addrs := l.inv.givenAddrs()
+	for _, n := range cl.nodes {
+		if n.Addr != "" && n.Addr != ctl.UnknownAddr && !slices.Contains(addrs, n.Addr) {
+			addrs = append(addrs, n.Addr)
+		}
+	}
+	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == l.inv.client.Addr() })
+
+	ctx, cancel := context.WithTimeout(ctx, l.inv.timeouts.node)
+	defer cancel()
+	found := make([]*client.Client, len(addrs))
+	var dialing sync.WaitGroup
+	for i, addr := range addrs {
+		dialing.Go(func() {
+			c, err := l.inv.dialNode(ctx, addr)
+			if err != nil {
+				return
+			}
+			if its, _, err := c.Get(ctx, ctl.ID); err != nil || !slices.Equal(its, id) {
+				c.Close()
+				return
+			}
+			found[i] = c
+		})
+	}
+	dialing.Wait()
+	l.others = slices.DeleteFunc(found, func(c *client.Client) bool { return c == nil })
+}
+
+func (l *logNodes) close() {
+	for _, c := range l.others {
+		c.Close()
+	}
+}

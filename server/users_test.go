@@ -390,6 +390,7 @@ func TestStatusOfUser(t *testing.T) {
 	assert.Equal(t,
 		proto.Status{
 			ID:         "me",
+			Rights:     proto.RightsRules,
 			Rev:        last,
 			Applied:    last,
 			FirstKept:  1,

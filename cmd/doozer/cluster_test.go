@@ -43,7 +43,6 @@ func TestCluster(t *testing.T) {
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"passes": passes,
 			"nodes":  nodes,
-			"alone":  alone,
 			"logged": logged,
 			"spare":  spare,
 			"signal": signalNode,
@@ -96,14 +95,6 @@ func spare(ts *testscript.TestScript, _ bool, names []string) {
 	ts.Check(err)
 	_, err = c.Wait(ctx, ctl.NodeFile(n.ID, ctl.Applied), rev+1) // its next pulse
 	ts.Check(err)
-}
-
-// alone <name> <flag...>: a node that is a cluster of its own. $name is where it listens.
-func alone(ts *testscript.TestScript, _ bool, args []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	n := startNode(ctx, ts, args[0], args[1:]...)
-	ts.Setenv(args[0], n.Cmd.Args[2])
 }
 
 // logged <name> <text>: waits until the log of a node has a text, and prints the log.

@@ -1,8 +1,12 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"regexp"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -153,5 +157,23 @@ func TestSlotIsReplacedOnce(t *testing.T) {
 		assert.Equal(t, 0, (<-first).Status)
 		assert.Equal(t, 5, second.Status, second)
 		assertMatches(t, second.Stderr, `^doozer: set /ctl/cal/1: [^:(]+$`)
+	})
+}
+
+// One node is enough for the verdict, also at another address than its own.
+func TestStatusThroughTunnel(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		var stdout, stderr strings.Builder
+		inv := newInvocation(nil, &stdout, &stderr)
+		inv.dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+			if addr != "127.0.0.1:1" {
+				return nil, syscall.EHOSTUNREACH
+			}
+			return c.network.Dial(ctx, virtualAddr)
+		}
+		status, _ := inv.run([]string{"-a", "127.0.0.1:1", "status"})
+		assert.Equal(t, outcome{}, outcome{Status: status, Stderr: stderr.String()})
+		assertMatches(t, stdout.String(), `^revision \d+; 3 members, 1 of them answering`)
 	})
 }

@@ -32,7 +32,7 @@ function slotRow({ slot, id }) {
 
 function nodeRow(one, self, slot) {
   const inConflict = self.recovery?.conflicts?.some(({ addr }) => addr === one.addr);
-  const [look, state] = inConflict ? ["bad", "has another cluster's data"] : stateOf(one);
+  const [look, state] = inConflict ? ["bad", "has another cluster's data"] : stateOf(one, self);
   return {
     look,
     self: one.id === self.id,
@@ -51,9 +51,12 @@ function nodeRow(one, self, slot) {
   };
 }
 
-function stateOf({ role, alive, suspect, slow, answer_us: answer, cut, heard_ms: heard }) {
+function stateOf({ id, addr, role, alive, suspect, slow, answer_us: answer, cut, heard_ms: heard }, self) {
+  if (!alive && Object.values(self.hears ?? {}).some((ids) => ids.includes(id))) return ["weak", "cut off from this node"];
   if (!alive) return ["bad", heard < 0 ? "unreachable" : `unreachable for ${age(heard)}`];
   if (role === "shunned") return ["weak", "alive, without its slot"];
+  if (self.restarting?.includes(addr)) return ["weak", "keeps restarting"];
+  if (self.uncallable?.includes(id)) return ["weak", "accepts no connection"];
   if (suspect) return ["weak", "suspect"];
   if (slow) return ["weak", answer ? `slow: answers in ${milliseconds(answer)}` : "slow"];
   return cut ? ["weak", `cut off from ${cut} other${cut === 1 ? "" : "s"}`] : ["well", "well"];

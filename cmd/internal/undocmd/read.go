@@ -148,10 +148,10 @@ func ReadFormat(ctx context.Context, c *client.Client) (int, error) {
 	return format, err
 }
 
-// hasRules reports whether the client may do less than everything.
+// hasRules reports whether the client is a user with rules.
 func hasRules(ctx context.Context, c *client.Client) (bool, error) {
 	has, err := own.Rights(ctx, c)
-	return has != proto.RightsAdmin, err
+	return has == proto.RightsRules, err
 }
 
 // askedTogether is how many paths fit into one transaction, however deep they are.

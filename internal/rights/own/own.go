@@ -18,13 +18,18 @@ func Rights(ctx context.Context, c *client.Client) (proto.Rights, error) {
 	}
 
 	// Nodes up to release 1.2.0 tell only by refusing.
-	_, _, err := c.Stat(ctx, ctl.Users, client.Local())
-	if !errors.Is(err, client.ErrPermission) {
+	if err := tryListing(ctx, c, ctl.Users); !errors.Is(err, client.ErrPermission) {
 		return proto.RightsAdmin, err
 	}
-	_, _, err = c.Stat(ctx, ctl.Sessions, client.Local())
-	if !errors.Is(err, client.ErrPermission) {
+	if err := tryListing(ctx, c, ctl.Sessions); !errors.Is(err, client.ErrPermission) {
 		return proto.RightsReader, err
 	}
 	return proto.RightsRules, nil
+}
+
+func tryListing(ctx context.Context, c *client.Client, dir string) error {
+	for _, err := range c.Walk(ctx, dir+"/*", client.Local()) {
+		return err
+	}
+	return nil
 }

@@ -94,7 +94,7 @@ func TestAlertsOfRealCluster(t *testing.T) {
 	m.expect("no-majority", "DoozerNoQuorum", "critical")
 	m.procs[0].logged(t, "cannot report what is on disk")
 	pause(3 * time.Second) // in which the journal saves its status, and the node reads it
-	out := m.statusOnTerminal(monitoredRO)
+	out := m.statusOnTerminal(monitoredRO, "-long")
 	assert.T(t, strings.Contains(out, "the journal of "+m.addrs[0]), out)
 	assert.T(t, !strings.Contains(out, "not written") && !strings.Contains(out, "is failing"), out)
 
@@ -219,8 +219,8 @@ func (m *monitored) run(line string) {
 	assert.Equal(m.t, 0, status, errs)
 }
 
-// statusOnTerminal returns what a person sees after "doozer status".
-func (m *monitored) statusOnTerminal(secret string) string {
+// statusOnTerminal returns what a person sees after "doozer status", with wrapped lines joined.
+func (m *monitored) statusOnTerminal(secret string, flags ...string) string {
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	assert.Equal(m.t, nil, err)
 	defer person.Close()
@@ -230,13 +230,13 @@ func (m *monitored) statusOnTerminal(secret string) string {
 	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|syscall.O_NOCTTY, 0)
 	assert.Equal(m.t, nil, err)
 
-	cmd := exec.CommandContext(timed(m.t), "doozer", "status")
+	cmd := exec.CommandContext(timed(m.t), "doozer", append([]string{"status"}, flags...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), m.clientEnv(secret)...), tty, tty
 	assert.Equal(m.t, nil, cmd.Start())
 	tty.Close()
 	out, _ := io.ReadAll(person) // ends with an error when the terminal has no process
 	_ = cmd.Wait()               // it fails while the cluster is down
-	return strings.ReplaceAll(string(out), "\r\n", "\n")
+	return strings.NewReplacer("\r\n  ", " ", "\r\n", "\n").Replace(string(out))
 }
 
 // get returns the first node's answer to a request, or the error.

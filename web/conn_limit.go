@@ -136,7 +136,7 @@ func (s *connSet) add(nc net.Conn) *conn {
 		return c
 	}
 
-	c = &conn{set: s, nc: nc}
+	c = &conn{set: s, nc: nc, state: http.StateActive} // no dismissal before the server has it
 	if s.load != nil {
 		s.load.Add(&c.counted, nc.RemoteAddr().String())
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"strings"
@@ -76,7 +77,7 @@ func (f *pageServer) serveWaiting() {
 // its context ends.
 func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown func(context.Context) error) {
 	f.end()
-	accepting, end := context.WithCancel(context.Background())
+	accepting, end := context.WithCancel(f.cut)
 	ended := make(chan struct{})
 	f.end = func() {
 		end()
@@ -147,7 +148,7 @@ func (f *pageServer) serveNode(s peer.Started) error {
 	}
 
 	f.replacePage(func(accepting context.Context) {
-		if err := page.Serve(f.listener.Until(accepting)); accepting.Err() == nil {
+		if err := page.Serve(f.listener.Until(accepting)); accepting.Err() == nil && !errors.Is(err, net.ErrClosed) {
 			f.cfg.Log.Error("the HTTP server stopped", "err", err)
 		}
 	}, page.Shutdown)
@@ -161,11 +162,11 @@ func (f *pageServer) stopNode() {
 	}
 }
 
-// close ends the page.
+// close ends the page. The address closes first, so that each accepted connection gets an answer.
 func (f *pageServer) close() {
-	f.end()
 	if f.listener != nil {
-		f.listener.Close() // at once, or the system would accept further writes that get no answer
+		f.listener.Listener.Close()
+		defer f.listener.Close()
 	}
 	late := time.AfterFunc(endTimeout, f.cutAll)
 	f.answering.Wait()

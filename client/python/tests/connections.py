@@ -55,7 +55,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
 
 
 def check_reuse(node: Node, db: doozer.Client) -> None:
-    """Requests share a connection. A write takes none that is closed or old, and is sent only once."""
+    """Requests share a connection. A write takes none that is closed, pings an old one first, and is sent only once."""
     for path in ("/a", "/chunks", "/a"):
         db.get(path)
         db.set(path, "")
@@ -67,7 +67,7 @@ def check_reuse(node: Node, db: doozer.Client) -> None:
     skip(_pool.MAX_IDLE_FOR_WRITE + 1)
     db.set("/a", "")
     assert isinstance(ThreadPoolExecutor().submit(db.set, "/lost", "").exception(), doozer.OutcomeUnknown)
-    assert (len(node.asked), len(set(node.asked))) == (9, 3)
+    assert (len(node.asked), len(set(node.asked))) == (10, 2)
 
 
 def check_limit(node: Node, db: doozer.Client) -> None:

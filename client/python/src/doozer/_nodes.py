@@ -161,11 +161,8 @@ class Nodes:
         try:
             connection, is_fresh = pool.take(request.is_stream)
             if connection is not None and not is_fresh and not request.repeatable:
-                if self._nodes[index].tls is None:  # a dial is as cheap as a ping
-                    connection.discard()
-                    connection = None
-                elif not (await self._ping(index, connection, "/livez", timeout)).frees_connection:
-                    connection = None
+                answer = await self._ping(index, connection, "/livez", timeout)
+                connection = connection if answer.frees_connection else None
             connection = connection or await self._dial(index, timeout, timeout if request.node is None else request.timeout)
         except OSError:
             pool.note_dial(has_failed=True)

@@ -5,7 +5,7 @@ CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, 
 LONGEST_ATTEMPT = 30.0  # seconds for which a handshake or a renewal stays open; a renewal has at least its lease
 MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the caller has no limit
 MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node closes it after a minute
-MAX_IDLE_FOR_WRITE = 0.5  # the same for a request that cannot be repeated: a dial or a ping finds a dead machine before anything is sent
+MAX_IDLE_FOR_WRITE = 0.5  # seconds after which a ping precedes a write: it finds a dead machine before anything is sent
 MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
 

@@ -71,7 +71,7 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 
 // saveClientFile writes the user's client file with the URLs of the relays, and returns its path.
 func (tr *trial) saveClientFile() string {
-	f, err := clientfile.Read(tr.User.File)
+	f, err := clientfile.Read(tr.user.File)
 	assert.Equal(tr.t, nil, err)
 	f.URLs = nil
 	for _, addr := range tr.relays.addrs {
@@ -114,7 +114,7 @@ type goDriver struct {
 }
 
 func newGoDriver(tr *trial) driver {
-	d := &goDriver{trial: tr, cfg: tr.User.Config(), uri: "doozer:?ca=" + strings.Join(tr.relays.addrs, "&ca=")}
+	d := &goDriver{trial: tr, cfg: tr.user.Config(), uri: "doozer:?ca=" + strings.Join(tr.relays.addrs, "&ca=")}
 	d.cfg.Persistent = true
 	d.cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		for i, n := range tr.Machines { // the client learns the nodes' own addresses
@@ -184,6 +184,8 @@ func (d *goDriver) callElection(call string) (result string, err error) {
 		result = fmt.Sprint(d.office.Err() == nil)
 	case "other-held":
 		result = fmt.Sprint(d.other.Err() == nil)
+	case "await-session-end":
+		err = d.await(func() error { return unless(d.session.Err() != nil, "the session goes on") })
 	case "await-loss":
 		err = d.awaitClosed(d.office.Done())
 	case "next-leader", "poll-leader":

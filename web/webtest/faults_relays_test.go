@@ -10,10 +10,13 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -24,6 +27,7 @@ type relays struct {
 	mark  []byte // is in the requests of the trial, and not in probes
 	keys  *secure.Keys
 	cas   *x509.CertPool
+	delay atomic.Int64 // of answers, as a time.Duration
 
 	mu        sync.Mutex
 	latest    string // the address that has last carried the mark
@@ -85,7 +89,9 @@ func (r *relays) serve(conn net.Conn, target string) {
 		conn.Close()
 		return
 	}
-	go r.copyBytes(client, node, addr)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go r.copyBytes(r.delayWrites(ctx, client), node, addr)
 	r.copyBytes(node, client, addr)
 }
 
@@ -123,7 +129,7 @@ func (r *relays) sendRefusal(conn net.Conn, answer string) {
 }
 
 // copyBytes passes on the bytes of one direction, and their end, unless the address is silent.
-func (r *relays) copyBytes(to, from net.Conn, addr string) {
+func (r *relays) copyBytes(to io.WriteCloser, from net.Conn, addr string) {
 	buf := make([]byte, 4096)
 	for {
 		n, err := from.Read(buf)
@@ -144,6 +150,39 @@ func (r *relays) copyBytes(to, from net.Conn, addr string) {
 			return
 		}
 	}
+}
+
+// delayLine passes on writes and their end in order, each after the delay of its time.
+type delayLine struct {
+	to    net.Conn
+	later func(do func())
+}
+
+func (d delayLine) Write(p []byte) (int, error) {
+	p = bytes.Clone(p)
+	d.later(func() { _, _ = d.to.Write(p) })
+	return len(p), nil
+}
+
+func (d delayLine) Close() error {
+	d.later(func() { d.to.Close() })
+	return nil
+}
+
+func (r *relays) delayWrites(ctx context.Context, to net.Conn) delayLine {
+	latest := make(chan struct{})
+	close(latest)
+	return delayLine{to, func(do func()) {
+		before, done, delay := latest, make(chan struct{}), time.Duration(r.delay.Load())
+		latest = done
+		go func() {
+			defer close(done)
+			isDue := delay == 0 || wait.Sleep(ctx, delay)
+			if <-before; isDue {
+				do()
+			}
+		}()
+	}}
 }
 
 // silenceLatest silences the node that the client uses.

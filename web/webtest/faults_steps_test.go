@@ -18,6 +18,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -60,6 +61,7 @@ type trial struct {
 	ctx     context.Context
 	dir     string // in the tree
 	copy    string // the file for a mirror's saved copy
+	user    testcluster.Login
 	relays  *relays
 	driver  driver
 	passed  bool
@@ -75,7 +77,7 @@ type faultStep func(*trial) error
 
 func newTrial(t *testing.T, c faultCase, cluster *faultCluster, overHTTP bool) *trial {
 	t.Helper()
-	if c.lease > 0 {
+	if cluster == nil {
 		cluster = newFaultCluster(t, c.lease, 1)
 	}
 	cluster.starting <- struct{}{}
@@ -86,6 +88,12 @@ func newTrial(t *testing.T, c faultCase, cluster *faultCluster, overHTTP bool) *
 	t.Cleanup(cancel)
 	name := rand.Text()
 	tr := &trial{faultCase: c, faultCluster: cluster, t: t, ctx: ctx, dir: "/trials/" + name + "/", started: started}
+	tr.user = cluster.User
+	if c.ownUser {
+		var err error
+		tr.user, err = cluster.AddUser(ctx, tr.ownUserName(), "write /trials/**")
+		assert.Equal(t, nil, err)
+	}
 
 	var targets []string
 	for i := range 3 {
@@ -254,16 +262,49 @@ func awaitNewSession(tr *trial) error {
 	})
 }
 
-func awaitRenewal(tr *trial) error {
+// nextSessionChange returns the next change of the leader's session.
+func (tr *trial) nextSessionChange() (client.Event, error) {
 	link, err := tr.file(ctl.Links + tr.dir + "boss/*") // a slow start can leave further sessions
 	if err != nil {
-		return err
+		return client.Event{}, err
 	}
 	session, err := tr.file(ctl.Sessions + "/" + string(link.Value))
-	if err == nil {
-		_, err = tr.admin.Wait(tr.ctx, session.Path, session.Rev+1)
+	if err != nil {
+		return client.Event{}, err
+	}
+	return tr.admin.Wait(tr.ctx, session.Path, session.Rev+1)
+}
+
+func awaitRenewal(tr *trial) error {
+	change, err := tr.nextSessionChange()
+	return errors.Join(err, unless(!change.Del, "the session has expired"))
+}
+
+func renewsForLease(tr *trial) (err error) {
+	for begun := time.Now(); err == nil && time.Since(begun) < tr.lease; {
+		err = awaitRenewal(tr)
 	}
 	return err
+}
+
+func expiresWithoutRenewal(tr *trial) error {
+	change, err := tr.nextSessionChange()
+	return errors.Join(err, unless(change.Del, "the session has got a lease that its client does not know"))
+}
+
+func setLease(lease time.Duration) faultStep {
+	return func(tr *trial) error { return tr.set(ctl.Lease, lease.String()) }
+}
+
+func (tr *trial) ownUserName() string { return "u" + strings.ToLower(filepath.Base(tr.dir)) }
+
+func deleteUser(tr *trial) error { return tr.delete(rights.FilePath(tr.ownUserName())) }
+
+func delayAnswers(delay time.Duration) faultStep {
+	return func(tr *trial) error {
+		tr.relays.delay.Store(int64(delay))
+		return nil
+	}
 }
 
 func rivalLeads(tr *trial) error {

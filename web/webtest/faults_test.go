@@ -15,10 +15,14 @@ import (
 type faultCase struct {
 	name     string
 	httpOnly bool
-	lease    time.Duration // if set, the case has its own node with this session lease
+	lease    time.Duration // of sessions. Unless it is 0 or shortLease, the case has its own node
+	ownUser  bool
 	timeout  time.Duration // of an HTTP client's requests; by default 30 s
 	steps    []faultStep
 }
+
+// shortLease leaves a busy machine 4.5 s for a renewal at a second node.
+const shortLease = 18 * time.Second
 
 // faultCases returns the table for all clients. goDriver defines the calls.
 func faultCases() []faultCase {
@@ -43,9 +47,18 @@ func faultCases() []faultCase {
 			call("next-leader", "none"), silenceNode, rivalLeads, call("poll-leader", "rival")}},
 		{name: "silent node/deposed leader", steps: steps{
 			call("campaign", ""), silenceNode, deleteFile("boss/*"), call("await-loss", "")}},
-		// A node gets an 18th of the lease to answer a renewal, and a busy machine needs seconds.
-		{name: "silent node/holder renews elsewhere", lease: time.Minute, steps: steps{
+		{name: "silent node/holder renews elsewhere", lease: shortLease, steps: steps{
 			call("campaign", ""), silenceNode, awaitRenewal, call("held", "true")}},
+
+		{name: "renewal/late answers", lease: shortLease, steps: steps{
+			call("campaign", ""), delayAnswers(1200 * time.Millisecond), renewsForLease,
+			call("held", "true"), delayAnswers(0)}},
+		{name: "renewal/lowered lease", lease: shortLease + time.Second, steps: steps{
+			call("campaign", ""), setLease(shortLease), awaitRenewal, call("held", "true"),
+			delayAnswers(trialLimit), setLease(shortLease / 6), expiresWithoutRenewal, call("held", "false"),
+			delayAnswers(0), refuseConnections, reconnect}},
+		{name: "renewal/refused in doubt", lease: shortLease, ownUser: true, steps: steps{
+			call("campaign", ""), deleteUser, call("await-session-end", "")}},
 
 		{name: "lock/deleted", steps: steps{
 			call("campaign", ""), deleteFile("boss/*"), call("await-loss", ""), call("held", "false"),
@@ -104,7 +117,10 @@ func proxyCase(status int, body string) faultCase {
 func TestClientsUnderFaults(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	shared := newFaultCluster(t, time.Hour, 3)
+	shared := map[time.Duration]*faultCluster{
+		0:          newFaultCluster(t, time.Hour, 3),
+		shortLease: newFaultCluster(t, shortLease, 1),
+	}
 
 	var languages sync.WaitGroup
 	defer languages.Wait()
@@ -115,7 +131,7 @@ func TestClientsUnderFaults(t *testing.T) {
 	}
 }
 
-func runFaultCases(t *testing.T, language string, shared *faultCluster) {
+func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faultCluster) {
 	const maxRuns = 4
 	connect, detector := startDriver(t, language), stalls.Detect(t)
 	var cases sync.WaitGroup
@@ -129,7 +145,7 @@ func runFaultCases(t *testing.T, language string, shared *faultCluster) {
 				// A stall of the machine rightly costs requests and sessions, so such a run is repeated.
 				for runs := 1; ; runs++ {
 					begun := time.Now()
-					err := newTrial(t, c, shared, language != "go").run(connect)
+					err := newTrial(t, c, shared[c.lease], language != "go").run(connect)
 					if err == nil {
 						return
 					}

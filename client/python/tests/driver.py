@@ -75,6 +75,7 @@ def calls_of(file: str, folder: str, copy: str, timeout: str) -> dict[str, Calla
         "held": lambda: own["office"].held,
         "other-held": lambda: own["other"].held,
         "await-loss": lambda: own["office"].wait_lost() and None,
+        "await-session-end": lambda: session().wait_lost() and None,
         "resign": lambda: own["office"].release(),
         "next-leader": lambda: name_of(next(leaders)),
         "poll-leader": lambda: name_of(poll(leaders.__next__, lambda: leaders.inner.__anext__())),

@@ -54,6 +54,7 @@ async function callsOf({ file, dir, copy, timeout }) {
     held: () => own.office.held,
     "other-held": () => own.other.held,
     "await-loss": async () => (await own.office.waitLost()) && "",
+    "await-session-end": () => until(() => own.session.state === "ended"),
     resign: () => own.office.release(),
     "next-leader": async () => (await leaders.next()).value?.text ?? "none",
     "poll-leader": () => poll(async (signal) => (await db.leaders(`${dir}boss`, { signal }).next()).value?.text),

@@ -164,7 +164,7 @@ func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 			}}
 			err := d.run(ctx, b.disk, p.faults, p.compares && round == 0)
 			isOverloaded := d.nodes != nil && errors.Is(err, context.DeadlineExceeded) // unfinishedRow shows it
-			if isOverloaded || errors.Is(err, errNoZooKeeper) {
+			if ctx.Err() == nil && (isOverloaded || err != nil && !kind.isDoozer) {
 				b.printProgress("%s gets no further figures in this round: %v", kind.title, err)
 			} else if err != nil {
 				b.printResult("Incomplete:\n\n%s", t)

@@ -49,7 +49,10 @@ func (d *drill) chooseVictim(ctx context.Context) (node int, others fleetCluster
 	if d.kind.isDoozer {
 		find = d.nodes.findBusiest
 	}
-	if node, err = find(ctx); err != nil {
+	if err := untilDone(ctx, func(ctx context.Context) (err error) {
+		node, err = find(ctx)
+		return err
+	}); err != nil {
 		return 0, nil, err
 	}
 	others, err = d.kind.dial(ctx, d.nodes.at(slices.Delete(slices.Clone(d.nodes.addrs), node, node+1)...))

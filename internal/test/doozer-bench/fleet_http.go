@@ -81,17 +81,12 @@ func runHTTPProgram(ctx context.Context, at fleetTarget, file string, tally *fle
 	if err != nil {
 		return err
 	}
-	session := &httpSession{httpProgram: p, renewed: time.Now()}
-	if err := p.askPatiently(ctx, "POST", "/v1/sessions", &session.grant); err != nil {
-		return err
+	tally.addSession(p.inDoubt.Load)
+	err = p.register(ctx, file)
+	for statusOf(err) == http.StatusNotFound { // under overload, a session can end before its first write
+		err = p.register(ctx, file)
 	}
-	target := "/v1/files" + file + "?session=" + session.grant.Name
-	go session.keepAlive(ctx)
-	var written httpFile
-	switch err := p.askPatiently(ctx, "PUT", target, &written); {
-	case err == nil:
-		go p.watchOwnFile(ctx, file, written.Rev)
-	case statusOf(err) != http.StatusNotFound: // a session that has ended counts as a missing service
+	if err != nil {
 		return err
 	}
 
@@ -100,6 +95,28 @@ func runHTTPProgram(ctx context.Context, at fleetTarget, file string, tally *fle
 			return err
 		}
 	}
+}
+
+// register begins a session, and writes a file with it. From then on, its end counts as a loss.
+func (p *httpProgram) register(ctx context.Context, file string) error {
+	session := &httpSession{httpProgram: p, renewed: time.Now()}
+	if err := p.askPatiently(ctx, "POST", "/v1/sessions", &session.grant); err != nil {
+		return err
+	}
+	target := "/v1/files" + file + "?session=" + session.grant.Name
+	alive, end := context.WithCancel(ctx)
+	go func() {
+		defer end()
+		session.keepAlive(ctx)
+	}()
+
+	var written httpFile
+	if err := p.askPatiently(ctx, "PUT", target, &written); err != nil {
+		return err
+	}
+	context.AfterFunc(alive, p.tally.noteEnded)
+	go p.watchOwnFile(ctx, file, written.Rev)
+	return nil
 }
 
 // statusOf returns the status in an error, or 0 if no node has answered. Status 408 is no answer:

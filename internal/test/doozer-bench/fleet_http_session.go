@@ -69,14 +69,12 @@ type httpSession struct {
 // keepAlive returns when the cluster has ended the session, or ctx ends.
 func (s *httpSession) keepAlive(ctx context.Context) {
 	s.ended = make(chan *httpRenewal, len(s.choice.nodes))
-	s.tally.addSession(s.inDoubt.Load)
 	defer s.inDoubt.Store(false)
 	for {
 		select {
 		case <-time.After(s.takeStep(ctx)):
 		case r := <-s.ended:
 			if statusOf(r.err) == http.StatusNotFound {
-				s.tally.noteEnded()
 				return
 			}
 			s.noteResult(r)

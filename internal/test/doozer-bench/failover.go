@@ -78,9 +78,6 @@ func (f *failover) measure(ctx context.Context, signal syscall.Signal, add recor
 
 	p := f.nodes.procs[f.victim]
 	signalNodes(signal, p)
-	if signal == syscall.SIGKILL {
-		<-p.Ended()
-	}
 	begun := time.Now()
 	if err := errors.Join(f.timeClients(ctx, writer, add), pauseFor(ctx, fleetLease-time.Since(begun))); err != nil {
 		return err

@@ -6,26 +6,34 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 )
 
 // Reserve returns an address for each host, at which no program listens. All have the same port, so
 // each host needs an IP address of its own. On Linux, no other call returns these addresses while
 // this process runs, also not in another process: so a program can listen there later, end, and
 // start again. The port is below those that systems assign by themselves.
-func Reserve(hosts ...string) (addrs []string, err error) {
+func Reserve(hosts ...string) (addrs []string, err error) { return reservePorts(hosts, 0) }
+
+// ReserveRange is like Reserve, for n consecutive ports of one host.
+func ReserveRange(host string, n int) (addrs []string, err error) {
+	return reservePorts(slices.Repeat([]string{host}, n), 1)
+}
+
+// reservePorts reserves an address for each host. Each port is step above the one before.
+func reservePorts(hosts []string, step int) (addrs []string, err error) {
 	for range 100 {
-		port := fmt.Sprint(10_000 + rand.IntN(20_000))
-		if addrs, err = reserveAll(port, hosts); err == nil {
+		if addrs, err = reserveAll(hosts, 10_000+rand.IntN(20_000), step); err == nil {
 			return addrs, nil
 		}
 	}
 	return nil, fmt.Errorf("no port is free: %w", err)
 }
 
-// reserveAll reserves one port of several hosts, or none.
-func reserveAll(port string, hosts []string) (addrs []string, err error) {
-	for _, host := range hosts {
-		addr := net.JoinHostPort(host, port)
+// reserveAll reserves a port of each host, or none.
+func reserveAll(hosts []string, port, step int) (addrs []string, err error) {
+	for i, host := range hosts {
+		addr := net.JoinHostPort(host, fmt.Sprint(port+i*step))
 		release, err := reserve(addr)
 		if err != nil {
 			return nil, err

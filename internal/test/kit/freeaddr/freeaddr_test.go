@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"strconv"
 	"syscall"
 	"testing"
 
@@ -42,8 +43,10 @@ func TestReservedStay(t *testing.T) {
 		assert.T(t, errors.Is(err, syscall.ECONNREFUSED), err)
 	}
 
-	_, err = reserveAll(port, []string{"127.0.0.3", "127.0.0.1"})
+	number, err := strconv.Atoi(port)
+	assert.Equal(t, nil, err)
+	_, err = reserveAll([]string{"127.0.0.3", "127.0.0.1"}, number, 0)
 	assert.NotEqual(t, nil, err)
-	_, err = reserveAll(port, []string{"127.0.0.3"}) // the failure has left nothing behind
+	_, err = reserveAll([]string{"127.0.0.3"}, number, 0) // the failure has left nothing behind
 	assert.Equal(t, nil, err)
 }

@@ -22,7 +22,7 @@ import (
 type Cluster struct {
 	Machines []*Machine
 	Admin    Login  // has the cluster's secret for writes
-	User     Login  // has Config.Rights; set by StartCluster
+	User     Login  // "app", which StartCluster adds if there are Config.Rights
 	CA       string // the file with the CA's certificate; "" without TLS
 	CAKey    string // the file with its key
 	File     string // the cluster file that init has written; "" without TLS
@@ -41,6 +41,7 @@ type Machine struct {
 	Dir     string   // has the settings
 	DataDir string   // has the journal
 	Flags   []string // for the next start; they override the settings
+	Env     []string // further variables for the next start
 }
 
 // StartCluster sets up a cluster, starts it, waits until it is well, and adds its user. The context
@@ -53,8 +54,9 @@ func StartCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err = c.Start(); err == nil {
 		err = c.AwaitWell(ctx)
 	}
-	c.User = c.Admin
-	if err == nil && cfg.Security != Open {
+	if cfg.Security == Open {
+		c.User = c.Admin
+	} else if err == nil && len(cfg.Rights) > 0 {
 		c.User, err = c.AddUser(ctx, "app", cfg.Rights...)
 	}
 	if err != nil {
@@ -65,7 +67,7 @@ func StartCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 }
 
 // ForTest is StartCluster for a test, whose end closes the cluster. Dir is by default a temporary
-// one. A failed test shows the end of each node's log.
+// one. A node that has crashed fails the test, and a failed test shows the end of each node's log.
 func ForTest(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	if cfg.Dir == "" {
@@ -80,8 +82,10 @@ func ForTest(t testing.TB, cfg Config) *Cluster {
 
 	t.Cleanup(func() {
 		c.Close()
-		if t.Failed() {
-			for _, m := range c.Machines {
+		for _, m := range c.Machines {
+			if err := m.Crashed(); err != nil {
+				t.Error(err)
+			} else if t.Failed() {
 				t.Logf("%s:\n%s", m.Name, m.Stderr.Tail())
 			}
 		}
@@ -136,7 +140,9 @@ func (c *Cluster) Start(machines ...int) error {
 			return fmt.Errorf("%s runs already", m.Name)
 		}
 		args := append([]string{"-config", m.settingsFile()}, m.Flags...)
-		p, err := c.cfg.Launch("node "+m.Addr, c.command(context.Background(), args...))
+		cmd := c.command(context.Background(), args...)
+		cmd.Env = append(cmd.Env, m.Env...)
+		p, err := c.cfg.Launch("node "+m.Addr, cmd)
 		if err != nil {
 			return err
 		}
@@ -195,6 +201,18 @@ func (c *Cluster) Pause(machines ...int) {
 	for _, m := range c.selectRunning(machines) {
 		m.SignalGroup(syscall.SIGSTOP)
 	}
+}
+
+// PauseJournals freezes only the writers of journals, as disks that hang do. It needs Linux.
+func (c *Cluster) PauseJournals(machines ...int) (err error) {
+	for _, m := range c.selectRunning(machines) {
+		children := Children(m.Cmd.Process.Pid)
+		if len(children) != 1 {
+			return fmt.Errorf("%s has %d children, and not only the writer of its journal", m.Name, len(children))
+		}
+		err = errors.Join(err, Freeze(children[0]))
+	}
+	return err
 }
 
 // Resume ends a pause.

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -35,9 +36,11 @@ type Config struct {
 	Dir      string // an existing directory for all files; absolute
 	Name     string // by default "test"
 	Members  int    // by default 3
+	Spares   int    // further machines, which the cluster file does not list
 	Security Security
 	Rights   []string // the rules of Cluster.User, as in "write /app/**"
 	Doozerd  string   // by default that in PATH. It finds doozer-backup next to itself, or in PATH
+	Settings []string // further lines of the cluster file, as in "fill = 0.5"
 	Flags    []string // for all nodes
 	Env      []string // further variables for all nodes, which inherit none of Doozer's
 
@@ -55,10 +58,8 @@ func NewCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 		cfg.Launch = Start
 	}
 	c := &Cluster{cfg: cfg, http: &http.Client{Transport: new(http.Transport)}}
-	for range cfg.Members {
-		if err := c.addMachine(); err != nil {
-			return nil, err
-		}
+	if err := c.placeMachines(); err != nil {
+		return nil, err
 	}
 
 	install := c.installWithoutTLS
@@ -75,20 +76,38 @@ func NewCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// addMachine chooses the addresses and directories of a further machine.
-func (c *Cluster) addMachine() error {
-	addr, noAddr := FreeAddr()
-	web, noWeb := FreeAddr()
+// placeMachines chooses the addresses and directories. The ports for HTTP are consecutive, as join
+// assigns them on one host. Spares get the lowest addresses, with which a peer would bootstrap.
+func (c *Cluster) placeMachines() error {
+	n := c.cfg.Members + c.cfg.Spares
+	addrs, err := freeaddr.ReserveRange("127.0.0.1", 2*n)
+	if err != nil {
+		return err
+	}
 	scheme := "http://"
 	if c.cfg.Security == TLS {
 		scheme = "https://"
 	}
-	dir := filepath.Join(c.cfg.Dir, fmt.Sprint("n", len(c.Machines)))
-	c.Machines = append(c.Machines, &Machine{
-		Addr: addr, HTTP: web, URL: scheme + web,
-		Dir: dir, DataDir: filepath.Join(dir, "data"), Flags: slices.Clone(c.cfg.Flags),
-	})
-	return errors.Join(noAddr, noWeb)
+	for i, web := range addrs[n:] {
+		dir := filepath.Join(c.cfg.Dir, fmt.Sprint("n", i))
+		c.Machines = append(c.Machines, &Machine{
+			Addr: addrs[(i+c.cfg.Spares)%n], HTTP: web, URL: scheme + web, Dir: dir, DataDir: filepath.Join(dir, "data"),
+			Flags: slices.Clone(c.cfg.Flags), Env: slices.Clone(c.cfg.Env),
+		})
+	}
+	return nil
+}
+
+// peers returns the addresses of the members.
+func (c *Cluster) peers() []string { return c.Addrs()[:c.cfg.Members] }
+
+// appendSettings adds Config.Settings to a file.
+func (c *Cluster) appendSettings(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, fmt.Appendln(text, strings.Join(c.cfg.Settings, "\n")), 0o600)
 }
 
 func (m *Machine) settingsFile() string { return filepath.Join(m.Dir, "doozerd.conf") }
@@ -99,7 +118,10 @@ func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
 	c.File = filepath.Join(c.cfg.Dir, c.cfg.Name+".cluster")
 	c.CA, c.CAKey = filepath.Join(first.Dir, "ca.pem"), filepath.Join(first.Dir, "ca.key")
 	_, port, _ := net.SplitHostPort(first.HTTP) // it is valid
-	err = c.run(ctx, append([]string{"init", "-o", c.File, "-http-port", port, c.cfg.Name}, c.Addrs()...)...)
+	err = c.run(ctx, append([]string{"init", "-o", c.File, "-http-port", port, c.cfg.Name}, c.peers()...)...)
+	if err == nil {
+		err = c.appendSettings(c.File)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -121,8 +143,12 @@ func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
 
 // Join installs the cluster file on all machines. Call it again after a change of that file.
 func (c *Cluster) Join(ctx context.Context) error {
-	for _, m := range c.Machines {
-		if err := c.run(ctx, "join", "-dir", m.Dir, "-advertise", m.Addr, "-http", m.HTTP, c.File); err != nil {
+	for i, m := range c.Machines {
+		args := []string{"join", c.File, "-dir", m.Dir, "-advertise", m.Addr}
+		if i >= c.cfg.Members {
+			args = append(args, "-http", m.HTTP)
+		}
+		if err := c.run(ctx, args...); err != nil {
 			return err
 		}
 	}
@@ -132,14 +158,17 @@ func (c *Cluster) Join(ctx context.Context) error {
 // installWithoutTLS writes the settings itself, because join always sets up TLS. It returns the
 // secret for writes, if there is one.
 func (c *Cluster) installWithoutTLS() (secret string, err error) {
+	var secrets []string
 	if c.cfg.Security != Open {
 		secret = rand.Text()
-		c.cfg.Env = append([]string{access.RWVariable + "=" + secret, access.ROVariable + "=" + rand.Text()}, c.cfg.Env...)
+		secrets = []string{access.RWVariable + "=" + secret, access.ROVariable + "=" + rand.Text()}
 	}
 	for _, m := range c.Machines {
+		m.Env = slices.Concat(secrets, m.Env)
 		settings := fmt.Appendf(nil, "cluster-name = %s\npeers = %s\nmembers = %d\nlisten = %s\nhttp = %s\ndata-dir = %s\n",
-			c.cfg.Name, strings.Join(c.Addrs(), ","), c.cfg.Members, m.Addr, m.HTTP, m.DataDir)
-		err = errors.Join(err, os.MkdirAll(m.DataDir, 0o700), os.WriteFile(m.settingsFile(), settings, 0o600))
+			c.cfg.Name, strings.Join(c.peers(), ","), c.cfg.Members, m.Addr, m.HTTP, m.DataDir)
+		err = errors.Join(err, os.MkdirAll(m.DataDir, 0o700), os.WriteFile(m.settingsFile(), settings, 0o600),
+			c.appendSettings(m.settingsFile()))
 	}
 	return secret, err
 }
@@ -148,7 +177,7 @@ func (c *Cluster) installWithoutTLS() (secret string, err error) {
 func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.cfg.Doozerd, args...)
 	isDoozers := func(variable string) bool { return strings.HasPrefix(variable, "DOOZER") }
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), isDoozers), c.cfg.Env...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), isDoozers)
 	return cmd
 }
 

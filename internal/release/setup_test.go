@@ -8,15 +8,18 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // hosts are machines with the package, by their addresses. Their network leads nowhere else.
-type hosts map[string]*booted
+type hosts struct {
+	at    map[string]*booted
+	meter *stalls.Meter
+}
 
 const (
 	firstHost = "10.0.0.1"
@@ -33,7 +36,7 @@ func bootHosts(t *testing.T, n int) hosts {
 	testenv.NeedsTool(t, "ip", "setpriv", "curl")
 	first.mustRun("sh", "-ec", "ip link add lan type bridge; ip addr add 10.0.0.1/24 dev lan; ip link set lan up")
 	first.mustRun("install", "-d", "-o", operator, "-g", operator, home)
-	all := hosts{firstHost: first}
+	all := map[string]*booted{firstHost: first}
 	for i := 2; i <= n; i++ {
 		b, addr, link := bootWith(t, "doozer"), fmt.Sprint("10.0.0.", i), fmt.Sprint("to", i)
 		says(t, "nsenter", "--target", first.pid, "--net",
@@ -42,7 +45,7 @@ func bootHosts(t *testing.T, n int) hosts {
 		b.mustRun("sh", "-ec", "ip addr add "+addr+"/24 dev lan; ip link set lan up")
 		all[addr] = b
 	}
-	return all
+	return hosts{all, stalls.Measure(t)}
 }
 
 // try runs a line as the operator types it. The test does the work of ssh and sudo.
@@ -50,34 +53,42 @@ func (h hosts) try(line string) (string, error) {
 	line = strings.ReplaceAll(line, "~", home)
 	remote := regexp.MustCompile(`^ssh (\S+) sudo (.*) <(\S+)$`).FindStringSubmatch(line)
 	if remote != nil {
-		cmd := h[remote[1]].command("sh", "-c", "umask 077; "+remote[2])
-		cmd.Stdin = strings.NewReader(h[firstHost].mustRun("cat", home+"/"+remote[3]))
+		cmd := h.at[remote[1]].command("sh", "-c", "umask 077; "+remote[2])
+		cmd.Stdin = strings.NewReader(h.at[firstHost].mustRun("cat", home+"/"+remote[3]))
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
 	line, asRoot := strings.CutPrefix(line, "sudo ")
 	if asRoot {
-		return h[firstHost].run("env", "-C", home, "HOME=/root", "SUDO_UID="+operator, "sh", "-c", line)
+		return h.at[firstHost].run("env", "-C", home, "HOME=/root", "SUDO_UID="+operator, "sh", "-c", line)
 	}
-	return h[firstHost].run("setpriv", "--reuid", operator, "--regid", operator, "--clear-groups",
+	return h.at[firstHost].run("setpriv", "--reuid", operator, "--regid", operator, "--clear-groups",
 		"env", "-C", home, "HOME="+home, "sh", "-c", line)
 }
 
-// expect runs a line, which has to succeed or fail, and to print a text. Clients give up on a node
-// that waits some seconds for the processor, so a line is repeated. A success in place of a refusal
-// is final, and so is a failure of doozerd.
+// expect runs a line, which has to succeed or fail, and to print a text. It repeats only a client
+// that has timed out in a stall of the machine.
 func (h hosts) expect(succeeds bool, line, text string) {
-	t := h[firstHost].t
+	t := h.at[firstHost].t
 	t.Helper()
-	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) {
+	assert.Equal(t, nil, h.meter.Repeat(t, func() error {
 		out, err := h.try(line)
 		t.Logf("$ %s\n%s", line, out)
 		if (err == nil) == succeeds && strings.Contains(out, text) {
-			return
+			return nil
 		}
-		isFinal := err == nil && !succeeds || err != nil && strings.Contains(line, "doozerd ")
-		assert.T(t, !isFinal && time.Now().Before(end), line, err, out)
-	}
+		assert.T(t, err != nil && !strings.Contains(line, "doozerd "), line, err, out)
+		return fmt.Errorf("%s: %w: %s", line, err, out)
+	}))
+}
+
+// await repeats a line until it prints a text, for a state that the cluster reaches by itself.
+func (h hosts) await(line, text string) {
+	h.at[firstHost].t.Helper()
+	h.at[firstHost].until(line+" prints "+text, func() bool {
+		out, _ := h.try(line)
+		return strings.Contains(out, text)
+	})
 }
 
 // guideCommands returns the commands between two headings of the guide.
@@ -96,10 +107,13 @@ func guideCommands(t *testing.T, from, to string) (lines []string) {
 // The guide leads from the installed package to a user's first write in at most 8 commands.
 func TestSetupUnderSystemd(t *testing.T) {
 	h := bootHosts(t, 4)
-	h["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
+	h.at["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
 	lines := guideCommands(t, "Start", "Backup and alerts")
 	assert.T(t, len(lines) <= 8, lines)
 	for _, line := range lines {
+		if line == "sudo doozer status" { // the nodes bootstrap the cluster
+			h.await(line, "3 members, 3 of them answering")
+		}
 		h.expect(true, line, "")
 	}
 	h.expect(true, "doozer get /web/greeting", "hello")
@@ -116,27 +130,21 @@ func TestSetupUnderSystemd(t *testing.T) {
 	h.expect(true, "sudo . /etc/doozer/secrets; curl -sS -u :$DOOZER_METRICS_SECRET --cacert web.client "+
 		"https://10.0.0.3:8080/metrics | grep certificate", "doozerd_certificate_expires_seconds")
 
-	node := h[firstHost].show("MainPID")
+	node := h.at[firstHost].show("MainPID")
 	h.expect(false, "doozerd join prod.cluster", "use sudo")
 	h.expect(true, "sudo doozerd join prod.cluster", "nothing has changed")
 	h.expect(true, "sudo echo loglevel = warn >>prod.cluster; doozerd join prod.cluster", "after a restart")
-	assert.Equal(t, node+" UnitFileState=enabled", h[firstHost].show("MainPID,UnitFileState"))
+	assert.Equal(t, node+" UnitFileState=enabled", h.at[firstHost].show("MainPID,UnitFileState"))
 
 	h.expect(false, "ssh 10.0.0.4 sudo doozerd join - <prod.cluster", "none of the addresses")
 	h.expect(true, guideCommands(t, "Backup and alerts", "If join refuses")[0], "has the tree on disk")
-	assert.T(t, !strings.Contains(h["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
-	h["10.0.0.4"].until("root reads on the backup's machine", func() bool {
-		out, _ := h["10.0.0.4"].run("doozer", "get", "/web/greeting")
-		return strings.Contains(out, "hello")
-	})
+	assert.T(t, !strings.Contains(h.at["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
+	h.expect(true, "ssh 10.0.0.4 sudo doozer get /web/greeting <prod.cluster", "hello")
 
 	for _, signal := range []string{"STOP", "KILL"} { // all nodes lose their memory together
 		for _, addr := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
-			h[addr].mustRun("systemctl", "kill", "--kill-who=main", "--signal="+signal, "doozerd")
+			h.at[addr].mustRun("systemctl", "kill", "--kill-who=main", "--signal="+signal, "doozerd")
 		}
 	}
-	h[firstHost].until("the data is back", func() bool {
-		out, _ := h.try("doozer get /web/greeting")
-		return strings.Contains(out, "hello")
-	})
+	h.await("doozer get /web/greeting", "hello")
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure"
@@ -25,10 +25,10 @@ import (
 
 // joinedCluster is a cluster that init and join have set up in a folder.
 type joinedCluster struct {
+	*testcluster.Cluster
 	t       *testing.T
 	dir     string
-	addrs   []string // the first one is a later machine
-	nodes   []*testcluster.Process
+	meter   *stalls.Meter
 	writers map[string]func(path string) string // by language: each returns "ok", or its error
 }
 
@@ -58,14 +58,17 @@ func TestJoinedCluster(t *testing.T) {
 
 	for range 2 { // after the end of a certificate, only a renewed one works
 		var end time.Time
-		for i := range j.nodes {
+		for i := range j.Machines {
 			cert := j.awaitCertificate(i, ".doozer-client")
 			if cert.NotAfter.After(end) {
 				end = cert.NotAfter
 			}
 		}
 		for time.Now().Before(end) {
-			time.Sleep(3 * time.Second)
+			for range 6 { // Go is cheap enough to look for short gaps
+				time.Sleep(time.Second / 2)
+				j.expectWrite("Go", "", "ok")
+			}
 			j.expectWrites("", "ok")
 		}
 	}
@@ -74,47 +77,17 @@ func TestJoinedCluster(t *testing.T) {
 }
 
 func startJoined(t *testing.T) *joinedCluster {
-	testenv.NeedsLoopbackRange(t)
-	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"}
-	addrs, err := testcluster.FreeAddrs(hosts...)
-	assert.Equal(t, nil, err)
-	pages, err := testcluster.FreeAddrs(hosts...)
-	assert.Equal(t, nil, err)
-	_, port, _ := net.SplitHostPort(pages[0])
-
-	j := &joinedCluster{t: t, dir: t.TempDir(), addrs: addrs}
+	j := &joinedCluster{t: t, dir: t.TempDir(), meter: stalls.Measure(t)}
 	// A certificate always has more time left than a handshake may take, and links outlast a stall.
-	j.shell("doozerd init prod -http-port " + port + " " + strings.Join(addrs[1:], " ") +
-		"; (echo tlslifetime = 14; echo fill = 0.5) >>prod.cluster")
-	j.joinAll()
-	for i := range addrs {
-		p, err := testcluster.Start(addrs[i], j.command("doozerd", "-config", fmt.Sprintf("n%d/doozerd.conf", i)))
-		assert.Equal(t, nil, err)
-		t.Cleanup(p.Kill)
-		j.nodes = append(j.nodes, p)
-	}
-	t.Cleanup(func() { // gracefully, so that no journal writes while its folder is removed
-		for _, p := range j.nodes {
-			_ = p.Cmd.Process.Signal(os.Interrupt)
-		}
-		for _, p := range j.nodes {
-			<-p.Ended()
-		}
+	j.Cluster = testcluster.ForTest(t, testcluster.Config{
+		Dir: j.dir, Name: "prod", Spares: 1, Settings: []string{"tlslifetime = 14", "fill = 0.5"},
 	})
-	for _, p := range j.nodes {
-		_, err = p.AwaitNode(t.Context())
-		assert.Equal(t, nil, err)
-	}
-	members := j.ask("doozer -client-file n0/client members")
-	assert.T(t, !strings.Contains(members, addrs[0]) && strings.Contains(members, addrs[3]), members)
+	members := j.ask("doozer -client-file n3/client members")
+	assert.T(t, !strings.Contains(members, j.Machines[3].Addr) && strings.Contains(members, j.Machines[2].Addr), members)
 	return j
 }
 
-func (j *joinedCluster) joinAll() {
-	for i, addr := range j.addrs {
-		j.shell(fmt.Sprintf("doozerd join prod.cluster -dir n%d -advertise %s", i, addr))
-	}
-}
+func (j *joinedCluster) joinAll() { assert.Equal(j.t, nil, j.Join(j.t.Context())) }
 
 func (j *joinedCluster) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
@@ -133,24 +106,12 @@ func (j *joinedCluster) shell(script string) string {
 func (j *joinedCluster) ask(script string) string {
 	j.t.Helper()
 	var out []byte
-	var err error
-	repeatIfLate(func() bool {
+	err := j.meter.Repeat(j.t, func() (err error) {
 		out, err = j.command("sh", "-ec", script).CombinedOutput()
-		return err == nil
+		return err
 	})
 	assert.Equal(j.t, nil, err, script, string(out))
 	return string(out)
-}
-
-// repeatIfLate repeats an attempt that fails so late that a client may have given up on a node
-// which only waited for the processor.
-func repeatIfLate(succeeds func() bool) {
-	for range 10 {
-		began := time.Now()
-		if succeeds() || time.Since(began) < 2*time.Second {
-			return
-		}
-	}
 }
 
 // startWriter starts a program that answers each path of a client file with a line.
@@ -191,14 +152,18 @@ func (j *joinedCluster) writeInGo(path string) string {
 
 func (j *joinedCluster) expectWrites(path, pattern string) {
 	j.t.Helper()
-	for language, write := range j.writers {
-		said, want := "", regexp.MustCompile("^"+pattern+"$")
-		repeatIfLate(func() bool {
-			said = write(path)
-			return want.MatchString(said)
-		})
-		assert.T(j.t, want.MatchString(said), language, pattern, said)
+	for language := range j.writers {
+		j.expectWrite(language, path, pattern)
 	}
+}
+
+func (j *joinedCluster) expectWrite(language, path, pattern string) {
+	j.t.Helper()
+	assert.Equal(j.t, nil, j.meter.Repeat(j.t, func() error {
+		said := j.writers[language](path)
+		assert.T(j.t, said != "ok" || pattern == "ok", language, "accepts the file, in place of", pattern)
+		return unless(regexp.MustCompile("^"+pattern+"$").MatchString(said), "%s says %q, not %q", language, said, pattern)
+	}))
 }
 
 // awaitCertificate returns the certificate of a node, as soon as a CA in a file has signed it.
@@ -208,7 +173,7 @@ func (j *joinedCluster) awaitCertificate(node int, ca string) *x509.Certificate 
 	ctx, cancel := context.WithTimeout(j.t.Context(), time.Minute)
 	defer cancel()
 	for ; ; time.Sleep(250 * time.Millisecond) {
-		conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: pool}}).DialContext(ctx, "tcp", j.addrs[node])
+		conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: pool}}).DialContext(ctx, "tcp", j.Machines[node].Addr)
 		if err == nil {
 			conn.Close()
 			return conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
@@ -247,7 +212,7 @@ func (j *joinedCluster) replaceCA() {
 		j.shell(step)
 	}
 	j.joinAll()
-	for i := range j.nodes {
+	for i := range j.Machines {
 		j.awaitCertificate(i, "new-ca.pem")
 	}
 	j.expectWrites("", "ok")

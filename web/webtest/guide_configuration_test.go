@@ -25,10 +25,9 @@ func TestConfigurationGuide(t *testing.T) {
 	t.Parallel()
 	testenv.NeedsTool(t, "git", "gunicorn")
 	usePython(t)
-	const secret = "DOOZER_RWSECRET=the-secret-of-the-guides-cluster"
-	g := &configGuide{t: t, dir: bundleTypeScript(t), host: startHost(t, secret)}
-	addUsers := strings.ReplaceAll(g.block("user add"), "-save", "-urls "+g.host.url()+" -save")
-	g.run(0, "unset DOOZER_CLIENT_FILE; export "+secret+" DOOZER_URI="+g.host.addr+"\n"+addUsers)
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1})
+	g := &configGuide{t: t, dir: bundleTypeScript(t)}
+	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"\n"+g.block("user add"))
 	g.save("push.sh", g.block("set -eu"))
 	g.save("app.py", g.block("def application"))
 	g.save("service.mjs", g.block("createServer"))
@@ -57,10 +56,9 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(0, g.block("back soon"))
 	g.await("back soon", noProblem)
 	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by ci")
-	g.run(0, g.block("Keep the hotfix")+"doozer nop -durable", "0 files written")
+	g.run(0, g.block("Keep the hotfix"), "0 files written")
 
-	g.host.node.Kill()
-	g.host.journal.Kill()
+	cluster.Kill()
 	g.await("back soon", anyProblem)
 	workers := testcluster.Children(g.services[0].Cmd.Process.Pid)
 	for _, pid := range workers { // their successors are forked during the outage
@@ -72,7 +70,8 @@ func TestConfigurationGuide(t *testing.T) {
 	g.await("back soon", anyProblem)
 	g.restart("back soon")
 
-	g.host.start(t)
+	assert.Equal(t, nil, cluster.Start())
+	assert.Equal(t, nil, cluster.AwaitWell(t.Context()))
 	g.commit(`{"greeting": "welcome back"}`)
 	g.run(0, "sh push.sh")
 	g.await("welcome back", noProblem)
@@ -81,11 +80,10 @@ func TestConfigurationGuide(t *testing.T) {
 // Patterns for the problem that a service reports.
 const noProblem, anyProblem = "^$", "."
 
-// configGuide is a checkout, with the cluster and the services of the guide.
+// configGuide is a checkout, with the services of the guide.
 type configGuide struct {
 	t        *testing.T
 	dir      string
-	host     *host
 	services []*guideService
 }
 

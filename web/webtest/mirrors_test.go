@@ -84,7 +84,6 @@ func TestMirrorsThroughOutages(t *testing.T) {
 // proxy.
 type host struct {
 	addr, dir string
-	env       []string // further variables of both programs
 	journal   *testcluster.Process
 	node      *testcluster.Node
 	proxy     net.Listener
@@ -94,9 +93,9 @@ type host struct {
 	conns []net.Conn
 }
 
-func startHost(t *testing.T, env ...string) *host {
+func startHost(t *testing.T) *host {
 	t.Helper()
-	h := &host{dir: t.TempDir(), env: env}
+	h := &host{dir: t.TempDir()}
 	var err error
 	h.addr, err = testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
@@ -116,10 +115,10 @@ func (h *host) start(t *testing.T) {
 	t.Helper()
 	var err error
 	h.journal, err = testcluster.Start("the journal",
-		h.command("doozer-backup", "run", "-member", "-d", h.dir, "-a", h.addr))
+		exec.Command("doozer-backup", "run", "-member", "-d", h.dir, "-a", h.addr))
 	assert.Equal(t, nil, err)
 	t.Cleanup(h.journal.Kill)
-	node, err := testcluster.Start("doozerd", h.command("doozerd", "-l", h.addr, "-w", "127.0.0.1:0",
+	node, err := testcluster.Start("doozerd", exec.Command("doozerd", "-l", h.addr, "-w", "127.0.0.1:0",
 		"-recover", h.dir, "-journal-socket", h.dir+"/socket", // so doozerd starts no other program for the journal
 		"-fast-writes", "-hist", "50"))
 	assert.Equal(t, nil, err)
@@ -129,12 +128,6 @@ func (h *host) start(t *testing.T) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.node = n
-}
-
-func (h *host) command(program string, args ...string) *exec.Cmd {
-	cmd := exec.Command(program, args...)
-	cmd.Env = append(cmd.Environ(), h.env...)
-	return cmd
 }
 
 func (h *host) url() string { return "http://" + h.proxy.Addr().String() }

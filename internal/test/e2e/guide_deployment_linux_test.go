@@ -30,13 +30,11 @@ func TestDeploymentGuide(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "nginx", "python3")
 	t.Parallel()
-	const secret = "DOOZER_RWSECRET=the-secret-of-the-guides-cluster"
 	const asServer = "DOOZER_CLIENT_FILE=server.client"
-	n := startNodeOf(t, "doozerd", []string{secret}, "A", "-w", "127.0.0.1:0")
-	extendLeases(t, n.c)
 	dir, front := t.TempDir(), freeAddr(t)
+	extendLeases(t, startGuideCluster(t, "guide-deployment.md", dir))
 	block := func(marker string) string { return guideBlock(t, "guide-deployment.md", marker) }
-	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m", "-save", "-urls "+n.web+" -save")
+	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m")
 	shell := func(marker string, env ...string) *process {
 		cmd := exec.Command("sh", "-ec", adapted.Replace(block(marker)))
 		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "HOST=127.0.0.1"), env...)
@@ -48,8 +46,6 @@ func TestDeploymentGuide(t *testing.T) {
 		return port
 	}
 
-	users := shell("user add", secret, "DOOZER_URI="+n.addr)
-	assert.Equal(t, 0, users.status(t, patience), users.Stderr.String())
 	callerFile := filepath.Join(dir, "caller.client")
 	asCaller := "DOOZER_CLIENT_FILE=" + callerFile
 
@@ -66,6 +62,8 @@ func TestDeploymentGuide(t *testing.T) {
 				"stat", "/services/web/127.0.0.1:"+port).Run()
 		})
 	}
+	listed, errs, _ := runs(t, []string{asCaller}, "", "doozer", "find", "/services/web/*")
+	assert.Equal(t, 2, strings.Count(listed, "/services/web/"), listed, errs)
 	shell("doozer template", asCaller)
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	call := func() error {

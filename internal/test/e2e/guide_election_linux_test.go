@@ -17,6 +17,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -47,11 +49,12 @@ func TestElectionGuide(t *testing.T) {
 		testenv.SkipWithout(t, "postgresql")
 	}
 	t.Parallel()
-	addr := freeAddr(t)
-	startServing(t, "doozerd", nil, "A", "-l", addr, "-advertise", freeAddr(t)) // no way around the cables
-	c := dial(t, addr)
+	dir, nowhere := t.TempDir(), freeAddr(t)
+	c := startGuideCluster(t, electionGuide, dir, "-advertise", nowhere, "-peers", nowhere) // no way around the cables
 	set(t, c, "/ctl/lease", client.Missing, "1m")
-	a, b := newDatabaseHost(t, "a", filepath.Dir(bins[0]), addr), newDatabaseHost(t, "b", filepath.Dir(bins[0]), addr)
+	user, err := clientfile.Read(dir + "/db.client")
+	assert.Equal(t, nil, err)
+	a, b := newDatabaseHost(t, "a", filepath.Dir(bins[0]), *user), newDatabaseHost(t, "b", filepath.Dir(bins[0]), *user)
 
 	a.run(strings.Replace(guideBlock(t, electionGuide, "initdb"), "initdb", "initdb --no-sync", 1))
 	a.run(`printf '%s\n' "unix_socket_directories = ''" fsync=off log_min_messages=log >>"$PGDATA/postgresql.conf"`)
@@ -63,7 +66,7 @@ func TestElectionGuide(t *testing.T) {
 	b.keepWriting()
 	failOver := func(from, to *databaseHost, fault func()) {
 		to.awaitOutput(`psql -c 'select status from pg_stat_wal_receiver'`, "streaming")
-		to.awaitOutput(`echo $(doozer getdir /db/primary | wc -l) candidates`, "2 candidates")
+		to.awaitOutput(`doozer locks | awk '{print $1, "has", $3, "waiting"}'`, "/db/primary has 1 waiting")
 		from.awaitWrite()
 		fault()
 		to.awaitWrite()
@@ -87,9 +90,16 @@ func TestElectionGuide(t *testing.T) {
 
 	b.start(patient)
 	failOver(a, b, func() {
-		b.awaitOutput("doozer put /ctl/lease 6s", "")
+		set(t, c, "/ctl/lease", client.Clobber, "6s")
 		// The next renewal ends the long lease, to which the default -grace had been added.
-		b.awaitOutput(`leases=$(doozer walk '/ctl/link/ctl/sess/*') && ! echo "$leases" | grep 1m10s`, "")
+		poll.Limit(failoverLimit).Until(t, "the long lease has ended", func() bool {
+			for f, err := range c.Walk(t.Context(), "/ctl/link/ctl/sess/*") {
+				if err != nil || strings.Contains(string(f.Value), "1m10s") {
+					return false
+				}
+			}
+			return true
+		})
 		a.cut.Store(true)
 	})
 	a.candidate.logged(t, "session lost")
@@ -125,7 +135,7 @@ type databaseHost struct {
 	candidate, writer *process
 }
 
-func newDatabaseHost(t *testing.T, name, bin, node string) *databaseHost {
+func newDatabaseHost(t *testing.T, name, bin string, user clientfile.File) *databaseHost {
 	dir, err := os.MkdirTemp("", "postgres") // another user cannot enter t.TempDir
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
@@ -140,9 +150,12 @@ func newDatabaseHost(t *testing.T, name, bin, node string) *databaseHost {
 	h := &databaseHost{t: t, name: name, dir: dir}
 	h.env = []string{
 		"PATH=" + dir + ":" + bin + ":/usr/bin:/bin", "HOME=" + dir, "PGDATA=" + dir + "/data", "PGDATABASE=postgres",
-		"PGHOST=" + host, "PGPORT=" + port, "ADDRESS=" + h.to(t, addr), "DOOZER_URI=" + h.to(t, node),
+		"PGHOST=" + host, "PGPORT=" + port, "ADDRESS=" + h.to(t, addr), "DOOZER_CLIENT_FILE=" + dir + "/db.client",
 		"BIN=" + bin, "PGCTLTIMEOUT=300",
 	}
+	user.Nodes = []string{h.to(t, user.Nodes[0])}
+	h.run("umask 077; cat >db.client <<'END'\n" + user.Text() + "END")
+
 	// That fails if no server is left.
 	t.Cleanup(func() { _ = h.shell(context.Background(), "pg_ctl stop -m immediate").Run() })
 	return h

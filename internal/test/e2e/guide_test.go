@@ -2,12 +2,16 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // guideBlock returns the only fenced block of a page in doc that contains marker.
@@ -26,4 +30,20 @@ func guideBlock(t *testing.T, page, marker string) string {
 		t.Fatalf("%s has %d blocks with %q", page, len(found), marker)
 	}
 	return found[0]
+}
+
+// startGuideCluster starts a cluster with TLS, and adds the users of a guide, whose client files go
+// to dir. It returns the administrator's client.
+func startGuideCluster(t *testing.T, page, dir string, flags ...string) *client.Client {
+	t.Helper()
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1, Flags: flags})
+	cmd := exec.CommandContext(timed(t), "sh", "-ec", guideBlock(t, page, "user add"))
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), cluster.Admin.Env()...)
+	out, err := cmd.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+
+	admin, err := cluster.Admin.Dial(timed(t))
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { admin.Close() })
+	return admin
 }

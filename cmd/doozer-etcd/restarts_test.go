@@ -3,13 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -27,30 +25,18 @@ import (
 
 // journaled is a cluster with journals, whose nodes keep their addresses when they restart.
 type journaled struct {
-	t      *testing.T
-	addrs  []string
-	pages  []string
-	dir    string
-	secret string // for writes; "": none
-	nodes  []*testcluster.Process
-	admin  *client.Client
+	*testcluster.Cluster
+	t     *testing.T
+	admin *client.Client
 }
 
 // startJournaled returns a cluster of n nodes, when its mode is on disk.
-func startJournaled(t *testing.T, n int, secret string) *journaled {
-	j := &journaled{t: t, dir: t.TempDir(), secret: secret, nodes: make([]*testcluster.Process, n)}
-	for range n {
-		for _, list := range []*[]string{&j.addrs, &j.pages} {
-			addr, err := testcluster.FreeAddr()
-			assert.Equal(t, nil, err)
-			*list = append(*list, addr)
-		}
-	}
-	t.Cleanup(j.cutPower)
-	j.startAll()
+func startJournaled(t *testing.T, n int, security testcluster.Security) *journaled {
+	cfg := testcluster.Config{Members: n, Security: security}
+	j := &journaled{t: t, Cluster: testcluster.ForTest(t, cfg)}
 
 	var err error
-	j.admin, err = client.Config{Patient: true, Secret: secret}.Dial(patientContext(t), j.uri())
+	j.admin, err = j.Admin.Dial(patientContext(t))
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { j.admin.Close() })
 	first := j.set("/first", "")
@@ -58,56 +44,14 @@ func startJournaled(t *testing.T, n int, secret string) *journaled {
 	return j
 }
 
-func (j *journaled) uri() string { return "doozer:?ca=" + strings.Join(j.addrs, "&ca=") }
+// restart stops a node gracefully, and starts it again.
+func (j *journaled) restart(i int) { assert.Equal(j.t, nil, j.Restart(patientContext(j.t), i)) }
 
-func (j *journaled) start(i int) {
-	cmd := exec.Command("doozerd", "-l", j.addrs[i], "-w", j.pages[i], "-a", strings.Join(j.addrs, ","),
-		"-members", fmt.Sprint(len(j.addrs)), "-recover", fmt.Sprint(j.dir, "/", i))
-	if j.secret != "" {
-		cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+j.secret, "DOOZER_ROSECRET=the secret for reads")
-	}
-	var err error
-	j.nodes[i], err = testcluster.Start("doozerd", cmd)
-	assert.Equal(j.t, nil, err)
-}
-
-func (j *journaled) awaitReady(i int) {
-	assert.Equal(j.t, nil, j.nodes[i].Await(patientContext(j.t), "it is ready", func() bool {
-		answer, err := http.Get("http://" + j.pages[i] + "/readyz")
-		return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
-	}))
-}
-
-func (j *journaled) startAll() {
-	for i := range j.nodes {
-		j.start(i)
-	}
-	for i := range j.nodes {
-		j.awaitReady(i)
-	}
-}
-
-// restart stops a node in good order, and starts it again.
-func (j *journaled) restart(i int) {
-	j.nodes[i].Signal(syscall.SIGTERM)
-	<-j.nodes[i].Ended()
-	j.start(i)
-	j.awaitReady(i)
-}
-
-// cutPower kills all nodes and the programs that write their journals.
-func (j *journaled) cutPower() {
-	for _, p := range j.nodes {
-		p.Signal(syscall.SIGSTOP)
-	}
-	for _, p := range j.nodes {
-		if p.Alive() {
-			for _, child := range testcluster.Children(p.Cmd.Process.Pid) {
-				_ = syscall.Kill(child, syscall.SIGKILL) // it may have ended
-			}
-		}
-		p.Kill()
-	}
+// cyclePower kills all nodes and the writers of their journals, and waits until they have recovered.
+func (j *journaled) cyclePower() {
+	j.Kill()
+	assert.Equal(j.t, nil, j.Start())
+	assert.Equal(j.t, nil, j.AwaitReady(patientContext(j.t)))
 }
 
 // set writes a file until that is acknowledged.
@@ -151,7 +95,7 @@ type watchers struct {
 
 func startWatchers(t *testing.T, j *journaled, etcd *clientv3.Client) *watchers {
 	ctx, w := patientContext(t), &watchers{ended: make(chan error, 2)}
-	c, err := client.Dial(ctx, j.uri())
+	c, err := client.Dial(ctx, j.Admin.Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	w.session, err = c.NewSession(ctx)
@@ -187,7 +131,7 @@ func startWatchers(t *testing.T, j *journaled, etcd *clientv3.Client) *watchers 
 		w.ended <- fmt.Errorf("the watch of etcd's client: %w", last.Err())
 	}()
 
-	cmd := exec.Command("python3", "-B", "-c", pythonWatcher, "http://"+strings.Join(j.pages, ",http://"))
+	cmd := exec.Command("python3", "-B", "-c", pythonWatcher, strings.Join(j.URLs(), ","))
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+repository+"/client/python/src")
 	w.python, err = testcluster.Start("python3", cmd)
 	assert.Equal(t, nil, err)
@@ -234,10 +178,10 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "python3")
 	t.Parallel()
-	ctx, j := patientContext(t), startJournaled(t, 3, "")
+	ctx, j := patientContext(t), startJournaled(t, 3, testcluster.Open)
 	j.set(ctl.Lease, patience.String()) // so that no outage is too long for a session
-	front, stopFront := startStoppable(t, j.uri())
-	etcd, writer := dialClient(t, front), dialClient(t, startServer(t, j.uri()))
+	front, stopFront := startStoppable(t, j.Admin.Addr)
+	etcd, writer := dialClient(t, front), dialClient(t, startServer(t, j.Admin.Addr))
 	barrier := recipe.NewBarrier(etcd, "/barrier")
 	assert.Equal(t, nil, barrier.Hold())
 	passed := make(chan error, 1)
@@ -258,8 +202,8 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	for _, fault := range []func(){
 		func() {},
 		func() { j.restart(0) }, func() { j.restart(1) }, func() { j.restart(2) },
-		func() { j.cutPower(); j.startAll() },
-		func() { etcd.SetEndpoints(startServer(t, j.uri())); stopFront() },
+		j.cyclePower,
+		func() { etcd.SetEndpoints(startServer(t, j.Admin.Addr)); stopFront() },
 	} {
 		fault()
 		goal := count.Load() + 50
@@ -292,17 +236,16 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 func TestWatchOfUserCrossesRecoveries(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	ctx, j := patientContext(t), startJournaled(t, 1, rootSecret)
+	ctx, j := patientContext(t), startJournaled(t, 1, testcluster.TLS)
 	setUser(t, j.admin, appSecret)
-	c, err := client.Config{Secret: "app:" + appSecret}.Dial(ctx, j.uri())
+	c, err := client.Config{Secret: "app:" + appSecret, TLS: client.Files{CA: j.CA}}.Dial(ctx, j.Admin.Addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
 	w, err := c.Watch(ctx, "/etcd/*", 0)
 	assert.Equal(t, nil, err)
 
 	for range 2 { // the watch is not read meanwhile, so it crosses both at once
-		j.cutPower()
-		j.startAll()
+		j.cyclePower()
 	}
 	j.set("/etcd/.hidden", "")
 	j.set("/etcd/.app.a", "")
@@ -317,8 +260,8 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 	t.Parallel()
 	for name, mode := range map[string]string{"on disk": ctl.DurableOff, "on no disk": ctl.DurableOffNow} {
 		t.Run(name, func(t *testing.T) {
-			ctx, j := patientContext(t), startJournaled(t, 1, "")
-			etcd := dialClient(t, startServer(t, j.uri()))
+			ctx, j := patientContext(t), startJournaled(t, 1, testcluster.Open)
+			etcd := dialClient(t, startServer(t, j.Admin.Addr))
 			kept, err := etcd.Put(ctx, "/a", "kept")
 			assert.Equal(t, nil, err)
 			if mode == ctl.DurableOff {
@@ -330,7 +273,7 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 			answers := etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
 			assert.T(t, (<-answers).Created)
 
-			children := testcluster.Children(j.nodes[0].Cmd.Process.Pid)
+			children := testcluster.Children(j.Machines[0].Cmd.Process.Pid)
 			if len(children) != 1 {
 				testenv.SkipWithout(t, "a list of the children of a process")
 			}
@@ -343,8 +286,7 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 				return err == nil
 			})
 			lost := (<-answers).Events[0].Kv.ModRevision
-			j.cutPower()
-			j.startAll()
+			j.cyclePower()
 
 			assert.NotEqual(t, int64(0), (<-answers).CompactRevision)
 			if mode == ctl.DurableOff {

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -27,7 +25,6 @@ var (
 )
 
 const (
-	shopSecret = "the-secret-of-the-shop-in-the-pictures"
 	oldRelease = "version: 2.13.4\nshare: 100%\n"
 	newRelease = "version: 2.14.0\nshare: 10%\n"
 )
@@ -35,56 +32,26 @@ const (
 // shop is the cluster in the pictures: three doozerd with their journals.
 type shop struct {
 	t      *testing.T
-	nodes  []*testcluster.Node
+	nodes  []*testcluster.Machine
 	deploy *client.Client // of the user who changes the configuration
 }
 
+// startShop starts a cluster that the browser can read without a CA or a password.
 func startShop(t *testing.T) *shop {
 	t.Helper()
-	var addrs []string
-	for range 3 {
-		addr, err := testcluster.FreeAddr()
-		assert.Equal(t, nil, err)
-		addrs = append(addrs, addr)
-	}
-
-	start := func(name string, args ...string) *testcluster.Process {
-		cmd := exec.Command(name, args...)
-		cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+shopSecret)
-		p, err := testcluster.Start(name, cmd)
-		assert.Equal(t, nil, err)
-		t.Cleanup(p.Kill)
-		return p
-	}
-
-	var started []*testcluster.Process
-	for _, addr := range addrs {
-		dir := t.TempDir()
-		start("doozer-backup", "run", "-member", "-d", dir, "-a", addr)
-		started = append(started, start("doozerd", "-c", "shop", "-l", addr, "-w", "127.0.0.1:0", "-members", "3",
-			"-a", strings.Join(addrs, ","), "-recover", dir, "-journal-socket", dir+"/socket"))
-	}
-
-	s := &shop{t: t}
-	for _, p := range started {
-		n, err := p.AwaitNode(t.Context())
-		assert.Equal(t, nil, err)
-		s.nodes = append(s.nodes, n)
-	}
-	assert.Equal(t, nil, testcluster.AwaitMembers(t.Context(), s.dial(0), s.nodes...))
-
-	user := runLine(t, addrs[0], "DOOZER_RWSECRET="+shopSecret+" doozer user add deploy write '/**'")
-	deploy, err := client.Dial(t.Context(), "doozer:?ca="+addrs[0]+"&sk="+user)
+	c := testcluster.ForTest(t, testcluster.Config{Name: "shop", Security: testcluster.NoTLS, Env: []string{"DOOZER_ROSECRET="}})
+	user, err := c.AddUser(t.Context(), "deploy", "write /**")
+	assert.Equal(t, nil, err)
+	deploy, err := user.Dial(t.Context())
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { deploy.Close() })
-	s.deploy = deploy
-	return s
+	return &shop{t: t, nodes: c.Machines, deploy: deploy}
 }
 
 // dial returns a new client of one of the nodes.
 func (s *shop) dial(i int) *client.Client {
 	s.t.Helper()
-	c, err := s.nodes[i%len(s.nodes)].Dial(s.t.Context())
+	c, err := s.nodes[i%len(s.nodes)].Node().Dial(s.t.Context())
 	assert.Equal(s.t, nil, err)
 	s.t.Cleanup(func() { c.Close() })
 	return c
@@ -155,7 +122,7 @@ func TestScreenshots(t *testing.T) {
 	released := s.put("/deploy/orders", newRelease)
 	time.Sleep(*traffic / 2)
 
-	url := strings.TrimSuffix(s.nodes[0].Web, "/")
+	url := s.nodes[0].URL
 	b := browse(t, url+"/#cluster")
 	b.until(summary, wellWords)
 	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)

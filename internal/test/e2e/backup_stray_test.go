@@ -29,7 +29,7 @@ func TestStrayTakesNoBackupAndNoDamagedJournal(t *testing.T) {
 	for _, s := range archive(t, h.journal(0)).Snapshots {
 		assert.Equal(t, nil, os.Truncate(s.Path, s.Size-1))
 	}
-	assert.Equal(t, nil, os.Rename(h.journal(2), h.journal(3)))
+	assert.Equal(t, nil, os.Rename(h.journal(2), h.journal(2)+".aside"))
 	h.expectRun(t, 0, "", h.doozerdAt(2, "-restore-journal", snapshot, "-restore-alone")...)
 	h.start(2)
 	serving(t, h.procs[2])
@@ -42,7 +42,7 @@ func TestStrayTakesNoBackupAndNoDamagedJournal(t *testing.T) {
 	// The real cluster recovers, and both follow it.
 	h.cutPower(2)
 	assert.Equal(t, nil, os.RemoveAll(h.journal(2)))
-	assert.Equal(t, nil, os.Rename(h.journal(3), h.journal(2)))
+	assert.Equal(t, nil, os.Rename(h.journal(2)+".aside", h.journal(2)))
 	h.start(1)
 	h.start(2)
 	serving(t, h.procs[0])

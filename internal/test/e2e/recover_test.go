@@ -5,7 +5,9 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,16 +23,23 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// hosts each run a doozerd, and a doozer-backup that writes the journal from which the node
-// recovers.
+// hosts are a cluster with journals.
 type hosts struct {
-	*machines
-	dir   string
-	tools []*process
-	c     *client.Client // it lives through all outages
+	cluster *testcluster.Cluster
+	t       *testing.T
+	addrs   []string
+	procs   []*process     // the latest node of each host
+	env     []string       // of the nodes that start from now on
+	c       *client.Client // it lives through all outages
 }
 
-// startHosts starts a cluster on n hosts, and waits until a file that it writes is on disk.
+// startJoinedHosts starts three hosts with TLS, and waits until a file that it writes is on disk.
+func startJoinedHosts(t *testing.T, args ...string) *hosts {
+	t.Helper()
+	return startHostsOf(t, testcluster.Config{}, "", args...)
+}
+
+// startHosts is like startJoinedHosts, for n hosts without TLS or secrets.
 func startHosts(t *testing.T, n int, args ...string) *hosts {
 	t.Helper()
 	return startHostsWithSecret(t, n, "", args...)
@@ -40,49 +49,71 @@ func startHosts(t *testing.T, n int, args ...string) *hosts {
 // empty.
 func startHostsWithSecret(t *testing.T, n int, secret string, args ...string) *hosts {
 	t.Helper()
-	h := &hosts{machines: newMachines(t, n), dir: t.TempDir(), tools: make([]*process, n)}
-	h.env = []string{"DOOZER_RWSECRET=" + secret}
-	for i := range n {
+	return startHostsOf(t, testcluster.Config{Members: n, Security: testcluster.Open}, secret, args...)
+}
+
+func startHostsOf(t *testing.T, cfg testcluster.Config, secret string, args ...string) *hosts {
+	t.Helper()
+	cfg.Dir, cfg.Name = t.TempDir(), "local" // the name that commands without settings assume
+	cfg.Launch = func(name string, cmd *exec.Cmd) (*testcluster.Process, error) {
+		p := startCommand(t, name, cmd)
+		t.Cleanup(func() { p.SignalGroup(syscall.SIGKILL) })
+		return p.Process, nil
+	}
+	cluster, err := testcluster.NewCluster(timed(t), cfg)
+	assert.Equal(t, nil, err)
+	t.Cleanup(cluster.Close)
+
+	h := &hosts{cluster: cluster, t: t, addrs: cluster.Addrs(), procs: make([]*process, len(cluster.Machines))}
+	if secret != "" {
+		h.env, cluster.Admin.Secret = []string{"DOOZER_RWSECRET=" + secret}, secret
+	}
+	for i := range h.procs {
 		h.start(i, args...)
 	}
-	uri := "doozer:?ca=" + strings.Join(h.addrs, "&ca=")
-	var err error
-	h.c, err = client.Config{Patient: true, Secret: secret}.Dial(timed(t), uri)
+	h.c, err = cluster.Admin.Dial(timed(t))
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { h.c.Close() })
 	h.writeToDisks(t, "/kept", "1")
 	return h
 }
 
-func (h *hosts) journal(i int) string { return filepath.Join(h.dir, fmt.Sprint(i)) }
+func (h *hosts) journal(i int) string { return h.cluster.Machines[i].DataDir }
 
 // start switches a host on.
 func (h *hosts) start(i int, args ...string) {
 	h.t.Helper()
-	h.tools[i] = startProgram(h.t, "doozer-backup", h.env, "journal "+string(rune('A'+i)),
-		"run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
-	h.on(i, append([]string{"-recover", h.journal(i)}, args...)...)
+	m := h.cluster.Machines[i]
+	m.Flags, m.Env = args, h.env
+	assert.Equal(h.t, nil, h.cluster.Start(i))
+	h.procs[i] = &process{m.Process, h.t}
 }
 
-// cutPower ends both programs of hosts at once.
+// dial returns a client of the administrator that uses only one host.
+func (h *hosts) dial(i int) *client.Client {
+	h.t.Helper()
+	cfg := h.cluster.Admin.Config()
+	cfg.Pinned, cfg.Patient = true, true
+	c, err := cfg.Dial(timed(h.t), h.addrs[i])
+	assert.Equal(h.t, nil, err)
+	h.t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// cutPower ends the programs of hosts at once.
 func (h *hosts) cutPower(hosts ...int) {
 	noteFault(h.t)
-	for _, i := range hosts {
-		_ = h.procs[i].Cmd.Process.Kill()
-		_ = h.tools[i].Cmd.Process.Kill()
-	}
-	for _, i := range hosts {
-		h.off(i)
-		h.tools[i].Kill()
-	}
+	h.cluster.Kill(hosts...)
 }
 
-// stopJournals stops the programs that write the journals, as disks that hang do. If they ended,
-// each node would go on with its own.
-func (h *hosts) stopJournals() {
-	for _, tool := range h.tools {
-		tool.Signal(syscall.SIGSTOP)
+// stopJournals lets the disks of some hosts hang, or of all.
+func (h *hosts) stopJournals(hosts ...int) {
+	h.t.Helper()
+	if runtime.GOOS != "linux" {
+		testenv.SkipWithout(h.t, "Linux")
 	}
+	noteFault(h.t)
+	assert.Equal(h.t, nil, h.cluster.PauseJournals(hosts...))
 }
 
 // writeToDisks sets a file, and waits until all journals have it.
@@ -100,7 +131,7 @@ func (h *hosts) writeToDisks(t *testing.T, path, value string) {
 				saved++
 			}
 		}
-		if saved < len(h.tools) {
+		if saved < len(h.procs) {
 			return fmt.Errorf("it is on %d", saved)
 		}
 		return nil
@@ -149,25 +180,22 @@ func TestPowerCutWithSecret(t *testing.T) {
 // new journal replaces a lost one by its id.
 func TestOnlyCopyStaysReadable(t *testing.T) {
 	t.Parallel()
-	h := startHosts(t, 3)
+	h := startJoinedHosts(t)
 	id := h.clusterID(t)
 	lost, err := journal.ReadID(h.journal(0))
 	assert.Equal(t, nil, err)
-	h.cutPower(0, 1)
-	for _, i := range []int{0, 1} {
-		assert.Equal(t, nil, os.RemoveAll(h.journal(i)))
-		h.start(i)
-	}
+	noteFault(t)
+	assert.Equal(t, nil, h.cluster.Wipe(0, 1))
+	h.start(0)
+	h.start(1)
 	h.procs[0].logged(t, "a majority of the journals")
 	pause(3 * time.Second) // in which it would give up
-	third := dial(t, h.addrs[2])
+	third := h.dial(2)
 	value, _, err := third.Get(timed(t), "/kept", client.Local())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "1", string(value))
 
-	h.cutPower(0)
-	assert.Equal(t, nil, os.RemoveAll(h.journal(0)))
-	assert.Equal(t, nil, os.Mkdir(h.journal(0), 0o700))
+	assert.Equal(t, nil, h.cluster.Wipe(0))
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(h.journal(0), "id"), []byte(lost+"\n"), 0o600))
 	h.start(0)
 	h.continues(t, id)
@@ -178,15 +206,16 @@ func TestOnlyCopyStaysReadable(t *testing.T) {
 func TestTwoOfThreeMove(t *testing.T) {
 	testenv.NeedsLoopbackRange(t)
 	t.Parallel()
-	h := startHosts(t, 3)
+	h := startJoinedHosts(t)
 	h.setMode(t, "false")
 	id := h.clusterID(t)
 	h.cutPower(0, 1)
 	moved, err := testcluster.FreeAddrs("127.0.0.1", "127.0.0.2")
 	assert.Equal(t, nil, err)
 	copy(h.addrs, moved)
-	h.start(0)
-	h.start(1)
+	for i, addr := range moved {
+		h.start(i, "-listen", addr, "-advertise", addr, "-peers", strings.Join(h.addrs, ","))
+	}
 	h.continues(t, id)
 }
 
@@ -201,22 +230,22 @@ func (h *hosts) setMode(t *testing.T, mode string) {
 // it, until a person restarts the survivor.
 func TestSurvivorWaitsForHost(t *testing.T) {
 	t.Parallel()
-	h := startHosts(t, 3, "-drain", "1s")
+	h := startJoinedHosts(t, "-drain", "1s")
 	h.setMode(t, "false")
 	id := h.clusterID(t)
 	set(t, h.c, "/last", client.Missing, "2")
-	expect(t, dial(t, h.addrs[2]), "/last", "2")
+	expect(t, h.dial(2), "/last", "2")
 	h.cutPower(0, 1)
 	h.start(0)
 	h.procs[2].logged(t, "waiting for a member that may have the only copy of the latest writes")
 	h.procs[0].logged(t, h.addrs[2]+" still runs")
-	says, err := dial(t, h.addrs[2]).Status(timed(t))
+	says, err := h.dial(2).Status(timed(t))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, h.addrs[1], says.Recovery.Awaits)
 
 	h.procs[2].Signal(syscall.SIGTERM)
 	assert.Equal(t, 0, h.procs[2].status(t, patience))
-	h.on(2, "-recover", h.journal(2))
+	h.start(2)
 	h.continues(t, id)
 	expect(t, h.c, "/last", "2")
 	h.start(1)
@@ -232,12 +261,12 @@ func TestSurvivorWaitsForHost(t *testing.T) {
 // crashed before it was on disk.
 func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	t.Parallel()
-	h := startHosts(t, 3)
+	h := startJoinedHosts(t)
 	h.setMode(t, "false")
 	id := h.clusterID(t)
-	second := dial(t, h.addrs[1])
+	second := h.dial(1)
 	h.procs[0].Signal(syscall.SIGSTOP)
-	h.tools[2].Signal(syscall.SIGSTOP)
+	h.stopJournals(2)
 	set(t, second, "/last", client.Missing, "2")
 	h.procs[1].Signal(syscall.SIGSTOP)
 	h.cutPower(2)
@@ -276,11 +305,7 @@ func checkLivez(t *testing.T, page string) {
 func TestHealthOfSurvivor(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
-	id := h.clusterID(t)
-	page, err := testcluster.FreeAddr()
-	assert.Equal(t, nil, err)
-	h.cutPower(2)
-	h.start(2, "-w", page)
+	id, page := h.clusterID(t), h.cluster.Machines[2].HTTP
 	joined(t, h.c, serving(t, h.procs[2]))
 	status := func(path string) int {
 		resp, err := http.Get("http://" + page + path)
@@ -327,7 +352,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 // the same tree, or get "too late".
 func TestClientsThroughRecovery(t *testing.T) {
 	t.Parallel()
-	h := startHosts(t, 3, "-fast-writes")
+	h := startJoinedHosts(t, "-fast-writes")
 	id := h.clusterID(t)
 	w, err := h.c.Watch(timed(t), "/lost/*", 0)
 	assert.Equal(t, nil, err)
@@ -358,10 +383,11 @@ func TestClientsThroughRecovery(t *testing.T) {
 
 	_, at := get(t, h.c, "/lost/a")
 	assert.Equal(t, int64(client.Missing), at)
-	for i, addr := range h.addrs {
+	for i := range h.addrs {
 		// a node refuses all writes while it waits for its cluster
-		h.awaitMember(i)
-		_, err = dial(t, addr).Set(timed(t), "/lost/a", rev, nil) // this client has not seen the old cluster
+		n, c := serving(t, h.procs[i]), h.dial(i)
+		joined(t, c, n)
+		_, err = c.Set(timed(t), "/lost/a", rev, nil) // this client has not seen the old cluster
 		require.ErrorIs(t, err, client.ErrRevMismatch)
 	}
 }
@@ -370,16 +396,17 @@ func TestClientsThroughRecovery(t *testing.T) {
 // members remove, no journal on disk counts it.
 func TestForgottenSlot(t *testing.T) {
 	t.Parallel()
-	h := startHosts(t, 3)
-	id, nodes := h.together()
-	slot := filepath.Base(slotOf(t, h.c, nodes[2].id))
+	h := startJoinedHosts(t)
+	assert.Equal(t, nil, h.cluster.AwaitWell(timed(t)))
+	id, env := h.clusterID(t), h.cluster.Admin.Env()
+	slot := filepath.Base(slotOf(t, h.c, h.procs[2].Node().ID))
 	h.procs[2].Signal(syscall.SIGTERM)
 	assert.Equal(t, 0, h.procs[2].status(t, patience))
 
-	out, errs, status := runs(t, nil, "", "doozer", "-a", h.addrs[0], "status")
+	out, errs, status := runs(t, env, "", "doozer", "-a", h.addrs[0], "status")
 	assert.Equal(t, 0, status, errs)
 	require.Contains(t, out, "take it away by doozer members remove "+slot+"\n")
-	_, errs, status = runs(t, nil, "", "doozer", "-a", h.addrs[0], "members", "remove", slot)
+	_, errs, status = runs(t, env, "", "doozer", "-a", h.addrs[0], "members", "remove", slot)
 	assert.Equal(t, 0, status, errs)
 
 	h.cutPower(0, 1)
@@ -388,6 +415,6 @@ func TestForgottenSlot(t *testing.T) {
 	h.continues(t, id)
 	journals, _ := get(t, h.c, "/ctl/recovery/journals")
 	assert.Equal(t, 2, len(strings.Fields(journals)), journals)
-	out, _, _ = runs(t, nil, "", "doozer", "-a", h.addrs[0], "status")
+	out, _, _ = runs(t, env, "", "doozer", "-a", h.addrs[0], "status")
 	assert.T(t, strings.Contains(out, "; 2 members, 2 of them answering") && !strings.Contains(out, "slot"), out)
 }

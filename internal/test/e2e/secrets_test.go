@@ -38,10 +38,8 @@ func secretSettings(t *testing.T) (steps [][]string) {
 // settings.
 func (h *hosts) restart(i int, env []string, args ...string) {
 	h.t.Helper()
-	for _, p := range []*process{h.procs[i], h.tools[i]} {
-		p.Signal(syscall.SIGTERM)
-		assert.Equal(h.t, 0, p.status(h.t, patience))
-	}
+	h.procs[i].Signal(syscall.SIGTERM)
+	assert.Equal(h.t, 0, h.procs[i].status(h.t, patience))
 	h.env = env
 	h.start(i, args...)
 }

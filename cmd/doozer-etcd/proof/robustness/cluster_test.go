@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -30,6 +30,7 @@ const (
 type cluster struct {
 	dir      string // for journals and logs
 	net      *network
+	nodes    *testcluster.Cluster
 	hosts    []*host
 	witness  *program
 	observer *clientv3.Client // of the witness's server
@@ -46,7 +47,7 @@ type host struct {
 type program struct {
 	name    string
 	host    int
-	args    []string
+	launch  func() (*testcluster.Process, error)
 	addr    string // at which it listens
 	public  string // at which others reach a node
 	relay   net.Listener
@@ -57,34 +58,43 @@ func (p *program) String() string { return p.name }
 
 // newCluster prepares a cluster in a folder. Only a relayed one has links that can be cut, which
 // costs processor time. The caller must close it.
-func newCluster(dir string, relayed bool) (*cluster, error) {
-	var addrs [3*members + 1]string
-	for i := range addrs {
-		var err error
-		if addrs[i], err = testcluster.FreeAddr(); err != nil {
+func newCluster(ctx context.Context, dir string, relayed bool) (*cluster, error) {
+	served, err := freeaddr.ReserveRange("127.0.0.1", members+1)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := testcluster.NewCluster(ctx, testcluster.Config{Dir: dir, Members: members, Security: testcluster.Open})
+	if err != nil {
+		return nil, err
+	}
+	private := nodes.Addrs()
+	if relayed {
+		if private, err = freeaddr.ReserveRange("127.0.0.1", members); err != nil {
 			return nil, err
 		}
 	}
-	public, private, served := addrs[:members], addrs[members:2*members], addrs[2*members:]
-	if !relayed {
-		public = private
-	}
-	newServer := func(name string, host int, nodes, addr string) *program {
-		return &program{name: name, host: host, addr: addr,
-			args: []string{"doozer-etcd", "-a", nodes, "-l", addr, "-watch-progress-notify-interval", "250ms"}}
-	}
 
-	c := &cluster{dir: dir, net: newNetwork()}
-	c.witness = newServer("witness", outside, strings.Join(public, ","), served[members])
-	for i := range members {
+	c := &cluster{dir: dir, net: newNetwork(), nodes: nodes}
+	c.witness = newServer("witness", outside, nodes.Admin.Addr, served[members])
+	for i, m := range nodes.Machines {
 		name := string(rune('A' + i))
-		node := &program{name: "node-" + name, host: i, addr: private[i], public: public[i], args: []string{
-			"doozerd", "-l", private[i], "-advertise", public[i], "-w", "false", "-a", strings.Join(public, ","),
-			"-members", fmt.Sprint(members), "-recover", filepath.Join(dir, "journal-"+name),
-		}}
+		m.Flags = []string{"-listen", private[i], "-advertise", m.Addr}
+		node := &program{name: "node-" + name, host: i, addr: private[i], public: m.Addr}
+		node.launch = func() (*testcluster.Process, error) {
+			err := nodes.Start(i)
+			return m.Process, err
+		}
 		c.hosts = append(c.hosts, &host{node: node, server: newServer("server-"+name, i, private[i], served[i])})
 	}
 	return c, nil
+}
+
+// newServer returns a doozer-etcd that listens at addr.
+func newServer(name string, host int, nodes, addr string) *program {
+	return &program{name: name, host: host, addr: addr, launch: func() (*testcluster.Process, error) {
+		return testcluster.Start(name,
+			exec.Command("doozer-etcd", "-a", nodes, "-l", addr, "-watch-progress-notify-interval", "250ms"))
+	}}
 }
 
 // open starts all programs, and waits until they serve.
@@ -135,9 +145,10 @@ func (c *cluster) start(ctx context.Context, programs ...*program) (err error) {
 				return err
 			}
 		}
-		if p.process, err = testcluster.Start(p.name, exec.Command(p.args[0], p.args[1:]...)); err != nil {
+		if p.process, err = p.launch(); err != nil {
 			return err
 		}
+		p.process.Name = p.name
 		c.started = append(c.started, p.process)
 		c.net.place(p.process.Cmd.Process.Pid, p.host, p.process.Ended())
 	}
@@ -147,8 +158,8 @@ func (c *cluster) start(ctx context.Context, programs ...*program) (err error) {
 // signal sends a signal to programs, and to the journals that they have started.
 func signal(s syscall.Signal, programs ...*program) {
 	for _, p := range programs {
-		if p.process != nil && p.process.Alive() {
-			_ = syscall.Kill(-p.process.Cmd.Process.Pid, s) // each has a group of its own, unless it has just ended
+		if p.process != nil {
+			p.process.SignalGroup(s)
 		}
 	}
 }
@@ -235,6 +246,7 @@ func (c *cluster) close() (err error) {
 		}
 	}
 	kill(all...)
+	c.nodes.Close()
 
 	clients := []*clientv3.Client{c.observer}
 	for _, h := range c.hosts {

@@ -54,7 +54,7 @@ func record(ctx context.Context, dir string, s scenario) (h *history, err error)
 	ctx, cancel := context.WithTimeout(ctx, *patience)
 	defer cancel()
 	h = &history{scenario: s}
-	c, err := newCluster(dir, slices.ContainsFunc(s.faults, func(f fault) bool { return f.cutsLinks }))
+	c, err := newCluster(ctx, dir, slices.ContainsFunc(s.faults, func(f fault) bool { return f.cutsLinks }))
 	if err != nil {
 		return h, err
 	}

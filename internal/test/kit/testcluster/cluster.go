@@ -12,8 +12,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/ha/doozer/internal/health"
 )
 
 // Cluster is a durable cluster of real processes, whose nodes keep their addresses and data when
@@ -242,8 +240,8 @@ func (c *Cluster) AwaitWell(ctx context.Context) error {
 		return err
 	}
 	return c.awaitAnswers(ctx, nil, "the cluster is well", "/v1/health", func(body []byte) bool {
-		var verdict struct{ State health.State }
-		return json.Unmarshal(body, &verdict) == nil && verdict.State == health.Well
+		var verdict struct{ State string }
+		return json.Unmarshal(body, &verdict) == nil && verdict.State == "well"
 	})
 }
 

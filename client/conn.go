@@ -65,6 +65,7 @@ type conn struct {
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
+	keepsReads    bool                  // the same
 	silence       error                 // why calls treat it as lost, or nil: see suspend
 	dedicated     []*conn               // connections that end with this one: see tieTo
 	secret        string                // the latest secret that the node accepted; "": none
@@ -293,7 +294,7 @@ func (c *conn) cancelRequest(tag int32, s sink) bool {
 
 	c.removeRequest(tag, p)
 	c.queueCancel(tag)
-	drained := c.draining && len(c.requests) == 0
+	drained := c.isDrained()
 	c.unlockAndFlush()
 	if drained {
 		c.end(errMoved)
@@ -340,7 +341,7 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 		c.removeRequest(a.Tag, p)
 	}
 
-	drained := c.draining && len(c.requests) == 0
+	drained := c.isDrained()
 	c.mu.Unlock()
 	if ok {
 		r := newReply(a)
@@ -369,14 +370,19 @@ func (c *conn) takeRequests(matches func(openRequest) bool) (taken []sink) {
 	return taken
 }
 
-// drain prepares to close a replaced connection. It refuses new requests. Reads and streams move to
-// the next connection at once. Writes and renewals are still answered, and the connection ends
-// after the last answer.
-func (c *conn) drain() {
+// isDrained reports whether a replaced connection has nothing left to do. mu is held.
+func (c *conn) isDrained() bool {
+	return c.draining && len(c.requests) == 0 && (!c.keepsReads || len(c.dedicated) == 0)
+}
+
+// drain prepares to close a replaced connection. It refuses new requests. Watches move to the next
+// connection at once, and so do reads, unless keepReads is set. The other requests are still
+// answered, and the connection ends after the last answer.
+func (c *conn) drain(keepReads bool) {
 	c.mu.Lock()
-	c.draining = true
-	moved := c.takeRequests(func(p openRequest) bool { return !p.noRepeat })
-	if len(c.requests) > 0 {
+	c.draining, c.keepsReads = true, keepReads
+	moved := c.takeRequests(func(p openRequest) bool { return p.follows || !p.noRepeat && !keepReads })
+	if !c.isDrained() {
 		c.unlockAndFlush()
 	} else {
 		c.mu.Unlock()

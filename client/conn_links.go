@@ -80,7 +80,8 @@ func (lp *linkLoop) start(ctx context.Context) error {
 		lp.ticks = time.Tick(max(lp.cfg.Keepalive/reconnect.TicksPerKeepalive, 1))
 	}
 	lp.running.Go(func() {
-		for lp.handleNext(lp.ctx) {
+		defer close(lp.loopEnded)
+		for lp.machine.State() != reconnect.Closed && lp.handleNext(lp.ctx) {
 		}
 		lp.dropAll()
 	})
@@ -140,7 +141,7 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 		case reconnect.Handshake:
 			lp.beginHandshake(lp.links[a.Link], a.Limit)
 		case reconnect.Use:
-			lp.useLink(lp.links[a.Link], a.Why)
+			lp.useLink(a)
 		case reconnect.Drop:
 			lp.dropLink(lp.links[a.Link], errMoved)
 		case reconnect.Suspend:
@@ -288,18 +289,19 @@ func (lp *linkLoop) failLink(l *link, why error) {
 }
 
 // useLink makes a link the current connection, and drains the one before.
-func (lp *linkLoop) useLink(l *link, why reconnect.Reason) {
+func (lp *linkLoop) useLink(use reconnect.Use) {
+	l := lp.links[use.Link]
 	l.cancel()
 	clear(lp.failures)
 	lp.move = new(move)
 	lp.dialer.noteCluster(l.about)
 	old := lp.current.Load()
 	if old != nil && old.problem() == nil {
-		lp.cfg.Log.Info("leaving", "addr", old.addr, "why", why.String())
+		lp.cfg.Log.Info("leaving", "addr", old.addr, "why", use.Why.String())
 	}
 	if lp.setCurrent(l.conn) && old != nil {
 		lp.cfg.Log.Info(clientlog.Connected, "addr", l.addr, "node", l.conn.id)
-		old.drain()
+		old.drain(use.KeepReads)
 	}
 }
 

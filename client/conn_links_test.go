@@ -80,18 +80,39 @@ func TestOneAttemptForEachNode(t *testing.T) {
 	})
 }
 
-// A node that waits for its cluster is asked again on the same connection.
+// A node that waits for its cluster is asked again on the same connection. An only address is dialed
+// again, since a load balancer may choose another node then.
 func TestWaitingNodeIsDialedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "a:1")
-		w.do("a:1", func(a *fakeMember) {
-			a.answer = func(q *proto.Request) []*proto.Response {
-				return []*proto.Response{refusalOf(q, proto.Response_READONLY, "")}
-			}
+	for _, addrs := range [][]string{{"a:1", "down:1"}, {"a:1"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a:1")
+			w.do("a:1", func(a *fakeMember) {
+				a.answer = func(q *proto.Request) []*proto.Response {
+					return []*proto.Response{refusalOf(q, proto.Response_READONLY, "")}
+				}
+			})
+			time.AfterFunc(time.Minute, func() { w.do("a:1", func(a *fakeMember) { a.answer = nil }) })
+			w.client(Config{DialContext: w.dial, Patient: true}, addrs...).Close()
+			w.do("a:1", func(a *fakeMember) { assert.Equal(t, len(addrs) > 1, len(a.conns) == 1, len(a.conns)) })
 		})
-		time.AfterFunc(time.Minute, func() { w.do("a:1", func(a *fakeMember) { a.answer = nil }) })
-		w.client(Config{DialContext: w.dial, Patient: true}, "a:1").Close()
-		assert.Equal(t, 1, w.dialed())
+	}
+}
+
+// Renewals queue behind a large value on a slow line. The transfer ends, and the session lives.
+func TestSlowReadNextToSession(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		_, err := n.pinnedClient(t).Set(t.Context(), "/big", Missing, make([]byte, 1<<20))
+		assert.Equal(t, nil, err)
+		line := slowLink(t, n.Started.Addr, 50<<10)
+		c := dialClient(t, Config{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return virtual.Dialer(t)(ctx, network, line)
+		}}, n.Started.Addr)
+		s := newSession(t, c)
+		ctx, cancel := context.WithTimeout(t.Context(), 22*time.Second)
+		defer cancel()
+		value, _, err := c.Get(ctx, "/big")
+		assert.Equal(t, []any{1 << 20, nil, nil}, []any{len(value), err, s.Err()})
 	})
 }
 

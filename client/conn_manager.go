@@ -37,11 +37,13 @@ type connManager struct {
 	current atomic.Pointer[conn]    // the latest connection, even if it has ended; not nil after start
 	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
 
-	inbox chan func(*linkLoop) // see post
-	wake  chan struct{}        // cap 1: see linkLoop.readSignals
+	inbox     chan func(*linkLoop) // see post
+	loopEnded chan struct{}        // closed when the linkLoop has ended
+	wake      chan struct{}        // cap 1: see linkLoop.readSignals
 
-	callWaits     atomic.Bool // a call waits for a connection
-	needsProgress atomic.Bool // WatchPrevious was called, which promises regular events
+	lateSessions  atomic.Int32 // that have asked for another node
+	callWaits     atomic.Bool  // a call waits for a connection
+	needsProgress atomic.Bool  // WatchPrevious was called, which promises regular events
 
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
@@ -54,6 +56,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 	cm := &connManager{
 		cfg:         cfg,
 		nodes:       newNodes(addrs),
+		loopEnded:   make(chan struct{}),
 		wake:        make(chan struct{}, 1),
 		inbox:       make(chan func(*linkLoop)),
 		changed:     make(chan struct{}),
@@ -65,14 +68,15 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 	return cm
 }
 
-// post has the linkLoop call handle. It returns false if ctx has ended first.
+// post has the linkLoop call handle. It returns false if ctx or the loop has ended first.
 func (cm *connManager) post(ctx context.Context, handle func(*linkLoop)) bool {
 	select {
 	case cm.inbox <- handle:
 		return true
+	case <-cm.loopEnded:
 	case <-ctx.Done():
-		return false
 	}
+	return false
 }
 
 // postEvent gives the machine an event, unless the connection that it is about has been replaced.

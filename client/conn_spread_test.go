@@ -263,10 +263,10 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 }
 
 // A session in a crowd leaves a node that hangs: before its doubt if that would end it, and
-// otherwise within the spread.
+// otherwise within its lease.
 func TestCrowdHedgesInTime(t *testing.T) {
 	const lease = proto.DefaultLease
-	for persistent, within := range map[bool]time.Duration{false: lostAfter(lease), true: lease*11/20 + 3*time.Second} {
+	for persistent, within := range map[bool]time.Duration{false: lostAfter(lease), true: lease * 9 / 10} {
 		synctest.Test(t, func(t *testing.T) {
 			w, s, _ := sessionInCrowd(t, persistent)
 			defer s.client.Close()

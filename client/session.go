@@ -64,7 +64,8 @@ type Session struct {
 	running sync.WaitGroup
 
 	persistent bool          // see Config.Persistent
-	shortened  chan struct{} // cap 1: the lease has become shorter
+	shortened  chan struct{} // cap 1: the lease has become shorter; for guardAge
+	replan     chan struct{} // the same for keepRenewing
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
@@ -98,6 +99,7 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		name:      rand.Text(),
 		label:     cfg.SessionLabel,
 		own:       cfg.SessionLease,
+		replan:    make(chan struct{}, 1),
 		shortened: make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),

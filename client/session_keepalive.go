@@ -55,11 +55,12 @@ func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	}
 }
 
-// setRenewalLocked sets the renewal that counts. With a shorter lease, guardAge may have to act
+// setRenewalLocked sets the renewal that counts. With a shorter lease, the session may have to act
 // sooner than it has planned.
 func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64) {
 	if lease < s.lease {
 		notify(s.shortened)
+		notify(s.replan)
 	}
 	s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
 }

@@ -58,6 +58,7 @@ func (s *Session) keepRenewing() {
 			r.noteResult(done)
 		case <-time.After(pause):
 		case <-changed:
+		case <-s.replan:
 		case <-s.ctx.Done():
 		}
 	}
@@ -82,11 +83,14 @@ func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
 	}
 
 	if a.until(reconnect.HedgeAfter) <= 0 {
-		var late reconnect.RenewalLate
+		late := reconnect.RenewalLate{Left: a.lease - a.Duration}
 		if !r.survivesDoubt() {
 			late.Within = reconnect.RetryWithin(a.lease)
 		}
-		r.isLate = true
+		if !r.isLate {
+			r.isLate = true
+			conns.lateSessions.Add(1)
+		}
 		conns.postEvent(cn, late)
 	}
 	return pause
@@ -132,12 +136,12 @@ func (r *renewer) noteResult(done *renewal) {
 	r.failedOn, r.retryAt = done.conn, time.Now().Add(backoff(r.failures, reconnect.RetryWithin(r.age().lease)))
 }
 
-// endLateness withdraws the request for another node.
+// endLateness withdraws the request for another node, unless another session needs one.
 func (r *renewer) endLateness() {
-	if conns := r.client.conns; r.isLate {
-		r.isLate = false
+	if conns := r.client.conns; r.isLate && conns.lateSessions.Add(-1) == 0 {
 		conns.postEvent(conns.current.Load(), reconnect.RenewalDone{})
 	}
+	r.isLate = false
 }
 
 // askRenewal is the askFunc of a renewal on this connection.

@@ -335,8 +335,10 @@ func TestLateAnswerKeepsShorterLease(t *testing.T) {
 func TestShorterLeaseEndsSessionInTime(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "1m")
-		s := newSession(t, dialClient(t, Config{Pinned: true}, nodes[0].Started.Addr))
+		n := newNetwork(t)
+		s := newSession(t, dialClient(t, Config{Pinned: true, DialContext: n.dial}, nodes[0].Started.Addr))
 		time.Sleep(time.Millisecond)
+		n.stall(nodes[0].Started.Addr)
 
 		begun := time.Now()
 		s.noteAttempt(now(), 200*time.Millisecond, 0)

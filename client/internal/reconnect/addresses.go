@@ -85,3 +85,9 @@ func (b *addressBook) allFailed(now Time) bool {
 // isRegistered reports whether the cluster lists a node, or has no list for this client. A node
 // that is about to stop is not listed.
 func (b *addressBook) isRegistered(id string) bool { return len(b.Found) == 0 || b.Found[id] != "" }
+
+// mayBalance reports whether an address may be a load balancer's, so that the next connection can
+// reach another node: the program has given no other one, and the cluster does not list it.
+func (b *addressBook) mayBalance(addr string) bool {
+	return slices.Equal(b.Given, []string{addr}) && !slices.Contains(slices.Collect(maps.Values(b.Found)), addr)
+}

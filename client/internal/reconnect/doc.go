@@ -19,8 +19,9 @@
 //  4. One search serves every [Reason]. A reason only sets how urgent the search is, and which
 //     nodes fit. Distance is measured by TCP's handshake alone.
 //
-// Rule 2 has one exception. If no other node accepts an attempt, the client dials the address of
-// its suspect connection again, with a short limit: see mayRedial.
+// Rule 2 has two exceptions. A connection can break without notice, so the client dials its own node
+// if no other one accepts an attempt: see mayRedial. A load balancer may have chosen a node that
+// hangs, so its attempts begin with a short limit: see mayBalance.
 //
 // # Files
 //

@@ -84,9 +84,10 @@ type (
 		// Within limits each delay of the search, if the session has a lock or its life to lose.
 		// Otherwise it is 0.
 		Within time.Duration
+		Left   time.Duration // of the lease
 	}
 
-	// RenewalDone says that a late session was renewed, or has ended.
+	// RenewalDone says that no session is late any longer.
 	RenewalDone struct{}
 )
 
@@ -112,6 +113,10 @@ type (
 	Use struct {
 		Link LinkID
 		Why  Reason
+
+		// KeepReads lets the link before also finish its reads. A slow transfer can be why a renewal
+		// is late, and would never end if each move began it again.
+		KeepReads bool
 	}
 
 	// Drop closes a link.

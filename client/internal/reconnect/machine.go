@@ -50,7 +50,10 @@ type link struct {
 	id       LinkID
 	addr     string
 	phase    phase
-	since    Time // the begin of the phase
+	begun    Time
+	since    Time          // the begin of the phase
+	limit    time.Duration // of the latest handshake
+	lingers  bool          // it drains for as long as its node answers: see Use
 	distance time.Duration
 	admitted Admitted // of the latest handshake, or zero
 	proved   Proved   // the same
@@ -67,10 +70,10 @@ func (l *link) awaitsNode() bool { return l.phase == handshaking || l.phase == p
 
 // expiry returns when the machine drops the link.
 func (l *link) expiry() Time {
-	switch l.phase {
-	case parked:
+	switch {
+	case l.phase == parked:
 		return l.since + AttemptLimit
-	case draining:
+	case l.phase == draining && (!l.lingers || l.health.suspended):
 		return l.since + DrainLimit
 	}
 	return Never
@@ -226,6 +229,9 @@ func (e Ended) applyTo(m *Machine) {
 	if l == nil {
 		return
 	}
+	if l.phase == handshaking && m.now-l.since >= l.limit {
+		m.search.timeouts++
+	}
 	wasBusy := l.isBusy()
 	if wasBusy {
 		m.book.noteFailure(m.now, l)
@@ -338,7 +344,11 @@ func (e RenewalLate) applyTo(m *Machine) {
 		}
 	}
 	if s.reasons&Late == 0 && !s.reason().blocksCalls() {
-		m.addReason(Late, m.limitDelay(m.pace.spread/3), m.pace.spread*2/3) // a busy node may still answer
+		spread := m.pace.spread
+		if e.Left > 0 {
+			spread = min(spread, e.Left*2/3)
+		}
+		m.addReason(Late, m.limitDelay(spread/3), spread*2/3) // a busy node may still answer
 	}
 }
 
@@ -358,10 +368,11 @@ func (m *Machine) useLink(winner *link) {
 
 	if m.current.phase == inUse {
 		m.setPhase(m.current, draining)
+		m.current.lingers = why == Late && m.cfg.Keepalive > 0
 	}
+	m.emit(Use{winner.id, why, m.current.lingers})
 	m.setPhase(winner, inUse)
 	m.current, m.giveUpAt, m.stayAt, m.measures = winner, Never, Never, 0
-	m.emit(Use{winner.id, why})
 	m.removeReasons(m.search.reasons)
 	m.planMeasure()
 }

@@ -21,7 +21,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 		events = []Event{
 			NotReady{l.id}, Ended{l.id}, Heard{l.id}, Hint{time.Duration(r.IntN(2)) * time.Second},
 			Measured{Distance: 10 * NearMargin}, CallRefused{}, CallWaits{}, NodeLeaves{},
-			RenewalLate{time.Duration(r.IntN(2)) * Stagger}, RenewalDone{},
+			RenewalLate{Within: time.Duration(r.IntN(2)) * Stagger}, RenewalDone{},
 		}
 	}
 	return events[r.IntN(len(events))]

@@ -313,7 +313,7 @@ func (c *modelClient) renew() {
 		pause = RetryWithin(lease)
 		c.step(CallWaits{})
 		if age >= HedgeAfter(lease) {
-			c.step(RenewalLate{})
+			c.step(RenewalLate{Left: lease - age})
 		}
 	}
 	c.wakeAt(&c.renewAt, c.now+pause, c.renew)

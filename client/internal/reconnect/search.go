@@ -69,6 +69,7 @@ type search struct {
 	at       Time
 	earliest Time     // when a pause ends if a call waits
 	rounds   int      // that have failed
+	timeouts int      // handshakes that have run into their limit
 	tried    []string // the addresses of this round
 	survey   survey
 	latest   *link // the attempt of the stage waiting
@@ -161,7 +162,7 @@ func (m *Machine) nextAddrs() []string {
 	s, why := &m.search, m.search.reason()
 	isTaken := func(addr string) bool {
 		return m.firstLink(func(l *link) bool {
-			return l.addr == addr && (l.isBusy() || l.phase == draining && why == Late)
+			return l.addr == addr && (l.isBusy() || why == Late && l.phase == draining && m.now-l.since < DrainLimit)
 		}) != nil
 	}
 	isFree := func(addr string) bool { return !slices.Contains(s.tried, addr) && !isTaken(addr) }
@@ -197,11 +198,10 @@ func (m *Machine) beginHandshake(l *link) {
 		return
 	case why == Start && !m.cfg.Patient:
 		limit = ConnectLimit
-	case l.addr == m.current.addr && m.current.phase == inUse:
-		// A load balancer may have chosen the same node again. The current link waits for that one.
-		limit = 2*m.limitDelay(ConnectLimit/2) + m.pace.patience
+	case m.book.mayBalance(l.addr):
+		limit = Backoff(m.search.timeouts+1, 2*m.limitDelay(ConnectLimit/2)+m.pace.patience, AttemptLimit)
 	}
-	l.admitted, l.proved = Admitted{}, Proved{}
+	l.admitted, l.proved, l.limit = Admitted{}, Proved{}, limit
 	m.setPhase(l, handshaking)
 	m.emit(Handshake{l.id, limit})
 }

@@ -22,9 +22,13 @@ func (m *Machine) beginProbes(count int) {
 	v := &m.search.survey
 	for _, addr := range v.addrs[len(v.probes):][:count] {
 		l := m.firstLink(func(l *link) bool { return l.addr == addr && l.phase == parked })
+		if l != nil && m.book.mayBalance(addr) && m.now-l.begun >= m.pace.patience {
+			m.dropLink(l)
+			l = nil
+		}
 		if l == nil {
 			m.lastID++
-			l = &link{id: m.lastID, addr: addr, since: m.now}
+			l = &link{id: m.lastID, addr: addr, begun: m.now, since: m.now}
 			m.links = append(m.links, l)
 			m.emit(Connect{l.id, addr})
 		}

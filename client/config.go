@@ -54,8 +54,8 @@ type Config struct {
 
 	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first
 	// round starts within 25 ms of the loss, and the second about 50 ms later. It also limits the
-	// pause of a client that only watches, after the loss of a node with many clients.
-	// Default: 2 s.
+	// pause of a client that only watches, after the loss of a node with many clients. Such a
+	// crowd's rounds can be up to 3.5 s further apart. Default: 2 s.
 	MaxBackoff time.Duration
 
 	// GiveUp limits how long calls and watches wait while no node can be reached. They then return

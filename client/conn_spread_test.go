@@ -224,7 +224,7 @@ func TestCrowdFinishesSlowMove(t *testing.T) {
 	})
 }
 
-// The clients of a large fleet back off while all nodes are down. They return soon, also if a
+// The clients of a large fleet dial rarely while all nodes are down. They return soon, also if a
 // minority stays down or hangs.
 func TestCrowdSlowsDownInOutage(t *testing.T) {
 	for _, c := range []struct {
@@ -248,7 +248,7 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 			w.do("a:1", func(*fakeMember) { w.dials = nil })
 			time.Sleep(30 * time.Second)
 			each := w.dialed() / crowdSize / c.nodes
-			assert.T(t, 2 <= each && each <= int(30*time.Second/(DefaultMaxBackoff*2/3)), c, "dials of a client at a node:", each)
+			assert.T(t, 2 <= each && each <= 7, c, "dials of a client at a node:", each)
 
 			for _, addr := range addrs[c.nodes/2:] {
 				w.do(addr, func(m *fakeMember) { m.refuse = false })
@@ -297,7 +297,7 @@ func TestLateRenewalStillCounts(t *testing.T) {
 		})
 		before := w.got("a:1", proto.Request_TXN)
 		time.Sleep(renewAfter(lease) - time.Millisecond)
-		delay.Store(int64(2200 * time.Millisecond))
+		delay.Store(int64(2400 * time.Millisecond))
 		time.Sleep(2 * time.Millisecond)
 		delay.Store(0)
 

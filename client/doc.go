@@ -59,7 +59,8 @@
 // many clients, they spread that over a longer time: 1 s for 1,000 clients, and at most
 // Config.MaxBackoff. Only watches and Wait notice this, since any other call ends the pause. While
 // no node answers, the client tries all of them in rounds, with growing, random pauses of up to
-// Config.MaxBackoff. A node that failed is tried last for the next 10 s.
+// Config.MaxBackoff. The clients of a large fleet add up to 3.5 s, so that they do not overload the
+// nodes that return. A node that failed is tried last for the next 10 s.
 //
 // A node that stops without closing its connections counts as lost after three times
 // Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).

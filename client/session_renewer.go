@@ -71,7 +71,9 @@ func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
 	pause = reconnect.RetryWithin(a.lease)
 	switch backoff := time.Until(r.retryAt); {
 	case cn.problem() != nil:
-		conns.noteWaitingCall()
+		if conns.noteWaitingCall(); a.until(reconnect.LostAfter) <= 0 {
+			return a.lease // the client searches anyway, and no lock is left to save
+		}
 	case slices.ContainsFunc(r.open, func(o *renewal) bool { return o.conn == cn }):
 	case backoff <= 0:
 		r.sendRenewal(cn)

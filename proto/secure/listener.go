@@ -17,7 +17,8 @@ import (
 
 // The limits of handshakes.
 const (
-	handshakeTime = 5 * time.Second // for which a client may stall its handshake
+	handshakeTime = 5 * time.Second  // for which a client may stall its ClientHello
+	finishTime    = 30 * time.Second // the same for the rest, since a busy client would make the node compute again
 	// active ones, and as many connections that have sent nothing; one more ends the oldest
 	maxHandshakes = 8192
 	firstRequest  = 64 << 10 // the largest first request of a rejected client, in bytes

@@ -41,8 +41,8 @@ type pendingHandshake struct {
 
 	// Only for the goroutine of the handshake.
 	hasPermit bool
-	isBegun   bool // it has had its turn
 
+	isBegun  atomic.Bool // it has had its turn
 	isQueued atomic.Bool // it waits for the node, and not for the client
 
 	ctx    context.Context // ends with abort; its cause is the reason
@@ -60,11 +60,12 @@ const stallTick = 500 * time.Millisecond
 
 // limitStall aborts the connection when the node has waited for the client for the time limit in
 // total, unless stop is called first. Time in the queue does not count, and a pause of the node
-// counts as one tick. A deadline would blame the client for both.
+// counts as one tick. A deadline would blame the client for both. Once the node has begun to compute,
+// the limit is finishTime.
 func (p *pendingHandshake) limitStall(limit time.Duration) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer // nil after stop
-	left := limit
+	var waited time.Duration
 
 	mu.Lock()
 	defer mu.Unlock()
@@ -72,11 +73,14 @@ func (p *pendingHandshake) limitStall(limit time.Duration) (stop func()) {
 		mu.Lock()
 		defer mu.Unlock()
 		if !p.isQueued.Load() {
-			left -= stallTick
+			waited += stallTick
+		}
+		if p.isBegun.Load() {
+			limit = max(limit, finishTime)
 		}
 		switch {
 		case timer == nil:
-		case left > 0:
+		case waited < limit:
 			timer.Reset(stallTick)
 		default:
 			p.abort(fmt.Errorf("no handshake within %v", limit))
@@ -105,7 +109,7 @@ func (p *pendingHandshake) awaitTurn(in lane) error {
 		p.keys.skipped.Add(1)
 		return cmp.Or(context.Cause(p.ctx), errLeft)
 	}
-	p.isBegun = true
+	p.isBegun.Store(true)
 	return nil
 }
 
@@ -115,7 +119,7 @@ func (p *pendingHandshake) finish(err error) {
 	switch {
 	case err == nil:
 		p.keys.completed.Add(1)
-	case p.isBegun:
+	case p.isBegun.Load():
 		p.keys.failed.Add(1)
 	}
 }

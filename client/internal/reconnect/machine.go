@@ -195,11 +195,17 @@ func (e Addresses) applyTo(m *Machine) { m.book.Addresses = e }
 func (e Hint) applyTo(m *Machine) { m.pace = paceFor(e.Spread) }
 
 func (e Connected) applyTo(m *Machine) {
-	if l := m.advanceLink(e.Link, connecting, connected); l != nil {
-		l.distance = e.Distance
-		if !slices.Contains(m.search.survey.probes, l) {
-			m.beginHandshake(l)
-		}
+	l, s := m.advanceLink(e.Link, connecting, connected), &m.search
+	if l == nil {
+		return
+	}
+	switch l.distance = e.Distance; {
+	case slices.Contains(s.survey.probes, l):
+	case m.awaitsLatest(): // the probe has outlasted its survey, and it is another node's turn
+		s.tried = slices.DeleteFunc(s.tried, func(addr string) bool { return addr == l.addr })
+		m.dropLink(l)
+	default:
+		m.tryWinner(l)
 	}
 }
 
@@ -303,7 +309,7 @@ func (CallRefused) applyTo(m *Machine) {
 		m.emit(Stay{pause})
 		return
 	}
-	m.stayAt = min(m.stayAt, m.now+MoveWait+m.pace.patience)
+	m.stayAt = min(m.stayAt, m.now+MoveWait+m.pace.spread/2)
 	if !why.blocksCalls() {
 		m.addReason(Refused, 0, 0)
 	}

@@ -63,16 +63,17 @@ const (
 // search looks for a node in rounds. A round tries each address that has no open attempt. Attempts
 // outlast their round, so a node that hangs does not delay the next try of one that has refused.
 type search struct {
-	reasons  Reason // a set; 0: there is no search
-	begun    Time   // when the latest new reason was added
-	stage    stage
-	at       Time
-	earliest Time     // when a pause ends if a call waits
-	rounds   int      // that have failed
-	timeouts int      // handshakes that have run into their limit
-	tried    []string // the addresses of this round
-	survey   survey
-	latest   *link // the attempt of the stage waiting
+	reasons    Reason // a set; 0: there is no search
+	begun      Time   // when the latest new reason was added
+	stage      stage
+	at         Time
+	earliest   Time // when a pause ends if a call waits
+	rounds     int  // that have failed
+	timeouts   int  // handshakes that have run into their limit
+	roundBegun Time
+	tried      []string // the addresses of this round
+	survey     survey
+	latest     *link // the attempt of the stage waiting
 
 	hasAskedAll bool // a round has ended since begun
 
@@ -140,10 +141,10 @@ func (m *Machine) stepSearch() bool {
 	switch {
 	case s.stage == surveying:
 		return m.stepSurvey()
-	case m.now < s.at && (s.stage == pausing || s.stage == waiting && s.latest.awaitsNode()):
+	case s.stage == pausing && m.now < s.at, m.awaitsLatest():
 		return false
 	case s.stage == pausing:
-		s.tried = nil
+		s.tried, s.roundBegun = nil, m.now
 		if m.state.Serves() && !s.reason().blocksCalls() && s.rounds == 0 {
 			m.emit(AskProgress{}) // the next node may have started a moment ago, with no earlier history
 		}
@@ -155,6 +156,11 @@ func (m *Machine) stepSearch() bool {
 	}
 	m.endRound()
 	return false
+}
+
+// awaitsLatest reports whether the latest attempt still has its turn.
+func (m *Machine) awaitsLatest() bool {
+	return m.search.stage == waiting && m.now < m.search.at && m.search.latest.awaitsNode()
 }
 
 // nextAddrs returns the addresses among which the next survey chooses.
@@ -266,7 +272,9 @@ func (m *Machine) endRound() {
 		m.reportRound()
 		s.rounds++
 		pause := Backoff(s.rounds, FirstBackoff+m.pace.spread, m.cfg.MaxBackoff)
-		s.stage, s.at, s.hasAskedAll = pausing, m.after(m.jitter(m.limitDelay(pause))), true
+		pause = m.jitter(m.limitDelay(pause + 2*min(pause, m.pace.rest/2)))
+		pause = max(pause-(m.now-s.roundBegun), 1) // the round's own waits count
+		s.stage, s.at, s.hasAskedAll = pausing, m.after(pause), true
 		s.earliest = s.at
 	case isOpen:
 	case why == Start || m.firstLink((*link).isAttempt) == nil: // parked links wait for the next reason

@@ -40,6 +40,7 @@ const (
 	// The limits of what a node's hint adds: see paceFor.
 	MaxSpread    = 6 * time.Second
 	maxPatience  = 8 * time.Second
+	maxRest      = 3500 * time.Millisecond // with the default MaxBackoff still below the default lease
 	maxHeadStart = 500 * time.Millisecond
 )
 
@@ -91,6 +92,7 @@ func Backoff(failures int, first, limit time.Duration) time.Duration {
 type pace struct {
 	spread    time.Duration // the crowd begins its searches over this time
 	patience  time.Duration // extends the waits for a node that has accepted an attempt
+	rest      time.Duration // extends the pause between rounds, over which a fleet returns after an outage
 	headStart time.Duration // of a survey's first probe, whose end a busy client notices late
 	stretch   int           // ticks that extend the silence before a ping, and the one after it
 }
@@ -102,7 +104,8 @@ func paceFor(hint time.Duration) pace {
 	spread := min(max(hint, 0), MaxSpread)
 	return pace{
 		spread:    spread,
-		patience:  min(4*spread, maxPatience),
+		patience:  min(8*spread, maxPatience),
+		rest:      min(4*spread, maxRest),
 		headStart: min(spread/2, maxHeadStart),
 		stretch:   min(int(4*spread/time.Second), maxStretch),
 	}

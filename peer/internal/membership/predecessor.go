@@ -74,13 +74,14 @@ func (k *Keeper) endedPredecessors(ctx context.Context) (ids []consensus.ID) {
 }
 
 // hasEnded reports whether a predecessor of this node has ended. At this node's own address, that
-// needs proof that the address is its own. Otherwise the predecessor had the same journal, so only
-// a wrong configuration keeps it alive: then it answers.
+// needs proof that the address is its own, unless the predecessor had the same journal. Only a wrong
+// configuration keeps such a one alive: then it answers. An overloaded node may not answer itself.
 func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) bool {
 	hello, err := k.Me.Ask(ctx, addr)
 	switch {
 	case addr == k.Me.Addr:
-		return errors.Is(err, handshake.ErrItself)
+		sameJournal := k.Me.Journal != "" && recovery.JournalOf(k.Store.View(), id) == k.Me.Journal
+		return errors.Is(err, handshake.ErrItself) || sameJournal && err != nil && ctx.Err() == nil
 	case err != nil:
 		return ctx.Err() == nil
 	}

@@ -20,8 +20,8 @@ type renewable interface {
 
 	isEmpty() bool
 
-	// noteOutage calls silence.noteOutage for each session or file.
-	noteOutage(now int64)
+	// restoreLeases calls silence.noteOutage for each session, and with ttls for each other file.
+	restoreLeases(seen sample, ttls bool)
 
 	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and
 	// reports whether there may be more.
@@ -113,7 +113,11 @@ func (e *expirer) sample() sample {
 	if e.all.isEmpty() {
 		*e.grace, e.lapse = grace{}, moment{} // no check was due, and no client has to return
 	} else {
-		e.grace.noteCheck(e.clock.Now, at-e.sampledAt-int64(pause), int64(api.Lease(v)))
+		late, lease := at-e.sampledAt-int64(pause), int64(api.Lease(v))
+		e.grace.noteCheck(e.clock.Now, late, lease)
+		if isOutage(late, lease) {
+			e.all.restoreLeases(sample{v, e.clock.Now}, false)
+		}
 	}
 	e.sampledAt = at
 	return sample{v, e.clock.Now}
@@ -142,7 +146,7 @@ func (e *expirer) noteQuorum(seen sample, hasQuorum bool) {
 		e.grace.strain.set(seen.now)
 	case hasQuorum && e.lapse.isSet:
 		if isOutage(e.sampledAt-e.lapse.at, int64(api.Lease(seen.v))) {
-			e.all.noteOutage(seen.now)
+			e.all.restoreLeases(seen, true)
 			e.grace.noteOutage(seen.now)
 		}
 		e.lapse = moment{}

@@ -39,7 +39,7 @@ func TestSessionsExpire(t *testing.T) {
 	assert.Equal(t, "d5", names(s.takeExpired(20, 10, 0, lease, 9)))
 	s.remove("a")
 	assert.Equal(t, "b2", names(s.takeExpired(25, 10, 0, lease, 9)), "again, since it is still there")
-	s.noteOutage(26)
+	s.noteOutage(26, lease)
 	assert.Equal(t, "", names(s.takeExpired(35, 10, 0, lease, 9)))
 	assert.T(t, len(s.takeExpired(36, 10, 0, lease, 9)) == 2)
 }
@@ -119,7 +119,7 @@ func TestSessionsRandom(t *testing.T) {
 	s, last := newTable(), map[string]int64{}
 	restored := map[string]bool{}
 	const wait = 30
-	expired := 0
+	expired, renewed := 0, make(map[string]int64)
 	for now := int64(1); now < 20_000; now++ {
 		for range r.IntN(3) {
 			name := fmt.Sprint(r.IntN(40))
@@ -128,14 +128,14 @@ func TestSessionsRandom(t *testing.T) {
 				delete(last, name)
 			} else if r.IntN(3) > 0 || last[name] == 0 {
 				s.noteRenewal(name, newLife(now, now))
-				last[name], restored[name] = now, false
+				last[name], renewed[name], restored[name] = now, now, false
 			}
 		}
 
 		if r.IntN(50) == 0 {
-			s.noteOutage(now)
+			s.noteOutage(now, func(int64) int64 { return wait })
 			for name := range last {
-				if !restored[name] && last[name] < now {
+				if (!restored[name] || now-renewed[name] < wait) && last[name] < now {
 					last[name], restored[name] = now, true
 				}
 			}

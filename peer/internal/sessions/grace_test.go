@@ -155,3 +155,40 @@ func TestGraceInEndlessTrouble(t *testing.T) {
 		assert.Equal(t, int64(8*time.Second), g.extraTime(now*int64(time.Second), int64(time.Second)))
 	}
 }
+
+// The lease is so long that the grace period cannot stand in for it.
+func TestOutageAfterOwnLapseRestoresLease(t *testing.T) {
+	lapse := func(m *troubledMember) {
+		m.failed.Store(2)
+		time.Sleep(3 * time.Second)
+		m.failed.Store(0)
+	}
+	pause := func(m *troubledMember) { m.slept.Add(int64(3 * time.Second)) }
+	for _, outage := range []func(*troubledMember){lapse, pause} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTree(t)
+			l.put(t, ctl.Lease, "2m")
+			l.put(t, ctl.Sessions+"/plain", "")
+			l.put(t, ctl.Sessions+"/own", "")
+			l.put(t, ctl.Links+ctl.Sessions+"/own", "for 2m")
+			m := &troubledMember{member: member{tree: l}}
+			k := l.keeper(0)
+			k.Node, k.Now = m, func() int64 { return time.Now().UnixNano() + m.slept.Load() }
+			go k.Expire(t.Context())
+			go k.ExpireFiles(t.Context())
+			expectAfter := func(d time.Duration, lives bool) {
+				time.Sleep(d)
+				for _, name := range []string{"/plain", "/own"} {
+					_, rev := l.st.View().Get(ctl.Sessions + name)
+					assert.Equal(t, lives, rev > 0, name, d)
+				}
+			}
+			time.Sleep(time.Second)
+			lapse(m)
+			time.Sleep(100 * time.Second)
+			outage(m)
+			expectAfter(119*time.Second, true)
+			expectAfter(2*time.Second, false)
+		})
+	}
+}

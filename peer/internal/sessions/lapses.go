@@ -7,8 +7,11 @@ import "github.com/ha/doozer/proto"
 //
 //  1. A lapse stops the clock of the expirer.
 //  2. Only a long lapse is an outage. After a short one, clients still have their connections.
-//  3. Only the first outage since a renewal restores the full lease.
+//  3. An outage restores the full lease if it is the first since a renewal, or within a lease of that
+//     renewal. A member cannot tell its own outage from the cluster's, which may still come.
 //  4. The limit of the grace period counts from the renewal.
+//
+// An expirer that was paused or blocked may have missed an outage, and assumes one for sessions.
 //
 // So by that clock, silence <= 2*lease + graceLimit(lease) at the member that acts.
 
@@ -19,13 +22,13 @@ func isOutage(lapse, lease int64) bool { return lapse > min(lease, int64(proto.D
 // silence is the time since a session or a file was renewed, by the clock of an expirer.
 type silence struct {
 	seen     int64 // when this node saw the renewal
-	restored int64 // the first outage after that; 0: none
+	restored int64 // the outage that has restored the lease since; 0: none
 }
 
 // noteOutage notes an outage that has just ended. The clock stood still in it, so a renewal at the
 // time now was not before it.
-func (s *silence) noteOutage(now int64) {
-	if s.restored == 0 && s.seen < now {
+func (s *silence) noteOutage(now, lease int64) {
+	if (s.restored == 0 || now-s.seen < lease) && s.seen < now {
 		s.restored = now
 	}
 }

@@ -73,11 +73,11 @@ func (s *table) replaceAll(found []renewal) {
 // remove removes a session that has ended.
 func (s *table) remove(name string) { delete(s.lives, name) }
 
-func (s *table) noteOutage(now int64) {
+func (s *table) noteOutage(now int64, leaseAt func(rev int64) int64) {
 	s.queue = slices.DeleteFunc(s.queue, s.isOutdated)
 	for i := range s.queue {
 		at := &s.queue[i]
-		at.noteOutage(now)
+		at.noteOutage(now, leaseAt(at.rev))
 		s.lives[at.name] = at.life
 	}
 }
@@ -128,6 +128,11 @@ func (k *Keeper) sessionExpirer() *expirer {
 }
 
 func (s liveSessions) isEmpty() bool { return len(s.lives) == 0 }
+
+func (s liveSessions) restoreLeases(seen sample, _ bool) {
+	history := leases.Read(seen.v)
+	s.noteOutage(seen.now, func(rev int64) int64 { return int64(history.At(rev)) })
+}
 
 func (s liveSessions) pace() (pause, most time.Duration) {
 	return checkPause(s.Store), api.Lease(s.Store.View()) / 4

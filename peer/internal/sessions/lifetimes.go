@@ -91,9 +91,13 @@ func (t *fileTable) nextDue(now int64) *limitedFile {
 
 func (t *fileTable) reschedule(f *limitedFile) { heap.Fix(&t.queue, f.index) }
 
-func (t *fileTable) noteOutage(now int64) {
+func (t *fileTable) restoreLeases(seen sample, ttls bool) {
 	for _, f := range t.queue {
-		f.noteOutage(now)
+		if store.IsSession(f.path) {
+			f.noteOutage(seen.now, f.lifetime)
+		} else if ttls {
+			f.noteOutage(seen.now, 0) // only once, since no TTL is promised to start over
+		}
 	}
 }
 

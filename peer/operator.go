@@ -42,6 +42,9 @@ type Force struct {
 	// quorum.
 	Supersede bool
 
+	// Reverse has to be the id of the cluster that supersedes the node's own, if one does.
+	Reverse string
+
 	// Declare, if not nil, asks for that declaration after a plan without it was confirmed.
 	Declare func() (bool, error)
 }
@@ -52,7 +55,7 @@ func (f Force) Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	op.Declare = f.Declare
+	op.Declare, op.Reverse = f.Declare, f.Reverse
 	return op.ForceQuorum(ctx, f.Supersede)
 }
 

@@ -53,7 +53,8 @@ func (decidedError) Unwrap() error { return errGivenUp }
 
 // contacts are the nodes of other clusters that this node has met lately. Any goroutine may use it.
 type contacts struct {
-	added chan struct{} // cap 1: there is news
+	added  chan struct{} // cap 1: there is news
+	saving sync.Mutex    // held while the line of a superseding cluster is saved
 
 	mu        sync.Mutex
 	byAddr    map[string]contact
@@ -125,7 +126,7 @@ func (n *node) noteCaller(h *proto.Hello) {
 		n.contacts.note(h.Addr, h.Want != "" && h.Want != handshake.NoLink)
 	case h.Offers != nil:
 		caller := recovery.Reply{Journal: h.Journal, State: handshake.DecodeState(h.Offers)}
-		if recovery.InConflict(n.ownReply(), caller) {
+		if h.Offer != nil || recovery.InConflict(n.ownReply(), caller) { // see Identity.Superseded
 			n.contacts.note(h.Addr, false)
 		}
 	}
@@ -154,7 +155,7 @@ func (n *node) meetOtherClusters(ctx context.Context) {
 	for pause := time.Duration(0); wait.ForChange(ctx, n.contacts.added, pause); {
 		met := n.contacts.current()
 		replies := bootstrap.AskAll(ctx, n.me, slices.Sorted(maps.Keys(met)))
-		if n.stopIfSuperseded(replies) {
+		if n.stopIfSuperseded(ctx, replies) {
 			return
 		}
 		n.reportConflicts(ctx, replies)
@@ -174,13 +175,27 @@ func (n *node) meetOtherClusters(ctx context.Context) {
 
 // stopIfSuperseded ends this node if one of the replies shows that its cluster is superseded. A node
 // that can only attach needs the address of the other cluster for that: see yieldTo.
-func (n *node) stopIfSuperseded(replies []recovery.Reply) bool {
+func (n *node) stopIfSuperseded(ctx context.Context, replies []recovery.Reply) bool {
 	by := recovery.Superseder(n.ownReply().State, replies...)
 	if by == nil || !n.cfg.meetsOthers() {
 		return false
 	}
 	n.life.fail(decidedError{supersededBy: by})
+	n.contacts.saving.Lock()
+	defer n.contacts.saving.Unlock()
+	if err := bootstrap.SaveSuperseder(ctx, n.cfg.Recover, by); err != nil { // the next node repeats it
+		n.cfg.Log.Warn("cannot save that this cluster is superseded", "err", err)
+	}
 	return true
+}
+
+// refreshSuperseder calls bootstrap.RefreshSuperseder. The node has to serve.
+func (n *node) refreshSuperseder(ctx context.Context) {
+	n.contacts.saving.Lock()
+	defer n.contacts.saving.Unlock()
+	if err := bootstrap.RefreshSuperseder(ctx, n.cfg.Recover, n.ownReply().State.Line); err != nil {
+		n.cfg.Log.Warn("cannot save which cluster counts after a forced quorum", "err", err)
+	}
 }
 
 // yieldTo ends this node if it has to give way to another cluster, which has quorum. This node may

@@ -75,6 +75,9 @@ func Run(ctx context.Context, cfg Config) error {
 		}
 		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy == nil {
 			decided.supersededBy = source.SupersededBy
+			if own := in.node.ownReply().State.Line; in.node.isServing() && bootstrap.Outdates(own, source.SupersededBy) {
+				decided.supersededBy = own
+			}
 		}
 		if cfg.meetsOthers() {
 			memory = in.node.memory()
@@ -233,7 +236,7 @@ func (in *instance) serve(ctx context.Context) error {
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
 		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
 		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses),
-		n.remoteErrors.Run, in.tlsErrors.Run} {
+		n.onceServing(n.refreshSuperseder), n.remoteErrors.Run, in.tlsErrors.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 

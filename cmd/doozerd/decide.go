@@ -28,6 +28,8 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.supersede, "supersede", false,
 		"with -force-quorum: declare that the forced cluster supersedes the other members, which stop serving when "+
 			"they meet it. Also settles a split brain in favour of this node. Never use it in a drill on a copied disk")
+	fs.StringVar(&opt.reverse, "reverse", "",
+		"with -supersede, on a node that is superseded itself: the `id` of the cluster that has superseded it, and is to stop")
 	fs.StringVar(&opt.follow, "follow", "",
 		"after a split brain: make the running node with these settings join the cluster with this `id`. Asks, saves "+
 			"the node's own data as a snapshot, and exits")
@@ -39,6 +41,8 @@ func (opt *options) validateDecision() error {
 	switch decides := opt.follow != "" || opt.forceQuorum; {
 	case opt.supersede && !opt.forceQuorum:
 		return errors.New("-supersede needs -force-quorum")
+	case opt.reverse != "" && !opt.supersede:
+		return errors.New("-reverse needs -force-quorum -supersede")
 	case !decides && opt.yes:
 		return errors.New("-yes needs -force-quorum or -follow")
 	case !decides:
@@ -54,7 +58,7 @@ func (opt *options) validateDecision() error {
 // would count at each start.
 func refuseStoredDecisions(stored []settings.Setting) error {
 	for _, s := range stored {
-		if s.Flag == "force-quorum" || s.Flag == "supersede" || s.Flag == "follow" || s.Flag == "yes" {
+		if s.Flag == "force-quorum" || s.Flag == "supersede" || s.Flag == "reverse" || s.Flag == "follow" || s.Flag == "yes" {
 			return fmt.Errorf("%s: -%s is for the command line only", s.From, s.Flag)
 		}
 	}
@@ -82,7 +86,7 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 	}
 
 	if opt.forceQuorum {
-		force := peer.Force{Confirm: confirm, Supersede: opt.supersede}
+		force := peer.Force{Confirm: confirm, Supersede: opt.supersede, Reverse: opt.reverse}
 		if !opt.yes {
 			force.Declare = func() (bool, error) { return cli.Confirm(ctx, os.Stdin, stdout, supersedeQuestion) }
 		}

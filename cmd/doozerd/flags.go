@@ -66,6 +66,7 @@ type options struct {
 	follow      string // only tell the running node to follow the cluster with this id
 	forceQuorum bool   // only tell it to continue without a majority
 	supersede   bool   // and to supersede the other members
+	reverse     string // although the cluster with this id has superseded the node's
 	yes         bool   // these two ask no question
 }
 

@@ -31,7 +31,7 @@ func flagTopics() []topic {
 			},
 		},
 		{"disaster recovery", []string{
-			"force-quorum", "supersede", "follow", "yes",
+			"force-quorum", "supersede", "reverse", "follow", "yes",
 			"restore-journal", "restore-alone", "restore-above", "salvage", "restore",
 		}},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},

@@ -51,9 +51,13 @@ func howToChoose(c proto.Conflict, split []proto.Conflict) string {
 	}
 	slices.Sort(addrs)
 
+	force := "doozerd -force-quorum -supersede"
+	if c.Superseded {
+		force += " -reverse " + c.Own
+	}
 	cure := "Decide which data to keep. To keep that of " + c.Own + ", run doozerd -follow " + c.Own +
 		" on the machine of " + strings.Join(slices.Compact(addrs), " and of ") +
-		". To keep that of " + c.Cluster + ", run doozerd -force-quorum -supersede on the machine of " + c.Addr +
+		". To keep that of " + c.Cluster + ", run " + force + " on the machine of " + c.Addr +
 		", and then doozer status again. Both need the node's settings. A node saves the data that it gives up as a snapshot"
 	if c.Superseded && c.Serves {
 		return "If " + c.Addr + " keeps serving, it is of release 1.2.0 or older, or cannot dial this cluster: " +

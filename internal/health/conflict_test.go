@@ -24,4 +24,7 @@ func TestSplitBrainHasACommandForEitherSide(t *testing.T) {
 	} {
 		assert.T(t, strings.Contains(found, want), want, found)
 	}
+	f.Status.Recovery.Conflicts[1].Superseded = true
+	found = fmt.Sprintf("%#v", f.conflicts())
+	assert.T(t, strings.Contains(found, "-supersede -reverse F on the machine of y:1"), found)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -155,7 +156,12 @@ func (w *world) forceQuorum(hosts string, supersede bool) error {
 
 func (h *host) forceQuorum(supersede bool, confirm func(plan string) (bool, error)) error {
 	return h.runCommand("force-quorum", func(ctx context.Context, cfg peer.Config) error {
-		return peer.Force{Confirm: confirm, Supersede: supersede}.Run(ctx, cfg)
+		force := peer.Force{Confirm: confirm, Supersede: supersede}
+		err := force.Run(ctx, cfg)
+		if _, force.Reverse, _ = strings.Cut(fmt.Sprint(err), "give -reverse "); force.Reverse != "" {
+			return force.Run(ctx, cfg)
+		}
+		return err
 	})
 }
 

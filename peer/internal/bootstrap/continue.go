@@ -59,6 +59,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		me.Stage = proto.Stage_NONE
 	}
 
+	me.Superseded = o != nil && s.cfg.SupersededBy.Supersedes(o.state.Tip())
 	var tree *store.Store
 	if o != nil {
 		me.Journal, me.Offers, tree = o.journal, offer.State, o.tree

@@ -30,6 +30,8 @@ type Operator struct {
 	// Declare asks the person, after a confirmed plan of ForceQuorum, whether the cluster supersedes the
 	// lost members. nil: it does not.
 	Declare func() (bool, error)
+
+	Reverse string // for ForceQuorum: see recovery.CheckReversal
 }
 
 // ErrDeclined reports that the person has not confirmed a plan.
@@ -97,6 +99,9 @@ func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	s.own.Decision.Supersede = supersede
 	plan, err := recovery.PlanForce(s.own, s.replies)
 	if err != nil {
+		return err
+	}
+	if err := recovery.CheckReversal(plan.From.State, op.Reverse, s.replies); err != nil {
 		return err
 	}
 

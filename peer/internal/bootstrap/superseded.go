@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
@@ -19,20 +20,58 @@ import (
 // ctl.Line. It can stay when the node has followed: a line does not supersede its own clusters.
 const supersededName = "superseded-by"
 
+// readSuperseder returns the line that is saved in a journal's folder, or nil. dir can be "".
+func readSuperseder(ctx context.Context, dir string) (lineage.Line, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	text, err := fsenv.Of(ctx).ReadFile(filepath.Join(dir, supersededName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot tell whether its cluster is superseded: %w", err)
+	}
+	return ctl.ParseLine(text), nil
+}
+
+// SaveSuperseder saves a line in a journal's folder, unless dir is "" or has one that is as late.
+func SaveSuperseder(ctx context.Context, dir string, by lineage.Line) error {
+	if saved, err := readSuperseder(ctx, dir); err != nil || dir == "" || saved.Declared() >= by.Declared() {
+		return err
+	}
+	return fsenv.ReplaceFile(fsenv.Of(ctx), filepath.Join(dir, supersededName), ctl.FormatLine(by), 0o600)
+}
+
+// Outdates reports whether the line with which a node has served replaces the one that it remembers.
+// That one would count again if a founder of an older release dropped the later declaration.
+func Outdates(served, remembered lineage.Line) bool {
+	return len(remembered) > 0 && served.Declared() > remembered.Declared()
+}
+
+// RefreshSuperseder saves the line with which a node serves, if that outdates the saved one. It also
+// returns an error if the folder is mounted read-only, so that an operator learns it in time.
+func RefreshSuperseder(ctx context.Context, dir string, served lineage.Line) error {
+	if dir == "" {
+		return nil
+	}
+	// Linux refuses this even if no interrupted write has left the file.
+	if err := fsenv.Of(ctx).Remove(filepath.Join(dir, supersededName+".tmp")); errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("%s: %w; with systemd, add it to ReadWritePaths= of doozerd.service", dir, syscall.EROFS)
+	}
+	if saved, err := readSuperseder(ctx, dir); err != nil || !Outdates(served, saved) {
+		return err
+	}
+	return SaveSuperseder(ctx, dir, served)
+}
+
 // syncSuperseder gives Config.SupersededBy and its file the later one of their lines. It returns an
 // error if the file exists and cannot be read. A failed write is logged, and the next call repeats it.
 func (s *seeker) syncSuperseder(ctx context.Context) error {
-	if s.cfg.Recover == "" {
-		return nil
+	saved, err := readSuperseder(ctx, s.cfg.Recover)
+	if err != nil {
+		return err
 	}
-	disk, path := fsenv.Of(ctx), filepath.Join(s.cfg.Recover, supersededName)
-	text, err := disk.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot tell whether its cluster is superseded: %w", err)
-	}
-	if saved := lineage.Line(ctl.ParseLine(text)); saved.Declared() >= s.cfg.SupersededBy.Declared() {
+	if saved.Declared() >= s.cfg.SupersededBy.Declared() {
 		s.cfg.SupersededBy = saved
-	} else if err := fsenv.ReplaceFile(disk, path, ctl.FormatLine(s.cfg.SupersededBy), 0o600); err != nil {
+	} else if err := SaveSuperseder(ctx, s.cfg.Recover, s.cfg.SupersededBy); err != nil {
 		s.strange.Warn("cannot save that this cluster is superseded; do not restart this node", "err", err)
 	}
 	return nil

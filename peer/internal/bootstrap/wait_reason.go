@@ -215,6 +215,9 @@ func (r waitReason) describeRivals() proto.Wait {
 // offerDeclaration adds the command that makes the data of this node count.
 func (r waitReason) offerDeclaration(w *proto.Wait) {
 	command := r.command + " -force-quorum -supersede"
+	if by := r.supersededBy; by.Supersedes(r.own.Tip()) {
+		command += " -reverse " + by[len(by)-1].To
+	}
 	w.Commands = append(w.Commands, command)
 	w.For += "; if the data of this node is to count, this serves it and stops the other cluster: " + command
 }

@@ -89,6 +89,9 @@ func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*p
 func (me *Identity) Ask(ctx context.Context, addr string) (*proto.Hello, error) {
 	mine := me.Hello()
 	mine.Want = NoLink
+	if me.Superseded {
+		mine.Offer = new(proto.Offer)
+	}
 	conn, hello, err := Dial(ctx, addr, me, mine)
 	if err == nil {
 		conn.Close()

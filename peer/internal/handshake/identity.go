@@ -49,6 +49,10 @@ type Identity struct {
 	Offers       *proto.TreeState
 	OffersFormat int               // the format of mutations of that tree
 	Tree         func() store.View // the tree of this node; nil: it has none yet
+
+	// Superseded says that the state in Offers is superseded. Ask then sends an empty offer, so that
+	// the nodes which still serve that cluster ask for the whole one.
+	Superseded bool
 }
 
 // ReadsTakeSecret reports whether a client without a secret can read nothing here.

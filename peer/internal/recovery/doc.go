@@ -228,6 +228,7 @@
 //   - A node neither joins nor recovers a cluster that it knows to be superseded.
 //   - It follows by itself only if its history shows no write of a client since the lines have parted.
 //     That also holds before the other cluster serves: the model loses a write otherwise.
+//     A survivor that the operator has confirmed needs no such proof.
 //
 // # Progress
 //

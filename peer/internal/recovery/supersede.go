@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -36,6 +37,24 @@ func Superseder(s State, replies ...Reply) (latest lineage.Line) {
 	return latest
 }
 
+// CheckReversal returns an error if a state is superseded, unless id names the cluster with the latest
+// declaration or a successor of it. So a repeated command undoes no decision that came after it.
+func CheckReversal(s State, id string, replies []Reply) error {
+	by := Superseder(s, replies...)
+	if by == nil {
+		return nil
+	}
+	for _, r := range replies {
+		for _, line := range []lineage.Line{r.SupersededBy, r.State.Line} {
+			named := line[:1+slices.IndexFunc(line, func(f ctl.Fork) bool { return f.To == id })]
+			if named.Declared() == by.Declared() {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("the cluster %s supersedes this one, and may serve clients: to stop it, give -reverse %[1]s", by[len(by)-1].To)
+}
+
 // followingSuperseder is Following for a cluster whose line supersedes that of r.
 func (r Reply) followingSuperseder(next State) Following {
 	shared, _ := next.Line.Leaves(r.State.Tip())
@@ -44,6 +63,8 @@ func (r Reply) followingSuperseder(next State) Following {
 		return Freely
 	case r.State.LastWrite() <= shared, r.HasChosen(next), r.Journal == "":
 		return Discarding
+	case r.Decision.Force != nil && next.Lists(r.Journal) && r.State.Tip().CoverageBy(next.Tip()) != lineage.Uncovered:
+		return Discarding // a confirmed survivor, with a write that an earlier fork has dropped
 	}
 	return Refused
 }

@@ -116,3 +116,31 @@ func TestWrittenIn(t *testing.T) {
 		assert.Equal(t, c.want, WrittenIn(st.View()), c)
 	}
 }
+
+func TestSurvivorWithDroppedWriteJoins(t *testing.T) {
+	k := firstAt(100, "ABCDE")
+	l := recovered(k, "L", 1000, "ABCDE")
+	k.Rev, k.Written = 105, 105
+	a, b := freeAt("A", l), freeAt("B", k)
+	plan, err := PlanForce(a, []Reply{a, b})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 2, len(plan.Survivors))
+
+	f := declaring(l, "F", 2000, "AB")
+	assert.Equal(t, Refused, b.Following(f))
+	b.Decision = Decision{Force: new(plan.Confirmed()), Supersede: true}
+	assert.Equal(t, Discarding, b.Following(f))
+	assert.Equal(t, Refused, b.Following(declaring(l, "G", 2000, "A")))
+	b.State.Durable = 105
+	assert.Equal(t, Refused, b.Following(f))
+}
+
+func TestReversalNamesLatestDeclaration(t *testing.T) {
+	k := firstAt(100, "ABC")
+	g := declared(declared(k, "F", 1000, "C"), "G", 2000, "C")
+	replies := []Reply{{SupersededBy: g.Line}, servesAt("C", recovered(g, "H", 3000, "C"))}
+	for id, want := range map[string]bool{"": false, k.Cluster: false, "F": false, "G": true, "H": true} {
+		assert.Equal(t, want, CheckReversal(k, id, replies) == nil, id)
+	}
+	assert.Equal(t, nil, CheckReversal(g, "", replies))
+}

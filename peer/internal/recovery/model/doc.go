@@ -31,6 +31,9 @@
 //
 // # Abstractions
 //
+// Any node can meet a declared cluster, which stands for hearing of it from a stopped peer, too. No
+// founder drops a declaration, so a node need not replace the one that it remembers when it serves.
+//
 // Consensus is assumed: a cluster appends an entry in one step while a majority of its members has
 // its tree. A change of the members is in force at once. A journal syncs and reports in one step.
 // Revisions are only ordered. A new cluster takes any rank above those that its founder knows, and

@@ -60,6 +60,7 @@ type conn struct {
 	mu        sync.Mutex // held while the connection is dismissed
 	state     http.ConnState
 	dismissed atomic.Bool // see dismissIn
+	endsBare  atomic.Bool // see dismissal
 
 	// Only for the answer in progress: see slow_readers.go.
 	unread    atomic.Int64         // bytes

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
@@ -13,6 +14,9 @@ import (
 // dismissal is the last message on a connection without a request. A write may be on its way, and
 // after a bare close its client could not know that it was not carried out. Status 408 says so.
 // HTTP libraries expect it on an idle connection, unlike any other.
+//
+// But net/http and nginx repeat a read only after a bare close. So a used connection gets the
+// message only after "Connection: keep-alive", which they do not send, and Doozer's clients do.
 const dismissal = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
 // dismissTimeout is how long a client may take to accept the dismissal.
@@ -75,15 +79,21 @@ func (c *conn) dismissIn(state http.ConnState) {
 		return // it has no answer without a request
 	}
 	c.dismissed.Store(true)
-	_, _ = io.WriteString(c.nc, dismissal) // the client may be gone
+	if !c.endsBare.Load() {
+		_, _ = io.WriteString(c.nc, dismissal) // the client may be gone
+	}
 	c.nc.Close()
 }
 
 // unlessDismissed drops a request that was read while its connection was dismissed.
 func unlessDismissed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c := connOf(r); c == nil || !c.dismissed.Load() {
-			next.ServeHTTP(w, r)
+		if c := connOf(r); c != nil {
+			if c.dismissed.Load() {
+				return
+			}
+			c.endsBare.Store(!strings.EqualFold(r.Header.Get("Connection"), "keep-alive"))
 		}
+		next.ServeHTTP(w, r)
 	})
 }

@@ -48,8 +48,16 @@ func (rq *request) route() error {
 		return rq.serveReady()
 	}
 
+	forced, err := rq.checkForced() // first, because a superseded cluster may not know the secret
+	if err != nil {
+		rq.countRequest()
+		return err
+	}
 	if err := rq.authenticate(); err != nil {
 		return err
+	}
+	if forced != "" {
+		h.Set(forcedHeader, forced)
 	}
 	if err := rq.admit(); err != nil { // only now: a stranger gets none
 		return err

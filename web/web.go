@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -100,6 +101,7 @@ type Server struct {
 	mux      http.ServeMux
 	patterns []string // of mux, so that a test can compare them with the documentation
 	http     *http.Server
+	forced   atomic.Pointer[forcedValue]
 
 	permits listSemaphore
 	plans   listSemaphore // of undo

@@ -27,6 +27,7 @@ class Node(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Answer)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.asked: list[socket.socket] = []
+        self.forced: list[str | None] = []
         self.goes_on = threading.Event()
         self.turns = threading.Semaphore(0)
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -41,6 +42,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         """Answer at once, late or never."""
         self.server.asked.append(self.connection)
+        self.server.forced.append(self.headers["Doozer-Forced"])
         if "slow" in self.path:
             self.server.goes_on.wait()
         if "paced" in self.path:
@@ -49,6 +51,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
             return
         rest = b'Transfer-Encoding: chunked\r\n\r\n9\r\n{"rev":1}\r\n0\r\n\r\n' if "chunks" in self.path else b'Content-Length: 9\r\n\r\n{"rev":1}'
+        if "forced" in self.path:
+            rest = f"Doozer-Forced: {self.path[-1]}\r\n".encode() + rest
         self.wfile.write(b'HTTP/1.1 200 OK\r\nETag: "1"\r\n' + rest)
 
     do_PUT = do_GET
@@ -68,6 +72,13 @@ def check_reuse(node: Node, db: doozer.Client) -> None:
     db.set("/a", "")
     assert isinstance(ThreadPoolExecutor().submit(db.set, "/lost", "").exception(), doozer.OutcomeUnknown)
     assert (len(node.asked), len(set(node.asked))) == (10, 2)
+
+
+def check_forced(node: Node, db: doozer.Client) -> None:
+    """Requests name the latest forced cluster that has answered."""
+    for path in ("/forced2", "/forced1", "/a", "/forced3", "/a"):
+        db.get(path)
+    assert node.forced == [None, "2", "2", "2", "3"], node.forced
 
 
 def check_limit(node: Node, db: doozer.Client) -> None:
@@ -141,7 +152,7 @@ def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _pool.MAX_IDLE_FOR_WRITE = 20
-    for check in (check_reuse, check_limit, check_burst, check_redials, check_loops if "ON_LOOP" in globals() else check_fork):
+    for check in (check_reuse, check_forced, check_limit, check_burst, check_redials, check_loops if "ON_LOOP" in globals() else check_fork):
         node = Node()
         check(node, doozer.Client(node.url, timeout=600))
     print("all is well")

@@ -27,9 +27,9 @@ def until(holds: Callable[[], object]) -> None:
         time.sleep(0.005)
 
 
-def hold_renewals(**granted: int) -> tuple[doozer.Session, list[SimpleNamespace]]:
+def hold_renewals(count: int = 3, **granted: int) -> tuple[doozer.Session, list[SimpleNamespace]]:
     """Return a session, and its renewals. Each is answered when it gets the attribute told."""
-    db, sent = doozer.Client(URLS), []
+    db, sent = doozer.Client(URLS[:count]), []
     db.nodes.choice.look_around = lambda: None
 
     async def ask(method: str, *_: Any, **named: Any) -> Any:
@@ -71,6 +71,29 @@ def check_one_for_each_node() -> None:
         until(lambda: session.alive)
         advance(0.2, sent, 4)
         assert sent[3].node == sent[1].node == session.client.nodes.choice.first
+
+
+def check_only_address() -> None:
+    """A hedge takes no idle connection, and its answer frees the place of the late renewal."""
+    (session, sent), closed = hold_renewals(1), []
+    session.client._nodes.close_idle = lambda: closed.append(len(sent))
+    with session:
+        for late in (0, 2, 4):
+            advance(0.34, sent, late + 1)
+            advance(0.22, sent, late + 2)
+            sent[-1].told = {}
+            until(lambda: sent[-2].attempts.abandoned.is_set)
+        assert closed == [1, 3, 5] and session.alive, closed
+
+
+def check_wake() -> None:
+    """The renewer hears at once of a shorter lease that another request has learned."""
+    _renewal.CLOCK_CHECK = LEASE
+    session, sent = hold_renewals()
+    with session:
+        advance(0, sent, 0)
+        session._note_answer(_renewal.now(), LEASE, {"lease_ms": 100 * LEASE, "not_renewed": True})
+        advance(0, sent, 1)
 
 
 def check_crowd() -> None:
@@ -120,8 +143,9 @@ def check_silent_watch() -> None:
 
 ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
-for check in (check_rule, check_one_for_each_node, check_crowd, check_shorter_lease):
+for check in (check_rule, check_one_for_each_node, check_only_address, check_crowd, check_shorter_lease):
     check()
 if "ON_LOOP" not in globals():
     check_silent_watch()
+    check_wake()
 print("all is well")

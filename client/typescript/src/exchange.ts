@@ -10,7 +10,10 @@ export class NoAnswer extends Error {}
 export class Exchange {
   private readonly stop = new AbortController();
   private timer: ReturnType<typeof setTimeout> | undefined;
-  private readonly pass = () => this.stop.abort(this.signal?.reason);
+  private readonly pass = () => {
+    clearTimeout(this.timer);
+    this.stop.abort(this.signal?.reason);
+  };
 
   constructor(
     private readonly signal: AbortSignal | undefined,
@@ -29,7 +32,9 @@ export class Exchange {
 
   private wait(): void {
     clearTimeout(this.timer);
-    this.timer = after(Math.min(this.silence, this.end - performance.now()), () => this.stop.abort(new NoAnswer("no complete answer in time")));
+    const left = Math.min(this.silence, this.end - performance.now());
+    if (left === Infinity || this.stop.signal.aborted) return; // a timer would keep the program from ending
+    this.timer = after(left, () => this.stop.abort(new NoAnswer("no complete answer in time")));
   }
 
   /** Yields the parts of the answer as they come. */
@@ -79,15 +84,16 @@ export class Stream {
     readonly exchange: Exchange,
     readonly node: number, // its index
     readonly beat: number, // milliseconds between two events at most
+    private readonly isOutdated: () => boolean, // its cluster may be superseded
   ) {}
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */
-  static async begin(exchange: Exchange, answer: Response, silence: number, node: number): Promise<Stream> {
+  static async begin(exchange: Exchange, answer: Response, silence: number, node: number, isOutdated: () => boolean): Promise<Stream> {
     const events = eventsIn(exchange.parts(answer));
     const first = await events.next();
     if (first.done || (first.value.get("event") === "end" && !rightsChangeIn(first.value))) throw new NoAnswer("the stream has ended at once");
     exchange.keep(silence);
-    return new Stream(first.value, events, exchange, node, Number(answer.headers.get("Doozer-Beat-Ms")) || longestBeat);
+    return new Stream(first.value, events, exchange, node, Number(answer.headers.get("Doozer-Beat-Ms")) || longestBeat, isOutdated);
   }
 
   /** Returns the next event, or undefined if the stream has ended or broken. */
@@ -96,7 +102,8 @@ export class Stream {
     this.first = undefined;
     if (first) return first;
     try {
-      return (await this.events.next()).value ?? undefined;
+      const { value } = await this.events.next();
+      return this.isOutdated() ? undefined : (value ?? undefined);
     } catch {
       return undefined;
     }

@@ -26,6 +26,7 @@ export interface Request {
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
   inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
   node?: number | undefined; // the only one that gets the request: once, and with all the time
+  afresh?: boolean | undefined; // see `Sending`
   signal?: AbortSignal | undefined;
   onUnknown?: () => void; // called for each attempt whose outcome is unknown: a node may still carry it out
 }
@@ -34,6 +35,7 @@ export interface Request {
 type Reader<T> = (answer: Response, exchange: Exchange, node: number) => Promise<T>;
 
 const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
+const forcedHeader = "Doozer-Forced"; // requests repeat its greatest value, so that a superseded cluster refuses them
 const tooLarge = [413, 414, 431]; // these statuses are about the request, so another attempt would not help
 
 /** The key that a node's JSON has for these requests. */
@@ -88,6 +90,10 @@ export class Nodes {
     return this.pools.filter((pool) => pool.renewals.isBusy).length > 1;
   }
 
+  private get forced(): string {
+    return this.headers[forcedHeader] ?? "";
+  }
+
   /** The addresses of the nodes, sorted. */
   get addresses(): string[] {
     return [...new Set(this.urls)].sort();
@@ -122,9 +128,11 @@ export class Nodes {
 
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
   open(r: Request, silence: number): Promise<Stream> {
+    const sent = this.forced;
     return this.send({ ...r, stream: true }, (answer, exchange, node) => {
       if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
-      return Stream.begin(exchange, answer, silence, node);
+      const told = answer.headers.get(forcedHeader);
+      return Stream.begin(exchange, answer, silence, node, () => this.forced !== sent && this.forced !== told);
     });
   }
 
@@ -202,8 +210,10 @@ export class Nodes {
     // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
     const handshakeTime = this.urls.length === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) : r.timeout;
     const sent = performance.now();
-    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream }, this.transport);
+    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream, afresh: r.afresh }, this.transport);
     this.pools[index]!.noteAttempt(true);
+    const forced = answer.headers.get(forcedHeader) ?? "";
+    if (forced > this.forced) this.headers[forcedHeader] = forced;
     if (!answer.ok) {
       const error = await errorIn(answer, exchange, url, r.path);
       exchange.close();

@@ -61,9 +61,9 @@ export class Pool {
   private answeredAt = -Infinity;
   private awaitedSince = -Infinity; // the start of the first aborted request that got no answer
 
-  /** Whether the node has answered its latest attempt, but so long ago that its machine may have died since. */
+  /** Whether the node has answered, but so long ago that its machine may have died since. */
   get isStale(): boolean {
-    return this.failures === 0 && this.answeredAt > -Infinity && performance.now() - this.answeredAt > maxIdleForWrite;
+    return this.answeredAt > -Infinity && performance.now() - this.answeredAt > maxIdleForWrite;
   }
 
   /** Notes whether the node has answered an attempt. */

@@ -1,6 +1,7 @@
 // When and where a session is renewed. testdata/renewal.json tests the rule for all languages.
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
+import type { Request } from "./nodes.js";
 import { sleep, Stopwatch } from "./time.js";
 import { clockCheck, longestAttempt } from "./timeouts.js";
 
@@ -22,18 +23,21 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
   return { action: "wait", wait: inDoubt ? wait : Math.min(wait, left) };
 }
 
+/** Where and how a renewal is sent. */
+export type Route = Pick<Request, "node" | "afresh" | "signal">;
+
 /** What a renewer needs of its session. Times are milliseconds. */
 export interface Renewable {
   ended: AbortSignal;
   /** Looks at the clock, which gives up the locks if that is due. `patience` is the cluster's hint about its crowd. */
   look(): { age: number; lease: number; patience: number; inDoubt: boolean };
   /** Sends a renewal to a node, and counts its answer. */
-  send(timeout: number, node: number): Promise<unknown>;
+  send(timeout: number, route: Route): Promise<unknown>;
 }
 
 /** Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake. */
 export class Renewer {
-  private readonly open: { node: number; begun: Stopwatch }[] = []; // the oldest first
+  private readonly open: { node: number; begun: Stopwatch; stop: AbortController }[] = []; // the oldest first
   private readonly failed = new Set<number>(); // the nodes of this round
   private rounds = 0; // that have failed in a row
   private resume = 0; // when the next round may begin, by performance.now()
@@ -51,6 +55,7 @@ export class Renewer {
       this.wake = new AbortController();
       await sleep(Math.min(this.step(), clockCheck), this.wake.signal, this.session.ended);
     }
+    for (const { stop } of this.open) stop.abort(this.session.ended.reason);
   }
 
   /** Does what is due, and returns the time until the next step. */
@@ -71,7 +76,7 @@ export class Renewer {
       this.resume = now + Math.min(pauseAfterRound(this.rounds++, true), lease / (inDoubt ? 3 : 24));
     } else {
       this.jitter = Math.random();
-      void this.send(node, Math.max(lease, longestAttempt));
+      void this.send(node, Math.max(lease, longestAttempt), action === "hedge");
     }
     return 0;
   }
@@ -83,19 +88,27 @@ export class Renewer {
     return order.find((node) => this.open.filter((renewal) => renewal.node === node).length < room && !this.failed.has(node));
   }
 
+  /** Frees the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node. */
+  private abortUseless(): void {
+    const { age } = this.session.look();
+    for (const { begun, stop } of this.open) if (begun.elapsed > age) stop.abort();
+  }
+
   /** Renews at one node. Requests move there if its answer overtakes that of their own. */
-  private async send(node: number, timeout: number): Promise<void> {
-    const renewal = { node, begun: new Stopwatch() };
+  private async send(node: number, timeout: number, isHedge: boolean): Promise<void> {
+    const renewal = { node, begun: new Stopwatch(), stop: new AbortController() };
+    const isBalanced = this.choice.order().length === 1;
     this.open.push(renewal);
     try {
-      await this.session.send(timeout, node);
+      await this.session.send(timeout, { node, afresh: isHedge && isBalanced, signal: renewal.stop.signal });
+      if (isBalanced) this.abortUseless();
       const overtaken = this.open.slice(0, this.open.indexOf(renewal)).map((earlier) => earlier.node);
       if ([...overtaken, ...this.failed].includes(this.choice.first)) this.choice.beginWith(node);
       this.failed.clear();
       [this.rounds, this.resume] = [0, 0];
       this.choice.lookAround();
     } catch {
-      this.failed.add(node); // the session has the error
+      if (!renewal.stop.signal.aborted) this.failed.add(node); // the session has the error
     }
     this.open.splice(this.open.indexOf(renewal), 1);
     this.wake.abort();

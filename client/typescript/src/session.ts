@@ -1,7 +1,7 @@
 import { check, del, type Client, type Step } from "./client.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { fileURL, isOutage } from "./nodes.js";
-import { Renewer } from "./renewal.js";
+import { Renewer, type Route } from "./renewal.js";
 import { sleep, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, longestWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
@@ -57,7 +57,7 @@ export class Session {
     readonly persistent: boolean,
   ) {
     const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
-    void new Renewer({ ended: this.ended, look, send: (timeout, node) => this.sendRenewal(timeout, node) }, client.nodes.choice).run();
+    void new Renewer({ ended: this.ended, look, send: (timeout, route) => this.sendRenewal(timeout, route) }, client.nodes.choice).run();
     void this.watchClock();
     void this.watchLocks();
   }
@@ -157,11 +157,11 @@ export class Session {
     if (this.lease < lease) await this.renew(); // the node has only named the shorter lease
   }
 
-  private async sendRenewal(timeout: number, node?: number): Promise<void> {
+  private async sendRenewal(timeout: number, route: Route = { signal: this.ended }): Promise<void> {
     const [begun, assumed] = [new Stopwatch(), this.lease];
     const [path, headers] = ["/v1/sessions/" + this.name, { "Doozer-Lease-Ms": String(assumed) }];
     try {
-      const answer = await this.client.nodes.ask({ method: "PUT", path, headers, timeout, repeatable: true, node, signal: this.end.signal });
+      const answer = await this.client.nodes.ask({ method: "PUT", path, headers, timeout, repeatable: true, ...route });
       const told = (await answer.json()) as Granted;
       if (this.state !== "ended") this.noteAnswer(begun, assumed, told); // this look gives up the locks if the answer is late
     } catch (why) {

@@ -9,6 +9,8 @@ export interface Sending extends RequestInit {
   handshakeTime?: number | undefined;
   /** The answer never frees its connection. So it takes no idle one, which a session may need. */
   isStream?: boolean | undefined;
+  /** The idle connections may lead to a dead machine, so they are closed first. */
+  afresh?: boolean | undefined;
 }
 
 /** Sends a request as `fetch` does, and follows no redirect. */
@@ -16,8 +18,12 @@ export type Transport = (url: string, init: Sending) => Promise<Response>;
 
 /** What is used of the module node:https. */
 interface Https {
-  Agent: new (options: object) => object;
+  Agent: new (options: object) => Agent;
   request(url: string, options: object): Outgoing;
+}
+
+interface Agent {
+  freeSockets?: Record<string, Socket[]>;
 }
 
 interface Outgoing {
@@ -37,12 +43,13 @@ const withoutBody = [204, 205, 304];
 
 /** Returns a transport for https that trusts only the certificates in `ca`, which is PEM. */
 export function trusting(ca: string): Transport {
-  let agents: { pooled: object; single: object } | undefined;
-  return async (url, { method = "GET", headers, body, signal, handshakeTime, isStream }) => {
+  let agents: { pooled: Agent; single: Agent } | undefined;
+  return async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh }) => {
     const [https, tls]: [Https, Tls] = await Promise.all([importBuiltin("node:https"), importBuiltin("node:tls")]);
     agents ??= newAgents(https, new Dialer(tls, ca), ca);
     signal?.throwIfAborted();
 
+    if (afresh) for (const socket of Object.values(agents.pooled.freeSockets ?? {}).flat()) socket.destroy();
     const agent = isStream ? agents.single : agents.pooled;
     const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal });
     const abort = () => request.destroy();
@@ -63,7 +70,7 @@ export function trusting(ca: string): Transport {
 }
 
 /** Returns an agent that keeps its connections, and one that does not. They have `ca` for runtimes that ignore `createConnection`. */
-function newAgents(https: Https, dialer: Dialer, ca: string): { pooled: object; single: object } {
+function newAgents(https: Https, dialer: Dialer, ca: string): { pooled: Agent; single: Agent } {
   const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
     dialer.connect(dial).then((socket) => done(null, socket), done);
   };

@@ -35,6 +35,36 @@ for (let served = 0; served < 8; served++) {
 }
 await burst;
 
+// A write needs a ping also after a failure: another idle connection can lead to the dead machine.
+skip(5000);
+db.nodes.pools[0].noteAttempt(false);
+assert.ok(db.nodes.pools[0].isStale);
+
+// An aborted stream that nobody reads leaves no timer, which would keep the program from ending.
+node.answer = answer;
+const countTimers = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+const open = (signal) => db.nodes.open({ path: "/v1/watch", timeout: db.timeout, repeatable: true, signal }, Infinity);
+const [timers, stop] = [countTimers(), new AbortController()];
+const aborted = await open(stop.signal);
+node.beat();
+assert.ok((await aborted.next()) && (await aborted.next()));
+stop.abort();
+assert.ok(countTimers() <= timers);
+
+// Requests name the latest forced cluster that has answered, and earlier streams end.
+const [earlier, named] = [await open(), []];
+await earlier.next();
+for (const forced of ["2", "1", "", "3", ""]) {
+  node.answer = (url, response) => {
+    named.push(response.req.headers["doozer-forced"]);
+    answer(url, response.setHeader("Doozer-Forced", forced));
+  };
+  await db.get("/a");
+}
+node.beat();
+assert.deepEqual([named, await earlier.next()], [[undefined, "2", "2", "2", "3"], undefined]);
+earlier.close();
+
 // Each request dials once, and their further dials have a common budget.
 let dials = 0;
 globalThis.fetch = () => {

@@ -19,11 +19,15 @@ assert.ok(steps.length > 0);
 for (const c of steps) assert.deepEqual(nextRenewalStep(c.age, c.lease, c.open, c.inDoubt), { action: c.step, wait: c.wait ?? 0 }, c.name);
 
 /** Runs a check with a session, its open renewals, and a function that lets a part of the lease pass and counts them. */
-async function withSession(granted, check) {
-  const [db, sent] = [new Client([1, 2, 3].map((port) => `http://127.0.0.1:${port}`)), []]; // nothing is sent there
+async function withSession(granted, check, ports = [1, 2, 3]) {
+  const [db, sent] = [new Client(ports.map((port) => `http://127.0.0.1:${port}`)), []]; // nothing is sent there
   db.nodes.choice.lookAround = () => undefined;
   db.nodes.ask = async (request) => {
-    const told = request.method === "PUT" ? await new Promise((answer) => sent.push({ ...request, answer })) : granted;
+    const hold = (answer, fail) => {
+      sent.push({ ...request, answer });
+      request.signal.addEventListener("abort", fail);
+    };
+    const told = request.method === "PUT" ? await new Promise(hold) : granted;
     return new Response(JSON.stringify({ session: "s", lease_ms: lease, ...told }));
   };
   const session = await db.session({ persistent: true });
@@ -47,6 +51,16 @@ await withSession({}, async (session, sent, advance) => {
   await advance([0.2, 4]);
   assert.deepEqual([sent[3].node, session.client.nodes.choice.first], [sent[1].node, sent[1].node]);
 });
+
+// At an only address a hedge takes no idle connection, and its answer frees the place of the late renewal.
+await withSession({}, async (session, sent, advance) => {
+  for (const late of [0, 2, 4]) {
+    await advance([0.34, late + 1], [0.22, late + 2]);
+    sent[late + 1].answer({});
+    await until("the late one is aborted", () => sent[late].signal.aborted);
+    assert.deepEqual([sent[late].afresh, sent[late + 1].afresh, session.alive], [false, true, true]);
+  }
+}, [1]);
 
 // A shorter lease counts before it is used, also if an earlier answer with the longer one follows.
 await withSession({}, async (session, sent, advance) => {

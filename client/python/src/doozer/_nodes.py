@@ -31,6 +31,7 @@ T = TypeVar("T")
 
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
+_FORCED = "Doozer-Forced"  # requests repeat the greatest value of this header, so that a superseded cluster refuses them
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
 _TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
@@ -117,6 +118,7 @@ class Nodes:
         self._nodes: list[Node] = [_node(url, tls) for url in urls]
         self._pools = [Pool() for _ in urls]
         self._headers: dict[str, str] = {}
+        self._forced = {""}  # the values of _FORCED; a set, so that threads need no lock
         self._runtime = runtime
         self.addresses = sorted({node.url for node in self._nodes})
         self.user = "" if secret is None else user_of(secret_in(secret))
@@ -143,6 +145,15 @@ class Nodes:
     def is_searching(self) -> bool:
         """Whether sessions wait for renewals at several nodes. Then further requests would find no node sooner."""
         return sum(self._pool_of(index).renewals.is_busy for index in range(len(self._pools))) > 1
+
+    @property
+    def _latest_forced(self) -> str:
+        return max(self._forced.copy())
+
+    def _note_forced(self, told: str) -> None:
+        if told > (before := self._latest_forced):
+            self._forced.add(told)
+            self._forced.discard(before)
 
     def leave(self, index: int) -> None:
         """Give up a node that is silent or broken: the next request begins at another one."""
@@ -244,11 +255,13 @@ class Nodes:
 
         Later reads from the stream fail if nothing comes for silence seconds.
         """
+        sent = self._latest_forced
 
         async def begin(answer: Response, node: int) -> Stream:
             if answer.headers.get_content_type() != "text/event-stream":
                 raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
-            stream = Stream(answer, node)
+            known = max(sent, answer.headers.get(_FORCED, ""))
+            stream = Stream(answer, node, lambda: self._latest_forced > known)
             await stream.await_first()
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
@@ -361,6 +374,8 @@ class Nodes:
         """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
         url, pool = self._nodes[index].url, self._pool_of(index)
         headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **self._headers, **request.headers}
+        if forced := self._latest_forced:
+            headers[_FORCED] = forced
         is_free = is_streaming = False
         attempts.connection = connection
         try:
@@ -370,6 +385,7 @@ class Nodes:
             sent = time.monotonic()
             answer = await exchange(connection, request.method, _target(request.path, request.query), headers, request.body)
             pool.answered_at = time.monotonic()
+            self._note_forced(answer.headers.get(_FORCED, ""))
             if answer.status // 100 != 2:
                 error = _error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
@@ -393,8 +409,9 @@ class Nodes:
 class Stream:
     """A stream of events. Each event has its fields. A comment can come with an id alone."""
 
-    def __init__(self, answer: Response, node: int) -> None:
+    def __init__(self, answer: Response, node: int, is_outdated: Callable[[], bool]) -> None:
         self._answer = answer
+        self._is_outdated = is_outdated  # its cluster may be superseded
         self.node = node  # its index
         named = answer.headers.get("Doozer-Beat-Ms", "")
         self.beat = int(named) / 1000 if named.isdecimal() else BEAT  # seconds between two events at most
@@ -408,7 +425,7 @@ class Stream:
 
     async def await_first(self) -> None:
         """Wait for the first event, and keep it for next_event."""
-        first = await self.next_event()
+        first = await self._read_event()
         if first is None or first.get("event") == "end" and final_error_in(first) is None:
             raise NoAnswer("the stream has ended at once")
         self._first = first
@@ -416,8 +433,12 @@ class Stream:
     async def next_event(self) -> dict[str, str] | None:
         """Return the next event, or None at the end. Cancellation loses nothing."""
         if self._first is not None:
-            event, self._first = self._first, None
-            return event
+            first, self._first = self._first, None
+            return first
+        event = await self._read_event()
+        return None if self._is_outdated() else event
+
+    async def _read_event(self) -> dict[str, str] | None:
         while True:
             while (end := self._buffer.find(b"\n")) < 0:
                 part = await self._answer.read_part()

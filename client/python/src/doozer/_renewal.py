@@ -57,7 +57,7 @@ class Renewer:
 
     def __init__(self, session: BaseSession) -> None:
         self._session, self._choice = session, session.client._nodes.choice
-        self.wake = Flag(session._runtime)  # a renewal or the session has ended
+        self.wake = Flag(session._runtime)  # a renewal or the session has ended, or the lease is shorter
         self._open: list[_Renewal] = []  # the oldest first
         self._failed: set[int] = set()  # the nodes of this round
         self._backoff = Backoff.of_renewals()
@@ -69,6 +69,7 @@ class Renewer:
         try:
             while self._session.state != "ended":
                 self._collect()
+                await self._abort_useless()
                 await self.wake.wait(min(await self._step(), CLOCK_CHECK))
                 self.wake.clear()
         finally:
@@ -97,6 +98,18 @@ class Renewer:
             self._resume = 0.0
             self._choice.look_around()
 
+    @property
+    def _is_balanced(self) -> bool:
+        return len(self._choice.order()) == 1
+
+    async def _abort_useless(self) -> None:
+        """Free the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node."""
+        for useless in [renewal for renewal in self._open if renewal.begun < self._session._renewed and self._is_balanced]:
+            useless.attempts.interrupt()
+            if useless.job is not None:
+                await useless.job.stop()
+            self._open.remove(useless)
+
     async def _step(self) -> float:
         """Do what is due, and return the seconds until the next step."""
         session = self._session
@@ -116,6 +129,8 @@ class Renewer:
             self._failed.clear()
             self._resume = at + min(self._backoff.next_pause(), lease / (3 if in_doubt else 24))
             return 0
+        if step.action == "hedge" and self._is_balanced:
+            session.client._nodes.close_idle()  # they may lead to the same dead machine
         renewal = _Renewal(node, Attempts(session._runtime))
         self._open.append(renewal)
         self._jitter = random.random()
@@ -127,7 +142,7 @@ class Renewer:
     def _find_free_node(self) -> int | None:
         """Return the first node that has no open renewal, and has not failed in this round."""
         order, busy = self._choice.order(), [renewal.node for renewal in self._open]
-        room = BALANCED if len(order) == 1 else 1
+        room = BALANCED if self._is_balanced else 1
         return next((node for node in order if busy.count(node) < room and node not in self._failed), None)
 
     async def _send(self, renewal: _Renewal, timeout: float) -> None:

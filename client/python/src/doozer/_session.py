@@ -229,6 +229,7 @@ class BaseSession:
             self._problem = None
         elif lease < self._lease:  # count the shorter lease before any node does: a renewal is due, and the locks end no later
             self._renewed, self._lease = _now() - max(lease / 3, 0.8 * lease - self._left), lease
+            self._renewer.wake.set()
 
     def _check(self) -> None:
         if not self._own:

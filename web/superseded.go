@@ -1,0 +1,76 @@
+package web
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/store"
+)
+
+// forcedHeader keeps clients away from a superseded cluster that still serves. The forced cluster
+// sends it, and clients repeat the greatest value that they have got. Anybody can make one up, so
+// it affects only its own request.
+const forcedHeader = "Doozer-Forced"
+
+// maxForcedForks limits the size of forcedHeader, for proxies.
+const maxForcedForks = 12
+
+var errSuperseded = otherError(http.StatusServiceUnavailable,
+	"this client has used a forced cluster, which supersedes that of this node")
+
+// formatForced returns the forks up to the latest declaration, as a text that sorts after those of
+// earlier declarations. It returns "" if there is none.
+func formatForced(line lineage.Line) string {
+	for i, f := range slices.Backward(line) {
+		if f.Declared > 0 {
+			forks := ctl.FormatLine(line[max(0, i+1-maxForcedForks) : i+1])
+			return fmt.Sprintf("%016x.%s", f.Declared, base64.RawURLEncoding.EncodeToString(forks))
+		}
+	}
+	return ""
+}
+
+// parseForced returns the forks in a text of formatForced, and nil for any other text.
+func parseForced(text string) lineage.Line {
+	_, encoded, _ := strings.Cut(text, ".")
+	forks, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil || strings.Count(string(forks), "\n") > maxForcedForks {
+		return nil
+	}
+	return ctl.ParseLine(forks)
+}
+
+// forcedValue is the node's own forcedHeader, for one revision of the file ctl.Line.
+type forcedValue struct {
+	rev  int64
+	line lineage.Line
+	text string
+}
+
+// forcedIn returns the value for a view. Each request needs it, so the latest one is kept.
+func (s *Server) forcedIn(v store.View) *forcedValue {
+	file, rev := v.Get(ctl.Line)
+	own := s.forced.Load()
+	if own == nil || own.rev != rev {
+		line := ctl.ParseLine(file)
+		own = &forcedValue{rev, line, formatForced(line)}
+		s.forced.Store(own)
+	}
+	return own
+}
+
+// checkForced returns the node's own forcedHeader, or an error if that of the request supersedes
+// the node's cluster.
+func (rq *request) checkForced() (string, error) {
+	v := rq.cfg.Store.View()
+	own, told := rq.forcedIn(v), rq.r.Header.Get(forcedHeader)
+	if told != "" && told != own.text && parseForced(told).Supersedes(lineage.Tip{Cluster: lineage.Of(v).ID, Line: own.line}) {
+		return "", errSuperseded
+	}
+	return own.text, nil
+}

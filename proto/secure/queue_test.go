@@ -140,7 +140,7 @@ func TestStallAfterQueue(t *testing.T) {
 		began := time.Now()
 		assert.NotEqual(t, nil, tls.Client(discarder{nc}, p.trust).Handshake())
 		took := time.Since(began)
-		assert.T(t, took > 24*time.Second && took <= 25*time.Second, took)
+		assert.T(t, took > 49*time.Second && took <= 50*time.Second, took)
 		synctest.Wait()
 		assert.Equal(t, secure.HandshakeCounts{Failed: 1}, p.keys.Handshakes())
 	})

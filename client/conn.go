@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
@@ -57,11 +58,11 @@ type conn struct {
 	wrongUpTo int64 // see Client.JournalWrongUpTo
 	discards  int64 // see Client.JournalDiscards
 
-	hint        atomic.Int32 // see crowdHint
-	heard       atomic.Bool  // an answer has arrived since suspend
-	cutOff      atomic.Bool  // the node did not reach a majority when it was asked last
-	quorumAsked atomic.Bool  // a quorumCheck is open
-	renewed     atomic.Bool  // the node has renewed a session since the last tick
+	hint        atomic.Pointer[reconnect.Hint] // the node's latest one, until the linkLoop takes it
+	heard       atomic.Bool                    // an answer has arrived since suspend
+	cutOff      atomic.Bool                    // the node did not reach a majority when it was asked last
+	quorumAsked atomic.Bool                    // a quorumCheck is open
+	renewed     atomic.Bool                    // the node has renewed a session since the last tick
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain

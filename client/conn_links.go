@@ -30,8 +30,7 @@ type linkLoop struct {
 	links    map[reconnect.LinkID]*link
 	failures map[string]error // by address: the latest one of this search
 	startErr error            // why Dial fails
-	hint     time.Duration    // the latest one that the machine has got
-	move     *move            // the same
+	move     *move            // the latest one that the machine has got
 }
 
 // link is an attempt to connect, and the connection that it becomes.
@@ -120,9 +119,10 @@ func (lp *linkLoop) step(e reconnect.Event) {
 		maps.DeleteFunc(lp.failures, func(addr string, _ error) bool { return !slices.Contains(known, addr) })
 		lp.apply(addrs)
 	}
-	if cn := lp.current.Load(); cn != nil && cn.crowdHint() != lp.hint {
-		lp.hint = cn.crowdHint()
-		lp.apply(reconnect.Hint{Spread: lp.hint})
+	if cn := lp.current.Load(); cn != nil {
+		if hint := cn.hint.Swap(nil); hint != nil {
+			lp.apply(*hint)
+		}
 	}
 	lp.apply(e)
 	if at := lp.machine.Deadline(); at == reconnect.Never {

@@ -285,7 +285,6 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 		cm.home.Store(cn.cluster)
 	} else {
 		cm.joinCluster(cn)
-		cn.hint.Store(old.hint.Load()) // until this node gives one, since the crowd moves too
 	}
 	cm.current.Store(cn)
 	cm.lastFailure = ErrUnreachable

@@ -8,6 +8,7 @@ import (
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // move is a request to leave a node that answers, but cannot serve some calls.
@@ -100,6 +101,10 @@ func (cm *connManager) suggestMove(from *conn) { cm.requestMove(from, new(move))
 // serves its clients until they have moved.
 func (cm *connManager) moveFromLeavingNode(id string) {
 	if from := cm.current.Load(); from.id == id {
+		// In a rolling restart the node has just taken over the clients of another one, so its latest
+		// hint is too short. It answers in order.
+		from.askProgress()
+		from.roundTrip(cm.ctx, localCall(proto.Request_REV))
 		cm.postEvent(from, reconnect.NodeLeaves{})
 	}
 }

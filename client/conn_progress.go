@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/proto"
 )
 
@@ -27,10 +28,6 @@ func (c *conn) askProgress() {
 		c.postRequest(&newCall(proto.Request_PROGRESS).request, p)
 	}
 }
-
-// crowdHint returns the time over which the node's latest answer asks its clients to spread their
-// moves. It is 0 unless the node has many clients.
-func (c *conn) crowdHint() time.Duration { return time.Duration(c.hint.Load()) * time.Millisecond }
 
 // newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if
 // another query is open.
@@ -59,7 +56,7 @@ func (p *progressQuery) takeReply(r reply) {
 		return
 	}
 
-	c.hint.Store(r.len)
+	c.hint.Store(&reconnect.Hint{Spread: time.Duration(r.len) * time.Millisecond})
 	busy := make(map[int32]bool)
 	for b := r.value; len(b) > 0; {
 		tag, n := binary.Uvarint(b)

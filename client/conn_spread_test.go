@@ -88,10 +88,12 @@ func TestLossIsSpreadAsTheNodeAsks(t *testing.T) {
 	}
 }
 
+// The node's present spread counts, also if it has just gained clients.
 func TestLeavingIsSpreadAsTheNodeAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
-		clients := w.crowd(w.config(), 3000)
+		clients := w.crowd(w.config(), 1000)
+		w.do("a:1", namesSpread(3000))
 		w.expectSpread(t, 3*time.Second+leaveSpread, func() {
 			for _, c := range clients {
 				c.conns.moveFromLeavingNode("a:1")
@@ -192,7 +194,7 @@ func TestWatchesAreCurrentBeforeLeaving(t *testing.T) {
 		c.conns.moveFromLeavingNode("a:1")
 		time.Sleep(leaveSpread)
 		waitForAddr(t, c, "b:1")
-		assert.Equal(t, 1, w.got("a:1", proto.Request_PROGRESS))
+		assert.Equal(t, 2, w.got("a:1", proto.Request_PROGRESS)) // the first one is for the hint
 	})
 }
 

@@ -177,6 +177,7 @@ func openInstance(
 		Clients: n.clusterLoad,
 		Peer:    n.acceptPeer,
 		Pollers: n.pollers,
+		HasTLS:  cfg.Keys != nil,
 		Status:  n.Status,
 		Sync:    n.CatchUp,
 		Closed:  n.reasonClosed,

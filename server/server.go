@@ -99,6 +99,9 @@ type Config struct {
 	// Wall gives changes their times. nil: the machine's clock.
 	Wall origin.Clock
 
+	// HasTLS says that clients connect with TLS. They then get more time to move: see Spread.
+	HasTLS bool
+
 	// Pollers read the connections, which are spread over them evenly. Their after function must do
 	// what Node.Hurry does. None: each connection has a goroutine that reads it.
 	Pollers []*proto.Poller

@@ -7,14 +7,19 @@ import "time"
 // at all. Only the node knows how many they are, so it tells them in each response to PROGRESS.
 const (
 	spreadPerHundred = 100 * time.Millisecond // so 1,000 clients move in a second
+	tlsCost          = 3                      // a connection with TLS takes as long as so many without
 	maxSpread        = 6 * time.Second        // fits into the default of -drain
 )
 
 // spreadFor returns the time over which so many clients spread their reconnections.
-func spreadFor(clients int) time.Duration {
-	return min(time.Duration(clients/100)*spreadPerHundred, maxSpread)
+func spreadFor(clients int, hasTLS bool) time.Duration {
+	spread := time.Duration(clients/100) * spreadPerHundred
+	if hasTLS {
+		spread *= tlsCost
+	}
+	return min(spread, maxSpread)
 }
 
 // Spread returns the time over which the present clients spread their moves to other nodes. It is 0
 // for fewer than 100 clients.
-func (s *Server) Spread() time.Duration { return spreadFor(s.limits.Usage().Clients) }
+func (s *Server) Spread() time.Duration { return spreadFor(s.limits.Usage().Clients, s.cfg.HasTLS) }

@@ -25,6 +25,17 @@ const (
 	rankNone
 )
 
+// replaceAddrs replaces the addresses. A node that has started again has a new id, and its failure
+// no longer counts.
+func (b *addressBook) replaceAddrs(next Addresses) {
+	for id, addr := range next.Found {
+		if !b.isRegistered(id) {
+			delete(b.avoidUntil, addr)
+		}
+	}
+	b.Addresses = next
+}
+
 // allAddrs returns each address once, in an order that does not depend on the map's.
 func (b *addressBook) allAddrs() []string {
 	addrs := slices.AppendSeq(slices.Clone(b.Given), maps.Values(b.Found))

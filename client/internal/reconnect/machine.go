@@ -190,9 +190,14 @@ func (m *Machine) runTimers() {
 
 func (Timer) applyTo(*Machine) {}
 
-func (e Addresses) applyTo(m *Machine) { m.book.Addresses = e }
+func (e Addresses) applyTo(m *Machine) { m.book.replaceAddrs(e) }
 
-func (e Hint) applyTo(m *Machine) { m.pace = paceFor(e.Spread) }
+func (e Hint) applyTo(m *Machine) {
+	// The hint of a node shrinks while its crowd leaves, although that crowd now queues at the others.
+	if m.search.reason() < Late || e.Spread > m.pace.spread {
+		m.pace = paceFor(e.Spread)
+	}
+}
 
 func (e Connected) applyTo(m *Machine) {
 	l, s := m.advanceLink(e.Link, connecting, connected), &m.search

@@ -97,7 +97,7 @@ type pace struct {
 	stretch   int           // ticks that extend the silence before a ping, and the one after it
 }
 
-// paceFor interprets the hint of a node, which is about 1 ms for each of its clients. When that
+// paceFor interprets the hint of a node, which is 1 to 3 ms for each of its clients. When that
 // node fails, its crowd queues for handshakes at the others. Their silence then means that they are
 // busy, and further attempts would lengthen the queues.
 func paceFor(hint time.Duration) pace {

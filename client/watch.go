@@ -238,6 +238,8 @@ func (w *watchCursor) fillRequest(q *request) {
 	}
 	if w.ofMirror {
 		q.msg.SameRights = &isTrue
+	} else if w.glob == addrGlob {
+		q.msg.SameRights = new(false) // without the field, a stopping member adds a deletion for older clients
 	}
 	w.repeated = nil
 	if len(w.seen) > 0 {

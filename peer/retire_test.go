@@ -54,9 +54,9 @@ func TestStoppedMemberKeepsItsAddress(t *testing.T) {
 	})
 }
 
-// Go clients up to 1.1.0 leave a node when their watch reports that its address is deleted. Later
-// ones also leave when it is written after ctl.Leaving. Both signals come while the node takes writes.
-func TestStoppedMemberSignalsAllClients(t *testing.T) {
+// Clients leave a node when its address is written after ctl.Leaving, while it still takes writes.
+// This client does not get the deletion that precedes the write for older ones: see TestLeaveSignal.
+func TestStoppedMemberSignalsItsClients(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes, _ := recoverableCluster(t, 10*time.Second)
 		stopped := nodes[2]
@@ -66,13 +66,10 @@ func TestStoppedMemberSignalsAllClients(t *testing.T) {
 		defer w.Close()
 		stopped.stop()
 
-		for _, want := range []string{"", stopped.Started.Addr} {
-			ev, err := w.Next()
-			assert.Equal(t, nil, err)
-			assert.Equal(t, ctl.NodeFile(stopped.ID, ctl.Addr), ev.Path)
-			assert.Equal(t, want, string(ev.Value))
-			assert.Equal(t, want == "", ev.Del)
-		}
+		ev, err := w.Next()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, ctl.NodeFile(stopped.ID, ctl.Addr), ev.Path)
+		assert.Equal(t, stopped.Started.Addr, string(ev.Value))
 		assert.NotEqual(t, "", registry.Entry(stopped.Store.View(), stopped.ID, ctl.Leaving))
 		_, err = c.Set(t.Context(), "/a", store.Clobber, nil)
 		assert.Equal(t, nil, err)

@@ -27,10 +27,11 @@ func listForm(call *proto.Call) (stream bool, offset int) {
 	return true, max(int(call.Offset), 0)
 }
 
-// isDiscovery reports whether a WATCH has the form with which Go clients discover nodes.
+// isDiscovery reports whether a WATCH has the form with which Go clients up to 1.2.0 discover
+// nodes. Later ones send same_rights, even if it is false.
 func isDiscovery(call *proto.Call) bool {
 	return string(call.Path) == ctl.Nodes+"/*/"+ctl.Addr &&
-		!call.SameRights && !call.Previous && !call.All(proto.HasUntil)
+		!call.All(proto.HasSameRights) && !call.Previous && !call.All(proto.HasUntil)
 }
 
 // leaveSignal returns the response that a discovery watch at the node self gets before ev, if any.

@@ -61,9 +61,10 @@ func TestLeaveSignal(t *testing.T) {
 		set(t, other+"/addr", "b:1"), set(t, self+"/addr", "a:1"))
 
 	plain := func() *ask { return a(watch).path("/ctl/node/*/addr") }
-	discovery, mirror, past := plain(), plain(), plain()
+	discovery, mirror, past, optOut := plain(), plain(), plain(), plain()
 	mirror.m.SameRights, past.m.Until = new(true), new(int64(12))
-	for _, q := range []*ask{discovery, mirror, past, a(watch).path("/ctl/**/addr")} {
+	optOut.m.SameRights = new(false)
+	for _, q := range []*ask{discovery, mirror, past, optOut, a(watch).path("/ctl/**/addr")} {
 		c := dial(t, h)
 		c.send(q.rev(8))
 		c.expect(`flags 5 rev 8 path `+self+`/addr value "a:1"`, `flags 5 rev 11 path `+other+`/addr value "b:1"`)

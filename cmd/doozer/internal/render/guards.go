@@ -3,6 +3,7 @@ package render
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"text/template"
@@ -20,13 +21,13 @@ const outputFunction = "output"
 // nullGuard keeps nulls out of the output of one execution. A template may turn a null into text,
 // for example to compare it. The guard notes that text, and refuses an action that prints it.
 type nullGuard struct {
-	spellings []string // the texts that nulls have become, such as <nil>, in lower case
+	spellings []string        // the texts that nulls have become, such as <nil>, in lower case
+	fromNull  map[string]bool // for each result of a function that has a spelling: whether a null went in
 }
 
-// printFunctions returns the functions by which text/template makes text, and outputFunction.
+// printFunctions returns the functions by which text/template makes text.
 func (g *nullGuard) printFunctions() template.FuncMap {
 	funcs := template.FuncMap{
-		outputFunction: g.checkOutput,
 		"printf": func(format string, args ...any) string {
 			if format != "%T" { // the only way to ask for the type of a value
 				g.noteNulls(fmt.Sprint, args)
@@ -60,20 +61,82 @@ func (g *nullGuard) noteNulls(toText func(...any) string, args []any) {
 	}
 }
 
-// findNull returns the null in a value: nil itself, or one of its spellings.
-func (g *nullGuard) findNull(v any) (null any, found bool) {
-	text, _ := v.(string)
+// trace makes functions note whether their results come from a null. A file may contain <nil>, too.
+func (g *nullGuard) trace(funcs template.FuncMap) template.FuncMap {
+	for name, f := range funcs {
+		fn := reflect.ValueOf(f)
+		call := fn.Call
+		if fn.Type().IsVariadic() {
+			call = fn.CallSlice
+		}
+		funcs[name] = reflect.MakeFunc(fn.Type(), func(args []reflect.Value) []reflect.Value {
+			fromNull := slices.ContainsFunc(args, func(arg reflect.Value) bool {
+				list, _ := arg.Interface().([]any)
+				return g.hasNull(arg.Interface()) || slices.ContainsFunc(list, g.hasNull)
+			})
+			results := call(args)
+			for _, text := range textsOf(results[0].Interface()) {
+				if g.findSpelling(text) != "" {
+					g.fromNull[text] = fromNull
+				}
+			}
+			return results
+		}).Interface()
+	}
+	return funcs
+}
+
+// textsOf returns the texts of a value that is a text, or a list of them.
+func textsOf(v any) []string {
+	if text, ok := v.(string); ok {
+		return []string{text}
+	}
+	list, _ := v.([]string)
+	return list
+}
+
+// findSpelling returns the spelling of a null that a text contains, or "".
+func (g *nullGuard) findSpelling(text string) string {
 	for _, spelling := range g.spellings {
 		if strings.Contains(strings.ToLower(text), spelling) {
+			return spelling
+		}
+	}
+	return ""
+}
+
+// isFromNull reports whether a text was made from a null. The builtin slice cannot be traced, so a
+// part of such a text counts, too.
+func (g *nullGuard) isFromNull(text string) bool {
+	if fromNull, known := g.fromNull[text]; known {
+		return fromNull
+	}
+	for whole, fromNull := range g.fromNull {
+		if fromNull && strings.Contains(whole, text) {
+			return true
+		}
+	}
+	return false
+}
+
+// findNull returns the null in a value: nil itself, or one of its spellings.
+func (g *nullGuard) findNull(v any) (null any, found bool) {
+	for _, text := range textsOf(v) {
+		if spelling := g.findSpelling(text); spelling != "" && g.isFromNull(text) {
 			return spelling, true
 		}
 	}
 	return nil, v == nil
 }
 
+func (g *nullGuard) hasNull(v any) bool {
+	_, found := g.findNull(v)
+	return found
+}
+
 // checkOutput returns the value of an action, or errNull.
 func (g *nullGuard) checkOutput(v any) (any, error) {
-	if _, found := g.findNull(v); found {
+	if g.hasNull(v) {
 		return nil, errNull
 	}
 	return v, nil

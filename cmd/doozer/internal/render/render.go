@@ -23,7 +23,8 @@ type Template struct {
 func Parse(name, text string, files *Files) (*Template, error) {
 	nulls := new(nullGuard)
 	parsed, err := template.New(name).Option("missingkey=error").
-		Funcs(templateFunctions(files)).Funcs(nulls.printFunctions()).Parse(text)
+		Funcs(nulls.trace(templateFunctions(files))).Funcs(nulls.trace(nulls.printFunctions())).
+		Funcs(template.FuncMap{outputFunction: nulls.checkOutput}).Parse(text)
 	if err != nil {
 		return nil, validate.Error(err.Error())
 	}
@@ -41,7 +42,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 // a validate.Error.
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
-		t.nulls.spellings = nil
+		*t.nulls = nullGuard{fromNull: make(map[string]bool)}
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

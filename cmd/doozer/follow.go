@@ -96,17 +96,22 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 		return nil, err
 	}
 	var verdict error // the latest one of accept. The mirror runs one check at a time
+	var isOfCopy bool // verdict is about the copy
 	check := func(ctx context.Context, v *client.View) (struct{}, error) {
 		_, isCopy := v.Saved()
 		if !s.outageOnly || !isCopy || verdict == nil {
-			verdict = s.accept(ctx, v)
+			verdict, isOfCopy = s.accept(ctx, v), isCopy
 		}
 		return struct{}{}, verdict
 	}
 	m, err := client.NewSavedCheckedMirror(ctx, cfg, inv.addr, glob, s.saved, check)
 	if err != nil { // the mirror has ended
-		if s.outageOnly && verdict != nil {
+		switch {
+		case !s.outageOnly || verdict == nil:
+		case !isOfCopy:
 			err = verdict
+		case !errors.Is(err, client.ErrPermission): // err names the outage, and the copy's fault
+			err = exitError{exitStatus(verdict), err}
 		}
 		return nil, inv.orInterrupted(err)
 	}

@@ -105,6 +105,10 @@ type Config struct {
 	// refuse to create such a session.
 	SessionLease time.Duration
 
+	// NoReplace makes a new [Registration] leave its id to a program that has it, healthy or not.
+	// The new one then starts without an error, and ends with [ErrReplaced].
+	NoReplace bool
+
 	// Persistent makes the sessions of [Client.NewSession] survive outages: see [Session]. Their
 	// Done can be closed after the cluster has deleted their files, so work that needs a lock must
 	// follow [Lock.Done]. Default: the client gives up a session that it cannot renew in time.

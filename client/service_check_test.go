@@ -324,3 +324,27 @@ func TestCheckTCP(t *testing.T) {
 		assert.T(t, err != nil, bad)
 	}
 }
+
+func TestNoReplace(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startCluster(t, 1, steadyConfig())[0]
+		c, late := dialClient(t, Config{}, n.Started.Addr), dialClient(t, Config{NoReplace: true}, n.Started.Addr)
+		for reason, value := range map[string]string{"": "first", "sick": ""} {
+			first := registerChecked(t, c, "a", "first", newSwitchedCheck(reason).check())
+			expectFiles(t, n, "a", value, reason)
+			for _, r := range []*Registration{
+				registerService(t, late, "a", "late"),
+				registerChecked(t, late, "a", "late", newSwitchedCheck("").check()),
+			} {
+				waitForEnd(t, "the late one", r.Done())
+				assert.T(t, errors.Is(r.Err(), ErrReplaced), r.Err())
+			}
+			expectFiles(t, n, "a", value, reason)
+			assert.Equal(t, nil, first.Err())
+			assert.Equal(t, nil, first.Close(shortContext(t)))
+			expectFiles(t, n, "a", "", "")
+		}
+		registerService(t, late, "a", "late")
+		expectFiles(t, n, "a", "late", "")
+	})
+}

@@ -45,10 +45,12 @@ func (r *Registration) wantedFile() wantedFile {
 	return wantedFile{listed, r.value, services.CheckNote(nil)}
 }
 
-// watchedPaths returns the files that the registration follows. Without a health check, that is
-// only the listed one.
+// isPlain reports whether the registration follows and writes only the listed file.
+func (r *Registration) isPlain() bool { return r.check == nil && !r.client.conns.cfg.NoReplace }
+
+// watchedPaths returns the files that the registration follows.
 func (r *Registration) watchedPaths() []string {
-	if r.check == nil {
+	if r.isPlain() {
 		return r.paths[:unlisted]
 	}
 	return r.paths[:]
@@ -81,12 +83,17 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 	if right {
 		return nil
 	}
-	if r.check == nil && revs[listed] == Missing {
+	if r.isPlain() && revs[listed] == Missing {
 		if err := r.checkSuccessor(ctx); err != nil {
 			return err
 		}
 	}
 
+	return r.writeIfUnchanged(ctx, want, revs)
+}
+
+// writeIfUnchanged is writeFile, but leaves newer files to the next call of repairFiles.
+func (r *Registration) writeIfUnchanged(ctx context.Context, want wantedFile, revs [places]int64) error {
 	err := r.writeFile(ctx, want, revs)
 	if errors.Is(err, ErrRevMismatch) {
 		return nil
@@ -120,7 +127,7 @@ func (r *Registration) checkSuccessor(ctx context.Context) error {
 }
 
 // writeFile writes the wanted file with the current session, if the files are not newer than revs.
-// With a health check it deletes the other file at the same revision. It notes the session's name
+// Unless it is plain, it deletes the other file at the same revision. It notes the session's name
 // first, because the session may own the file even if the outcome is unknown.
 func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [places]int64) error {
 	name := r.session.name
@@ -130,7 +137,7 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 	}
 
 	path, other := r.paths[want.place], places-1-want.place
-	if r.check == nil {
+	if r.isPlain() {
 		_, err := r.session.Set(ctx, path, revs[want.place], want.value)
 		return err
 	}

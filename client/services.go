@@ -104,8 +104,8 @@ func (r *Registration) changeState(change func()) {
 	}
 }
 
-// registerFirst registers for the first time, and replaces any other program. Under overload, a
-// session can expire before its first write. Then it tries another one.
+// registerFirst registers for the first time. Under overload, a session can expire before its first
+// write. Then it tries another one.
 func (r *Registration) registerFirst(ctx context.Context) error {
 	isLost := func(err error) bool { return errors.Is(err, ErrSessionLost) }
 	return retry(ctx, isLost, func() error { return r.tryFirst(ctx) })
@@ -118,6 +118,9 @@ func (r *Registration) tryFirst(ctx context.Context) error {
 		return err
 	}
 	err = retry(ctx, isUnknown, func() error {
+		if r.client.conns.cfg.NoReplace {
+			return r.writeIfUnchanged(ctx, r.wantedFile(), [places]int64{Missing, Missing})
+		}
 		return r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
 	})
 	r.changeState(func() { r.written = err == nil })

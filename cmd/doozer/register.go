@@ -36,8 +36,8 @@ Otherwise /ctl/unhealthy/<path> says why.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
-- A command that survives the signal is listed again after -grace, unless
-  another process has the path.
+- A command that survives SIGINT is listed again after -grace, unless that is
+  its stop signal, or another process has the path.
 - The file survives an outage of the cluster. If the session is lost, the
   command keeps running, and is registered again.
 - A new command waits for the cluster, except with -start-anyway. It is stopped
@@ -96,7 +96,7 @@ func (s *service) runRegistered(ctx context.Context, inv *invocation, args []str
 // register creates the registration.
 func (s *service) register(ctx context.Context, inv *invocation) (*client.Registration, error) {
 	if s.startAnyway {
-		return s.registerInBackground(inv)
+		return s.registerInBackground(inv, inv.clientConfig(true))
 	}
 
 	dir, id := path.Split(s.file)
@@ -116,8 +116,7 @@ func (s *service) register(ctx context.Context, inv *invocation) (*client.Regist
 }
 
 // registerInBackground creates a registration with a connection of its own, and returns at once.
-func (s *service) registerInBackground(inv *invocation) (*client.Registration, error) {
-	cfg := inv.clientConfig(true)
+func (s *service) registerInBackground(inv *invocation, cfg client.Config) (*client.Registration, error) {
 	cfg.Log = slog.New(&reachLog{inv: inv})
 	err := checkAddress(cfg, inv.addr)
 	if err != nil {

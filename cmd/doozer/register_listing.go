@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -15,10 +17,11 @@ import (
 const minRelistPause = time.Second
 
 // serviceListing unlists a service before its command gets a signal to stop, and lists it again if
-// the command survives.
+// the command survives a SIGINT that is not its stop signal.
 type serviceListing struct {
 	*service
-	inv *invocation
+	inv      *invocation
+	stopping atomic.Bool // the stop signal has come, so a command that still runs is only slow
 
 	mu        sync.Mutex           // held during a drain, so that signals wait for it
 	current   *client.Registration // nil while the service is unlisted
@@ -32,7 +35,12 @@ func (s *service) runListed(inv *invocation, r *client.Registration) error {
 	defer h.end(nil)
 	running, ended := context.WithCancel(context.Background())
 	l := &serviceListing{service: s, inv: inv, current: r}
-	inv.runner.BeforeStop(func() { _ = l.unlist(running) }) // release reports the error
+	inv.runner.BeforeStop(func(sig os.Signal) {
+		if sig == inv.runner.StopSignal {
+			l.stopping.Store(true)
+		}
+		_ = l.unlist(running) // release reports the error
+	})
 
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -50,14 +58,18 @@ func (s *service) runListed(inv *invocation, r *client.Registration) error {
 // keepListed follows r and the later registrations while the command runs. It returns an error,
 // after the drain, if the command has to be stopped.
 func (l *serviceListing) keepListed(running context.Context, r *client.Registration) (err error) {
-	for r != nil {
+	for isRelisted := false; r != nil; isRelisted = true {
 		if l.inv.awaitRegistered(running, r) {
 			l.inv.printDoubts(running, r)
 		}
 		if running.Err() != nil {
 			return nil
 		}
-		_ = l.unlist(running) // release reports the error
+		_ = l.unlist(running)                                     // release reports the error
+		if isRelisted && errors.Is(r.Err(), client.ErrReplaced) { // the command may be finishing its work
+			l.inv.report("another process has registered the path; the command keeps running, unlisted")
+			return nil
+		}
 		if !errors.Is(r.Err(), client.ErrClosed) {
 			return r.Err()
 		}
@@ -81,21 +93,27 @@ func (l *serviceListing) unlist(running context.Context) error {
 }
 
 // relistSurvivor registers the service when its command has outlived the latest signal by -grace,
-// and the path is free. It returns nil if the command or doozer ends first.
+// and the path is free. It returns nil if the command or doozer ends first, or after the stop signal.
 func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Registration, err error) {
 	pause := max(l.inv.runner.Grace, minRelistPause)
 	reportWait := sync.OnceFunc(func() {
 		l.inv.report("the command still runs after the signal; its path is taken, or the cluster is down")
 	})
 	for r == nil && err == nil && wait.Sleep(running, pause) && l.inv.life.Err() == nil {
+		if l.stopping.Load() {
+			l.inv.report("the command still runs after the signal, and the service stays unlisted")
+			break
+		}
 		if !l.isPathFree(running) {
 			reportWait()
 			continue
 		}
 		l.mu.Lock()
-		if time.Since(l.signalled) >= pause && l.inv.life.Err() == nil {
+		if time.Since(l.signalled) >= pause && !l.stopping.Load() && l.inv.life.Err() == nil {
 			l.inv.report("the command still runs after the signal; registering it again")
-			r, err = l.registerInBackground(l.inv)
+			cfg := l.inv.clientConfig(true)
+			cfg.NoReplace = true
+			r, err = l.registerInBackground(l.inv, cfg)
 			l.current = r
 		}
 		l.mu.Unlock()
@@ -103,8 +121,8 @@ func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Regi
 	return r, err
 }
 
-// isPathFree reports whether the cluster confirms that no process has registered the path. A server
-// that is slow to stop must not replace its successor.
+// isPathFree reports whether the cluster confirms that no process has registered the path. After an
+// outage, the closed registration can still have it.
 func (l *serviceListing) isPathFree(ctx context.Context) bool {
 	c, err := dialCluster(ctx, l.inv.clientConfig(false), l.inv.addr) // with -start-anyway, inv has no client
 	if err != nil {

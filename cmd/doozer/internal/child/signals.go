@@ -17,11 +17,11 @@ type signals struct {
 	end context.CancelCauseFunc // ends the verb, with a proc.Interrupted as the cause
 
 	mu         sync.Mutex
-	command    *os.Process // the given command while it runs, or nil
-	started    bool        // the given command runs, or has run
-	asked      bool        // doozer has asked it to end
-	stopped    bool        // it was sent SIGINT or SIGQUIT
-	beforeStop func()      // see Runner.BeforeStop; may be nil
+	command    *os.Process     // the given command while it runs, or nil
+	started    bool            // the given command runs, or has run
+	asked      bool            // doozer has asked it to end
+	stopped    bool            // it was sent SIGINT or SIGQUIT
+	beforeStop func(os.Signal) // see Runner.BeforeStop; may be nil
 }
 
 // HandleSignals handles signals until stop is called. They go to the given command, or end life,
@@ -45,7 +45,7 @@ func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.
 	go func() {
 		for sig := range received {
 			if sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == r.StopSignal {
-				r.signals.prepareStop()
+				r.signals.prepareStop(sig)
 			}
 			r.signals.handleSignal(sig)
 		}
@@ -60,18 +60,18 @@ func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.
 
 // BeforeStop sets a function that is called when doozer receives SIGTERM, SIGINT or the StopSignal
 // while the given command runs. That signal and all later ones wait until it returns.
-func (r *Runner) BeforeStop(prepare func()) {
+func (r *Runner) BeforeStop(prepare func(os.Signal)) {
 	r.signals.mu.Lock()
 	defer r.signals.mu.Unlock()
 	r.signals.beforeStop = prepare
 }
 
-func (g *signals) prepareStop() {
+func (g *signals) prepareStop(sig os.Signal) {
 	g.mu.Lock()
 	prepare, runs := g.beforeStop, g.command != nil
 	g.mu.Unlock()
 	if prepare != nil && runs {
-		prepare()
+		prepare(sig)
 	}
 }
 

@@ -101,8 +101,20 @@ def check_crowd() -> None:
     _renewal.random = SimpleNamespace(random=lambda: 1)
     session, sent = hold_renewals(patience_ms=500 * LEASE)
     with session:
-        for part, count in ((0.34, 1), (0.34, 1), (0.03, 2), (0.6, 2), (0.1, 3)):
+        for part, count in ((0.34, 1), (0.34, 1), (0.03, 2), (0.45, 2), (0.1, 3)):
             advance(part, sent, count)
+
+    # In doubt, hedges are at least half of the hint apart, and watches wait until a renewal is answered.
+    _renewal.random = SimpleNamespace(random=lambda: 0)
+    session, sent = hold_renewals(patience_ms=600 * LEASE)
+    with session:
+        crowd = session.client._nodes.crowd
+        for part, count in ((0.9, 1), (0.28, 1), (0.04, 2)):
+            advance(part, sent, count)
+        assert crowd.holds_watches and 2.75 <= crowd.least_pause() <= 5.5
+        sent[1].told = {"patience_ms": 3000}
+        until(lambda: not crowd.holds_watches)
+        assert crowd.extra_time == 6
 
 
 def check_shorter_lease() -> None:

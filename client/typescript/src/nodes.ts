@@ -1,5 +1,6 @@
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
+import { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
@@ -7,7 +8,7 @@ import { Failover, failureOf, type Outcome } from "./failover.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, isReady, ping } from "./probe.js";
 import { sleep } from "./time.js";
-import { connectTime, maxOvertime, maxPatience, near, reachTime, shortest, surveyTime } from "./timeouts.js";
+import { connectTime, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime } from "./timeouts.js";
 import type { Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
@@ -54,6 +55,9 @@ export class Nodes {
   /** The node with which requests begin. */
   readonly choice: Choice;
 
+  /** What the sessions know about the load of the cluster. */
+  readonly crowd = new Crowd();
+
   /** When a request last had a result, by performance.now(). */
   servedAt = -Infinity;
 
@@ -76,7 +80,7 @@ export class Nodes {
     }
     if (transport) {
       // Handshakes are costly, so only the nearest node gets one.
-      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime, undefined, transport).catch(() => false);
+      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime + this.crowd.extraTime, undefined, transport).catch(() => false);
       this.trips = 1; // of a probe
       this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal), near, confirm);
     } else {
@@ -148,13 +152,15 @@ export class Nodes {
     const left = () => failover.end - performance.now();
     let attempt = 0;
     for (; left() > (attempt && shortest); attempt++) {
+      while (r.stream && r.inBackground && this.crowd.holdsWatches && left() > r.timeout / 2 && !r.signal?.aborted) await sleep(redialPause, r.signal);
       if (attempt < count) {
         await this.choice.prepare(left() / 3, r.signal);
         const untried = order.splice(attempt);
         order.push(...this.choice.order().filter((node) => untried.includes(node)));
       } else if (attempt % count === 0) {
         if (attempt >= 2 * count && performance.now() >= failover.lateEnd) break;
-        await sleep(Math.min(pauseAfterRound((attempt - 1) / count, r.inBackground === true), left()), r.signal);
+        const least = r.inBackground && failover.tooLate.size === 0 ? this.crowd.leastPause() : 0;
+        await sleep(Math.min(Math.max(least, pauseAfterRound((attempt - 1) / count, r.inBackground === true)), left()), r.signal);
         if (left() <= shortest) break;
       }
       r.signal?.throwIfAborted();
@@ -171,6 +177,10 @@ export class Nodes {
     throw failover.errorAfter(Math.floor(attempt / count));
   }
 
+  private extraTimeFor(r: Request): number {
+    return r.inBackground ? this.crowd.extraTime : 0;
+  }
+
   /** Waits for a turn at one node, and sends the request there. */
   private async attempt<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const [url, pool] = [this.urls[index]!, this.pools[index]!];
@@ -183,7 +193,7 @@ export class Nodes {
       r.signal?.throwIfAborted();
       return { kind: "not sent", error: new Unavailable(`${url}: earlier requests of this client have taken all the time`) };
     }
-    const exchange = new Exchange(r.signal, patienceFor(r), failover.end);
+    const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
     try {
       const needsPing = !r.repeatable && pool.isStale && (this.transport || this.urls.length > 1); // fetch keeps no such old connection
       if (needsPing) await ping(`${url}/livez`, Math.min(connectTime, share), r.signal, this.transport);
@@ -208,7 +218,7 @@ export class Nodes {
     const url = this.urls[index]!;
     const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
     // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
-    const handshakeTime = this.urls.length === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) : r.timeout;
+    const handshakeTime = this.urls.length === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
     const sent = performance.now();
     const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream, afresh: r.afresh }, this.transport);
     this.pools[index]!.noteAttempt(true);

@@ -1,6 +1,7 @@
 // When and where a session is renewed. testdata/renewal.json tests the rule for all languages.
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
+import { type Crowd, hedgeDelay } from "./crowd.js";
 import type { Request } from "./nodes.js";
 import { sleep, Stopwatch } from "./time.js";
 import { clockCheck, longestAttempt } from "./timeouts.js";
@@ -47,6 +48,7 @@ export class Renewer {
   constructor(
     private readonly session: Renewable,
     private readonly choice: Choice,
+    private readonly crowd: Crowd,
   ) {}
 
   /** Renews the session until it ends. */
@@ -55,6 +57,7 @@ export class Renewer {
       this.wake = new AbortController();
       await sleep(Math.min(this.step(), clockCheck), this.wake.signal, this.session.ended);
     }
+    this.crowd.doubters.delete(this);
     for (const { stop } of this.open) stop.abort(this.session.ended.reason);
   }
 
@@ -62,8 +65,9 @@ export class Renewer {
   private step(): number {
     const { age, lease, patience, inDoubt } = this.session.look();
     const open = this.open.map(({ begun }) => begun.elapsed).filter((took) => took < age);
-    // In a large fleet a late answer is mostly due to load. So hedges are spread, but leave a tenth of the lease to save the locks.
-    const delay = open.length === 0 ? 0 : this.jitter * (inDoubt ? patience : Math.min(patience, (lease * 3) / 20));
+    if (inDoubt) this.crowd.doubters.add(this);
+    else this.crowd.doubters.delete(this);
+    const delay = open.length === 0 ? 0 : hedgeDelay(patience, lease, inDoubt, this.jitter);
     const delayed = open.map((took) => took - delay);
     const { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
     if (action === "wait" || action === "give up locks" || this.session.ended.aborted) return wait;

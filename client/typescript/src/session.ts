@@ -56,8 +56,10 @@ export class Session {
     private renewed: Stopwatch,
     readonly persistent: boolean,
   ) {
+    const { choice, crowd } = client.nodes;
+    crowd.hint = patience;
     const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
-    void new Renewer({ ended: this.ended, look, send: (timeout, route) => this.sendRenewal(timeout, route) }, client.nodes.choice).run();
+    void new Renewer({ ended: this.ended, look, send: (timeout, route) => this.sendRenewal(timeout, route) }, choice, crowd).run();
     void this.watchClock();
     void this.watchLocks();
   }
@@ -175,6 +177,7 @@ export class Session {
   /** Counts the answer to a renewal that has assumed a lease. Answers can come in any order. */
   private noteAnswer(begun: Stopwatch, assumed: number, { lease_ms: lease, patience_ms = 0, not_renewed }: Granted): void {
     this.patience = patience_ms;
+    this.client.nodes.crowd.hint = patience_ms;
     if (!not_renewed) {
       if (begun.elapsed < this.renewed.elapsed) this.renewed = begun;
       this.lease = this.renewed === begun && assumed === this.lease ? lease : Math.min(lease, this.lease);

@@ -90,5 +90,16 @@ node.close();
 
 // In a large fleet a hedge is delayed, but comes before the locks end.
 Math.random = () => 1;
-await withSession({ patience_ms: lease / 2 }, (_session, _sent, advance) => advance([0.34, 1], [0.34, 1], [0.03, 2], [0.6, 2], [0.1, 3]));
+await withSession({ patience_ms: lease / 2 }, (_session, _sent, advance) => advance([0.34, 1], [0.34, 1], [0.03, 2], [0.45, 2], [0.1, 3]));
+
+// In doubt, hedges are at least half of the hint apart, and watches wait until a renewal is answered.
+Math.random = () => 0;
+await withSession({ patience_ms: lease * 0.6 }, async (session, sent, advance) => {
+  const { crowd } = session.client.nodes;
+  await advance([0.9, 1], [0.28, 1], [0.04, 2]);
+  assert.deepEqual([crowd.holdsWatches, crowd.leastPause()], [true, 2750]);
+  sent[1].answer({ patience_ms: 3000 });
+  await until("watches may connect", () => !crowd.holdsWatches);
+  assert.equal(crowd.extraTime, 6000);
+});
 console.log("all is well");

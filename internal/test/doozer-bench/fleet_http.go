@@ -23,6 +23,7 @@ const (
 	httpSurveyTime     = time.Second
 	httpAvoidTime      = 10 * time.Second
 	httpLongestBeat    = 10 * time.Second
+	httpRedialPause    = 250 * time.Millisecond
 	httpBeatMargin     = 2 * time.Second
 
 	httpTimeout    = 10 * time.Second // for all attempts of a request
@@ -32,6 +33,7 @@ const (
 	// The same pauses if no caller waits.
 	httpFirstLaterPause = 250 * time.Millisecond
 	httpMaxLaterPause   = 2 * time.Second
+	httpMaxCrowdPause   = 5500 * time.Millisecond
 
 	// The pause before a watch continues is a random part of a limit, which doubles until there was
 	// no pause for httpCalm.
@@ -163,16 +165,23 @@ func (p *httpProgram) send(ctx context.Context, r httpCall) error {
 	if r.isStream {
 		patience = httpReachTime + (r.timeout-httpReachTime)/3
 	}
+	var extra time.Duration
+	if r.inBackground {
+		extra = p.choice.crowd.extraTime()
+	}
 	count := len(p.choice.nodes)
 	order, tooLate := make([]int, 0, count), make([]bool, count)
 	for attempt := 0; time.Now().Before(end) && ctx.Err() == nil; attempt++ {
+		for r.isStream && extra > 0 && p.inDoubt.Load() && time.Until(end) > r.timeout/2 && ctx.Err() == nil {
+			_ = pauseFor(ctx, httpRedialPause) // the loop checks ctx
+		}
 		if attempt < count {
 			p.choice.prepare(ctx, time.Until(end)/3)
 			untried := slices.DeleteFunc(p.choice.order(), func(node int) bool { return slices.Contains(order, node) })
 			order = append(order, untried[0])
 		}
 		node := order[attempt%count]
-		switch err := p.attempt(ctx, node, r, httpConnectTime, min(patience, time.Until(end))); {
+		switch err := p.attempt(ctx, node, r, httpConnectTime+extra, min(patience+extra, time.Until(end))); {
 		case err == nil:
 			if attempt > 0 {
 				p.choice.beginWith(node)
@@ -186,7 +195,11 @@ func (p *httpProgram) send(ctx context.Context, r httpCall) error {
 			return err
 		}
 		if (attempt+1)%count == 0 {
-			_ = pauseFor(ctx, min(pauseAfterRound(attempt/count, r.inBackground), time.Until(end))) // the loop checks ctx
+			pause := pauseAfterRound(attempt/count, r.inBackground)
+			if r.inBackground && !slices.Contains(tooLate, true) {
+				pause = max(pause, p.choice.crowd.leastPause())
+			}
+			_ = pauseFor(ctx, min(pause, time.Until(end))) // the loop checks ctx
 		}
 	}
 	return errors.New("no node has answered " + r.target)

@@ -156,20 +156,21 @@ func (n *httpNode) dialTCP(ctx context.Context, limit time.Duration) (net.Conn, 
 }
 
 // isReady probes the node as a survey does: with a TCP connection, and then with a request.
-func (n *httpNode) isReady(ctx context.Context) bool {
+func (n *httpNode) isReady(ctx context.Context, extra time.Duration) bool {
 	c, err := n.dialTCP(ctx, httpSurveyTime)
 	if err != nil {
 		return false
 	}
 	c.Close()
 	ping := httpCall{httpRequest: httpRequest{method: "GET", target: "/readyz"}, read: decodeInto(nil)}
-	return n.exchange(ctx, ping, httpSurveyTime, httpSurveyTime) == nil
+	return n.exchange(ctx, ping, httpSurveyTime+extra, httpSurveyTime+extra) == nil
 }
 
 // httpChoice decides which node gets a program's next request, as choice.ts does among equally
 // near nodes. Nodes are indexes. It is safe for concurrent use.
 type httpChoice struct {
 	nodes []*httpNode
+	crowd httpCrowd
 
 	mu        sync.Mutex
 	first     int
@@ -230,7 +231,7 @@ func (c *httpChoice) prepare(ctx context.Context, limit time.Duration) {
 }
 
 func (c *httpChoice) survey(ctx context.Context, nodes []int) {
-	winner := slices.IndexFunc(nodes, func(node int) bool { return c.nodes[node].isReady(ctx) })
+	winner := slices.IndexFunc(nodes, func(node int) bool { return c.nodes[node].isReady(ctx, c.crowd.extraTime()) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if winner < 0 {

@@ -89,16 +89,17 @@ func (s *httpSession) takeStep(ctx context.Context) time.Duration {
 	age, lease := time.Since(s.renewed), time.Duration(s.grant.LeaseMS)*time.Millisecond
 	inDoubt := age >= lease*4/5
 	s.inDoubt.Store(inDoubt)
-	spread, longestPause := time.Duration(s.grant.PatienceMS)*time.Millisecond, lease/3
+	s.choice.crowd.hintMS.Store(s.grant.PatienceMS)
+	longestPause := lease / 3
 	if !inDoubt {
-		spread, longestPause = min(spread, lease*3/20), lease/24
+		longestPause = lease / 24
 	}
 
 	var delay time.Duration
 	var open []time.Duration
 	for _, r := range s.open {
 		if r.sent.After(s.renewed) {
-			delay = time.Duration(s.jitter * float64(spread))
+			delay = s.choice.crowd.hedgeDelay(lease, inDoubt, s.jitter)
 			open = append(open, time.Since(r.sent)-delay)
 		}
 	}

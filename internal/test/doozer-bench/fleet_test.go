@@ -169,3 +169,20 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 	r := tally.nextReport()
 	assert.Equal(t, [3]int{0, 1, 1}, [3]int{r.Version, r.Rereads, r.Ended})
 }
+
+func TestHTTPProgramWaitsLongerInCrowd(t *testing.T) {
+	const lease = 6 * time.Second
+	var c httpCrowd
+	if sum := c.extraTime() + c.leastPause() + c.hedgeDelay(lease, true, 1); sum != 0 {
+		t.Errorf("it waits %v without a hint", sum)
+	}
+	c.hintMS.Store(3000)
+	for jitter, want := range []time.Duration{c.hint() / 2, c.hint()} {
+		if gap := lease/6 + c.hedgeDelay(lease, true, float64(jitter)); gap != want {
+			t.Errorf("hedges are %v apart, want %v", gap, want)
+		}
+	}
+	if pause := c.leastPause(); pause < httpMaxCrowdPause/2 || pause > httpMaxCrowdPause {
+		t.Errorf("it pauses for %v", pause)
+	}
+}

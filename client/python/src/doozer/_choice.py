@@ -7,6 +7,7 @@ import time
 from math import inf
 from typing import Callable
 
+from ._crowd import Crowd
 from ._runtime import Runtime, Work
 from ._survey import survey, try_to_spawn
 from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SURVEY_TIME
@@ -27,6 +28,7 @@ class Choice:
         If a probe does not show that a node is ready, confirm asks the winner that, within so many seconds.
         """
         self._runtime, self._probe, self._confirm, self._margin = runtime, probe, confirm, margin
+        self.crowd = Crowd()
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
@@ -57,7 +59,7 @@ class Choice:
             self.look_around()
             return
 
-        timeout = min(timeout, len(self._ring) * SURVEY_TIME)
+        timeout = min(timeout, len(self._ring) * SURVEY_TIME + self.crowd.extra_time)
         self._busy_until, self._is_due = now + timeout, False
         try:
             winner = await self._survey(timeout)
@@ -116,12 +118,12 @@ class Choice:
         now = time.monotonic()
         nodes = [node for node in self.order() if node == self.first or now - self._failed.get(node, -inf) >= AVOID_TIME]
 
-        def limit() -> float:
-            return max(POLL, min(SURVEY_TIME, now + timeout - time.monotonic()))
+        def limit(extra_time: float = 0) -> float:
+            return max(POLL, min(SURVEY_TIME + extra_time, now + timeout - time.monotonic()))
 
         while time.monotonic() < now + timeout and (found := await survey(self._runtime, self._probe, nodes, self._margin, limit())):
             winner, took = found
-            if self._confirm is None or winner == in_use or await self._confirm(winner, limit()):
+            if self._confirm is None or winner == in_use or await self._confirm(winner, limit(self.crowd.extra_time)):
                 self._quickest[winner] = min(self._quickest[winner], took)
                 return winner
             nodes.remove(winner)

@@ -23,7 +23,7 @@ from ._failover import FINAL, Failover, Failure
 from ._http import Response, exchange
 from ._pool import Lane, Pool
 from ._runtime import Connection, Flag, Runtime, Work
-from ._timeouts import BEAT, CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, SURVEY_TIME
+from ._timeouts import BEAT, CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 Query = Mapping[str, Union[str, int, None]]
@@ -131,6 +131,7 @@ class Nodes:
         else:
             self._trips = 2  # TCP, and the request
             self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, 2 * NEAR)
+        self.crowd = self.choice.crowd
         self.served_at = float("-inf")  # when a request last had a result
         self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
 
@@ -166,15 +167,15 @@ class Nodes:
             self._pools[index] = Pool()
         return self._pools[index]
 
-    async def _connect(self, index: int, request: Request, timeout: float) -> Connection:
-        """Return an idle connection to a node, or else a new one. Each step has timeout seconds."""
+    async def _connect(self, index: int, request: Request, timeout: float, extra_time: float) -> Connection:
+        """Return an idle connection to a node, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
         pool = self._pool_of(index)
         try:
             connection, is_fresh = pool.take(request.is_stream)
             if connection is not None and not is_fresh and not request.repeatable:
                 answer = await self._ping(index, connection, "/livez", timeout)
                 connection = connection if answer.frees_connection else None
-            connection = connection or await self._dial(index, timeout, timeout if request.node is None else request.timeout)
+            connection = connection or await self._dial(index, timeout, timeout + extra_time if request.node is None else request.timeout)
         except OSError:
             pool.note_dial(has_failed=True)
             raise
@@ -314,13 +315,16 @@ class Nodes:
         backoff = attempts.backoff or Backoff.of_requests()
         for attempt in itertools.count():
             rounds, turn = divmod(attempt, count)
+            if request.is_stream and attempts.in_background:
+                await self._yield_to_renewals(attempts, failover.end - request.timeout / 2)
             if rounds == 0:
                 await self.choice.prepare((failover.end - time.monotonic()) / 3)
                 order[turn:] = [index for index in self.choice.order() if index in order[turn:]]
             elif turn == 0:
                 if rounds >= 2 and time.monotonic() >= failover.late_end:
                     break
-                pause = min(backoff.next_pause(), LATE_TIME / 2) if failover.too_late else backoff.next_pause()
+                pause = max(backoff.next_pause(), self.crowd.least_pause() if attempts.in_background else 0)
+                pause = min(pause, LATE_TIME / 2) if failover.too_late else pause
                 await attempts.abandoned.wait(max(0.0, min(pause, failover.end - time.monotonic())))
             if time.monotonic() >= failover.end or attempts.abandoned.is_set:
                 break
@@ -335,6 +339,10 @@ class Nodes:
             failover.note(index, outcome, time.monotonic())
         raise failover.error_after(rounds)
 
+    async def _yield_to_renewals(self, attempts: Attempts, end: float) -> None:
+        while self.crowd.holds_watches and time.monotonic() < end and not attempts.abandoned.is_set:
+            await attempts.abandoned.wait(REDIAL_PAUSE)
+
     async def _attempt(self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
         url, pool = self._nodes[index].url, self._pool_of(index)
@@ -347,7 +355,8 @@ class Nodes:
             failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
-            connection = await self._connect(index, request, min(left, CONNECT_TIMEOUT, share))
+            timeout = min(left, CONNECT_TIMEOUT, share)
+            connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
             connection.silence, connection.end = request.patience, failover.end
             outcome = await self._exchange(index, connection, request, read, attempts)
             if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from ._attempts import Attempts, Backoff
+from ._crowd import hedge_delay
 from ._errors import DoozerError
 from ._runtime import Flag, Job
 from ._survey import try_to_spawn
@@ -57,6 +58,7 @@ class Renewer:
 
     def __init__(self, session: BaseSession) -> None:
         self._session, self._choice = session, session.client._nodes.choice
+        self._doubters = session.client._nodes.crowd.doubters
         self.wake = Flag(session._runtime)  # a renewal or the session has ended, or the lease is shorter
         self._open: list[_Renewal] = []  # the oldest first
         self._failed: set[int] = set()  # the nodes of this round
@@ -73,6 +75,7 @@ class Renewer:
                 await self.wake.wait(min(await self._step(), CLOCK_CHECK))
                 self.wake.clear()
         finally:
+            self._doubters.discard(self)
             for renewal in self._open:
                 renewal.attempts.interrupt()
             if self._open:
@@ -116,8 +119,11 @@ class Renewer:
         with session._turn:
             in_doubt, renewed, lease, at = session.state != "alive", session._renewed, session._lease, now()
         open_for = [at - renewal.begun for renewal in self._open if renewal.begun > renewed]
-        # In a large fleet a late answer is mostly due to load. So hedges are spread, but leave a tenth of the lease to save the locks.
-        delay = self._jitter * (session._patience if in_doubt else min(session._patience, lease * 3 / 20)) if open_for else 0
+        if in_doubt:
+            self._doubters.add(self)
+        else:
+            self._doubters.discard(self)
+        delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
         if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up
             return step.wait

@@ -84,7 +84,7 @@ class BaseSession:
             self._renewed = _now()
             told = (await self.client._nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
             self.name, self._lease = told["session"], told["lease_ms"] / 1000
-            self._patience = told.get("patience_ms", 0) / 1000
+            self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
 
@@ -222,7 +222,7 @@ class BaseSession:
     def _note_answer(self, begun: float, assumed: float, told: dict[str, Any]) -> None:
         """Count the answer to a renewal that has assumed a lease. Answers can come in any order."""
         lease = told["lease_ms"] / 1000
-        self._patience = told.get("patience_ms", 0) / 1000
+        self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
         if not told.get("not_renewed"):
             is_latest = begun >= self._renewed and assumed == self._lease
             self._renewed, self._lease = max(begun, self._renewed), lease if is_latest else min(lease, self._lease)

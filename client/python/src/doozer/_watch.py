@@ -106,6 +106,7 @@ class BaseWatch:
         nodes = self._client._nodes
         limit = max(timeout, nodes.round_time) if self._last else timeout
         self._stream = await nodes.open("/v1/watch", query, headers, limit, BEAT, self._attempts)
+        self._attempts.in_background = True
         self._is_new, self._is_level, self._waits, self._opened = True, False, False, time.monotonic()
         return self._stream
 

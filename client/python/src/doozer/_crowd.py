@@ -1,0 +1,34 @@
+"""What the cluster's hint about its many sessions changes. There, a late answer is mostly due to load. Times are seconds."""
+
+from __future__ import annotations
+
+import random
+
+LONGEST_PAUSE = 5.5
+
+
+class Crowd:
+    """What the sessions of a client know about the load of the cluster."""
+
+    def __init__(self) -> None:
+        self.hint = 0.0  # from the latest patience_ms
+        self.doubters: set[object] = set()  # the renewers whose sessions are in doubt
+
+    @property
+    def extra_time(self) -> float:
+        """How much longer a request in the background waits for a handshake."""
+        return 2 * self.hint
+
+    @property
+    def holds_watches(self) -> bool:
+        """Whether watches leave the handshakes to renewals."""
+        return bool(self.hint and self.doubters)
+
+    def least_pause(self) -> float:
+        """Return the least pause after a request in the background has failed at all nodes."""
+        return min(self.extra_time, LONGEST_PAUSE) * random.uniform(0.5, 1)
+
+
+def hedge_delay(hint: float, lease: float, in_doubt: bool, jitter: float) -> float:
+    """Return the delay of a hedge. It leaves a tenth of the lease to save the locks. In doubt, hedges are half to all of the hint apart."""
+    return max(0, hint * (1 + jitter) / 2 - lease / 6) if in_doubt else jitter * min(hint, lease * 3 / 20)

@@ -1,0 +1,29 @@
+const longestPause = 5500; // milliseconds
+
+/** What the cluster's hint about its many sessions changes. There, a late answer is mostly due to load. Times are milliseconds. */
+export class Crowd {
+  /** The latest `patience_ms`, or 0. */
+  hint = 0;
+  /** The renewers whose sessions are in doubt. */
+  readonly doubters = new Set<object>();
+
+  /** How much longer a request in the background waits for a handshake. */
+  get extraTime(): number {
+    return 2 * this.hint;
+  }
+
+  /** Whether watches leave the handshakes to renewals. */
+  get holdsWatches(): boolean {
+    return this.hint > 0 && this.doubters.size > 0;
+  }
+
+  /** Returns the least pause after a request in the background has failed at all nodes. */
+  leastPause(): number {
+    return (Math.min(this.extraTime, longestPause) * (1 + Math.random())) / 2;
+  }
+}
+
+/** Returns the delay of a hedge. It leaves a tenth of the lease to save the locks. In doubt, hedges are half to all of the hint apart. */
+export function hedgeDelay(hint: number, lease: number, inDoubt: boolean, jitter: number): number {
+  return inDoubt ? Math.max(0, (hint * (1 + jitter)) / 2 - lease / 6) : jitter * Math.min(hint, (lease * 3) / 20);
+}

@@ -62,7 +62,7 @@ func (n *node) membersToCheck(ctx context.Context) (members []checkup.Member) {
 // writes, until ctx ends. The correction stays after the backup has withdrawn its report.
 func (n *node) recordBackupLosses(ctx context.Context) {
 	for ticks := time.Tick(checkup.Every); wait.ForChange(ctx, ticks, 0); {
-		for _, loss := range recoveryreport.ReadLosses(n.st.View()) {
+		for _, loss := range recoveryreport.ReadLatestLosses(n.st.View()) {
 			holder := recovery.Reply{Addr: "the backup " + loss.Backup}
 			holder.State.Rev = loss.Rev
 			n.recordLoss(ctx, holder)

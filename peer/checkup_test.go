@@ -3,6 +3,7 @@ package peer
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/recoveryreport"
 	"github.com/ha/doozer/proto"
 )
@@ -48,5 +50,13 @@ func TestLossOfBackupIsRecorded(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, []proto.Loss{{Backup: "/ctl/backup/b", Rev: 7, Snapshot: "/s"}}, r.node.recovery.Status().Losses)
 		poll.Until(t, "the record", func() bool { return recoveryreport.ReadRecovered(r.Store.View()).LostAt != nil })
+
+		clean := recoveryreport.FormatRecovered(&proto.Recovered{Complete: true, Rev: r.Store.View().Rev()})
+		_, err = r.node.setMembersFile(t.Context(), ctl.Last, clean)
+		assert.Equal(t, nil, err)
+		time.Sleep(3 * checkup.Every)
+		later := r.node.recovery.Status()
+		assert.T(t, later.Last.Complete && later.Last.LostAt == nil, later.Last)
+		assert.Equal(t, 1, len(later.Losses))
 	})
 }

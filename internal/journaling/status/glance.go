@@ -77,7 +77,7 @@ func Summary(s *proto.RecoveryStatus, now time.Time) []string {
 	switch {
 	case r.RestoredRev > 0:
 		last += " from restored data: later writes are missing"
-	case r.LostAt != nil || len(s.Losses) > 0:
+	case r.LostAt != nil || !r.Complete && len(s.Losses) > 0:
 		last += ": acknowledged writes are missing"
 	case !r.Complete:
 		last += ": the last writes before that may be missing"

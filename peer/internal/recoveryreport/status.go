@@ -23,7 +23,7 @@ import (
 // change above a revision.
 func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
 	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind), Losses: ReadLosses(v)}
-	if s.Last != nil && s.Losses != nil {
+	if len(ReadLatestLosses(v)) > 0 {
 		s.Last.Complete = false // the members record that a moment later
 	}
 	groups, _ := recovery.GroupsOf(v)
@@ -87,6 +87,16 @@ func ReadLosses(v store.View) (losses []proto.Loss) {
 		return len(losses) < maxBackups
 	})
 	return losses
+}
+
+// ReadLatestLosses returns the losses that were reported after the latest recovery. A report that
+// the recovered tree already had is about an earlier one.
+func ReadLatestLosses(v store.View) []proto.Loss {
+	last := ReadRecovered(v)
+	return slices.DeleteFunc(ReadLosses(v), func(loss proto.Loss) bool {
+		_, reported := v.Get(loss.Backup + ctl.LossSuffix)
+		return last == nil || reported <= last.Rev
+	})
 }
 
 // withoutJournal returns the addresses of the registered nodes that have no journal, if another one

@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -113,6 +114,16 @@ func (h *host) isEnabled() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.enabled
+}
+
+// checkNotStopping returns an error while the service shuts down. It still serves for a moment then.
+func (h *host) checkNotStopping() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.service.isAlive() && h.service.ctx.Err() != nil {
+		return fmt.Errorf("%c is still shutting down", h.name)
+	}
+	return nil
 }
 
 // disable keeps the service from starting again, and returns its latest process.

@@ -112,6 +112,9 @@ func (w *world) expectJournals(hosts string) error {
 // their journals are the ones that count, and all journals and the backup have a new write.
 func (w *world) expectWhole() error {
 	for _, name := range w.layout.withNodes() {
+		if err := w.eventually(w.hosts[name].checkNotStopping); err != nil {
+			return err
+		}
 		if err := w.expectServing(w.hosts[name]); err != nil {
 			return err
 		}

@@ -132,7 +132,6 @@ func (w *simWorld) catchUp(n *simNode) {
 func (w *simWorld) leaveDead(n *simNode) bool {
 	var there []recovery.Witness
 	about := n.tree.now().about
-	members := about.members
 	ended := make(map[string]bool)
 	for _, h := range w.hosts {
 		m := h.node
@@ -149,8 +148,8 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 		}
 
 		there = append(there, met)
-		for _, id := range members {
-			if id != m.id && (about.addrs[id] == h.addr() || recovery.JournalOf(n.tree.view(), id) == h.journal) {
+		for id, addr := range about.addrs {
+			if id != m.id && (addr == h.addr() || recovery.JournalOf(n.tree.view(), id) == h.journal) {
 				ended[id] = true
 			}
 		}
@@ -162,7 +161,11 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 		}
 	}
 
-	over := len(members)-len(ended) <= len(members)/2
+	// as in the node's lacksMajority: a replaced member counts until that change is in force
+	over := slices.ContainsFunc(n.tree.of.configsAfter(n.tree.view().Applied()), func(c simConfig) bool {
+		left := slices.DeleteFunc(slices.Clone(c.members), func(id string) bool { return ended[id] })
+		return len(left) <= len(c.members)/2
+	})
 	choice := recovery.KeepTree
 	if over || w.Now > n.heard+simPatient {
 		choice = recovery.Choose(n.tree.of.id, w.readMode(n.tree.state(), n.tree), n.host.journal, there,

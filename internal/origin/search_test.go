@@ -43,9 +43,8 @@ func revAt(stamps []Stamp, at time.Time) int64 {
 	}, at)
 }
 
-// Promise: A node of an older release gives changes the time of its own clock. If that is wrong by
-// more than 3 s, and most clocks are right, the changes of other nodes still count from their
-// times.
+// Promise: A read by time ignores the timestamps of a node whose clock is wrong by more than 3 s,
+// as long as most clocks are right.
 func TestRevAtIgnoresWrongClock(t *testing.T) {
 	for _, ahead := range [][]time.Duration{
 		{0, 0, time.Minute}, {0, 0, -time.Minute}, {0, 0, 3 * time.Second}, {0, 0, -3 * time.Second},

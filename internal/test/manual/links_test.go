@@ -36,18 +36,18 @@ func TestLinks(t *testing.T) {
 	assert.T(t, count > 50, count)
 }
 
-// A page has one name: the README lists it by its title, and each word of the file's name begins a
+// A page has one name: the index lists it by its title, and each word of the file's name begins a
 // word of that title.
 func TestEachPageHasOneName(t *testing.T) {
-	index := page(t, "README.md")
-	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "doc")), "*.md")
+	index := page(t, "doc/README.md")
+	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "doc")), "[a-z]*.md")
 	assert.Equal(t, nil, err)
 	assert.T(t, len(pages) > 20, pages)
 	for _, name := range pages {
 		title, _, _ := strings.Cut(strings.TrimPrefix(page(t, "doc/"+name), "# "), "\n")
-		link := "[" + title + "](doc/" + name + ")"
+		link := "[" + title + "](" + name + ")"
 		if !strings.Contains(index, link) {
-			t.Errorf("README.md lacks the link %s", link)
+			t.Errorf("doc/README.md lacks the link %s", link)
 		}
 		for word := range strings.SplitSeq(strings.TrimSuffix(name, ".md"), "-") {
 			if !strings.Contains(" "+strings.ToLower(title), " "+word) {
@@ -57,11 +57,11 @@ func TestEachPageHasOneName(t *testing.T) {
 	}
 }
 
-// README.md also has a link to the pages in other directories.
+// README.md has links to the index, and to the pages in other directories.
 func TestEachPageIsFound(t *testing.T) {
 	index := page(t, "README.md")
 	for _, name := range []string{
-		"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/examples/README.md", "doc/commands/README.md",
+		"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/README.md", "doc/examples/README.md", "doc/commands/README.md",
 	} {
 		if !strings.Contains(index, "]("+name+")") {
 			t.Errorf("README.md does not lead to %s", name)

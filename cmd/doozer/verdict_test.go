@@ -38,5 +38,5 @@ func TestVerdictJustAfterLoss(t *testing.T) {
 func TestVerdictThroughTunnel(t *testing.T) {
 	cl := &cluster{nodes: []*node{{ID: "A"}, {ID: "B"}, {ID: "C"}}}
 	assert.Equal(t, health.Well, health.Assess(cl.facts(memberThatHears("A", 0, 3, 3).Says)).State())
-	assert.Equal(t, "unreachable", health.Assess(cl.facts(nil))[0].Cause)
+	assert.Equal(t, "unreachable", health.Assess(cl.facts(nil))[0].Cause.Name)
 }

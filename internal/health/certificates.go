@@ -37,10 +37,10 @@ func (f Facts) certificates() Finding {
 		if f.Status != nil && f.members(acceptsClients) != nil {
 			state = AtRisk
 		}
-		return Finding{state, "certificate", listCertificates(expired, "expired") + ", so new connections fail",
+		return Finding{state, causeCertificate, listCertificates(expired, "expired") + ", so new connections fail",
 			howToRenew(expired) + ". Do not restart any node before that"}
 	case due != nil:
-		return Finding{AtRisk, "certificate", listCertificates(due, "expires") + "; new connections will then fail",
+		return Finding{AtRisk, causeCertificate, listCertificates(due, "expires") + "; new connections will then fail",
 			howToRenew(due)}
 	}
 	return Finding{}

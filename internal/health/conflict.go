@@ -39,7 +39,7 @@ func (f Facts) conflicts() Finding {
 		newest := slices.MaxFunc(split, func(a, b proto.Conflict) int { return cmp.Compare(a.Written, b.Written) })
 		text, cure = text+"; "+status.DescribeSides(newest), howToChoose(newest, split)
 	}
-	return Finding{AtRisk, "conflict", text, cure}
+	return Finding{AtRisk, causeConflict, text, cure}
 }
 
 // howToChoose returns a command for either side of a split brain. split has the conflicts with the

@@ -30,10 +30,10 @@ func (s State) Rank() int { return slices.Index([]State{Well, AtRisk, Down}, s) 
 
 // Finding is one fact about a cluster's health.
 type Finding struct {
-	State State  `json:"state"`
-	Cause string `json:"cause"` // a stable name for programs and alerts
-	Why   string `json:"why"`   // a clause, without a full stop
-	Cure  string `json:"cure"`  // what to do, without a full stop
+	State State `json:"state"`
+	Cause
+	Why  string `json:"why"`  // a clause, without a full stop
+	Cure string `json:"cure"` // what to do, without a full stop
 }
 
 // String returns the finding as one line.
@@ -95,10 +95,10 @@ func Assess(f Facts) Verdict {
 	f = f.withBestView()
 	switch {
 	case f.Stuck != nil:
-		return Verdict{{Down, "stuck", "this node does not report its state: " + f.Stuck.Error(),
+		return Verdict{{Down, causeStuck, "this node does not report its state: " + f.Stuck.Error(),
 			"Ask another node. Restart this one only if the others have quorum without it"}}
 	case f.Status == nil && len(f.Waiting) == 0:
-		return Verdict{cmp.Or(f.certificates(), Finding{Down, "unreachable", "all nodes are unreachable",
+		return Verdict{cmp.Or(f.certificates(), Finding{Down, causeUnreachable, "all nodes are unreachable",
 			"Start the nodes. If they run, check the addresses, the network and the certificates"})}
 	case f.Status == nil:
 		return collect(f.certificates(), waiting(f.Waiting))

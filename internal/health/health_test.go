@@ -170,7 +170,7 @@ func TestAssess(t *testing.T) {
 		s.change(&f)
 		var got []string
 		for _, found := range Assess(f) {
-			got = append(got, fmt.Sprintf("%s %s: %s", found.State, found.Cause, found.Why))
+			got = append(got, fmt.Sprintf("%s %s: %s", found.State, found.Cause.Name, found.Why))
 			assert.NotEqual(t, "", found.Cure)
 		}
 		assert.Equal(t, s.want, strings.Join(got, " | "))

@@ -125,7 +125,7 @@ func (f Facts) cutMembers() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "cut", list(clauses, "; "),
+	return Finding{AtRisk, causeCut, list(clauses, "; "),
 		"Keep the nodes running. Check the named machines for pauses and CPU load, and their network in both directions"}
 }
 
@@ -162,7 +162,7 @@ func (f Facts) uncallableMembers() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "uncallable", list(clauses, "; "),
+	return Finding{AtRisk, causeUncallable, list(clauses, "; "),
 		"Check its -advertise, its certificate and the firewall. Until then, the cluster may not recover from an outage"}
 }
 
@@ -175,6 +175,6 @@ func (f Facts) mixedClusters() Finding {
 	for id, addrs := range f.Clusters {
 		clauses = append(clauses, id+" at "+list(addrs, ", "))
 	}
-	return Finding{AtRisk, "mixed", "the addresses lead to different clusters: " + list(clauses, "; "),
+	return Finding{AtRisk, causeMixed, "the addresses lead to different clusters: " + list(clauses, "; "),
 		"Clients may write to either one. Correct their addresses, or stop the nodes of the wrong cluster"}
 }

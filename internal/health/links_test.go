@@ -82,7 +82,7 @@ func (w *network) checkSingleViews(t *testing.T) {
 		if (v.State() == Well) != (w.deaf == [5][5]bool{}) {
 			t.Fatalf("%v at %d: %s", w, self, v)
 		}
-		silent := slices.IndexFunc(v, func(f Finding) bool { return f.Cause == "silent" })
+		silent := slices.IndexFunc(v, func(f Finding) bool { return f.Cause.Name == "silent" })
 		for a, m := range f.Status.Members {
 			for witness := range w.size {
 				if silent >= 0 && !w.deaf[self][witness] && !w.deaf[witness][a] && strings.Contains(v[silent].Why, f.Addrs[m.ID]) {

@@ -93,7 +93,7 @@ func (f Facts) describeMargin() string {
 func (f Facts) noMajority() Finding {
 	st := f.Status
 	lost := f.members(func(m proto.MemberStatus) bool { return isSilent(m) || isIsolated(st, m) })
-	found := Finding{Down, "no-majority",
+	found := Finding{Down, causeNoMajority,
 		fmt.Sprintf("%s has lost quorum, so writes fail: %s unreachable or cut off",
 			name(st.Addr, st.ID), subject(lost, "is", "are")),
 		"Do not restart a running node: its memory may have the newest data. "}
@@ -121,7 +121,7 @@ func (f Facts) silentMembers() Finding {
 			addrs = append(addrs, f.Addrs[m.ID])
 		}
 	}
-	return Finding{AtRisk, "silent", subject(silent, "is", "are") + " unreachable, and " + f.describeMargin(),
+	return Finding{AtRisk, causeSilent, subject(silent, "is", "are") + " unreachable, and " + f.describeMargin(),
 		f.unlessInConflict(addrs,
 			"Start the node, or repair its network. "+
 				"If it is permanently lost, replace it, or run doozer members remove")}
@@ -136,7 +136,7 @@ func (f Facts) restartingMembers() Finding {
 		return Finding{}
 	}
 	slices.Sort(addrs)
-	return Finding{AtRisk, "restarts", subject(slices.Compact(addrs), "keeps", "keep") + " restarting",
+	return Finding{AtRisk, causeRestarts, subject(slices.Compact(addrs), "keeps", "keep") + " restarting",
 		"Read in the node's log why it ends. Look for a lack of memory, and for a failing liveness probe"}
 }
 
@@ -154,10 +154,10 @@ func (f Facts) slowMembers() Finding {
 		busiest = f.Busiest()
 	}
 	if busiest != "" {
-		return Finding{AtRisk, "slow", why + "; the client " + busiest + " causes most of the load",
+		return Finding{AtRisk, causeSlow, why + "; the client " + busiest + " causes most of the load",
 			"Run doozer clients, and throttle or stop that client. If the member stays slow, check its machine"}
 	}
-	return Finding{AtRisk, "slow", why,
+	return Finding{AtRisk, causeSlow, why,
 		"Look for a busy client with doozer clients, then for CPU load, swapping and packet loss on the machine"}
 }
 
@@ -172,7 +172,7 @@ func (f Facts) laggingNodes() Finding {
 	if late == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "lag", subject(late, "is", "are") + " far behind the others",
+	return Finding{AtRisk, causeLag, subject(late, "is", "are") + " far behind the others",
 		"Check the machine's CPU, memory and network"}
 }
 
@@ -182,7 +182,7 @@ func (f Facts) suspectMajority() Finding {
 	if Responsive(f.Status) >= f.Status.Quorum {
 		return Finding{}
 	}
-	return Finding{AtRisk, "slow", subject(suspect, "is", "are") + " so slow that the others have no quorum",
+	return Finding{AtRisk, causeSlow, subject(suspect, "is", "are") + " so slow that the others have no quorum",
 		"If this lasts, check the members' CPU load and network"}
 }
 
@@ -196,7 +196,7 @@ func (f Facts) emptySlots() Finding {
 	if empty == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "slot",
+	return Finding{AtRisk, causeSlot,
 		byNumber(len(empty), "slot ", "slots ") + subject(empty, "has", "have") + " no node, and " + f.describeMargin(),
 		"Start a node, or remove the slot with doozer members remove"}
 }
@@ -215,5 +215,5 @@ func (f Facts) well() Finding {
 	} else {
 		clauses = append(clauses, "no backup has reported")
 	}
-	return Finding{Well, "none", strings.Join(clauses, "; "), "No fault was found"}
+	return Finding{Well, causeNone, strings.Join(clauses, "; "), "No fault was found"}
 }

@@ -33,7 +33,7 @@ func TestNodeWithExpiredCertificateStaysReady(t *testing.T) {
 	addCertificate(&f, "a:1", false, -1)
 	assert.T(t, isReady(f.Status), Readiness(f.Status))
 	worst := Assess(f)[0]
-	assert.Equal(t, []any{Down, "certificate"}, []any{worst.State, worst.Cause})
+	assert.Equal(t, []any{Down, "certificate"}, []any{worst.State, worst.Cause.Name})
 }
 
 // With -fill 10s, heartbeats are 2.5 s apart.

@@ -44,7 +44,7 @@ func TestRunbookHasTheWords(t *testing.T) {
 				continue
 			}
 			used[i] = true
-			assert.Equal(t, found.Cause, rows[i].cause, found)
+			assert.Equal(t, found.Cause.Name, rows[i].cause, found)
 			if found.State == Well {
 				assert.Equal(t, "", found.Steps())
 				continue

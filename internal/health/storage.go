@@ -25,9 +25,9 @@ func (f Facts) notDurable() Finding {
 	const why = "changes do not reach a quorum of the journals, so "
 	switch r := recoveryOf(f.Status); {
 	case r.Mode == proto.ModeDurable && r.BehindMS > stalled.Milliseconds():
-		return Finding{Down, "not-durable", why + "writes are not acknowledged", cureJournal}
+		return Finding{Down, causeNotDurable, why + "writes are not acknowledged", cureJournal}
 	case status.IsLate(r.BehindMS):
-		return Finding{AtRisk, "not-durable", why + "a power cut loses them", cureJournal}
+		return Finding{AtRisk, causeNotDurable, why + "a power cut loses them", cureJournal}
 	}
 	return Finding{}
 }
@@ -40,7 +40,7 @@ func (f Facts) lateJournals() Finding {
 	if late == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "journal-behind", subject(late, "is", "are") + " more than 60 s behind",
+	return Finding{AtRisk, causeJournalBehind, subject(late, "is", "are") + " more than 60 s behind",
 		f.unlessInConflict(addrs,
 			"If the node is down, start it. Otherwise check the journal's log and disk")}
 }
@@ -60,7 +60,7 @@ func (f Facts) failedJournals() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "journal-fails", list(clauses, "; "), cureJournal}
+	return Finding{AtRisk, causeJournalFails, list(clauses, "; "), cureJournal}
 }
 
 func (f Facts) missingJournals() Finding {
@@ -68,7 +68,7 @@ func (f Facts) missingJournals() Finding {
 	if len(without) == 0 {
 		return Finding{}
 	}
-	return Finding{AtRisk, "no-journal",
+	return Finding{AtRisk, causeNoJournal,
 		subject(without, "has", "have") + " no data directory, so all data is in memory only",
 		"Start every node with -data-dir"}
 }
@@ -83,7 +83,7 @@ func (f Facts) lateBackups() Finding {
 	if late == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "backup",
+	return Finding{AtRisk, causeBackup,
 		byNumber(len(late), "the backup ", "the backups ") + subject(late, "is", "are") + " more than 60 s behind",
 		"Start doozer-backup run, or check its log and disk. If it is retired, delete that file"}
 }
@@ -96,7 +96,7 @@ func (f Facts) lostWrites() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "loss", "acknowledged writes are missing: " + list(clauses, "; "),
+	return Finding{AtRisk, causeLoss, "acknowledged writes are missing: " + list(clauses, "; "),
 		"Take what you need from there, and then move it out of the backup's directory"}
 }
 
@@ -125,7 +125,7 @@ func (f Facts) fullTree() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "full", list(clauses, ", ") + ", and writes above the limit are refused",
+	return Finding{AtRisk, causeFull, list(clauses, ", ") + ", and writes above the limit are refused",
 		"Delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below " +
 			"/ctl/quota"}
 }
@@ -140,7 +140,7 @@ func (f Facts) refusingNodes() Finding {
 	if names == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "refuses",
+	return Finding{AtRisk, causeRefuses,
 		subject(names, "has", "have") + " refused clients or watches in the last 5 minutes",
 		"The node's log names the limit. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, " +
 			"or add nodes"}
@@ -156,6 +156,6 @@ func (f Facts) failedEtcdPorts() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "etcd", list(clauses, "; "),
+	return Finding{AtRisk, causeEtcd, list(clauses, "; "),
 		"Check the node's log, and fix the cause. The node restarts doozer-etcd automatically"}
 }

@@ -55,12 +55,12 @@ func waiting(nodes []Wait) Finding {
 	cure := "Start or repair what is missing, and restart no node that runs"
 	switch {
 	case slices.Contains(causes, proto.ReasonConflict):
-		return Finding{Down, "conflict", "two clusters have met: " + list(clauses, "; "),
+		return Finding{Down, causeConflict, "two clusters have met: " + list(clauses, "; "),
 			"The other cluster may still serve clients. Decide whose data counts, and delete no journal"}
 	case slices.Contains(causes, proto.ReasonNeedsDecision):
 		cure = "Decide as the node says, and delete no journal"
 	case slices.Contains(causes, proto.ReasonStarting): // the others wait for that node
 		cure = "Look again in a few seconds, and restart no node that runs"
 	}
-	return Finding{Down, "waits", "no clients are served yet: " + list(clauses, "; "), cure}
+	return Finding{Down, causeWaits, "no clients are served yet: " + list(clauses, "; "), cure}
 }

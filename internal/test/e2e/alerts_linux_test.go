@@ -266,7 +266,7 @@ func (m *monitored) findEverywhere(cause string) (found health.Finding, err erro
 	var answer struct{ Findings []health.Finding }
 	text := m.get("/v1/health", monitoredRO)  // the source of the page's banner
 	_ = json.Unmarshal([]byte(text), &answer) // an error has no findings
-	i := slices.IndexFunc(answer.Findings, func(f health.Finding) bool { return f.Cause == cause })
+	i := slices.IndexFunc(answer.Findings, func(f health.Finding) bool { return f.Cause.Name == cause })
 	if i < 0 {
 		return found, fmt.Errorf("/v1/health has %s", text)
 	}

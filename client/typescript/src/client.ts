@@ -1,62 +1,19 @@
 import { Backoff } from "./backoff.js";
 import { readClientFile } from "./client_file.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
+import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
+import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
 import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
 import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
-
-/** A file with its value and revision. */
-export interface File {
-  path: string;
-  value: Uint8Array;
-  /** The value as text, without a byte order mark. Line ends stay: most editors, and `echo`, add one at the end. */
-  text: string;
-  rev: number;
-  /** The lifetime in seconds, if the file has one. Only `Client.get` sets it. */
-  lifetime?: number;
-  /** With `lifetime`: the file stays at least so many seconds. */
-  timeLeft?: number;
-}
-
-/** Files, as they were at a revision of the whole store. */
-export interface Walk {
-  files: File[];
-  rev: number;
-}
-
-/** An entry of a directory: a file, or another directory. */
-export interface Entry {
-  name: string;
-  isDir: boolean;
-  rev: number;
-}
-
-/** A step of a transaction: see `check`, `put`, `putPersistent` and `del`. The other steps compare files, and compare or delete ranges of files. */
-export interface Step {
-  op: "check" | "set" | "set-persistent" | "del" | "compare" | "compare-range" | "del-range";
-  path: string;
-  /** The revision or number to compare with. 0 to compare with a value. */
-  rev: number;
-  /** The value of a set, or to compare with. */
-  base64?: string;
-  /** What to compare: `files` is the number of files in a range. */
-  of?: "rev" | "created" | "writes" | "value" | "files";
-  is?: "<" | "<=" | "=" | ">=" | ">" | "!=";
-  /** The comparison has to fail. */
-  not?: boolean;
-  /** Of a range: the first name in the directory. */
-  from?: string;
-  /** Of a range: the first name after it. */
-  to?: string;
-}
 
 export interface Options {
   /** A secret of the cluster, or of a user as in `deploy:secret`. The content of a secret file will do. */
@@ -66,20 +23,6 @@ export interface Options {
   /** How many milliseconds a request may take, with all its attempts. 10,000 by default. */
   timeout?: number;
 }
-
-const any = -1; // any revision of a file
-
-/** Requires this revision of a file. 0: the file does not exist. -1: it exists. */
-export const check = (path: string, rev: number): Step => ({ op: "check", path, rev });
-
-/** Sets a file that is not newer than `rev`. The file keeps its session or its lifetime. */
-export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encode(value)) });
-
-/** Sets a file as `put` does. Afterwards neither a session nor a lifetime deletes it. */
-export const putPersistent = (path: string, value: Value, rev = any): Step => ({ ...put(path, value, rev), op: "set-persistent" });
-
-/** Deletes a file that is not newer than `rev`. */
-export const del = (path: string, rev = any): Step => ({ op: "del", path, rev });
 
 /**
  * A client of a cluster. `urls` are the addresses of the nodes' web pages, as a list or with commas between them. A request
@@ -259,7 +202,7 @@ export class Client {
    * Returns a live copy of the files that match a glob, once it is complete and follows the changes. Close it when it is no longer
    * needed. With the option `save`, the program can start while the cluster is down. With `check`, it sees only valid files.
    */
-  mirror<T = unknown>(glob = "/**", options: MirrorOptions<T> = {}): Promise<Mirror<T>> {
+  mirror<T = unknown>(glob = "/**", options: MirrorOptions<T> = {}): Promise<Mirror<T, Client>> {
     return Mirror.begin(this, glob, options);
   }
 
@@ -267,7 +210,7 @@ export class Client {
    * Begins a session, to which files and locks can belong. Close it when it is no longer needed. `lease` is how many seconds it
    * lives after its last renewal, up to a day, in place of the cluster's lease. `label` says to people whose session it is.
    */
-  async session(options: SessionOptions = {}): Promise<Session> {
+  async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
     return Session.begin(this, options);
   }
@@ -276,7 +219,7 @@ export class Client {
    * Keeps the file `<service>/<name>` with a value, such as an address, until the registration is closed. With a health check, the
    * file exists only while the service is healthy.
    */
-  async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration> {
+  async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration<Client>> {
     checkOptions(options, "background: true");
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
     checkPath(service);

@@ -1,6 +1,6 @@
 // The text of a mirror's saved copy. doc/mirrors.md describes it.
 
-import type { File } from "./client.js";
+import type { File } from "./files.js";
 import { toBase64, valueIn } from "./values.js";
 import { newFile } from "./walk.js";
 

@@ -1,8 +1,9 @@
 import { Backoff } from "./backoff.js";
-import type { Client, File } from "./client.js";
 import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, errorOf, NotFound, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
+import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
+import type { Requester } from "./requester.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
@@ -140,7 +141,7 @@ class Loop {
  * During an outage the mirror keeps the latest files, and `problem` says why they may be old. After `close`, or an error that another
  * attempt would not solve, reads throw the reason.
  */
-export class Mirror<T = unknown> {
+export class Mirror<T = unknown, C extends Requester = Requester> {
   private readonly closed = new AbortController();
   private first: View | undefined; // undefined until the mirror has files
   private readonly loops = new Set<Loop>();
@@ -157,14 +158,14 @@ export class Mirror<T = unknown> {
   private progress: Progress = {};
 
   private constructor(
-    readonly client: Client,
+    readonly client: C,
     readonly glob: string,
     private readonly copy: SavedCopy | undefined,
     private readonly parse: MirrorOptions<T>["check"],
   ) {}
 
   /** Returns a mirror that has all files and a watch, or else the files of its saved copy. */
-  static async begin<T = unknown>(client: Client, glob: string, options: MirrorOptions<T> = {}): Promise<Mirror<T>> {
+  static async begin<T = unknown, C extends Requester = Requester>(client: C, glob: string, options: MirrorOptions<T> = {}): Promise<Mirror<T, C>> {
     checkOptions(options, 'save: "config.json"');
     const { save, wait = 3000, check } = options;
     if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");
@@ -471,7 +472,7 @@ export class Mirror<T = unknown> {
 }
 
 /** Throws if a glob is the path of a directory. Its mirror would stay empty. */
-async function checkNoDirectory(client: Client, glob: string): Promise<void> {
+async function checkNoDirectory(client: Requester, glob: string): Promise<void> {
   if (/[*?]/.test(glob)) return;
 
   try {

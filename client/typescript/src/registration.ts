@@ -1,10 +1,12 @@
 // Registrations: files that exist while their program runs, and while it is healthy.
 import { Backoff } from "./backoff.js";
-import { check, del, put, type Client, type File, type Step } from "./client.js";
 import { Denied, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
+import type { File } from "./files.js";
 import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
+import type { Requester } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
+import { check, del, put, type Step } from "./steps.js";
 import { sleep } from "./time.js";
 import { longestPause, shortestPause } from "./timeouts.js";
 import { encode } from "./values.js";
@@ -31,7 +33,7 @@ type Content = Pick<File, "path" | "value">;
  * program has registered under the same name. With a health check, the file exists only while the service is healthy. At other times
  * /ctl/unhealthy/<path> says why it is not.
  */
-export class Registration {
+export class Registration<C extends Requester = Requester> {
   /** Another program has registered under this name, which ends this registration. */
   replaced = false;
   /** Why the latest attempt to write or keep the file has failed. Undefined if it has succeeded. */
@@ -48,7 +50,7 @@ export class Registration {
   private closing: Promise<void> | undefined;
 
   private constructor(
-    readonly client: Client,
+    readonly client: C,
     readonly path: string,
     readonly value: Uint8Array,
     health: HealthCheck | undefined,
@@ -57,7 +59,7 @@ export class Registration {
   }
 
   /** Writes the file, unless that is left to the background, and keeps it. */
-  static async begin(client: Client, path: string, value: Uint8Array, health?: HealthCheck, background = false): Promise<Registration> {
+  static async begin<C extends Requester>(client: C, path: string, value: Uint8Array, health?: HealthCheck, background = false): Promise<Registration<C>> {
     const registration = new Registration(client, path, value, health);
     try {
       if (!background) await registration.writeFirst();

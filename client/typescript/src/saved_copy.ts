@@ -1,8 +1,8 @@
-import type { Client } from "./client.js";
 import { beginsCopy, decodeCopy, encodeCopy, encodeHead, hasFilesOfOther, OtherSource, type Snapshot, type Source, splitHead } from "./copy_format.js";
 import { hashOf, PrivateFile } from "./disk.js";
 import { Denied, NotFound } from "./errors.js";
 import type { Request } from "./nodes.js";
+import type { Requester } from "./requester.js";
 import { sleep } from "./time.js";
 import { encode } from "./values.js";
 
@@ -11,7 +11,7 @@ const share = 10; // the pause is at least so many times as long as the write be
 const keptByOthers = 60_000; // milliseconds. A file with such a recent time is kept by another program, such as a worker of the same server
 
 /** Returns the id that the cluster of a revision had before any recovery, or "" if its nodes do not say. */
-export async function readCluster(client: Client, rev: number, more: Partial<Request>): Promise<string> {
+export async function readCluster(client: Requester, rev: number, more: Partial<Request>): Promise<string> {
   for (const path of ["/ctl/recovery/begun", "/ctl/id"]) {
     try {
       const answer = await client.ask("GET", `/v1/files${path}`, { rev }, more);

@@ -1,7 +1,8 @@
-import { check, del, type Client, type Step } from "./client.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { fileURL, isOutage } from "./nodes.js";
 import { Renewer, type Route } from "./renewal.js";
+import type { Requester } from "./requester.js";
+import { check, del, type Step } from "./steps.js";
 import { sleep, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, longestWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
@@ -37,7 +38,7 @@ export interface SessionOptions {
  * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
  * to others.
  */
-export class Session {
+export class Session<C extends Requester = Requester> {
   /** Why the latest renewal has failed. Undefined if it has succeeded. */
   problem: Error | undefined;
 
@@ -49,7 +50,7 @@ export class Session {
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
 
   private constructor(
-    readonly client: Client,
+    readonly client: C,
     readonly name: string,
     private lease: number,
     private patience: number, // milliseconds over which hedges are spread, if the cluster has many sessions
@@ -68,7 +69,7 @@ export class Session {
    * Creates a session. A lost answer does no harm: that session ends with its lease. If nodes that hang have used up half of the
    * lease, it creates another session. That request begins with the node that answered.
    */
-  static async begin(client: Client, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session> {
+  static async begin<C extends Requester>(client: C, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session<C>> {
     const begun = new Stopwatch();
     const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
@@ -210,16 +211,16 @@ export class Session {
    * Takes the lock at a path, and waits for it: without limit, or for `timeout` milliseconds. Then the error is `Locked`. Locks are not
    * re-entrant: a session that locks the same path twice waits for itself.
    */
-  async lock(path: string, timeout = Infinity): Promise<Lock> {
+  async lock(path: string, timeout = Infinity): Promise<Lock<C>> {
     return this.take(fileURL("/v1/locks", path), path, "", timeout);
   }
 
   /** Waits until this session leads the election at a path. Others can read `value`, such as an address. */
-  async campaign(path: string, value: Value, timeout = Infinity): Promise<Lock> {
+  async campaign(path: string, value: Value, timeout = Infinity): Promise<Lock<C>> {
     return this.take(fileURL("/v1/elections", path), path, value, timeout);
   }
 
-  private async take(url: string, path: string, value: Value, timeout: number): Promise<Lock> {
+  private async take(url: string, path: string, value: Value, timeout: number): Promise<Lock<C>> {
     this.checkOpen();
     const body = encode(value);
     if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError("timeout is a number of milliseconds");
@@ -267,7 +268,7 @@ export class Session {
   }
 
   /** Returns a lock that is released as soon as the session is not alive: others may have it soon, so it is lost for good. */
-  private hold(path: string, token: number, free: () => void): Lock {
+  private hold(path: string, token: number, free: () => void): Lock<C> {
     const lock = new Lock(this, path, token, free);
     this.held.add(lock);
     lock.lost.addEventListener("abort", () => this.held.delete(lock));
@@ -384,12 +385,12 @@ function ignoreFailure(why: unknown): void {
  * harm, send `token` with each request to what the lock protects, and refuse lower ones there. For files in Doozer, add
  * `check` to the transaction.
  */
-export class Lock {
+export class Lock<C extends Requester = Requester> {
   private readonly loss = new AbortController();
   private released: Promise<void> | undefined;
 
   constructor(
-    readonly session: Session,
+    readonly session: Session<C>,
     readonly path: string,
     /** Higher than that of each earlier holder. */
     readonly token: number,
@@ -435,7 +436,7 @@ export interface Leader {
 }
 
 /** Returns the leader of an election. With `known`, it waits a while for one with another token. */
-export async function readLeader(client: Client, path: string, known?: number, signal?: AbortSignal): Promise<Leader | undefined> {
+export async function readLeader(client: Requester, path: string, known?: number, signal?: AbortSignal): Promise<Leader | undefined> {
   const wait = known === undefined ? undefined : longestWait;
   const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal });
   const { leader } = (await answer.json()) as { leader: { token: number; value?: string; base64?: string } | null };
@@ -445,7 +446,7 @@ export async function readLeader(client: Client, path: string, known?: number, s
 }
 
 /** Is `Client.leaders`. */
-export function followLeaders(client: Client, path: string, signal?: AbortSignal): AsyncGenerator<Leader | undefined, void, undefined> {
+export function followLeaders(client: Requester, path: string, signal?: AbortSignal): AsyncGenerator<Leader | undefined, void, undefined> {
   const end = new AbortController();
   const stop = () => end.abort();
   async function* follow(): AsyncGenerator<Leader | undefined, void, undefined> {

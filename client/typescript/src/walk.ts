@@ -1,6 +1,7 @@
-import type { Client, File, Walk } from "./client.js";
 import { DoozerError } from "./errors.js";
+import type { File, Walk } from "./files.js";
 import { fileURL, type Request } from "./nodes.js";
+import type { Requester } from "./requester.js";
 import { decode, encode, fromHex, valueIn } from "./values.js";
 
 /** A file in the answer to a walk. It has its whole value, or from a node of an older release the beginning. */
@@ -18,7 +19,7 @@ interface Listed {
 export const newFile = (path: string, value: Uint8Array, rev: number): File => ({ path, value, text: decode(value), rev });
 
 /** Returns the files that match a glob, in about one request for each MiB. `more` holds for each request. */
-export async function readFiles(client: Client, glob: string, more: Partial<Request> = {}): Promise<Walk> {
+export async function readFiles(client: Requester, glob: string, more: Partial<Request> = {}): Promise<Walk> {
   const files: File[] = [];
   let values: 1 | undefined = 1;
   for (let after: string | undefined, rev: number | undefined; ; ) {
@@ -45,7 +46,7 @@ function listedValue(file: Listed): Uint8Array {
   return valueIn(file) ?? (file.hex === undefined ? encode(file.text ?? "") : fromHex(file.hex));
 }
 
-async function readValue(client: Client, path: string, rev: number, more: Partial<Request>): Promise<Uint8Array> {
+async function readValue(client: Requester, path: string, rev: number, more: Partial<Request>): Promise<Uint8Array> {
   const answer = await client.ask("GET", fileURL("/v1/files", path), { rev }, more);
   return new Uint8Array(await answer.arrayBuffer());
 }

@@ -1,7 +1,7 @@
 import { Backoff } from "./backoff.js";
-import type { Client } from "./client.js";
 import { Unavailable } from "./errors.js";
 import { rightsChangeIn, type Event, type Stream } from "./exchange.js";
+import type { Requester } from "./requester.js";
 import { after, sleep, within } from "./time.js";
 import { beatMargin } from "./timeouts.js";
 import { valueIn } from "./values.js";
@@ -40,7 +40,7 @@ interface Start {
 }
 
 /** Begins a watch at a node. */
-export function beginWatch(client: Client, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Stream> {
+export function beginWatch(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Stream> {
   const { rev, last, inBackground = false } = start;
   const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
   headers["Doozer-Seen"] = String(progress.seen ?? 0);
@@ -56,7 +56,7 @@ const behind = new Unavailable("the node is behind the others"); // it is cut of
  * Returns why a node may have no new revision for a beat after the event with the id `last`, or undefined if the cluster has none.
  * Without `last` it only checks that a majority answers.
  */
-async function findProblem(client: Client, glob: string, last: string | undefined, signal: AbortSignal): Promise<Unavailable | undefined> {
+async function findProblem(client: Requester, glob: string, last: string | undefined, signal: AbortSignal): Promise<Unavailable | undefined> {
   try {
     const { rev } = (await (await client.ask("GET", "/v1/walk", { glob, limit: 1 }, { signal, inBackground: true })).json()) as { rev: number };
     return rev > parseInt(last ?? "") ? behind : undefined;
@@ -70,7 +70,7 @@ async function findProblem(client: Client, glob: string, last: string | undefine
  * Returns the next event, or undefined if the watch needs another stream. It leaves a silent stream only when the cluster answers
  * elsewhere. So after a pause of all nodes, the watch continues without a handshake.
  */
-async function nextEvent(client: Client, glob: string, stream: Stream, progress: Progress, signal: AbortSignal): Promise<Event | undefined> {
+async function nextEvent(client: Requester, glob: string, stream: Stream, progress: Progress, signal: AbortSignal): Promise<Event | undefined> {
   const { nodes } = client;
   const next = stream.next();
   const isInTime = await new Promise<boolean>((resolve) => {
@@ -97,7 +97,7 @@ async function nextEvent(client: Client, glob: string, stream: Stream, progress:
 
 /** Yields the changes of a stream, and continues at another node when it fails. It leaves out nothing, and aborts `end` at its end. */
 export async function* changesOf(
-  client: Client,
+  client: Requester,
   glob: string,
   begun: Promise<Stream>,
   end: AbortController,

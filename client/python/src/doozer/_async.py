@@ -11,12 +11,12 @@ from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
 from typing import Any, Callable, TypeVar
 
 from ._choice import LOOK_JOB
-from ._client import BaseClient, Entry, File, Stat, Step, Walk
+from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import read_client_file
 from ._errors import DoozerError
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View, _Loop
-from ._registration import BaseRegistration, service_path
+from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
@@ -66,7 +66,7 @@ class Opening(Coroutine[Any, Any, _C]):
         await self._result.close()
 
 
-class AsyncClient(BaseClient, _Closing):
+class AsyncClient(RegisteringClient, _Closing):
     """A client of a cluster for asyncio. Its arguments and calls are those of Client, which describes them.
 
     Any call can be cancelled. It then undoes what it has begun before it raises CancelledError, so no lock, candidacy, session or task

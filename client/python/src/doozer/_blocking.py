@@ -10,11 +10,11 @@ import threading
 from collections.abc import Iterator, Sequence
 
 from ._blocking_nodes import BlockingNodes
-from ._client import BaseClient, Entry, File, Stat, Step, Walk
+from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import read_client_file
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View
-from ._registration import BaseRegistration, service_path
+from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
 from ._threads import Threads, run_blocking
@@ -24,7 +24,7 @@ from ._watch import BaseWatch, Change, Follower
 _forked = threading.Lock()  # held while a mirror begins in a forked process
 
 
-class Client(BaseClient):
+class Client(RegisteringClient):
     """A client of a cluster. AsyncClient is the same for asyncio.
 
     urls are the addresses of the nodes' web pages, as a list or with commas between them. secret is a secret of the

@@ -7,19 +7,14 @@ import json
 import numbers
 import ssl
 import weakref
-from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ._errors import DoozerError, NotFound, error_of
 from ._nodes import Answer, Nodes, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
-from ._values import ANY, Value, condition, decode, encode, lifetime_text
-from ._watch import check_glob, value_in
-
-if TYPE_CHECKING:
-    from ._session import BaseSession
+from ._values import ANY, Value, check_glob, condition, decode, encode, lifetime_text, value_in
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
 
@@ -92,7 +87,7 @@ class NotedSteps(list[Step]):
         self.note = note
 
 
-class BaseClient(ABC):
+class BaseClient:
     """The logic of Client and AsyncClient."""
 
     def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, timeout: float, runtime: Runtime) -> None:
@@ -103,14 +98,6 @@ class BaseClient(ABC):
         weakref.finalize(self, self._nodes.close_idle)
         self.timeout: float = timeout
         self._seen_changes: SeenChanges = SeenChanges()
-
-    @abstractmethod
-    async def _begin_session(self) -> BaseSession:
-        """Begin a session for a registration, by the public method."""
-
-    @abstractmethod
-    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
-        """Send a transaction for a registration, by the public method."""
 
     async def _read_file(self, path: str, query: Query) -> tuple[Answer, int]:
         """Return the answer about a file, and the file's revision."""

@@ -17,8 +17,8 @@ from ._errors import OUTAGES, Denied, DoozerError, NotFound, Rejected, TooLate, 
 from ._nodes import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
-from ._values import check_rev, wait_limit
-from ._watch import BaseWatch, Change, check_glob
+from ._values import check_glob, check_rev, wait_limit
+from ._watch import BaseWatch, Change
 
 log = logging.getLogger(__package__)
 

@@ -7,7 +7,9 @@ import math
 import os
 import random
 import time
+from abc import ABC, abstractmethod
 from collections import deque
+from collections.abc import Sequence
 
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
@@ -34,10 +36,22 @@ def service_path(service: str, name: str) -> str:
     return service.rstrip("/") + "/" + name
 
 
+class RegisteringClient(BaseClient, ABC):
+    """A client with the methods that a registration needs."""
+
+    @abstractmethod
+    async def _begin_session(self) -> BaseSession:
+        """Begin a session for a registration, by the public method."""
+
+    @abstractmethod
+    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
+        """Send a transaction for a registration, by the public method."""
+
+
 class BaseRegistration:
     """The logic of Registration and AsyncRegistration."""
 
-    def __init__(self, client: BaseClient, path: str, value: bytes) -> None:
+    def __init__(self, client: RegisteringClient, path: str, value: bytes) -> None:
         self.client, self.path, self.value = client, path, value
         self.replaced = False  # another program has registered under this name, which ends this registration
         self.problem: DoozerError | None = None  # why the latest attempt to write or keep the file has failed

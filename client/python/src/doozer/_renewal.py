@@ -5,17 +5,15 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple, Protocol
 
 from ._attempts import Attempts, Backoff
 from ._crowd import hedge_delay
 from ._errors import DoozerError
-from ._runtime import Flag, Job
+from ._nodes import Nodes
+from ._runtime import Flag, Job, Runtime, Signal
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, LONGEST_ATTEMPT
-
-if TYPE_CHECKING:
-    from ._session import BaseSession
 
 BALANCED = 3  # open renewals at an only address, which may be a load balancer
 
@@ -44,6 +42,23 @@ def next_renewal_step(age: float, lease: float, open_for: Sequence[float], in_do
     return RenewalStep("wait", wait if in_doubt else min(wait, left))
 
 
+class Renewable(Protocol):
+    """What a Renewer needs of its session. The times are seconds."""
+
+    _runtime: Runtime
+    _turn: Signal  # guards the state and the times
+    _renewed: float  # when the last answered renewal was sent
+    _lease: float
+    _patience: float
+
+    @property
+    def state(self) -> str:
+        """One of "alive", "in doubt" and "ended"."""
+
+    async def _send_renewal(self, begun: float, timeout: float, attempts: Attempts, node: int, /) -> object:
+        """Renew the session at one node, or raise a DoozerError."""
+
+
 class _Renewal:
     """A renewal at one node. Its job writes only the state."""
 
@@ -56,9 +71,9 @@ class _Renewal:
 class Renewer:
     """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake."""
 
-    def __init__(self, session: BaseSession) -> None:
-        self._session, self._choice = session, session.client._nodes.choice
-        self._doubters = session.client._nodes.crowd.doubters
+    def __init__(self, session: Renewable, nodes: Nodes) -> None:
+        self._session, self._nodes, self._choice = session, nodes, nodes.choice
+        self._doubters = nodes.crowd.doubters
         self.wake = Flag(session._runtime)  # a renewal or the session has ended, or the lease is shorter
         self._open: list[_Renewal] = []  # the oldest first
         self._failed: set[int] = set()  # the nodes of this round
@@ -136,7 +151,7 @@ class Renewer:
             self._resume = at + min(self._backoff.next_pause(), lease / (3 if in_doubt else 24))
             return 0
         if step.action == "hedge" and self._is_balanced:
-            session.client._nodes.close_idle()  # they may lead to the same dead machine
+            self._nodes.close_idle()  # they may lead to the same dead machine
         renewal = _Renewal(node, Attempts(session._runtime))
         self._open.append(renewal)
         self._jitter = random.random()

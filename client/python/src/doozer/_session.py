@@ -20,8 +20,7 @@ from ._renewal import Renewer, now as _now
 from ._runtime import Flag, Job
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, WAIT
-from ._values import ANY, MISSING, Value, encode, wait_limit
-from ._watch import value_in
+from ._values import ANY, MISSING, Value, encode, wait_limit, value_in
 
 log = logging.getLogger(__package__)
 
@@ -51,7 +50,7 @@ class BaseSession:
         self._ended = Flag(self._runtime)
         self._patience = 0.0  # seconds over which hedges are spread, if the cluster has many sessions
         self._problem: DoozerError | None = None  # why the latest renewal has failed
-        self._renewer: Renewer = Renewer(self)
+        self._renewer: Renewer = Renewer(self, client._nodes)
         self._jobs: list[Job] = []
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
         self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import base64
 import codecs
 import hashlib
 import math
 import re
 import threading
-from typing import Union
+from typing import Any, Union
 
 Value = Union[str, bytes]
 
@@ -84,3 +85,14 @@ def condition(rev: int | None) -> dict[str, str]:
     if rev == MISSING:
         return {"If-None-Match": "*"}
     return {"If-Match": "*" if rev == ANY else f'"{rev}"'}
+
+
+def check_glob(glob: str) -> None:
+    """Refuse None, such as a variable that is not set. A node would take it for all files."""
+    if not isinstance(glob, str):
+        raise TypeError(f"a glob is str, not {type(glob).__name__}")
+
+
+def value_in(told: dict[str, Any]) -> bytes:
+    """Return the value that a JSON object has as text or in base64."""
+    return base64.b64decode(told["base64"]) if "base64" in told else str(told["value"]).encode()

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-import base64
 import http.client
 import json
 import logging
 import socket
 import time
 from collections import deque
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ._attempts import Attempts, Backoff
+from ._client import BaseClient
 from ._errors import OUTAGES, DoozerError, TooLate, Unavailable
 from ._nodes import Stream, final_error_in
 from ._timeouts import BEAT, BEAT_MARGIN
-
-if TYPE_CHECKING:
-    from ._client import BaseClient
+from ._values import check_glob, value_in
 
 log = logging.getLogger(__package__)
 
@@ -256,16 +254,5 @@ class Follower:
             self._watch._interrupt()
 
 
-def check_glob(glob: str) -> None:
-    """Refuse None, such as a variable that is not set. A node would take it for all files."""
-    if not isinstance(glob, str):
-        raise TypeError(f"a glob is str, not {type(glob).__name__}")
-
-
 def _change(kind: str, told: dict[str, Any]) -> Change:
     return Change(told["path"], None if kind == "del" else value_in(told), told["rev"])
-
-
-def value_in(told: dict[str, Any]) -> bytes:
-    """Return the value that a JSON object has as text or in base64."""
-    return base64.b64decode(told["base64"]) if "base64" in told else str(told["value"]).encode()

@@ -26,12 +26,14 @@ change is in effect:
 
   members add <slot>
       create a slot, and wait until a spare node, if any, has taken it
-  members remove <slot|id>
+  members remove <member>
       remove a member and its journal from the quorum. Then stop the node.
       A node with a data directory that is only stopped keeps its slot
-  members replace <slot|id> [id]
+  members replace <member> [spare]
       atomically give a dead or live member's slot to a spare node: the
-      one with the second id, or the most up-to-date one
+      named one, or the most up-to-date one
+
+Name a node by its id, address or host name, and a member also by its slot.
 
     $ doozer members replace TODGJ74JPKBC2L4S
     slot 0: 6MSKHYCO3WEZ2U3L in place of TODGJ74JPKBC2L4S, at revision 49332
@@ -40,6 +42,8 @@ change is in effect:
     0     6MSKHYCO3WEZ2U3L  127.0.0.1:8047  yes     yes
 
 - "yes (slow: 9ms)" marks a member that answers much later than the others.
+- With an address or host name, a second run changes nothing. Its exit status is
+  0, but 22 for a name without a dot or port that no node has.
 - Exit status 73: refused, because the cluster would lose quorum.
 `,
 	setup: func(fs *flag.FlagSet) action {
@@ -72,7 +76,7 @@ func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string)
 	case args[0] == "replace" && len(args) >= 2:
 		change = ch.replace
 	default:
-		return usageError("usage: doozer members [add <slot> | remove <slot|id> | replace <slot|id> [id]]")
+		return usageError("usage: doozer members [add <slot> | remove <member> | replace <member> [spare]]")
 	}
 
 	ch.inv = inv
@@ -86,7 +90,10 @@ func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string)
 		case ch.quorum != nil:
 			return ch.quorum
 		}
-		if err := change(ctx, args[1:]); !errors.Is(err, errSlotsChanged) {
+		switch err := change(ctx, args[1:]); {
+		case errors.Is(err, errNoMemberThere):
+			return inv.printf("unchanged: no member is at %s\n", args[1])
+		case !errors.Is(err, errSlotsChanged):
 			return err
 		}
 	}
@@ -175,7 +182,7 @@ func (ch *memberChange) bestSpare() (best *node) {
 	return best
 }
 
-// nodeForSlot returns the node that will take a slot: the one with that id, or else a spare one.
+// nodeForSlot returns the node that will take a slot: the named one, or else a spare one.
 func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 	if id == "" {
 		if n := ch.bestSpare(); n != nil {
@@ -183,7 +190,7 @@ func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 		}
 		return nil, fmt.Errorf("%w: no node without a slot answers", errRefused)
 	}
-	switch n := ch.findNode(id); {
+	switch n := ch.findSuccessor(id); {
 	case n == nil:
 		return nil, fmt.Errorf("there is no node %s: %w", quotedWord(id), client.ErrNoEnt)
 	case n.Slot != "":
@@ -195,10 +202,12 @@ func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 	}
 }
 
-// findTarget is findSlot, and returns the same slot and revision in each attempt.
-func (ch *memberChange) findTarget(word string) *slot {
-	ch.target = cmp.Or(ch.target, ch.findSlot(word))
-	return ch.target
+// findTarget is findSlot, or else findSlotAt. It returns the same slot and revision in each attempt.
+func (ch *memberChange) findTarget(word string) (_ *slot, err error) {
+	if ch.target = cmp.Or(ch.target, ch.findSlot(word)); ch.target == nil {
+		ch.target, err = ch.findSlotAt(word)
+	}
+	return ch.target, err
 }
 
 // errSlotsChanged says that nothing was written, and that the change has to be decided again.
@@ -242,9 +251,12 @@ func (ch *memberChange) writeSlot(ctx context.Context, sl *slot, next *node) (in
 }
 
 func (ch *memberChange) remove(ctx context.Context, args []string) error {
-	sl := ch.findTarget(args[0])
+	sl, err := ch.findTarget(args[0])
+	if err != nil {
+		return err
+	}
 	if sl == nil {
-		return fmt.Errorf("there is no slot %s, nor a member of that id: %w", args[0], client.ErrNoEnt)
+		return fmt.Errorf("there is no slot %s, nor a member of that id or host: %w", args[0], client.ErrNoEnt)
 	}
 	if n := ch.findNode(sl.ID); n != nil && n.Addr != "" {
 		if err := ch.checkQuorum(ch.membersWithout(sl.ID)); err != nil {
@@ -268,13 +280,19 @@ func (ch *memberChange) remove(ctx context.Context, args []string) error {
 }
 
 func (ch *memberChange) replace(ctx context.Context, args []string) error {
-	sl := ch.findTarget(args[0])
+	sl, err := ch.findTarget(args[0])
+	if err != nil {
+		return err
+	}
 	if sl == nil || sl.ID == "" {
-		return fmt.Errorf("%s is no member's slot or id: %w", args[0], client.ErrNoEnt)
+		return fmt.Errorf("%s is no member's slot, id or host: %w", args[0], client.ErrNoEnt)
 	}
 
 	next, err := ch.nodeForSlot(argOr(args, 1, ch.spare))
 	if err != nil {
+		return err
+	}
+	if err := ch.checkRepeatable(args[0], next); err != nil {
 		return err
 	}
 	ch.spare = next.ID

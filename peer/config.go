@@ -75,6 +75,9 @@ type Config struct {
 	// OwnJournal, if not nil, returns the state of this journal, for the node's status.
 	OwnJournal func() *proto.OwnJournal
 
+	// HTTPPort is the port of the HTTP API, for the node's status; 0: none.
+	HTTPPort int
+
 	// Etcd, if not nil, returns the state of the node's doozer-etcd, for the node's status.
 	Etcd func() *proto.EtcdStatus
 

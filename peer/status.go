@@ -23,6 +23,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	if f := n.faults.Load(); f != nil {
 		s.Uncallable, s.Restarting = f.Uncallable, f.Restarting
 	}
+	s.HTTPPort, s.CAs = n.cfg.HTTPPort, n.cfg.Keys.TrustedCAs()
 	if n.cfg.Etcd != nil {
 		s.Etcd = n.cfg.Etcd()
 	}

@@ -43,6 +43,13 @@ func (inv *invocation) describeCluster(ctx context.Context, urls string) (*clien
 		}
 	}
 	if urls != "" {
+		f.URLs = textfile.List(urls) // their CA has to stay
+	}
+	f, err := inv.refreshed(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	if urls != "" {
 		f.URLs = textfile.List(urls)
 	}
 	return f, f.CheckAddresses()

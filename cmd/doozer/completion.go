@@ -12,7 +12,7 @@ import (
 )
 
 var completionVerb = verb{
-	name: "completion", args: "bash|zsh|fish", min: 1, max: 1, connects: true,
+	name: "completion", args: "bash|zsh|fish", min: 1, max: 1, connects: true, choosesCluster: true,
 	brief: "print a shell completion script",
 	help: `Prints a script that completes subcommands, flags and paths.
 

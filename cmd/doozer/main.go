@@ -111,7 +111,7 @@ func (inv *invocation) runVerb(words []string) (err error) {
 	if inv.addrs > 1 {
 		return usageError("-a is there twice: <address>,<address> names several nodes")
 	}
-	if v.name != "completion" { // it needs no cluster, and shells run it at their start
+	if !v.choosesCluster {
 		if err := inv.chooseCluster(); err != nil {
 			return err
 		}

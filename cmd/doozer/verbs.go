@@ -48,7 +48,7 @@ func (inv *invocation) program() *cli.Program {
 			inv.bindVerbs("Coordination", txnVerb, lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
 				sessionsVerb, esetVerb, checkinVerb),
 			inv.bindVerbs("Changes", watchVerb, logVerb, waitVerb, waitDurableVerb, templateVerb, execVerb),
-			inv.bindVerbs("Administration", statusVerb, clientsVerb, membersVerb, userVerb, canVerb,
+			inv.bindVerbs("Administration", statusVerb, clientsVerb, membersVerb, userVerb, canVerb, clientFileVerb,
 				revVerb, selfVerb, nopVerb, benchVerb, completionVerb),
 		},
 		Flags:  cli.NewFlags(),
@@ -97,6 +97,7 @@ type verb struct {
 	// How it is run: see runVerb.
 	compares         bool   // the second argument is a revision, for invocation.rev
 	connects         bool   // it connects itself, after it has checked its arguments, or needs no node
+	choosesCluster   bool   // it reads its client file itself, or needs none
 	waits            bool   // it waits while no node can be reached; one that connects itself decides that itself
 	survivesOutage   bool   // its command or rendering continues when no node can be reached
 	cleansUpOnSignal bool   // a signal ends its context, in place of the process

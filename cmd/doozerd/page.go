@@ -51,6 +51,9 @@ func openPage(begun *prepared, opt *options, cfg *peer.Config, metrics []prometh
 		f.metrics = append(f.metrics, journalMetrics(cfg.OwnJournal)...)
 	}
 	if begun.page != nil {
+		if addr, ok := begun.page.Addr().(*net.TCPAddr); ok {
+			cfg.HTTPPort = addr.Port
+		}
 		f.listener = proto.NewHandoffListener(begun.page)
 		f.serveWaiting()
 	}

@@ -28,6 +28,8 @@ type File struct {
 	Secret    string
 	OldSecret string   // while the cluster's secret is replaced
 	CAs       []string // PEM; none: the cluster has no TLS
+
+	text string // that it was parsed from
 }
 
 // Read reads a client file. It refuses one that all users of the machine can read.
@@ -65,6 +67,7 @@ func Parse(path, text string) (*File, error) {
 	}
 
 	f := &File{URLs: textfile.List(values["urls"]), Secret: values["secret"], OldSecret: values["old-secret"]}
+	f.text = text
 	for _, node := range textfile.List(values["nodes"]) {
 		f.Nodes = append(f.Nodes, hostport.WithPort(node, proto.DefaultPort))
 	}

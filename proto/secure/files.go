@@ -71,7 +71,8 @@ func (f Files) readFiles() (c contents, err error) {
 
 // keys is the parsed content of the files.
 type keys struct {
-	chain []proto.CertificateStatus // for nodes: see Keys.Certificates
+	chain   []proto.CertificateStatus // for nodes: see Keys.Certificates
+	trusted []string                  // for nodes: see Keys.TrustedCAs
 
 	authority *x509.CertPool
 	own       []tls.Certificate // at most one

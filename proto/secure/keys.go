@@ -72,6 +72,18 @@ func (k *Keys) At(host string) error {
 // the end of the CA.
 func (k *Keys) Expires() time.Time { return k.keys.Load().expires }
 
+// maxToldCAs limits the bytes of the CAs in each status. A larger file is a system's trust store.
+const maxToldCAs = 32 << 10
+
+// TrustedCAs returns the certificates of the CAs that the node trusts, as PEM. It returns nil if k
+// is nil, or their file has more than 32 KiB. The caller must not change the list.
+func (k *Keys) TrustedCAs() []string {
+	if k == nil {
+		return nil
+	}
+	return k.keys.Load().trusted
+}
+
 // Names reports whether the node's certificate is valid for a host.
 func (k *Keys) Names(host string) bool { return k.keys.Load().own[0].Leaf.VerifyHostname(host) == nil }
 
@@ -115,6 +127,9 @@ func (k *Keys) useContents(now contents) error {
 		return fmt.Errorf("%s: %w", k.source(), err)
 	}
 	fresh.chain = fresh.describeChain()
+	if len(now.ca) <= maxToldCAs {
+		fresh.trusted, _, _ = SplitPEM(k.files.CA, now.ca) // parseKeys has checked it
+	}
 	k.keys.Store(fresh)
 	return nil
 }

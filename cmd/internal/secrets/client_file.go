@@ -16,12 +16,12 @@ import (
 // ClientFile is the client file of a tool. The zero value stands for none.
 type ClientFile struct {
 	File *clientfile.File // set by Choose; nil: none applies
-	path string           // of the flag
+	Path string           // of the flag
 }
 
 // AddFlag adds the flag that names the file.
 func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
-	fs.StringVar(&c.path, "client-file", "",
+	fs.StringVar(&c.Path, "client-file", "",
 		"the `file` with the cluster's addresses, its CA and a secret (default: "+clientfile.Variable+
 			"; without -a and DOOZER_URI also ~/.doozer-client, or else /etc/doozer/client)")
 }
@@ -40,7 +40,7 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 }
 
 func (c *ClientFile) given() clientfile.Given {
-	return clientfile.Given{Path: c.path, HasSecret: access.Presented(os.Getenv) != "", Getenv: os.Getenv}
+	return clientfile.Given{Path: c.Path, HasSecret: access.Presented(os.Getenv) != "", Getenv: os.Getenv}
 }
 
 func (c *ClientFile) hasSecret() bool { return c.File != nil && c.File.Secret != "" }

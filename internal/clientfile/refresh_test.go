@@ -1,0 +1,51 @@
+package clientfile
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestRefresh(t *testing.T) {
+	c := Cluster{
+		Members: []Member{{"a:1", "https://a:2"}, {"b:1", "https://b:2"}, {"down:1", ""}},
+		CAs:     []string{"next", "ca", "next"},
+		Answers: map[string]string{
+			"a:1": "ca", "b:1": "ca", "https://a:2": "ca", "https://b:2": "ca", "lb:1": "ca", "https://proxy": "public",
+		},
+	}
+	for _, row := range [][3]string{
+		{"b:1 gone:1 down:1|https://gone:2 https://a:9 https://down:2|old ca",
+			"b:1 down:1 a:1|https://down:2 https://a:2 https://b:2|ca next", ""},
+		{"lb:1|https://proxy|public old ca", "lb:1|https://proxy|public ca next",
+			"a CA that the nodes do not trust stays, because https://proxy needs it"},
+		{"lb:1 gone:1||", "lb:1 a:1 b:1|https://a:2 https://b:2|",
+			"the member at down:1 does not answer here, and is not added"},
+	} {
+		parts := strings.Split(row[0], "|")
+		f := &File{Nodes: strings.Fields(parts[0]), URLs: strings.Fields(parts[1]), CAs: strings.Fields(parts[2])}
+		for range 2 {
+			var warnings []string
+			f, warnings = c.Refresh(*f)
+			assert.Equal(t, row[1], strings.Join(f.Nodes, " ")+"|"+strings.Join(f.URLs, " ")+"|"+strings.Join(f.CAs, " "))
+			assert.Equal(t, row[2], strings.Join(warnings, "\n"))
+		}
+	}
+
+	old := File{Nodes: []string{"a:1"}, URLs: []string{"https://hidden"}, CAs: []string{"ca"}}
+	f, warnings := Cluster{Members: []Member{{Addr: "a:1"}}}.Refresh(old)
+	assert.Equal(t, old, *f, "nodes of an older release")
+	assert.Equal(t, 1, len(warnings))
+}
+
+func block(body string) string {
+	return "-----BEGIN CERTIFICATE-----\n" + body + "\n-----END CERTIFICATE-----\n"
+}
+
+func TestEditedTextKeepsOtherLines(t *testing.T) {
+	f, err := Parse("f", "# mine\r\nurls=https://a\r\n nodes=a\r\n"+block("AAAA")+"secret = ' s'\nlater = 1")
+	assert.Equal(t, nil, err)
+	f.Nodes, f.CAs, f.Secret = []string{"b:1"}, []string{block("BBBB")}, ""
+	assert.Equal(t, "# mine\nnodes = b:1\nurls = https://a\nsecret = ' s'\nlater = 1\n"+block("BBBB"), f.EditedText())
+}

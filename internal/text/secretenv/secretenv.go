@@ -5,7 +5,6 @@ package secretenv
 import (
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"runtime"
 	"strings"
@@ -92,7 +91,7 @@ func meantBy(variable, line string) (string, error) {
 // CheckPrivate returns an error if every user of the machine can use a secret file. On Windows the
 // mode of a file does not show that.
 func CheckPrivate(path string) error {
-	info, err := os.Stat(path)
+	info, err := textfile.Stat(path)
 	if err != nil {
 		return err
 	}

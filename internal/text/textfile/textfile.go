@@ -29,10 +29,11 @@ const pipeTimeout = time.Minute
 func Read(path string) (string, error) { return readWithin(path, pipeTimeout) }
 
 func readWithin(path string, wait time.Duration) (string, error) {
-	info, err := os.Stat(path)
+	info, err := Stat(path)
 	isPipe := err == nil && info.Mode()&fs.ModeNamedPipe != 0
 	var f *os.File
 	switch {
+	case err != nil && !errors.As(err, new(*fs.PathError)): // the error of OpenFile would quote the path
 	case isPipe:
 		f, err = openPipe(path, wait)
 	case err == nil && info.IsDir():

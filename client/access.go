@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/proto"
 )
 
@@ -34,21 +35,28 @@ func (c *Client) Access(ctx context.Context, secret string) error {
 
 // presentSecret has a node let a new connection in. While the secret of the configuration is
 // replaced, some nodes know only the one before it.
-func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) error {
-	err := cn.presentSecret(ctx, secret, secret)
-	if errors.Is(err, ErrPermission) && d.cfg.OldSecret != "" && secret == d.cfg.Secret &&
-		cn.presentSecret(ctx, d.cfg.OldSecret, secret) == nil {
-		return nil
+func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) (err error) {
+	candidates := d.file.secretsFor(secret)
+	if d.cfg.OldSecret != "" && secret == d.cfg.Secret {
+		candidates = append(candidates, d.cfg.OldSecret)
+	}
+	for _, candidate := range clientfile.Without(candidates, nil) {
+		if err = cn.presentSecret(ctx, candidate, secret); !errors.Is(err, ErrPermission) {
+			break
+		}
 	}
 	return err
 }
+
+// login is a secret that a node has accepted, and the secret of the client that it stands for.
+type login struct{ secret, inPlaceOf string }
 
 // presentSecret has the node let this connection in. Afterwards the connection counts as one that
 // knows the secret inPlaceOf.
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
 	cl.msg.Value = []byte(secret)
-	r := c.roundTrip(ctx, cl)
+	r := c.roundTripOnce(ctx, cl)
 	refused, ok := r.err.(*Error)
 	if ok && refused.Is(ErrPermission) {
 		wrong := *refused
@@ -59,15 +67,15 @@ func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) erro
 		return r.err
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.secret = inPlaceOf
+	c.login.Store(&login{secret, inPlaceOf})
+	if c.file.isSourceOf(inPlaceOf) {
+		c.file.accepted.Store(&secret)
+	}
 	return nil
 }
 
 // knowsSecret reports whether the node has accepted the secret, or none is needed.
 func (c *conn) knowsSecret(secret string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return secret == "" || secret == c.secret
+	l := c.login.Load()
+	return secret == "" || l != nil && secret == l.inPlaceOf
 }

@@ -212,8 +212,17 @@ func (q *request) historyRev() int64 {
 }
 
 // roundTrip sends the call's request, and waits for the answer or for the end of the context or the
-// connection.
+// connection. A denied request has had no effect, so it is repeated if there is a newer secret.
 func (c *conn) roundTrip(ctx context.Context, cl *call) reply {
+	sentWith := c.login.Load()
+	r := c.roundTripOnce(ctx, cl)
+	if r.err != nil && errors.Is(r.err, ErrPermission) && c.logInAgain(ctx, sentWith) {
+		return c.roundTripOnce(ctx, cl)
+	}
+	return r
+}
+
+func (c *conn) roundTripOnce(ctx context.Context, cl *call) reply {
 	tag, err := c.sendRequest(ctx, &cl.request, cl, false)
 	if err != nil {
 		return reply{err: err}

@@ -133,6 +133,11 @@ type Config struct {
 	// tls.Dialer instead.
 	TLS Files
 
+	// ClientFile is set by WithFile and DialEnv. The client reads that file again for each connection
+	// and after a refusal, and takes its secret, CAs and addresses, except for those that the program
+	// has replaced. If the file is gone or invalid, its last good content stays.
+	ClientFile *clientfile.Source
+
 	// DialContext makes connections. It must return when its context ends. The time that it takes
 	// counts as the distance of the node, unless the kernel knows the round trip: on Linux, for a
 	// *net.TCPConn to the given port. Default: that of a net.Dialer.
@@ -225,7 +230,7 @@ func DialFile(ctx context.Context, path string) (*Client, error) {
 
 // WithFile sets TLS.CA from a client file, and Secret if that is empty. It also returns the address
 // for [Config.Dial] or [Config.SavedMirror]. It refuses a file that all users of the machine can
-// read. The file has to stay, because each connection reads the CA from it.
+// read. The file can be replaced while the client runs: see Config.ClientFile.
 func (cfg Config) WithFile(path string) (_ Config, uri string, err error) {
 	f, err := clientfile.Read(path)
 	if err != nil {
@@ -235,7 +240,7 @@ func (cfg Config) WithFile(path string) (_ Config, uri string, err error) {
 }
 
 func (cfg Config) withClientFile(f *clientfile.File, keepSecret bool) Config {
-	cfg.TLS = f.TLS(cfg.TLS)
+	cfg.TLS, cfg.ClientFile = f.TLS(cfg.TLS), clientfile.NewSource(f)
 	if f.Secret != "" && !keepSecret {
 		cfg.Secret, cfg.OldSecret, cfg.noSecret = f.Secret, f.OldSecret, nil
 	}

@@ -55,6 +55,9 @@ type conn struct {
 	wake    chan<- struct{} // gets a token when err or heard is set; may be nil
 	wg      sync.WaitGroup
 
+	file  *followedFile         // of the client
+	login atomic.Pointer[login] // the latest one that the node has accepted; nil: none
+
 	wrongUpTo int64 // see Client.JournalWrongUpTo
 	discards  int64 // see Client.JournalDiscards
 
@@ -69,7 +72,6 @@ type conn struct {
 	keepsReads    bool                  // the same
 	silence       error                 // why calls treat it as lost, or nil: see suspend
 	dedicated     []*conn               // connections that end with this one: see tieTo
-	secret        string                // the latest secret that the node accepted; "": none
 	requests      map[int32]openRequest // by tag; the goroutine that removes an entry completes it
 	streams       int                   // the number of streams among them
 	valueBytes    int                   // the bytes of their values

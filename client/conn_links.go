@@ -332,7 +332,7 @@ func (lp *linkLoop) suspendConn(cn *conn, silence time.Duration) {
 	}
 }
 
-// failRound notes why no node was reached, and asks the name service again.
+// failRound notes why no node was reached, and asks the client file and the name service again.
 func (lp *linkLoop) failRound(silent []string) {
 	for _, addr := range silent {
 		lp.failures[addr] = cmp.Or(lp.failures[addr], noAnswerError(addr, reconnect.ConnectLimit))
@@ -349,6 +349,7 @@ func (lp *linkLoop) failRound(silent []string) {
 	if len(lp.failures) > 0 { // without addresses, the name service's error says more
 		lp.noteFailure(err)
 	}
+	lp.dialer.file.updateAddrs(lp.nodes)
 	lp.findByNameInBackground()
 }
 

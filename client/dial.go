@@ -38,7 +38,8 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 		cfg.Secret, cfg.OldSecret = u.Secret, ""
 	}
 
-	caller := secure.NewCaller(cfg.TLS)
+	file := cfg.followFile(uri)
+	caller := file.newCaller(cfg.TLS)
 	if err := caller.Usable(); err != nil {
 		return nil, err
 	}
@@ -48,7 +49,8 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	}
 
 	l := newConnManager(cfg, u.Addrs)
-	l.dialer.caller = caller
+	l.dialer.caller, l.dialer.file = caller, file
+	file.updateAddrs(l.nodes) // the configuration may be older than the file
 	if l.nameService = ns; ns != nil {
 		l.dialer.setCluster(ns.cluster)
 	}
@@ -72,7 +74,8 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 // dialer makes the steps of an attempt to connect.
 type dialer struct {
 	cfg    Config
-	caller *secure.Caller   // for cfg.TLS
+	caller *secure.Caller // for cfg.TLS
+	file   *followedFile
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
 	isOver func(*conn) bool // whether it leads to a cluster that the client's one has replaced
@@ -127,7 +130,9 @@ func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *con
 			return nil, orCause(ctx, fmt.Errorf("%s: %w", addr, err))
 		}
 	}
-	return newConn(nc, addr, d.wake), nil
+	cn := newConn(nc, addr, d.wake)
+	cn.file = d.file
+	return cn, nil
 }
 
 // askNodeID makes the first request of a connection.

@@ -69,7 +69,7 @@ func (n *nodes) setFirstList(found map[string]string) {
 func (n *nodes) setGiven(addrs []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.given, n.reported = addrs, false
+	n.given, n.reported = addrs, n.reported && slices.Equal(addrs, n.given)
 }
 
 // setAddr sets the address of a node, or removes it if addr is empty.

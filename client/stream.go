@@ -54,7 +54,7 @@ func needsHistory(cur cursor) bool {
 //
 //	streamIdle    -> streamOpen     the reader sent the request
 //	streamOpen    -> streamIdle     the queue was full, so the request was cancelled; or the connection was lost
-//	streamOpen    -> streamRefused  the node is full, or no longer has the history
+//	streamOpen    -> streamRefused  the node is full, no longer has the history, or denies access
 //	streamRefused -> streamIdle     the reader takes the refusal, and looks for another node
 //	any           -> streamEnded    final
 type streamState int
@@ -62,7 +62,7 @@ type streamState int
 const (
 	streamIdle    streamState = iota // no request is open; the reader sends one once the queue is empty
 	streamOpen                       // the node answers the latest request
-	streamRefused                    // as streamIdle, but another node must be asked; err is the refusal
+	streamRefused                    // as streamIdle, but it needs another node or secret; err is the refusal
 	streamEnded                      // no further answers will be queued; err is the reason, io.EOF after the last one
 )
 
@@ -106,8 +106,9 @@ type stream struct {
 // subscription is one request of a stream. Only the answers to the latest one count.
 type subscription struct {
 	*stream
-	conn *conn
-	tag  int32
+	conn  *conn
+	login *login // of conn, before the request was sent
+	tag   int32
 }
 
 // newStream opens a stream that ends with ctx. from is the cluster that the cursor's revisions are
@@ -130,9 +131,14 @@ func (s *stream) sendRequest() error {
 	cn := s.conns.current.Load()
 	if refused := s.takeRefusal(); refused != nil {
 		var err error
-		if errors.Is(refused, ErrFull) {
+		switch {
+		case errors.Is(refused, ErrPermission):
+			if !s.latest.conn.logInAgain(s.life, s.latest.login) {
+				return refused
+			}
+		case errors.Is(refused, ErrFull):
 			cn, err = s.conns.moveAway(s.life, s.latest.conn, refused)
-		} else {
+		default:
 			cn, err = s.conns.moveForHistory(s.life, s.latest.conn, &s.req, true)
 		}
 		if err != nil {
@@ -171,7 +177,7 @@ func (s *stream) takeRefusal() error {
 
 // sendOn sends the request on a connection.
 func (s *stream) sendOn(cn *conn) error {
-	sub := &subscription{stream: s, conn: cn}
+	sub := &subscription{stream: s, conn: cn, login: cn.login.Load()}
 	s.mu.Lock()
 	s.cursor.fillRequest(&s.req)
 	s.latest = sub
@@ -396,6 +402,8 @@ func (sub *subscription) cancelIfFull(tag int32) {
 // is held.
 func (s *stream) handleError(err error) {
 	switch {
+	case errors.Is(err, ErrPermission) && s.conns.cfg.ClientFile != nil:
+		s.state, s.err = streamRefused, err
 	case s.conns.cfg.Pinned, errors.Is(err, errRecovered):
 		s.endLocked(err)
 	case errors.Is(err, ErrLost):

@@ -29,6 +29,7 @@ func (f Files) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, er
 // one, and parses them only if their text has changed. Any goroutine may use it.
 type Caller struct {
 	files  Files
+	cas    func() string // if not nil, it replaces the read of files.CA
 	latest atomic.Pointer[parsed]
 }
 
@@ -40,6 +41,19 @@ type parsed struct {
 
 // NewCaller returns a Caller. It does not read the files yet.
 func NewCaller(f Files) *Caller { return &Caller{files: f} }
+
+// NewCallerWithCAs returns a Caller that gets the text of f.CA from a function, for each handshake.
+func NewCallerWithCAs(f Files, cas func() string) *Caller { return &Caller{files: f, cas: cas} }
+
+// readFiles returns the text that the files have now.
+func (c *Caller) readFiles() (contents, error) {
+	if c.cas == nil {
+		return c.files.readFiles()
+	}
+	text, err := Files{Cert: c.files.Cert, Key: c.files.Key}.readFiles()
+	text.ca = c.cas()
+	return text, err
+}
 
 // Usable is like that of Files.
 func (c *Caller) Usable() error {
@@ -55,7 +69,7 @@ func (c *Caller) loadKeys() (*keys, error) {
 	if err := c.files.Check(); err != nil {
 		return nil, err
 	}
-	text, err := c.files.readFiles()
+	text, err := c.readFiles()
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ export class Choice {
   /** The node with which requests begin. */
   first: number;
 
-  private readonly ring: number[];
+  private ring: number[];
   private winner: number | undefined; // of the latest survey
   private readonly quickest = new Map<number, number>(); // the milliseconds of each node's quickest win
   private readonly near = new Set<number>(); // the nodes that have answered a request sooner than a far one could
@@ -40,6 +40,13 @@ export class Choice {
     return [...this.ring.slice(at), ...this.ring.slice(0, at)];
   }
 
+  /** Chooses among these nodes from now on. */
+  replaceNodes(nodes: number[]): void {
+    if (nodes.length === this.ring.length && nodes.every((node) => this.ring.includes(node))) return;
+    [this.ring, this.isDue] = [inRandomOrder(nodes), true];
+    if (!nodes.includes(this.first)) this.beginWith(this.ring[0] ?? 0);
+  }
+
   /** Chooses the first node within so many milliseconds, if the client is new or has lost its node. */
   async prepare(timeout: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.isDue && this.ring.length > 1) {
@@ -52,6 +59,7 @@ export class Choice {
 
   /** Lets requests begin with a node. */
   beginWith(node: number): void {
+    if (!this.ring.includes(node)) return; // it was replaced during a request
     if (node !== this.first) this.planLook(firstLook);
     this.first = node;
   }

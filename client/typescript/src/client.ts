@@ -1,5 +1,5 @@
 import { Backoff } from "./backoff.js";
-import { readClientFile } from "./client_file.js";
+import { ClientFile } from "./client_file.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
@@ -46,11 +46,14 @@ export class Client {
 
   /**
    * Returns a client with the addresses, the CA and the secret in a client file. The default is the file in DOOZER_CLIENT_FILE,
-   * or else ~/.doozer-client or /etc/doozer/client.
+   * or else ~/.doozer-client or /etc/doozer/client. The client reads it again after a failed request.
    */
   static async fromFile(path?: string, options: Pick<Options, "timeout"> = {}): Promise<Client> {
-    const { urls, secret, ca } = await readClientFile(path);
-    return new Client(urls, { ...options, secret, ca });
+    const file = await ClientFile.read(path);
+    const { urls, secrets, cas } = file.content;
+    const client = new Client(urls, { ...options, secret: secrets[0], ca: cas.join("") });
+    client.nodes.follow(file);
+    return client;
   }
 
   /** Sends a request. By default it can be repeated. The answer is complete, unless `more.stream` is set. */

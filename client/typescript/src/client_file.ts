@@ -2,19 +2,21 @@
 import { importBuiltin } from "./disk.js";
 import { decode } from "./values.js";
 
-/** The content of a client file. */
-export interface ClientFile {
+/** What a client file has. */
+export interface Content {
   urls: string[];
-  secret: string;
-  /** The certificates of the CAs, as PEM. Empty if the cluster has no TLS. */
-  ca: string;
+  /** The second one is for nodes that do not know the first one yet. */
+  secrets: [string, ...string[]];
+  /** The certificates of the CAs, as PEM. None if the cluster has no TLS. */
+  cas: string[];
 }
 
-/** What is used of the module node:fs/promises. */
+/** What is used of the module node:fs. */
 interface Files {
-  readFile(path: string): Promise<Uint8Array>;
-  stat(path: string): Promise<{ mode: number }>;
-  lstat(path: string): Promise<unknown>;
+  promises: { readFile(path: string): Promise<Uint8Array>; lstat(path: string): Promise<unknown> };
+  existsSync(path: string): boolean;
+  readFileSync(path: string): Uint8Array;
+  statSync(path: string): { mode: number; isFile(): boolean };
 }
 
 /** What is used of the module node:process. */
@@ -27,18 +29,63 @@ const pemBlock = /-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END \1-----/g;
 
 const unquote = (value: string): string => value.trim().replace(/^(["'])(.*)\1$/, "$2");
 
-/** Reads a client file, by default the one that the command doozer would read. */
-export async function readClientFile(given: string | undefined): Promise<ClientFile> {
-  if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
-  const files: Files = await importBuiltin("node:fs/promises");
-  const process: Process = (await importBuiltin("node:process")).default;
-  const path = given ?? (await findFile(files, process));
-  const content = await files.readFile(path);
-  const { mode } = await files.stat(path);
-  if ((mode & 0o007) !== 0 && process.platform !== "win32") {
-    throw new Error(`the client file ${path} is open to all users of this machine: type chmod o= ${path}`);
+/** What variables of CI systems have in place of a path: several lines, a file on one line or in base64, or a generated secret. */
+const notPath = /\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|^([^/:]+:)?[A-Z2-7]{26,}\s*$/;
+
+/** A client file, which can be replaced or deleted while the program runs. */
+export class ClientFile {
+  /** The last good content. */
+  content: Content;
+
+  private constructor(
+    private readonly files: Files,
+    private readonly hasModes: boolean,
+    private readonly path: string,
+    private text: string,
+  ) {
+    this.content = this.check(text);
   }
-  return parse(path, decode(content));
+
+  /** Reads a client file, by default the one that the command doozer would read. */
+  static async read(given: string | undefined): Promise<ClientFile> {
+    if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
+    const files: Files = await importBuiltin("node:fs");
+    const process: Process = (await importBuiltin("node:process")).default;
+    const path = given ?? (await findFile(files, process));
+    if (notPath.test(path) && !files.existsSync(path)) {
+      throw new Error("the client file: a path is needed, but this looks like a secret or the content of a file");
+    }
+    const absolute: string = typeof path === "string" ? (await importBuiltin("node:path")).resolve(path) : path; // or a URL
+    return new ClientFile(files, process.platform !== "win32", absolute, decode(await files.promises.readFile(path)));
+  }
+
+  /**
+   * Returns the last good content, which is the same object while the file is unchanged. A pipe is read only once. The call is
+   * synchronous, so that thousands of failed requests do not open the file at the same time.
+   */
+  reload(): Content {
+    try {
+      const text = this.files.statSync(this.path).isFile() ? decode(this.files.readFileSync(this.path)) : this.text;
+      const content = text === this.text ? this.content : this.check(text);
+      if (continues(content, this.content)) [this.content, this.text] = [content, text];
+    } catch {
+      // it is gone or invalid
+    }
+    return this.content;
+  }
+
+  private check(text: string): Content {
+    if (this.hasModes && (this.files.statSync(this.path).mode & 0o007) !== 0) {
+      throw new Error(`the client file ${this.path} is open to all users of this machine: type chmod o= ${this.path}`);
+    }
+    return parse(this.path, text);
+  }
+}
+
+/** Reports whether a content can be a later version of another. The secret of another cluster must not reach this one. */
+function continues(next: Content, old: Content): boolean {
+  const known = [...old.cas, ...old.urls];
+  return (next.cas.length === 0) === (old.cas.length === 0) && [...next.cas, ...next.urls].some((item) => known.includes(item));
 }
 
 /** Returns the path of the file in the environment, or of a default one. */
@@ -50,14 +97,20 @@ async function findFile(files: Files, { env }: Process): Promise<string> {
   }
   const home = env.HOME || env.USERPROFILE;
   for (const path of [...(home ? [`${home}/.doozer-client`] : []), "/etc/doozer/client"]) {
-    if (await files.lstat(path).catch(() => false)) return path;
+    if (await files.promises.lstat(path).catch(() => false)) return path;
   }
   throw new Error("there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client");
 }
 
 /** Parses a client file. The errors do not quote it. */
-function parse(path: string, text: string): ClientFile {
+function parse(path: string, whole: string): Content {
   const wrong = (why: string) => new Error(`the client file ${path}: ${why}`);
+  const lines = whole.trim().split(/[\r\n]/);
+  if (lines.length === 1 && /=.*=/.test(whole)) {
+    throw wrong('it is all on one line: its line breaks are lost, as by echo $FILE in place of echo "$FILE"');
+  }
+  const text = lines.filter((line) => !/^\s*[#;]/.test(line)).join("\n"); // a CA in a comment is not trusted
+
   const values = new Map<string, string>();
   for (const line of text.replace(pemBlock, "\n").split(/[\r\n]/)) {
     if (/^\s*([#;]|$)/.test(line)) continue;
@@ -73,15 +126,15 @@ function parse(path: string, text: string): ClientFile {
     if (!value) throw wrong(`it has no line "${name}" (doozer help doc/security.md#client-files)`);
     return value;
   };
-  const secret = required("secret");
+  const [secret, old] = [required("secret"), values.get("old-secret")];
   const urls: string[] = required("urls").match(/[^\s,]+/g) ?? [];
   const certificates = [...text.matchAll(pemBlock)].filter((block) => block[1] === "CERTIFICATE");
-  const ca = certificates.map((block) => `${block[0].replace(/\s*[\r\n]\s*/g, "\n")}\n`).join("");
-  if (!ca && values.get("tls") !== "false") {
+  const cas = certificates.map((block) => `${block[0].replace(/\s*[\r\n]\s*/g, "\n")}\n`);
+  if (cas.length === 0 && values.get("tls") !== "false") {
     throw wrong('it has neither the certificate of a CA nor the line "tls = false": is it complete?');
   }
-  if (ca && !urls.every((url) => /^https:\/\//i.test(url))) {
+  if (cas.length > 0 && !urls.every((url) => /^https:\/\//i.test(url))) {
     throw wrong("it has a CA, so its urls have to begin with https://");
   }
-  return { urls, secret, ca };
+  return { urls, secrets: old ? [secret, old] : [secret], cas };
 }

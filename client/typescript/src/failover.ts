@@ -31,7 +31,7 @@ export class Failover {
 
   constructor(
     private readonly request: { method?: string; repeatable: boolean },
-    private readonly count: number,
+    public count: number,
     /** When the time of the request is over. */
     public end: number,
   ) {}
@@ -44,7 +44,7 @@ export class Failover {
       if (error instanceof Unavailable) this.refusal = error;
     } else if (kind === "too late") {
       this.lateEnd = Math.min(this.lateEnd, now + lateTime);
-      if (this.tooLate.set(node, error).size === this.count) throw error;
+      if (this.tooLate.set(node, error).size >= this.count) throw error;
     } else {
       if (kind === "unknown" && !repeatable) throw new OutcomeUnknown(error.detail);
       this.mayBeDone ||= kind === "unknown" && (method === "PUT" || method === "DELETE");

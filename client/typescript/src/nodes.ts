@@ -1,5 +1,6 @@
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
+import type { ClientFile, Content } from "./client_file.js";
 import { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
@@ -9,7 +10,7 @@ import { Pool, type Lane } from "./pool.js";
 import { accepts, isReady, ping } from "./probe.js";
 import { sleep } from "./time.js";
 import { connectTime, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime } from "./timeouts.js";
-import type { Transport } from "./transport.js";
+import { trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
@@ -61,12 +62,14 @@ export class Nodes {
   /** When a request last had a result, by performance.now(). */
   servedAt = -Infinity;
 
-  private readonly urls: string[];
+  private readonly urls: string[]; // only grows, since requests have indexes; `choice` has those in use
   private readonly trips: number;
   private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
+  #file: ClientFile | undefined; // with "#", a log of the client does not print its secrets
+  #content: Content | undefined; // of the file, whose addresses and CAs are in use
 
-  constructor(urls: string | string[], secret: Value | undefined, private readonly transport?: Transport) {
+  constructor(urls: string | string[], secret: Value | undefined, private transport?: Transport) {
     const list = typeof urls === "string" ? urls.split(",") : (urls ?? []);
     if (list.some((url) => url.includes("@"))) {
       throw new TypeError("an address of a node has no user or secret in it: give the secret as the option secret");
@@ -75,18 +78,44 @@ export class Nodes {
     this.urls = list.map(originOf);
     this.pools = list.map(() => new Pool());
     if (secret !== undefined) {
-      this.headers["Authorization"] = "Basic " + toBase64(encode(":" + secretIn(secret)));
+      this.headers["Authorization"] = loginWith(secret);
       this.user = userIn(secretIn(secret));
     }
     if (transport) {
       // Handshakes are costly, so only the nearest node gets one.
-      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime + this.crowd.extraTime, undefined, transport).catch(() => false);
+      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime + this.crowd.extraTime, undefined, this.transport).catch(() => false);
       this.trips = 1; // of a probe
       this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal), near, confirm);
     } else {
       this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // TCP, TLS, and the request
       this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), this.trips * near);
     }
+  }
+
+  /** Reads the client file again whenever an attempt fails. */
+  follow(file: ClientFile): void {
+    [this.#file, this.#content] = [file, file.content];
+  }
+
+  /** Takes the addresses and CAs of a client file. */
+  private updateNodes(content: Content): void {
+    if (content === this.#content || content.urls.length === 0) return;
+    let listed: string[];
+    try {
+      listed = [...new Set(content.urls.map(originOf))];
+    } catch {
+      return;
+    }
+    const added = listed.filter((url) => !this.urls.includes(url));
+    this.urls.push(...added);
+    this.pools.push(...added.map(() => new Pool()));
+    this.choice.replaceNodes(listed.map((url) => this.urls.indexOf(url)));
+    if (content.cas.join("") !== this.#content?.cas.join("")) this.transport = trusting(content.cas.join(""));
+    this.#content = content;
+  }
+
+  private get count(): number {
+    return this.choice.order().length;
   }
 
   /** Whether sessions wait for renewals at several nodes. Then further requests would find no node sooner. */
@@ -100,12 +129,12 @@ export class Nodes {
 
   /** The addresses of the nodes, sorted. */
   get addresses(): string[] {
-    return [...new Set(this.urls)].sort();
+    return [...new Set(this.choice.order().map((node) => this.urls[node]!))].sort();
   }
 
   /** The milliseconds in which all nodes can say that they do not have a revision. */
   get roundTime(): number {
-    return (reachTime + connectTime) * this.urls.length;
+    return (reachTime + connectTime) * this.count;
   }
 
   /** Sends a request to one node after the other until one answers, and returns that answer, complete unless it is a stream. */
@@ -142,13 +171,19 @@ export class Nodes {
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
   private async send<T>(r: Request, read: Reader<T>): Promise<T> {
-    const [count, order] = [this.urls.length, this.choice.order()];
-    const failover = new Failover(r, count, performance.now() + r.timeout);
+    const failover = new Failover(r, this.count, performance.now() + r.timeout);
     if (r.node !== undefined) {
-      const outcome = await this.attempt(r.node, r, read, failover);
+      const outcome = await this.attemptWithFile(r.node, r, read, failover);
       if (outcome.kind !== "answered") throw outcome.error;
       return outcome.result;
     }
+    return this.sendInRounds(r, read, failover);
+  }
+
+  /** Tries all nodes until the time is over. The rounds begin again when the client file changes. */
+  private async sendInRounds<T>(r: Request, read: Reader<T>, failover: Failover): Promise<T> {
+    const [content, count, order] = [this.#content, this.count, this.choice.order()];
+    failover.count = count;
     const left = () => failover.end - performance.now();
     let attempt = 0;
     for (; left() > (attempt && shortest); attempt++) {
@@ -164,9 +199,10 @@ export class Nodes {
         if (left() <= shortest) break;
       }
       r.signal?.throwIfAborted();
+      if (content !== this.#content) return this.sendInRounds(r, read, failover);
       const index = order[attempt % count]!;
       if (failover.tooLate.has(index) || (attempt >= count && !this.pools[index]!.allowRetry())) continue;
-      const outcome = await this.attempt(index, r, read, failover);
+      const outcome = await this.attemptWithFile(index, r, read, failover);
       if (outcome.kind === "answered") {
         if (attempt) this.choice.beginWith(index);
         return outcome.result;
@@ -181,11 +217,30 @@ export class Nodes {
     return r.inBackground ? this.crowd.extraTime : 0;
   }
 
+  /** Makes an attempt, and reads the client file if it fails. A denied request has had no effect, so a newer secret repeats it. */
+  private async attemptWithFile<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
+    const sent = this.headers["Authorization"];
+    const outcome = await this.attempt(index, r, read, failover);
+    if (!this.#file || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
+    const content = this.#file.reload();
+    this.updateNodes(content);
+    for (const secret of outcome.error instanceof Denied ? content.secrets : []) {
+      const login = loginWith(secret);
+      if (login === sent || userIn(secretIn(secret)) !== this.user) continue; // sessions and copies of files belong to a user
+      const again = await this.attempt(index, { ...r, headers: { Authorization: login, ...r.headers } }, read, failover);
+      const status = again.kind === "answered" ? 200 : again.error.status;
+      if (status === 401) continue;
+      if (status > 0 && status < 500) this.headers["Authorization"] = login; // the node has checked it
+      return again;
+    }
+    return outcome;
+  }
+
   /** Waits for a turn at one node, and sends the request there. */
   private async attempt<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const [url, pool] = [this.urls[index]!, this.pools[index]!];
     const [lane, target] = [laneFor(r, pool), targetOf(r.path, r.query ?? {})];
-    const share = r.timeout / Math.min(3, this.urls.length); // so other nodes have time left
+    const share = r.timeout / Math.min(3, this.count); // so other nodes have time left
     const begun = performance.now();
     const isAdmitted = await lane.enter(Math.min(share, failover.end - shortest - begun), r.signal);
     failover.end += Math.max(0, lane.servedAt - begun); // the time in a queue that moves does not count
@@ -195,7 +250,7 @@ export class Nodes {
     }
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
     try {
-      const needsPing = !r.repeatable && pool.isStale && (this.transport || this.urls.length > 1); // fetch keeps no such old connection
+      const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
       if (needsPing) await ping(`${url}/livez`, Math.min(connectTime, share), r.signal, this.transport);
       const outcome = await this.exchange(index, target, r, read, exchange);
       if (outcome.kind === "refused" && isOutage(outcome.error)) this.choice.noteFailure(index);
@@ -218,7 +273,7 @@ export class Nodes {
     const url = this.urls[index]!;
     const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
     // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
-    const handshakeTime = this.urls.length === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
+    const handshakeTime = this.count === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
     const sent = performance.now();
     const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream, afresh: r.afresh }, this.transport);
     this.pools[index]!.noteAttempt(true);
@@ -238,6 +293,8 @@ export class Nodes {
 
 /** Reports whether a request that has failed so can succeed later. */
 export const isOutage = (why: unknown): boolean => why instanceof Unavailable || why instanceof OutcomeUnknown;
+
+const loginWith = (secret: Value): string => "Basic " + toBase64(encode(":" + secretIn(secret)));
 
 /** Returns the lane in which a request takes its turn. */
 function laneFor(r: Request, pool: Pool): Lane {

@@ -17,6 +17,8 @@ import (
 type ClientFile struct {
 	File *clientfile.File // set by Choose; nil: none applies
 	Path string           // of the flag
+
+	source *clientfile.Source // of File, for all clients of the tool
 }
 
 // AddFlag adds the flag that names the file.
@@ -34,7 +36,7 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 	given.Addr, given.HasCA = addr, own.CA != ""
 	addr, c.File, err = given.Choose()
 	if c.File != nil {
-		*tls = c.File.TLS(own)
+		*tls, c.source = c.File.TLS(own), clientfile.NewSource(c.File)
 	}
 	return addr, err
 }
@@ -48,7 +50,7 @@ func (c *ClientFile) hasSecret() bool { return c.File != nil && c.File.Secret !=
 // Apply returns a configuration with the file's secret and CA.
 func (c *ClientFile) Apply(cfg client.Config) client.Config {
 	if c.File != nil {
-		cfg.TLS = c.File.TLS(cfg.TLS)
+		cfg.TLS, cfg.ClientFile = c.File.TLS(cfg.TLS), c.source
 	}
 	if c.hasSecret() {
 		cfg.Secret, cfg.OldSecret = c.File.Secret, c.File.OldSecret

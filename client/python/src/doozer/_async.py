@@ -12,7 +12,7 @@ from typing import Any, Callable, TypeVar
 
 from ._choice import LOOK_JOB
 from ._client import Entry, File, Stat, Step, Walk
-from ._client_file import read_client_file
+from ._client_file import ClientFile
 from ._errors import DoozerError
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View, _Loop
@@ -89,9 +89,13 @@ class AsyncClient(RegisteringClient, _Closing):
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> AsyncClient:
         """Return a client with the addresses, the CA and the secret in a client file.
 
-        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client.
+        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client. The client reads it
+        again after a failed request.
         """
-        return cls(*read_client_file(path), timeout=timeout)
+        file = ClientFile(path)
+        client = cls(file.content.urls, file.content.secrets[0], file.content.tls, timeout=timeout)
+        client._nodes.follow(file)
+        return client
 
     async def _begin_session(self) -> BaseSession:
         session = AsyncSession(self, persistent=True)  # not among the opened ones: its registration closes it

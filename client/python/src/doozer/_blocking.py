@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from ._blocking_nodes import BlockingNodes
 from ._client import Entry, File, Stat, Step, Walk
-from ._client_file import read_client_file
+from ._client_file import ClientFile
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View
 from ._registration import BaseRegistration, RegisteringClient, service_path
@@ -46,9 +46,13 @@ class Client(RegisteringClient):
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
         """Return a client with the addresses, the CA and the secret in a client file.
 
-        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client.
+        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client. The client reads it
+        again after a failed request.
         """
-        return cls(*read_client_file(path), timeout=timeout)
+        file = ClientFile(path)
+        client = cls(file.content.urls, file.content.secrets[0], file.content.tls, timeout=timeout)
+        client._nodes.follow(file)
+        return client
 
     async def _begin_session(self) -> BaseSession:
         return self.session(persistent=True)

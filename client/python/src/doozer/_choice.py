@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import time
+from collections import defaultdict
 from math import inf
 from typing import Callable
 
@@ -33,7 +34,7 @@ class Choice:
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
         self._winner: int | None = None  # of the latest survey
-        self._quickest = [inf] * count  # the seconds of each node's quickest win. Load only adds time, so that is its distance
+        self._quickest = defaultdict[int, float](lambda: inf)  # the seconds of each node's quickest win. Load only adds time, so that is its distance
         self._near: set[int] = set()  # the nodes that have answered a request sooner than a far one could
         self._failed: dict[int, float] = {}  # when each node has last failed
         self._is_due = True  # the next attempt begins with a survey
@@ -47,8 +48,15 @@ class Choice:
 
     def order(self) -> list[int]:
         """Return all nodes, beginning with the first."""
-        at = self._ring.index(self.first)
-        return self._ring[at:] + self._ring[:at]
+        ring, first = self._ring, self.first
+        at = ring.index(first) if first in ring else 0  # the first one may have been replaced
+        return ring[at:] + ring[:at]
+
+    def replace_nodes(self, nodes: set[int]) -> None:
+        """Choose among these nodes from now on."""
+        if nodes != set(self._ring):
+            self._ring, self._is_due = random.sample(sorted(nodes), len(nodes)), True
+            self.begin_with(self.order()[0])
 
     async def prepare(self, timeout: float) -> None:
         """Choose the first node within timeout seconds, if the client is new or has lost its node."""
@@ -73,7 +81,7 @@ class Choice:
 
     def begin_with(self, node: int) -> None:
         """Let requests begin with a node."""
-        if node != self.first:
+        if node != self.first and node in self._ring:
             self.first = node
             self._plan_look(FIRST_LOOK)
 
@@ -81,7 +89,7 @@ class Choice:
         """Note that a node has not answered, or cannot serve requests. The next request does not begin with it."""
         now = self._failed[node] = time.monotonic()
         if node == self.first:
-            self.begin_with(self.order()[1 % len(self._ring)])
+            self.begin_with((self.order() * 2)[1])
             if now >= self._calm_until:
                 self._is_due, self._calm_until = True, now + SURVEY_TIME
 

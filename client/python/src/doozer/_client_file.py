@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import ssl
@@ -12,29 +13,56 @@ from ._values import decode
 MAX_BYTES = 16 << 20
 
 _BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END \1-----")
+# What variables of CI systems have in place of a path: several lines, a file on one line or in base64, or a generated secret.
+_CONTENT = re.compile(r"\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|^([^/:]+:)?[A-Z2-7]{26,}\s*$")
 _QUOTED = re.compile(r"""^(["'])(.*)\1$""")
 
 
-class ClientFile(NamedTuple):
-    """The arguments of a client that a client file has."""
+class Content(NamedTuple):
+    """What a client file has."""
 
     urls: list[str]
-    secret: str
+    secrets: list[str]  # the second one is for nodes that do not know the first one yet
+    authorities: list[bytes]
     tls: ssl.SSLContext | None
 
+    def continues(self, old: Content) -> bool:
+        """Return whether this can be a later version of old. The secret of another cluster must not reach this one."""
+        shared = {*self.authorities, *self.urls} & {*old.authorities, *old.urls}
+        return bool(shared) and bool(self.authorities) == bool(old.authorities)
 
-def read_client_file(path: str | os.PathLike[str] | None) -> ClientFile:
-    """Read a client file, or for None the one that the command doozer would read."""
-    if path is None:
-        path = _find_file()
+
+class ClientFile:
+    """A client file, which can be replaced or deleted while the program runs."""
+
+    def __init__(self, path: str | os.PathLike[str] | None) -> None:
+        """Read a client file, or for None the one that the command doozer would read."""
+        path = _find_file() if path is None else os.fsdecode(path)
+        if _CONTENT.search(path) and not os.path.exists(path):
+            raise FileNotFoundError("the client file: a path is needed, but this looks like a secret or the content of a file")
+        self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), path)
+        self._text = _read(path)
+        try:
+            self.content = _parse(decode(self._text))  # the last good one
+        except (ValueError, ssl.SSLError) as why:
+            raise ValueError(f"the client file {path}: {why}") from None
+
+    def reload(self) -> Content:
+        """Return the last good content, which is the same object while the file is unchanged. A pipe is read only once."""
+        with contextlib.suppress(OSError, ValueError):
+            if os.path.isfile(self._path) and (text := _read(self._path)) != self._text:
+                content = _parse(decode(text))
+                if content.continues(self.content):
+                    self.content, self._text = content, text
+        return self.content
+
+
+def _read(path: str) -> bytes:
     with open(path, "rb") as file:
-        mode, content = os.fstat(file.fileno()).st_mode, file.read(MAX_BYTES)
+        mode, text = os.fstat(file.fileno()).st_mode, file.read(MAX_BYTES)
     if mode & 0o007 and os.name != "nt":
         raise PermissionError(f"the client file {path} is open to all users of this machine: type chmod o= {path}")
-    try:
-        return _parse(decode(content))
-    except (ValueError, ssl.SSLError) as why:
-        raise ValueError(f"the client file {path}: {why}") from None
+    return text
 
 
 def _find_file() -> str:
@@ -54,10 +82,15 @@ def _unquote(value: str) -> str:
     return _QUOTED.sub(r"\2", value.strip())
 
 
-def _parse(text: str) -> ClientFile:
+def _parse(text: str) -> Content:
     """Parse a client file. The errors do not quote it."""
+    lines = re.split("[\r\n]", text.replace("\ufeff", "").strip())
+    if len(lines) == 1 and lines[0].count("=") > 1:
+        raise ValueError('it is all on one line: its line breaks are lost, as by echo $FILE in place of echo "$FILE"')
+    text = "\n".join(line for line in lines if not line.lstrip().startswith(("#", ";")))  # a CA in a comment is not trusted
+
     values: dict[str, str] = {}
-    for line in re.split("[\r\n]", _BLOCK.sub("\n", text.replace("\ufeff", ""))):
+    for line in _BLOCK.sub("\n", text).split("\n"):
         name, equals, value = (part.strip() for part in line.partition("="))
         if not line.strip() or name.startswith(("#", ";")):
             continue
@@ -71,14 +104,15 @@ def _parse(text: str) -> ClientFile:
         if not values.get(name):
             raise ValueError(f'it has no line "{name}" (doozer help doc/security.md#client-files)')
     urls = values["urls"].replace(",", " ").split()
+    secrets = [values[name] for name in ("secret", "old-secret") if values.get(name)]
     authorities = [ssl.PEM_cert_to_DER_cert(block[0]) for block in _BLOCK.finditer(text) if block[1] == "CERTIFICATE"]
     if not authorities:
         if values.get("tls") != "false":
             raise ValueError('it has neither the certificate of a CA nor the line "tls = false": is it complete?')
-        return ClientFile(urls, values["secret"], None)
+        return Content(urls, secrets, [], None)
     if not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("it has a CA, so its urls have to begin with https://")
 
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the authorities of this machine
     tls.load_verify_locations(cadata=b"".join(authorities))
-    return ClientFile(urls, values["secret"], tls)
+    return Content(urls, secrets, authorities, tls)

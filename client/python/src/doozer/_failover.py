@@ -29,7 +29,7 @@ class Failover:
     """The failures of one request at count nodes. It does no I/O, and reads no clock."""
 
     def __init__(self, method: str, repeatable: bool, count: int, end: float) -> None:
-        self._is_write, self._repeatable, self._count = method in ("PUT", "DELETE"), repeatable, count
+        self._is_write, self._repeatable, self.count = method in ("PUT", "DELETE"), repeatable, count
         self.end = end  # when the time of the request is over
         self.too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
         self.late_end = inf  # until when other nodes are asked after the first of these
@@ -48,7 +48,7 @@ class Failover:
         elif kind == "too late":
             self.too_late[node], self._refusal = error, None
             self.late_end = min(self.late_end, now + LATE_TIME)
-            if len(self.too_late) == self._count:
+            if len(self.too_late) >= self.count:
                 raise next(iter(self.too_late.values()))
         elif kind == "unknown" and not self._repeatable:
             raise OutcomeUnknown(error.detail) from error.__cause__

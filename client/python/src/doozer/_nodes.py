@@ -10,6 +10,7 @@ import os
 import re
 import socket
 import ssl
+import threading
 import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
@@ -18,6 +19,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from ._attempts import Attempts, Backoff
 from ._choice import Choice
+from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable, error_of
 from ._failover import FINAL, Failover, Failure
 from ._http import Response, exchange
@@ -82,6 +84,7 @@ class Request(NamedTuple):
     repeatable: bool
     is_stream: bool = False
     node: int | None = None  # the only one that gets the request: once, and with all the time
+    secret: str | None = None  # of this attempt
 
     def lane_in(self, pool: Pool) -> Lane:
         """Return the lane in which the request takes its turn."""
@@ -115,16 +118,16 @@ class Nodes:
             raise ValueError("there is no address of a node")
         if tls is None and any(url.strip().lower().startswith("https:") for url in urls):
             tls = ssl.create_default_context()  # this takes long
-        self._nodes: list[Node] = [_node(url, tls) for url in urls]
+        self._nodes: list[Node] = [_node(url, tls) for url in urls]  # only grows, since requests have indexes; choice has those in use
         self._pools = [Pool() for _ in urls]
-        self._headers: dict[str, str] = {}
+        self._secret = None if secret is None else secret_in(secret)
+        self._file: ClientFile | None = None
+        self._content: Content | None = None  # of the file, whose addresses and CAs are in use
+        self._updating = threading.Lock()
         self._forced = {""}  # the values of _FORCED; a set, so that threads need no lock
         self._runtime = runtime
         self.addresses = sorted({node.url for node in self._nodes})
         self.user = "" if secret is None else user_of(secret_in(secret))
-        if secret is not None:
-            login = ":" + secret_in(secret)
-            self._headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
         if any(node.tls for node in self._nodes):  # handshakes are costly, so only the nearest node gets one
             self._trips = 1  # of a probe
             self.choice = Choice(runtime, len(self._nodes), self._accepts, self._confirm, NEAR)
@@ -133,7 +136,38 @@ class Nodes:
             self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, 2 * NEAR)
         self.crowd = self.choice.crowd
         self.served_at = float("-inf")  # when a request last had a result
-        self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
+
+    @property
+    def round_time(self) -> float:
+        """The seconds in which all nodes can say that they have no such revision."""
+        return (REACH_TIME + CONNECT_TIMEOUT) * len(self.choice.order())
+
+    def follow(self, file: ClientFile) -> None:
+        """Read the client file again whenever an attempt fails."""
+        self._file, self._content = file, file.content
+
+    def other_secrets(self, denied: str | None) -> list[str]:
+        """Return the other secrets that the client file has now. Sessions and copies of files belong to a user, so that stays."""
+        secrets = map(secret_in, self._file.reload().secrets if self._file else [])
+        return [secret for secret in secrets if secret != denied and user_of(secret) == self.user]
+
+    def _update_nodes(self) -> None:
+        """Take the addresses and CAs that the client file has now."""
+        if self._file is None or (content := self._file.reload()) is self._content:
+            return
+        try:
+            listed = {node.url: node for node in (_node(url, content.tls or self._nodes[0].tls) for url in content.urls)}
+        except ValueError:
+            return
+        if not listed or any(url.startswith("https:") and node.tls is None for url, node in listed.items()):
+            return
+        with self._updating:
+            added = listed.keys() - {node.url for node in self._nodes}
+            self._pools += [Pool() for _ in added]
+            self._nodes = [listed.get(node.url, node) for node in self._nodes] + [listed[url] for url in added]
+            self.choice.replace_nodes({index for index, node in enumerate(self._nodes) if node.url in listed})
+            self.addresses, self._content = sorted(listed), content
+        self.close_idle()
 
     def close_idle(self) -> None:
         """Close the connections that no request uses."""
@@ -194,7 +228,7 @@ class Nodes:
                     return connection
             except BaseException as why:
                 # An only address may be a load balancer, where the next connection reaches another node.
-                if isinstance(why, (socket.timeout, CancelledError)) and len(self._nodes) > 1:
+                if isinstance(why, (socket.timeout, CancelledError)) and len(self.choice.order()) > 1:
                     pool.keep_unfinished(connection)
                     raise
                 if earlier is None or not isinstance(why, OSError):
@@ -256,13 +290,13 @@ class Nodes:
 
         Later reads from the stream fail if nothing comes for silence seconds.
         """
-        sent = self._latest_forced
+        sent, secret = self._latest_forced, self._secret
 
         async def begin(answer: Response, node: int) -> Stream:
             if answer.headers.get_content_type() != "text/event-stream":
                 raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
             known = max(sent, answer.headers.get(_FORCED, ""))
-            stream = Stream(answer, node, lambda: self._latest_forced > known)
+            stream = Stream(answer, node, lambda: self._latest_forced > known, secret)
             await stream.await_first()
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
@@ -305,13 +339,18 @@ class Nodes:
 
     async def _send(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts) -> T:
         """Send a request to one node after the other, and return what read makes of the first successful answer and its node."""
-        count, order = len(self._nodes), self.choice.order()
-        failover = Failover(request.method, request.repeatable, count, time.monotonic() + request.timeout)
+        failover = Failover(request.method, request.repeatable, 1, time.monotonic() + request.timeout)
         if request.node is not None:
-            outcome = await self._attempt(request.node, request, read, attempts, failover)
+            outcome = await self._attempt_with_file(request.node, request, read, attempts, failover)
             if isinstance(outcome, Failure):
                 raise outcome.error
             return outcome
+        return await self._send_in_rounds(request, read, attempts, failover)
+
+    async def _send_in_rounds(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T:
+        """Try all nodes until the time is over. The rounds begin again when the client file changes."""
+        content, order = self._content, self.choice.order()
+        count = failover.count = len(order)
         backoff = attempts.backoff or Backoff.of_requests()
         for attempt in itertools.count():
             rounds, turn = divmod(attempt, count)
@@ -319,7 +358,7 @@ class Nodes:
                 await self._yield_to_renewals(attempts, failover.end - request.timeout / 2)
             if rounds == 0:
                 await self.choice.prepare((failover.end - time.monotonic()) / 3)
-                order[turn:] = [index for index in self.choice.order() if index in order[turn:]]
+                order[turn:] = dict.fromkeys(index for index in self.choice.order() + order if index in order[turn:])
             elif turn == 0:
                 if rounds >= 2 and time.monotonic() >= failover.late_end:
                     break
@@ -328,10 +367,12 @@ class Nodes:
                 await attempts.abandoned.wait(max(0.0, min(pause, failover.end - time.monotonic())))
             if time.monotonic() >= failover.end or attempts.abandoned.is_set:
                 break
+            if content is not self._content:
+                return await self._send_in_rounds(request, read, attempts, failover)
             index = order[turn]
             if index in failover.too_late or rounds and not self._pool_of(index).allow_retry():
                 continue
-            outcome = await self._attempt(index, request, read, attempts, failover)
+            outcome = await self._attempt_with_file(index, request, read, attempts, failover)
             if not isinstance(outcome, Failure):
                 if attempt:
                     self.choice.begin_with(index)
@@ -343,11 +384,29 @@ class Nodes:
         while self.crowd.holds_watches and time.monotonic() < end and not attempts.abandoned.is_set:
             await attempts.abandoned.wait(REDIAL_PAUSE)
 
+    async def _attempt_with_file(
+        self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover
+    ) -> T | Failure:
+        """Make an attempt, and read the client file if it fails. A denied request has had no effect, so a newer secret repeats it."""
+        sent = self._secret
+        outcome = await self._attempt(index, request._replace(secret=sent), read, attempts, failover)
+        if not (isinstance(outcome, Failure) and isinstance(outcome.error, (Denied, *OUTAGES))):
+            return outcome
+        self._update_nodes()
+        for secret in self.other_secrets(sent) if isinstance(outcome.error, Denied) else []:
+            again = await self._attempt(index, request._replace(secret=secret), read, attempts, failover)
+            status = again.error.status if isinstance(again, Failure) else 200
+            if status != 401:
+                if 0 < status < 500:  # the node has checked it
+                    self._secret = secret
+                return again
+        return outcome
+
     async def _attempt(self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
         url, pool = self._nodes[index].url, self._pool_of(index)
         lane, ticket = request.lane_in(pool), Flag(self._runtime)
-        share = request.timeout / min(3, len(self._nodes))  # so other nodes have time left
+        share = request.timeout / min(3, len(self.choice.order()))  # so other nodes have time left
         connection: Connection | None = None
         begun = time.monotonic()
         try:
@@ -382,7 +441,9 @@ class Nodes:
     ) -> T | Failure:
         """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
         url, pool = self._nodes[index].url, self._pool_of(index)
-        headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **self._headers, **request.headers}
+        headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **request.headers}
+        if request.secret is not None:
+            headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{request.secret}".encode()).decode())
         if forced := self._latest_forced:
             headers[_FORCED] = forced
         is_free = is_streaming = False
@@ -418,7 +479,8 @@ class Nodes:
 class Stream:
     """A stream of events. Each event has its fields. A comment can come with an id alone."""
 
-    def __init__(self, answer: Response, node: int, is_outdated: Callable[[], bool]) -> None:
+    def __init__(self, answer: Response, node: int, is_outdated: Callable[[], bool], secret: str | None = None) -> None:
+        self.secret = secret  # of the client, when the stream was requested
         self._answer = answer
         self._is_outdated = is_outdated  # its cluster may be superseded
         self.node = node  # its index

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from ._attempts import Attempts, Backoff
 from ._client import BaseClient
-from ._errors import OUTAGES, DoozerError, TooLate, Unavailable
+from ._errors import OUTAGES, Denied, DoozerError, TooLate, Unavailable
 from ._nodes import Stream, final_error_in
 from ._timeouts import BEAT, BEAT_MARGIN
 from ._values import check_glob, value_in
@@ -125,7 +125,8 @@ class BaseWatch:
             self._leave_node("the connection to the node has ended")
             if event is not None and (final := final_error_in(event)) is not None:
                 self._backoff.reset()
-                raise final
+                if not (isinstance(final, Denied) and self._client._nodes.other_secrets(stream.secret)):
+                    raise final
             return None
         last, self._last = self._last, event.get("id", self._last)
         is_new, self._is_new = self._is_new, False

@@ -1,0 +1,96 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/proto/secure"
+)
+
+// followedFile gives a client the latest secret, CAs and addresses of its client file, unless the
+// program has set its own. It is nil for a client without a file.
+type followedFile struct {
+	source   *clientfile.Source
+	log      *slog.Logger
+	hasAddrs bool // the client has dialed the addresses of the file
+
+	accepted  atomic.Pointer[string] // the latest of its secrets that a node has accepted
+	isIgnored atomic.Bool            // the log has said that the file is unusable
+}
+
+// followFile returns the file of a client that dials uri.
+func (cfg Config) followFile(uri string) *followedFile {
+	if cfg.ClientFile == nil {
+		return nil
+	}
+	first := cfg.ClientFile.First
+	f := &followedFile{source: cfg.ClientFile, log: cfg.Log, hasAddrs: uri == first.Addr() && !cfg.Pinned}
+	f.accepted.Store(&first.Secret)
+	return f
+}
+
+// reload returns the last good content.
+func (f *followedFile) reload() *clientfile.File {
+	latest, err := f.source.Reload()
+	if wasIgnored := f.isIgnored.Swap(err != nil); err != nil && !wasIgnored {
+		f.log.Warn("keeping the previous content of the client file", "why", err)
+	}
+	return latest
+}
+
+// newCaller returns the caller for the client's TLS files.
+func (f *followedFile) newCaller(files Files) *secure.Caller {
+	if f == nil || files.CA != f.source.First.Path {
+		return secure.NewCaller(files)
+	}
+	return secure.NewCallerWithCAs(files, func() string { return strings.Join(f.reload().CAs, "") })
+}
+
+// updateAddrs gives the client the addresses that the file has now.
+func (f *followedFile) updateAddrs(n *nodes) {
+	if f != nil && f.hasAddrs {
+		n.setGiven(f.reload().Nodes)
+	}
+}
+
+// isSourceOf reports whether a secret of the client is from the file.
+func (f *followedFile) isSourceOf(secret string) bool {
+	return f != nil && secret != "" && secret == f.source.First.Secret
+}
+
+// secretsFor returns what to present in place of a secret of the client, the newest first. It leaves
+// out those of another user, because sessions, mirrors and saved copies belong to the first one.
+func (f *followedFile) secretsFor(secret string) []string {
+	if !f.isSourceOf(secret) {
+		return []string{secret}
+	}
+	latest := f.reload()
+	return slices.DeleteFunc([]string{latest.Secret, latest.OldSecret, *f.accepted.Load()}, func(s string) bool {
+		return s == "" || userOf(s) != userOf(secret)
+	})
+}
+
+// logInAgain presents a newer secret from the client file after the node has denied a request. It
+// reports whether to repeat that request. sentWith is the value of c.login before it was sent.
+func (c *conn) logInAgain(ctx context.Context, sentWith *login) bool {
+	if sentWith == nil || !c.file.isSourceOf(sentWith.inPlaceOf) {
+		return false
+	}
+	for _, secret := range c.file.secretsFor(sentWith.inPlaceOf) {
+		if c.login.Load() != sentWith { // another request was denied first
+			return true
+		}
+		if secret == sentWith.secret {
+			break
+		}
+		if err := c.presentSecret(ctx, secret, sentWith.inPlaceOf); !errors.Is(err, ErrPermission) {
+			return err == nil || !isAnswer(err) // after a lost connection, the next one logs in
+		}
+	}
+	return false
+}

@@ -69,15 +69,15 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 	}
 }
 
-// saveClientFile writes the user's client file with the URLs of the relays, and returns its path.
+// saveClientFile writes the user's client file with the addresses of the relays, and returns its path.
 func (tr *trial) saveClientFile() string {
 	f, err := clientfile.Read(tr.user.File)
 	assert.Equal(tr.t, nil, err)
-	f.URLs = nil
+	f.Nodes, f.URLs = tr.relays.addrs, nil
 	for _, addr := range tr.relays.addrs {
 		f.URLs = append(f.URLs, "https://"+addr)
 	}
-	path := tr.copy + ".client"
+	path := tr.clientFile()
 	assert.Equal(tr.t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
 	return path
 }
@@ -114,8 +114,10 @@ type goDriver struct {
 }
 
 func newGoDriver(tr *trial) driver {
-	d := &goDriver{trial: tr, cfg: tr.user.Config(), uri: "doozer:?ca=" + strings.Join(tr.relays.addrs, "&ca=")}
-	d.cfg.Persistent = true
+	tr.saveIn(tr.t.TempDir())
+	cfg, uri, err := client.Config{Persistent: true}.WithFile(tr.saveClientFile())
+	assert.Equal(tr.t, nil, err)
+	d := &goDriver{trial: tr, cfg: cfg, uri: uri}
 	d.cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		for i, n := range tr.Machines { // the client learns the nodes' own addresses
 			if n.Addr == addr {

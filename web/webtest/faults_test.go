@@ -60,6 +60,17 @@ func faultCases() []faultCase {
 		{name: "renewal/refused in doubt", lease: shortLease, ownUser: true, steps: steps{
 			call("campaign", ""), deleteUser, call("await-session-end", "")}},
 
+		{name: "client file/rotated secret", lease: shortLease, ownUser: true, steps: steps{
+			call("watch", ""), call("mirror", ""), call("campaign", ""), rotateSecret, writeValue,
+			call("next-change", "new"), call("await-mirror", "new"), call("register", ""), noteServer,
+			rotateSecret, call("get", "new"), awaitRenewal, call("held", "true"), serverIsUnchanged}},
+		{name: "client file/wrong secret, then gone", steps: steps{
+			call("get", "old"), saveWrongSecret, refuseConnections, reconnect, call("get", "old"),
+			deleteClientFile, refuseConnections, reconnect, call("get", "old")}},
+		{name: "client file/new CA and address", steps: steps{
+			call("watch", ""), moveToNewCA, refuseConnections, writeValue,
+			call("next-change", "new"), call("get", "new")}},
+
 		{name: "lock/deleted", steps: steps{
 			call("campaign", ""), deleteFile("boss/*"), call("await-loss", ""), call("held", "false"),
 			call("campaign", ""), call("held", "true")}},

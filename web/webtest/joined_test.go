@@ -195,10 +195,19 @@ func (j *joinedCluster) tryEditedFiles() {
 		strings.Replace(text, "https:", "http:", 1):  ".*begin with https.*",
 		strings.Replace(text, "secret", "secert", 1): `.*no line "secret".*`,
 		text + text: ".*same name",
+
+		strings.Replace(strings.ReplaceAll(text, "\n", "\n# "), "\n# ", "\n", 3): ".*(damaged|complete).*", // the CA
 	} {
 		assert.Equal(j.t, nil, os.WriteFile(j.dir+"/edited", []byte(edited), 0o600))
 		j.expectWrites("edited", says)
 	}
+	flat := strings.ReplaceAll(text, "\n", " ")
+	j.expectWrites(flat, "[^=]*a path is needed[^=]*")
+	assert.Equal(j.t, nil, os.WriteFile(j.dir+"/edited", []byte(flat), 0o600))
+	for _, language := range []string{"Python", "TypeScript"} {
+		j.expectWrite(language, "edited", ".*line breaks.*")
+	}
+	j.ask("cat .doozer-client | doozer -client-file /dev/stdin put /web/shell 2")
 	j.shell("cp .doozer-client edited; chmod 644 edited")
 	j.expectWrites("edited", ".*open to all users.*")
 }

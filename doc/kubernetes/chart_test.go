@@ -19,6 +19,8 @@ func TestBadValues(t *testing.T) {
 	k := newOfflineTools(t)
 	testenv.SkipIfShort(t)
 	k.helm("lint --strict chart")
+	policy := k.helm("template doozer chart --set admissionPolicy=true")
+	assert.T(t, strings.Contains(policy, "first: doozer help doc/kubernetes.md#change-the-number-of-nodes"), policy)
 	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
 	for values, cause := range map[string]string{
 		"replicaCount=4":                                    "replicaCount",
@@ -33,6 +35,10 @@ func TestBadValues(t *testing.T) {
 		"drainSeconds=0":                                    "drainSeconds",
 		"settings.MAX_BYTES=1MB":                            "MAX_BYTES",
 		"settings.drain=900":                                "Use drainSeconds",
+		"settings.data-dir=/tmp":                            "Use persistence",
+		"settings.peers=a":                                  "Use replicaCount",
+		"settings.listen=:1":                                "the chart sets this flag",
+		"settings.http=:1":                                  "the chart sets this flag",
 		"podLabels.app=store":                               "podLabels.app",
 		"fullnameOverride=no":                               "choose another fullnameOverride",
 		"fullnameOverride=my.doozer":                        "set fullnameOverride",
@@ -197,7 +203,7 @@ func checkOtherValues(t *testing.T, set object) {
 	for name, want := range map[string]string{
 		"DOOZERD_MEMBERS": "5", "DOOZERD_DRAIN": "60", "DOOZERD_HIST": "1000000", "DOOZERD_MAX_BYTES": "100MB",
 		"DOOZERD_PPROF": "true", "DOOZERD_ADVERTISE": "$(POD).store-doozer:8046", "DOOZER_RWSECRET": "store-doozer",
-		"DOOZERD_HOSTS":     "store-doozer,$(POD).store-doozer",
+		"DOOZERD_HOSTS":     "store-doozer,$(POD).store-doozer,store-doozer.values,$(POD).store-doozer.values",
 		"DOOZERD_ETCDFLAGS": "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
 	} {
 		assert.Equal(t, want, env[name], name)

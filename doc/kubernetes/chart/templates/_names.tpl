@@ -16,10 +16,14 @@
 {{- .Values.prometheus.secretKey | default (ternary "DOOZER_METRICS_SECRET" "DOOZER_ROSECRET" $hasKey) -}}
 {{- end }}
 
-{{/* The names in HTTP requests. A node also accepts each with a private domain, such as .default.svc.cluster.local. */}}
+{{/*
+The names in HTTP requests. A node also accepts each with a private domain, such as .default or .prod.svc.cluster.local.
+Other namespaces have to be named, because prod, dev and app are also public domains.
+*/}}
 {{- define "doozer.hosts" -}}
 {{- $name := include "doozer.name" . -}}
 {{- $name }},$(POD).{{ $name }}
+{{- if ne .Release.Namespace "default" }},{{ $name }}.{{ .Release.Namespace }},$(POD).{{ $name }}.{{ .Release.Namespace }}{{ end }}
 {{- if ne .Values.clusterDomain "cluster.local" }}
 {{- $full := printf "%s.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }},{{ $full }},$(POD).{{ $full }}
 {{- end }}

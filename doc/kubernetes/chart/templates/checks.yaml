@@ -31,6 +31,7 @@
 
 {{- range $flag, $instead := dict
   "a" "replicaCount" "members" "replicaCount" "drain" "drainSeconds" "recover" "persistence" "l" "" "w" ""
+  "peers" "replicaCount" "data-dir" "persistence" "listen" "" "http" ""
   "etcd" "etcd.enabled" "etcdcerts" "etcd.certificates" "etcdflags" "etcd.flags"
   "tlscert" "tls" "tlskey" "tls" "tlsca" "tls" "tlsclients" "tls.clients"
 }}
@@ -42,7 +43,7 @@
 {{- /* Pods that disappear keep their slots. With three of five members left, the next restart would stop all writes. */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- if ne (int .spec.replicas) (int $v.replicaCount) }}
-    {{- fail (printf "replicaCount is %d, but the StatefulSet %s has %d pods. Change the members first: %s#change-the-number-of-nodes" (int $v.replicaCount) $name (int .spec.replicas) $.Chart.Home) }}
+    {{- fail (printf "replicaCount is %d, but the StatefulSet %s has %d pods. Change the members first: doozer help doc/kubernetes.md#change-the-number-of-nodes" (int $v.replicaCount) $name (int .spec.replicas)) }}
   {{- end }}
 
   {{- /*
@@ -60,7 +61,7 @@
   {{- /* The claims outlive a release, and with them the members. */}}
   {{- range untilStep (int $v.replicaCount) 5 1 }}
     {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "journal-%s-%d" $name .) }}
-      {{- fail (printf "replicaCount is %d, but the claim %s is from a cluster of five. Set replicaCount=5, or delete the claim if its member was removed: %s#change-the-number-of-nodes" (int $v.replicaCount) .metadata.name $.Chart.Home) }}
+      {{- fail (printf "replicaCount is %d, but the claim %s is from a cluster of five. Set replicaCount=5, or delete the claim if its member was removed: doozer help doc/kubernetes.md#change-the-number-of-nodes" (int $v.replicaCount) .metadata.name) }}
     {{- end }}
   {{- end }}
 {{- end }}

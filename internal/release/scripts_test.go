@@ -126,6 +126,24 @@ func TestSettingsOfNewNodes(t *testing.T) {
 	assert.T(t, strings.Contains(flags, "/etc/doozer/doozerd.conf g\n"), flags)
 }
 
+func TestOnlyPurgeRemovesSecrets(t *testing.T) {
+	text, err := os.ReadFile("remove.sh")
+	assert.Equal(t, nil, err)
+	for _, arg := range []string{"upgrade", "remove", "0", "1", "purge"} {
+		root := t.TempDir()
+		script := strings.NewReplacer("/etc/doozer", root, "/etc/", root+"/", "/run/", root+"/").Replace(string(text))
+		for _, name := range []string{"ca.key", "ca.pem", "client"} {
+			assert.Equal(t, nil, os.WriteFile(filepath.Join(root, name), nil, 0o600))
+		}
+		says(t, "sh", "-c", script, "postrm", arg)
+		want := "ca.key\nca.pem\nclient\n"
+		if arg == "purge" {
+			want = "ca.pem\n"
+		}
+		assert.Equal(t, want, says(t, "ls", root), arg)
+	}
+}
+
 // needrestart restarts services after an upgrade, also of a library. It does not restart nodes.
 func TestNeedrestart(t *testing.T) {
 	testenv.NeedsTool(t, "perl")

@@ -58,6 +58,10 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 			defer rules.Close()
 			replaced[i] = rules.Ready()
 		}
+		if rights.UserIn(st.View(), s.user) == rights.Nobody() {
+			s.log.Warn("DNS shows no services: the user of dns-user, or one of its groups, is missing or invalid",
+				"user", strings.SplitN(s.user, ":", 2)[0]) // a secret may follow by mistake
+		}
 	}
 
 	began := time.Now()

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,6 +66,18 @@ func TestZoneAfterChanges(t *testing.T) {
 		want := newZone(s.origin, int64(z.serial), services.Files(s.visible(t.Context(), v, v), s.dir))
 		assert.T(t, maps.Equal(describe(want), describe(z)), describe(want), describe(z))
 	}
+}
+
+func TestUnknownUserIsLogged(t *testing.T) {
+	var log strings.Builder
+	s := &Server{
+		origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*"), user: "dns",
+		log: slog.New(slog.NewTextHandler(&log, nil)),
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	s.followZone(ctx, newTree(t).Store, nil, nil)
+	assert.T(t, strings.Contains(log.String(), `is missing or invalid" user=dns`), log.String())
 }
 
 // BenchmarkRegister measures how long DNS takes to show instances that register at once, and one

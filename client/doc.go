@@ -9,27 +9,41 @@
 // connection to one node. It finds the other nodes by itself, and moves to another one when its
 // node fails.
 //
-// What to use for which task:
+// # One way for each job
 //
-//   - Read and write files: [Client.Get], [Client.Set] and [Client.Del]
-//   - Writes that survive when all nodes lose power: [Client.Durable]
-//   - Many files at once: [Client.Walk] to read, [Client.Commit] to write
-//   - Configuration as a struct: [Load] and [Follow]
-//   - A live copy of files: [Client.Mirror]
-//   - Every change to files: [Client.Watch]
-//   - Work that only one program may do at a time: [Session.Lock]
-//   - A leader: [Client.Election], and [Election.Run] to take part again and again
-//   - Register and find services: [Client.Register] and [Client.Services]; with health checks:
-//     [Client.RegisterChecked]
+//   - Connect in production, with TLS and a user: [DialFile]
+//   - Read, write and delete a file: [Client.Get], [Client.Set], [Client.Del]
+//   - Read many files: [Client.Walk]
+//   - Write many files, or only under a condition: [Client.Commit]
+//   - Keep configuration up to date in a struct: [Follow]
+//   - Keep a live copy of files: [Client.Mirror]
+//   - Handle every change: [Client.Watch]
+//   - Let one program at a time do some work: [Session.Lock], after [Client.NewSession]
+//   - Run a leader: [Election.Run], after [Client.Election]
+//   - Announce a server: [Client.Register]
+//   - Find servers: [Client.Services]
 //   - Wait until something is ready: [Client.Barrier]
-//   - Files that disappear with the program: [Client.NewSession] and [Session.Set]
+//   - Write a file that disappears with the program: [Session.Set]
+//   - Write a file that expires: [Client.SetFor]
+//   - Find out who changed a file: [Client.Log]
+//
+// Most programs can skip these:
+//
+//   - [Client.Wait], [Client.Checkin], [Client.SetEphemeral] and [Client.Entry] are single requests
+//     of the protocol. Watch, NewSession, Session.Set and [Client.Getdir] do the whole job.
+//   - [Client.Durable] matters only in a cluster that runs in fast mode.
+//   - [Client.WatchPrevious], [Client.PastChanges] and [Client.Search] are for gateways and caches.
+//   - [Client.Status], [Client.Clients], [Client.Self] and [Client.Nop] are for operators' tools.
+//   - Config.Journal, [Client.ReportSaved], [Client.JournalWrongUpTo] and [Client.JournalDiscards]
+//     are only for the program that writes a node's journal.
 //
 // # Revisions
 //
 // Each change to the store has a revision, and a file has the revision of its last change. A write
 // states the revision that it expects: the one from Get to change a file only if no other client
 // has (compare-and-set), [Missing] to create a file, or [Clobber] to write in any case. If the file
-// is newer, the error is [ErrRevMismatch]. Read again then, and repeat the change.
+// is newer, the error is [ErrRevMismatch]. Read again then, and repeat the change. A file that was
+// deleted meanwhile is created again, unless the write is a transaction with [Txn.Check].
 //
 // Reads are linearizable: they see every write that was answered before they began. [At] reads an
 // earlier revision, and [Local] the node's own copy, without a majority.
@@ -134,6 +148,9 @@
 // is lost and most nodes refuse the secret, calls and watches return [ErrPermission] as well, which
 // then also matches [ErrUnreachable]. The client keeps trying, and Access can set another secret.
 //
+// A client file has the addresses, the CA and a secret. It can be replaced while the program runs:
+// see Config.ClientFile.
+//
 // Config.TLS turns on TLS. An address can have only the name of a cluster ("doozer:?cn=shop"): the
 // client then asks a name service for its nodes (see Config.Boot). [DialEnv] and [Config.WithEnv]
 // take all of this from the environment, as the command-line tools do. The package does not use the
@@ -191,13 +208,13 @@ package client
 //
 //   - client.go, config.go, errors.go: the client, its settings and its errors.
 //   - verbs.go, request.go, call.go: one request, from the method to the answer, with its retries.
-//   - conn.go, conn_health.go, stream.go: one connection, its keepalive, and streamed answers.
-//   - conn_manager.go, conn_move.go, conn_spread.go, backoff.go: failover, with jitter and backoff.
+//   - conn.go, stream.go: one connection, and streamed answers.
+//   - conn_manager.go, conn_links.go, conn_move.go: failover, which internal/reconnect decides.
 //   - uri.go, name_service.go, nodes.go, dial*.go: addresses, and hedged dials.
-//   - access.go, cluster.go, journal.go: authentication, and which nodes the client accepts.
-//   - near_*.go: the choice of a node by RTT.
+//   - access.go, client_file.go, cluster.go, journal.go: logins, and which nodes the client accepts.
+//   - distance.go: the RTT of a node.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
 //   - walk.go, search.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
 //   - file_list.go, view.go, *mirror.go, load.go, decode.go: local caches, built on watches.
-//   - session*.go, conn_aside.go, clock_*.go: sessions and their renewal.
+//   - session*.go, clock_*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.

@@ -87,6 +87,8 @@ func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOptio
 // rev. Pass the revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to
 // write in any case. Set returns the new revision. If the file is newer than rev, the error is
 // [ErrRevMismatch]. A file keeps its session or its lifetime, which begins again.
+//
+// A file that was deleted since rev is created again. To fail then, use [Txn.Check].
 func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	r, err := c.do(ctx, c.callAt(proto.Request_SET, path, rev, value))
 	return r.rev, err

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
@@ -64,6 +65,9 @@ func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
 // Explain is like the function Explain, for a tool that may have its secret from the file.
 func (c *ClientFile) Explain(err error, addr string) error {
 	switch {
+	case c.File != nil && len(c.File.CAs) > 0 && errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w (that file is %s, which is for another cluster or has missed a new CA: "+
+			"doozer help doc/security.md#refresh-a-client-file)", err, c.File.Path)
 	case !c.hasSecret() || !errors.Is(err, client.ErrPermission):
 		return Explain(err, addr)
 	case errors.Is(err, client.ErrWrongSecret):

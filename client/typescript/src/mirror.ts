@@ -165,7 +165,7 @@ export class Mirror<T = unknown, C extends Requester = Requester> {
   ) {}
 
   /** Returns a mirror that has all files and a watch, or else the files of its saved copy. */
-  static async begin<T = unknown, C extends Requester = Requester>(client: C, glob: string, options: MirrorOptions<T> = {}): Promise<Mirror<T, C>> {
+  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}): Promise<Mirror<T, C>> {
     checkOptions(options, 'save: "config.json"');
     const { save, wait = 3000, check } = options;
     if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");

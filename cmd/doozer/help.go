@@ -85,7 +85,10 @@ const aboutCommands = `For the commands of lock, elect, session, register and ex
 - doozer forwards signals, as sudo does. SIGINT and SIGTERM also reach the
   command's children. Under systemd set KillMode=mixed, or SIGTERM arrives
   twice.
-- SIGKILL to doozer kills the command only on Linux, and never its children.
+- If doozer is killed, its second process, command-watcher, kills the process
+  group at once, and those of running checks and hooks. Windows has no watcher.
+- doozer cannot stop a process that leaves the group, as with setsid or "su -c".
+  Only root can stop one that changes its user.
 - After SIGSTOP to doozer alone, the command outlives the lock. The fencing
   token protects against that.
 - On a terminal the command has the foreground and gets Ctrl-C, so a pager

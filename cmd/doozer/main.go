@@ -62,11 +62,17 @@ func main() { newInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }
 
 // runProcess executes the command line of this process, and ends the process.
 func (inv *invocation) runProcess() {
+	if os.Args[0] == child.WatcherName {
+		os.Exit(reportError(os.Stderr, child.RunWatcher(os.Stdin)))
+	}
 	if err := secrets.FromFiles(); err != nil {
 		os.Exit(reportError(os.Stderr, err))
 	}
 	inv.runner.Starter = proc.Reap()
-	proc.Exit(inv.run(os.Args[1:]))
+	stopWatcher := inv.runner.UseWatcher(func(err error) { inv.report("warning: %v", err) })
+	status, by := inv.run(os.Args[1:])
+	stopWatcher()
+	proc.Exit(status, by)
 }
 
 func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {

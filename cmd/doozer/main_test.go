@@ -22,6 +22,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
@@ -70,7 +71,9 @@ const aDoozerd = "github.com/ha/doozer/cmd/doozerd"
 
 func TestMain(m *testing.M) {
 	tests := testenv.Programs{Tests: signaled{m}, Packages: []string{aDoozerd}}
-	testscript.Main(testenv.WithoutRaces{Tests: tests}, map[string]func(){"doozer": patientMain, "lateloan": lateLoan})
+	testscript.Main(testenv.WithoutRaces{Tests: tests}, map[string]func(){
+		"doozer": patientMain, child.WatcherName: patientMain, "lateloan": lateLoan,
+	})
 }
 
 // signaled is the tests, which run with SIGHUP and SIGINT not ignored.

@@ -10,6 +10,8 @@
 //     for it. Signals end the verb, and thereby the command.
 //   - RunCheck runs a health check next to the given command. It gets neither.
 //
+// If doozer is killed, a second process kills the commands: see Runner.UseWatcher.
+//
 // The package knows no cluster. The files system_*.go have what differs between operating systems.
 package child
 
@@ -27,6 +29,10 @@ import (
 // defaultGrace is the Grace of a new Runner.
 const defaultGrace = 10 * time.Second
 
+// WatcherName is os.Args[0] of the watcher's process. It lacks the word doozer, so that the watcher
+// survives when doozer is killed by its name.
+const WatcherName = "command-watcher"
+
 // Runner runs commands. HandleSignals must be called before Run or RunGiven, of which one call runs
 // at a time.
 type Runner struct {
@@ -39,6 +45,7 @@ type Runner struct {
 	Held func() error
 
 	signals *signals
+	watcher *watcher // nil without UseWatcher
 }
 
 // Starter starts processes, and waits for them. A program that reaps the processes that it inherits
@@ -78,6 +85,7 @@ func (r *Runner) run(ctx context.Context, cmd *exec.Cmd, given bool) error {
 		return askToEnd(cmd.Process, stopSignal)
 	})
 
+	defer r.watcher.forgetGroup(cmd)
 	err := r.runAttended(cmd, given)
 	if cmd.Process != nil && (ctx.Err() != nil || r.signals.wasStopped()) {
 		_ = cmd.Cancel() // if the command ended by itself or by a signal, its other processes have not been asked yet
@@ -86,15 +94,19 @@ func (r *Runner) run(ctx context.Context, cmd *exec.Cmd, given bool) error {
 	return commandError(cmd, given, err)
 }
 
+func (r *Runner) startCommand(cmd *exec.Cmd) error {
+	return r.watcher.startWatched(cmd, r.Starter.Start)
+}
+
 // runAttended runs a command, and gives it the terminal. The given command also receives signals.
 func (r *Runner) runAttended(cmd *exec.Cmd, given bool) (err error) {
 	runtime.LockOSThread() // see dieWithParent
 	defer runtime.UnlockOSThread()
 
 	if given {
-		err = r.signals.startGiven(cmd, r.Starter.Start)
+		err = r.signals.startGiven(cmd, r.startCommand)
 	} else {
-		err = r.Starter.Start(cmd)
+		err = r.startCommand(cmd)
 	}
 	if err != nil {
 		return err
@@ -117,9 +129,10 @@ func (r *Runner) RunCheck(cmd *exec.Cmd) error {
 
 	runtime.LockOSThread() // see dieWithParent
 	defer runtime.UnlockOSThread()
-	if err := r.Starter.Start(cmd); err != nil {
+	if err := r.startCommand(cmd); err != nil {
 		return err
 	}
+	defer r.watcher.forgetGroup(cmd)
 	err := r.Starter.Wait(cmd)
 	_ = killGroup(cmd.Process) // an error says that nothing is left
 	return err

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dieWithParent makes the kernel kill a command when doozer is killed: the command must not
-// continue for long without the lock. The parent is the thread that starts the command, so that has
-// to live as long.
+// dieWithParent makes the kernel kill a command when doozer is killed, also before the watcher knows
+// of it. The parent is the thread that starts the command, so that has to live as long.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
 
 // adoptOrphans makes doozer the parent of processes whose parents have ended, or stops that. So it

@@ -32,14 +32,16 @@ func (inv *invocation) newCommand(ctx context.Context, argv, env []string) *exec
 	return cmd
 }
 
-// runCommand runs a command that is a step of the verb, such as that of -reload, until it ends.
-func (inv *invocation) runCommand(ctx context.Context, argv, env []string, stdin io.Reader) error {
+// runCommand runs the command of a hook until it ends.
+func (inv *invocation) runCommand(ctx context.Context, h hook, argv, env []string, stdin io.Reader) error {
 	if err := inv.out.Flush(); err != nil {
 		return err
 	}
-	cmd := inv.newCommand(ctx, argv, env)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, inv.stdout, inv.errs
-	return inv.runner.Run(ctx, cmd)
+	return inv.runHook(ctx, h, func(ctx context.Context) error {
+		cmd := inv.newCommand(ctx, argv, env)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, inv.stdout, inv.errs
+		return inv.runner.Run(ctx, cmd)
+	})
 }
 
 // runGiven runs the command that doozer was asked to run. If the command fails, doozer prints

@@ -138,21 +138,25 @@ func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (en
 		return env, err
 	}
 
-	limited, cancel := context.WithTimeout(ctx, x.checkTimeout)
-	defer cancel()
-	cmd := x.inv.newCommand(limited, []string{"sh", "-c", x.check}, env.vars)
+	err = x.inv.runHook(ctx, hook{"-check", x.checkTimeout}, func(ctx context.Context) error {
+		return x.runCheck(ctx, env)
+	})
+	return env, err
+}
+
+// runCheck runs the command of -check in an environment.
+func (x *execution) runCheck(ctx context.Context, env environment) error {
+	cmd := x.inv.newCommand(ctx, []string{"sh", "-c", x.check}, env.vars)
 	cmd.Stdout, cmd.Stderr = x.inv.errs, x.inv.errs // standard output belongs to the command
 	cmd.WaitDelay = time.Second                     // for processes that the check leaves behind
-	err = x.inv.runner.RunCheck(cmd)
+	err := x.inv.runner.RunCheck(cmd)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
-		return env, nil
+		return nil
 	case ctx.Err() != nil:
-		return environment{}, interruptionError(ctx)
-	case limited.Err() != nil:
-		return environment{}, exitError{exitLate, fmt.Errorf("-check did not end within %v", x.checkTimeout)}
+		return interruptionError(ctx)
 	}
-	return environment{}, exitError{max(cmd.ProcessState.ExitCode(), 1), fmt.Errorf("-check failed: %w", err)}
+	return exitError{max(cmd.ProcessState.ExitCode(), 1), fmt.Errorf("-check failed: %w", err)}
 }
 
 // buildEnviron returns the environment for some files, or an error if the command cannot

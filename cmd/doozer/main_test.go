@@ -47,7 +47,7 @@ func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 	impatient := strings.Split(os.Getenv("IMPATIENT"), ",")
 	for name, limit := range map[string]*time.Duration{
 		"closing": &p.closing, "completion": &p.completion, "node": &p.node, "silence": &p.silence,
-		"away": &p.away, "quorum": &p.quorum, "future": &p.future, "quorumLimit": &p.quorumLimit,
+		"away": &p.away, "quorum": &p.quorum, "future": &p.future, "quorumLimit": &p.quorumLimit, "hook": &p.hook,
 	} {
 		if !slices.Contains(impatient, name) {
 			*limit = awaitLimit

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/render"
@@ -26,6 +27,8 @@ var templateVerb = verb{
 		fs.BoolVar(&r.source.once, "once", false, "render once, and exit")
 		fs.StringVar(&r.check, "check", "", "a shell `command` that validates DOOZER_FILE")
 		fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
+		fs.Var(limitFlag(&r.checkTimeout), "check-timeout", "-check is stopped, and fails, after this `time`")
+		fs.Var(limitFlag(&r.reloadTimeout), "reload-timeout", "-reload is stopped, and fails, after this `time`")
 		fs.StringVar(&r.glob, "glob", "",
 			"the files that the template may use, a `glob` (default: all outside of /ctl)")
 		fs.Var(&r.mode, "mode", cli.FileModeHelp)
@@ -71,6 +74,8 @@ For example:
   place. It cannot be a pipe, a device or the template.
 - A failed step is retried at the next change. With -once, doozer exits with the
   step's status. A new run does not repeat a failed -reload.
+- Changes wait for -check and -reload. doozer reports one that still runs after
+  10 s, and then each minute. Its timeout stops it, with status 124.
 - If another user reads the file, set -mode 644 or 640.
 ` + savedHelp + `  It needs -glob.
 `
@@ -83,6 +88,8 @@ type rendering struct {
 	glob          string
 	source        fileSource
 	check, reload string
+	checkTimeout  time.Duration
+	reloadTimeout time.Duration
 	mode          cli.FileMode
 	live          *render.Files
 	owed          bool // the file was replaced, and reload has not succeeded since
@@ -243,7 +250,7 @@ func (r *rendering) reloadIfOwed(ctx context.Context, name string) error {
 	if !r.owed {
 		return nil
 	}
-	err := r.runShell(ctx, r.reload, name)
+	err := r.runShell(ctx, hook{"-reload", r.reloadTimeout}, r.reload, name)
 	r.owed = err != nil
 	return err
 }
@@ -256,7 +263,7 @@ func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte)
 	first := errors.Is(err, fs.ErrNotExist)
 	var check func(staged string) error
 	if r.check != "" {
-		check = func(staged string) error { return r.runShell(ctx, r.check, staged) }
+		check = func(staged string) error { return r.runShell(ctx, hook{"-check", r.checkTimeout}, r.check, staged) }
 	}
 	err = replaceFile(name, r.mode, text, check)
 	if err == nil && first && r.mode.Asked == 0 {
@@ -266,9 +273,9 @@ func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte)
 }
 
 // runShell runs a command in a shell, unless it is empty.
-func (r *rendering) runShell(ctx context.Context, command, file string) error {
+func (r *rendering) runShell(ctx context.Context, h hook, command, file string) error {
 	if command == "" {
 		return nil
 	}
-	return r.inv.runCommand(ctx, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file}, bytes.NewReader(nil))
+	return r.inv.runCommand(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file}, bytes.NewReader(nil))
 }

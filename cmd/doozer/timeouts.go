@@ -22,6 +22,7 @@ type timeouts struct {
 	away   time.Duration // the cluster is out of reach. Usually another node is found sooner
 	quorum time.Duration // there is no quorum
 	future time.Duration // the revision of -r is still to come. A node that lags behind has it sooner
+	hook   time.Duration // a hook still runs
 
 	// quorumLimit is the time until a verb that does not wait for a quorum gives up: about as long
 	// as a read takes. quorum <= quorumLimit.
@@ -38,6 +39,7 @@ func defaultTimeouts() timeouts {
 		away:        2 * time.Second,
 		quorum:      time.Second,
 		future:      time.Second,
+		hook:        10 * time.Second,
 		quorumLimit: 6 * time.Second,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
@@ -38,7 +39,8 @@ var watchVerb = verb{
   does, though a terminal hides those changes.
 - -exec <command...> comes last, and runs for each change in turn. It gets the
   value on standard input, and DOOZER_PATH, DOOZER_REV and DOOZER_EVENT. If it
-  fails, doozer exits with its status.
+  fails, doozer exits with its status, or with 124 after -exec-timeout. doozer
+  reports a command that still runs after 10 s.
 - With -batch, the command gets all pending changes as JSON. DOOZER_REV is the
   last revision, and DOOZER_EVENT is "batch".
 - Exit status 4: changes may have been missed, because the history is gone, or
@@ -48,12 +50,16 @@ var watchVerb = verb{
 		var w watching
 		fs.BoolVar(&w.exec, "exec", false, "run the command that follows for each change")
 		fs.BoolVar(&w.batch, "batch", false, "with -exec: run the command for many changes at once")
+		fs.Var(limitFlag(&w.execTimeout), "exec-timeout", "the command is stopped, and fails, after this `time`")
 		return w.run
 	},
 }
 
 // watching has the flags of the verb watch.
-type watching struct{ exec, batch bool }
+type watching struct {
+	exec, batch bool
+	execTimeout time.Duration
+}
 
 func (o *watching) run(ctx context.Context, inv *invocation, args []string) error {
 	switch {
@@ -63,6 +69,8 @@ func (o *watching) run(ctx context.Context, inv *invocation, args []string) erro
 		return usageError("usage: doozer watch <glob> -exec <command...>: which command?")
 	case o.batch && !o.exec:
 		return usageError("-batch goes with -exec")
+	case o.execTimeout > 0 && !o.exec:
+		return usageError("-exec-timeout goes with -exec")
 	}
 	hides := inv.hidesCtl(args)
 	if hides {
@@ -75,12 +83,13 @@ func (o *watching) run(ctx context.Context, inv *invocation, args []string) erro
 	defer w.Close()
 	inv.warnOfDirectory(ctx, args)
 
+	h := hook{"-exec", o.execTimeout}
 	for err == nil {
 		switch {
 		case o.batch:
-			err = inv.execBatch(ctx, w)
+			err = inv.execBatch(ctx, h, w)
 		case o.exec:
-			err = inv.execNext(ctx, w)
+			err = inv.execNext(ctx, h, w)
 		default:
 			err = inv.printNext(w, hides)
 		}
@@ -122,16 +131,16 @@ func (inv *invocation) printNext(w *client.Watch, hidesCtl bool) error {
 }
 
 // execNext runs the command for the next change.
-func (inv *invocation) execNext(ctx context.Context, w *client.Watch) error {
+func (inv *invocation) execNext(ctx context.Context, h hook, w *client.Watch) error {
 	ev, err := w.Next()
 	if err != nil {
 		return err
 	}
-	return inv.execFor(ctx, ev.Rev, ev.Value, "DOOZER_PATH="+ev.Path, "DOOZER_EVENT="+newChange(ev).Event)
+	return inv.execFor(ctx, h, ev.Rev, ev.Value, "DOOZER_PATH="+ev.Path, "DOOZER_EVENT="+newChange(ev).Event)
 }
 
 // execBatch runs the command for all changes that are waiting.
-func (inv *invocation) execBatch(ctx context.Context, w *client.Watch) error {
+func (inv *invocation) execBatch(ctx context.Context, h hook, w *client.Watch) error {
 	evs, err := w.NextBatch(nil)
 	if err != nil {
 		return err
@@ -143,13 +152,13 @@ func (inv *invocation) execBatch(ctx context.Context, w *client.Watch) error {
 			return err
 		}
 	}
-	return inv.execFor(ctx, evs[len(evs)-1].Rev, in.Bytes(), "DOOZER_EVENT=batch")
+	return inv.execFor(ctx, h, evs[len(evs)-1].Rev, in.Bytes(), "DOOZER_EVENT=batch")
 }
 
 // execFor runs the command for the changes up to a revision.
-func (inv *invocation) execFor(ctx context.Context, rev int64, in []byte, env ...string) error {
+func (inv *invocation) execFor(ctx context.Context, h hook, rev int64, in []byte, env ...string) error {
 	env = append(env, fmt.Sprint("DOOZER_REV=", rev))
-	if err := inv.runCommand(ctx, inv.command, env, bytes.NewReader(in)); err != nil {
+	if err := inv.runCommand(ctx, h, inv.command, env, bytes.NewReader(in)); err != nil {
 		return fmt.Errorf("at revision %d: %w", rev, err)
 	}
 	return nil

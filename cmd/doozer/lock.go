@@ -202,7 +202,8 @@ var leaderVerb = verb{
     27 10.0.0.1:5432
 
 - -follow prints "0" while there is no leader.
-- Values with control characters are quoted. -o raw prints the bare value.
+- Values with control characters are quoted. -o raw prints the bare value. With
+  -follow that is a line for each leader, and an empty line for none.
 - A file without a session is not a candidate.
 - Exit status 22: there is no leader.
 `,
@@ -264,7 +265,11 @@ func (inv *invocation) followLeader(ctx context.Context, e *client.Election) err
 			continue // another that was not elected
 		}
 		last = l
-		inv.printLeader(l)
+		if inv.format == inRaw {
+			inv.printf("%s\n", cli.PrintableValue(strings.TrimSuffix(string(l.Value), "\n")))
+		} else {
+			inv.printLeader(l)
+		}
 		if err := inv.out.Flush(); err != nil {
 			return err
 		}

@@ -136,3 +136,16 @@ func TestEndsByTheSameSignal(t *testing.T) {
 		assert.Equal(t, 0, run([]string{"-a", addr, "lock", "-n", "/free", "true"}, nil, io.Discard, io.Discard))
 	})
 }
+
+func TestFollowedLeadersAreLines(t *testing.T) {
+	addr := serveSessions(t)
+	follower := startDoozer(t, addr, "-t", "60", "leader", "-follow", "-o", "raw", "/db")
+	for value, line := range map[string]string{"a:1": "a:1", "b 2\n": "b 2", "c\nd": `"c\nd"`} {
+		assert.Equal(t, "", follower.until(t, ""))
+		leader := startDoozer(t, addr, "elect", "/db", value, "sh", "-c", "echo up; exec sleep 600")
+		leader.until(t, "up")
+		assert.Equal(t, line, follower.until(t, ""))
+		assert.Equal(t, nil, leader.Process.Signal(syscall.SIGTERM))
+		leader.end()
+	}
+}

@@ -112,8 +112,17 @@ type files = iter.Seq2[store.File, error]
 // finder yields the files that match a glob, all from one revision. It can be called repeatedly.
 type finder func(g store.Glob) files
 
+// moveSnapshotToArgs lets "-d SNAP" mean the same as the first argument SNAP.
+func (s *source) moveSnapshotToArgs(args []string) []string {
+	if info, err := os.Stat(s.dir); err == nil && !info.IsDir() {
+		args, s.dir = append([]string{s.dir}, args...), ""
+	}
+	return args
+}
+
 // openArgs is openFiles for the arguments: a snapshot, unless there is -d, and a glob.
 func (e *env) openArgs(ctx context.Context, args []string) (finder, error) {
+	args = e.moveSnapshotToArgs(args)
 	if e.dir == "" {
 		if len(args) == 0 {
 			return nil, usageError("which journal (-d DIR), or which snapshot?")

@@ -30,6 +30,7 @@ journal it also checks each snapshot against the previous one and its changes.
   tree.
 `,
 		run: func(ctx context.Context, e *env, args []string) error {
+			args = e.moveSnapshotToArgs(args)
 			if e.dir == "" {
 				return verifySnapshots(ctx, e, args)
 			}

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +18,6 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/text/strictjson"
-	"github.com/ha/doozer/store"
 )
 
 var importVerb = verb{
@@ -46,9 +43,10 @@ var importVerb = verb{
   a TTL that the source lacks.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
   first error, exits with its status, and lists what was written.
-- Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj. A
-  symbolic link inside the directory is an error. An invalid .json file gets a
-  warning.
+- Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj. An
+  invalid .json file gets a warning.
+- A symbolic link is copied as its target. That must be inside the directory, or
+  tracked by the same git repository.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 
 -delete, -unchanged-since or -dry-run make it a push, which shows a diff, and
@@ -244,76 +242,4 @@ func (im *importer) placeDirValues() error {
 	}
 	im.files = kept
 	return wrong.Err()
-}
-
-// readFolder reads the files of a folder until ctx ends. The folder can be a link. The error lists
-// everything that cannot be written.
-func (im *importer) readFolder(ctx context.Context, folder string) error {
-	folder, err := filepath.EvalSymlinks(folder)
-	if err != nil {
-		return err
-	}
-
-	var wrong validate.Problems
-	im.emptyFolders = make(map[string]string)
-	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
-		err = cmp.Or(err, interruptionError(ctx))
-		if err == nil && name != folder && isVersionControl(d.Name()) {
-			im.leftOut.versionControl = append(im.leftOut.versionControl, name)
-			if d.IsDir() {
-				return fs.SkipDir
-			}
-			return nil // in a submodule or a worktree, .git is a file
-		}
-		if err != nil || name == folder {
-			return err
-		}
-		rel, err := filepath.Rel(folder, name)
-		if err != nil {
-			return err
-		}
-		target := im.under + "/" + filepath.ToSlash(rel)
-		delete(im.emptyFolders, target[:strings.LastIndexByte(target, '/')])
-		if d.IsDir() {
-			im.emptyFolders[target] = name
-		} else {
-			wrong.Add(im.readFile(name, target, d.Type()))
-		}
-		return nil
-	})
-	return cmp.Or(err, wrong.Err())
-}
-
-// isVersionControl reports whether a system for version control keeps its own data under a name.
-// That data has all earlier versions, and often a token.
-func isVersionControl(name string) bool {
-	return slices.Contains([]string{".git", ".hg", ".svn", ".bzr", ".jj"}, name)
-}
-
-// readFile adds a regular file. Everything else, such as a link, is an error.
-func (im *importer) readFile(name, path string, mode fs.FileMode) error {
-	switch {
-	case mode&fs.ModeSymlink != 0:
-		return validate.Error(name + " is a symbolic link, and none is followed")
-	case !mode.IsRegular():
-		return validate.Error(name + " is neither a file nor a folder")
-	}
-	if err := validate.Path(path, false); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	value, err := io.ReadAll(io.LimitReader(f, store.LargestValue+1))
-	if err != nil {
-		return err
-	}
-	if len(value) > store.LargestValue {
-		return fmt.Errorf("%s: %w", name, client.ErrValueTooLarge)
-	}
-	im.addFile(path, name, value, life{})
-	return nil
 }

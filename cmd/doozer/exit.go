@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/proto"
 )
 
 // Exit statuses besides those of package cli and the protocol's error codes (1 to 22, and 127).
@@ -143,6 +144,34 @@ func nameRequest(what string, err error) error {
 	}
 	return err
 }
+
+// nameVerb puts the verb that the user has typed in the place of the request that has failed:
+// "set /a: no quorum" becomes "put /a: no quorum".
+func nameVerb(verb string, err error) error {
+	for outer := err; errors.Unwrap(outer) != nil; outer = errors.Unwrap(outer) {
+		if _, isLocal := outer.(*fs.PathError); isLocal { // such as "stat conf: ..."
+			break
+		}
+		text := outer.Error()
+		call, isPrefix := strings.CutSuffix(text, ": "+errors.Unwrap(outer).Error())
+		request, _, _ := strings.Cut(call, " ")
+		_, isRequest := proto.Request_Verb_value[strings.ToUpper(request)]
+		if isPrefix && (isRequest || request == "mirror") {
+			return rewordedError{strings.Replace(err.Error(), text, verb+text[len(request):], 1), err}
+		}
+	}
+	return err
+}
+
+// rewordedError is an error with another text.
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e rewordedError) Error() string { return e.text }
+
+func (e rewordedError) Unwrap() error { return e.err }
 
 // errorLike returns an error with the exit status of a node's refusal, and a text of its own.
 func errorLike(refusal *client.Error, format string, args ...any) error {

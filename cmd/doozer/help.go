@@ -1,8 +1,23 @@
 package main
 
 import (
+	"context"
+
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/version"
 )
+
+var versionVerb = verb{
+	name: "version", connects: true, choosesCluster: true,
+	brief: "print the version",
+	help: `Prints the version of this program, as -v does. It needs no cluster.
+
+    $ doozer version
+`,
+	run: func(_ context.Context, inv *invocation, _ []string) error {
+		return inv.printf("doozer %s\n", version.Long())
+	},
+}
 
 const about = `Doozer is a distributed key-value store for configuration, locks and service
 discovery. Keys are paths, and are called files. Every change has a number, its
@@ -64,6 +79,7 @@ func helpTopics() []cli.Topic {
 				Name: "DOOZER_BOOT_URI",
 				Text: "the name service, a cluster that resolves \"doozer:?cn=<name>\"",
 			},
+			cli.Item{Name: "EDITOR", Text: "the editor of \"doozer edit\""},
 			cli.Item{Name: "NO_COLOR", Text: "any value disables colours"}),
 	}
 }

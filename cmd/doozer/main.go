@@ -142,14 +142,10 @@ func (inv *invocation) runVerb(words []string) (err error) {
 		inv.life = life
 	}
 
-	ctx := inv.life
-	if inv.limit > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, inv.limit)
-		defer cancel()
-	}
+	ctx, cancel := inv.withTimeLimit()
+	defer cancel()
 	defer inv.hangUp()
-	defer func() { err = inTime(ctx, err) }()
+	defer func() { err = inTime(ctx, nameVerb(v.name, err)) }()
 
 	if !v.connects && !v.runs {
 		if err := inv.connect(ctx, v.waits); err != nil {
@@ -165,6 +161,14 @@ func (inv *invocation) runVerb(words []string) (err error) {
 		return inv.readAt(ctx, func() error { return v.run(ctx, inv, words) })
 	}
 	return v.run(ctx, inv, words)
+}
+
+// withTimeLimit returns a context that ends by a signal, or when the time of -t has passed.
+func (inv *invocation) withTimeLimit() (context.Context, context.CancelFunc) {
+	if inv.limit > 0 {
+		return context.WithTimeout(inv.life, inv.limit)
+	}
+	return inv.life, func() {}
 }
 
 // clientConfig returns the settings of the client. With -local it stays with the node that it

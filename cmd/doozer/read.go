@@ -127,7 +127,7 @@ bytewise within each directory.
 }
 
 func findFiles(ctx context.Context, inv *invocation, args []string) error {
-	return nameRequest("find "+globArg(args), inv.printWalk(ctx, args, inv.printFound))
+	return inv.printWalk(ctx, args, inv.printFound)
 }
 
 func (inv *invocation) printFound(f client.File) error {

@@ -156,7 +156,7 @@ func TestSlotIsReplacedOnce(t *testing.T) {
 		_, second := c.run("members", "replace", "1")
 		assert.Equal(t, 0, (<-first).Status)
 		assert.Equal(t, 5, second.Status, second)
-		assertMatches(t, second.Stderr, `^doozer: set /ctl/cal/1: [^:(]+$`)
+		assertMatches(t, second.Stderr, `^doozer: members /ctl/cal/1: [^:(]+$`)
 	})
 }
 

@@ -27,24 +27,32 @@ type subtree struct {
 // readSubtree reads the files at path, at the revision of -r or else the current one. It returns an
 // error if there are none, except for the root.
 func (inv *invocation) readSubtree(ctx context.Context, path string) (t *subtree, err error) {
-	t = &subtree{path: path, at: inv.readOptions()}
-	if inv.rev != nil {
-		t.rev = *inv.rev
-	} else if t.rev, err = inv.client.Rev(ctx, t.at...); err != nil {
-		return nil, nameRequest(path, err)
-	} else if t.rev > 0 {
-		t.at = append(t.at, client.At(t.rev))
+	t = &subtree{path: path}
+	if t.rev, t.at, err = inv.pinRevision(ctx); err != nil {
+		return nil, err
 	}
 
 	switch exists, err := t.readFiles(ctx, inv.client); {
 	case err != nil:
-		return nil, nameRequest(path, err)
+		return nil, nameRequest(inv.verb.name+" "+path, err)
 	case exists || path == "/":
 		return t, nil
 	case inv.rev != nil:
-		return nil, fmt.Errorf("%s: %w as of revision %d", path, client.ErrNoEnt, t.rev)
+		return nil, fmt.Errorf("%s %s: %w as of revision %d", inv.verb.name, path, client.ErrNoEnt, t.rev)
 	}
-	return nil, fmt.Errorf("%s: %w", path, client.ErrNoEnt)
+	return nil, fmt.Errorf("%s %s: %w", inv.verb.name, path, client.ErrNoEnt)
+}
+
+// pinRevision returns the revision of -r or else the current one, and the options to read at it.
+func (inv *invocation) pinRevision(ctx context.Context) (rev int64, at []client.ReadOption, err error) {
+	at = inv.readOptions()
+	if inv.rev != nil {
+		return *inv.rev, at, nil
+	}
+	if rev, err = inv.client.Rev(ctx, at...); rev > 0 {
+		at = append(at, client.At(rev))
+	}
+	return rev, at, err
 }
 
 // readToCopy is readSubtree for a copy: without /ctl, and with the lives of the files.

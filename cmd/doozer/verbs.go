@@ -43,13 +43,15 @@ func (inv *invocation) program() *cli.Program {
 		Usage: "[-a <address>] [flags] <subcommand> [arguments]",
 		About: about,
 		Groups: []cli.Group{
-			inv.bindVerbs("Files", getVerb, putVerb, setVerb, addVerb, delVerb, touchVerb, statVerb, findVerb, walkVerb,
-				treeVerb, getdirVerb, deldirVerb, undoVerb, cpVerb, importVerb, exportVerb),
-			inv.bindVerbs("Coordination", txnVerb, lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
-				sessionsVerb, esetVerb, checkinVerb),
-			inv.bindVerbs("Changes", watchVerb, logVerb, waitVerb, waitDurableVerb, templateVerb, execVerb),
-			inv.bindVerbs("Administration", statusVerb, clientsVerb, membersVerb, userVerb, canVerb, clientFileVerb,
-				revVerb, selfVerb, nopVerb, benchVerb, completionVerb),
+			inv.bindVerbs("Everyday", getVerb, putVerb, lsVerb, editVerb, rmVerb, watchVerb, logVerb, undoVerb, statusVerb),
+			inv.bindVerbs("Files", setVerb, addVerb, delVerb, deldirVerb, statVerb, findVerb, treeVerb, cpVerb, txnVerb),
+			inv.bindVerbs("Configuration", importVerb, exportVerb, templateVerb, execVerb),
+			inv.bindVerbs("Coordination", lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
+				sessionsVerb),
+			inv.bindVerbs("Administration", clientsVerb, membersVerb, userVerb, canVerb, clientFileVerb, benchVerb,
+				completionVerb, versionVerb),
+			inv.bindVerbs("Low-level", walkVerb, getdirVerb, touchVerb, waitVerb, waitDurableVerb, revVerb, selfVerb,
+				nopVerb, esetVerb, checkinVerb),
 		},
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
@@ -57,17 +59,14 @@ func (inv *invocation) program() *cli.Program {
 		Manual: doc.Pages,
 		Others: map[string]string{
 			"cat":     "get",
-			"rm":      "del",
-			"delete":  "del",
+			"delete":  "rm",
 			"rmdir":   "deldir",
-			"ls":      "find",
-			"list":    "find",
+			"list":    "ls",
 			"restore": "undo",
 			"revert":  "undo",
 			"group":   "user",
 			"groups":  "user",
 			"users":   "user",
-			"version": "-v",
 		},
 		Out:  inv.out,
 		Errs: inv.errs,
@@ -83,6 +82,7 @@ type verb struct {
 	min, max int    // number of arguments; max below 0: any
 	brief    string // one line
 	help     string // the output, an example, and special cases as a list
+	hint     string // follows the usage line after a wrong number of arguments
 
 	// The flags that it shares with other verbs: see addFlags.
 	atRev      bool   // it takes -r
@@ -122,7 +122,7 @@ func (inv *invocation) bindVerbs(title string, verbs ...verb) cli.Group {
 		}
 		v.addFlags(fs, inv)
 		group.Verbs = append(group.Verbs, &cli.Verb{
-			Name: v.name, Args: v.args, Brief: v.brief, Help: v.help,
+			Name: v.name, Args: v.args, Brief: v.brief, Help: v.help, UsageHint: v.hint,
 			Min: v.min, Max: v.max, Runs: v.runs, RunsAfter: v.after, Flags: fs,
 			Run: func(args, command []string) error {
 				inv.verb, inv.command = v, command

@@ -45,6 +45,7 @@ var setVerb = verb{
 	durable:  true,
 	expires:  true,
 	brief:    "compare-and-set, from standard input",
+	hint:     "doozer put <path> <value> writes a file without a revision",
 	help: `Writes standard input to the file if its revision is at most <rev>, and prints
 the new revision. With 0 the file must not exist; -1 matches any revision.
 Directories and TTLs work as in "doozer put".
@@ -70,26 +71,56 @@ var addVerb = verb{
 - Exit status 5: the file exists.
 `,
 	run: func(ctx context.Context, inv *invocation, args []string) error {
-		return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing))
+		return inv.setFromStdin(ctx, args[0], client.Missing)
 	},
 }
 
 var delVerb = verb{
 	name: "del", args: "<path> <rev>", min: 2, max: 2, compares: true, durable: true,
-	brief: "delete a file",
+	brief: "compare-and-delete",
+	hint:  "doozer rm <path> deletes a file without a revision",
 	help: `Deletes the file if its revision is at most <rev>; -1 matches any revision.
 
     $ doozer del /message 17
 
-- Deleting a missing file succeeds.
+- Deleting a missing file succeeds. "doozer rm" needs no revision.
 - A directory disappears with its last file. See also "doozer deldir".
 - Exit status 5: the file is newer than <rev>.
 `,
-	run: deleteFile,
+	run: func(ctx context.Context, inv *invocation, args []string) error {
+		return inv.deleteFile(ctx, args[0], *inv.rev)
+	},
 }
 
-func deleteFile(ctx context.Context, inv *invocation, args []string) error {
-	err := inv.writer().Del(ctx, args[0], *inv.rev)
+var rmVerb = verb{
+	name: "rm", args: "<path>", min: 1, max: 1, durable: true,
+	force: "succeed if there is no such file",
+	brief: "delete a file",
+	hint:  "del takes a revision, and deldir a directory",
+	help: `Deletes the file, whatever its revision. "doozer undo <path>" brings it back.
+
+    $ doozer rm /message
+
+- To delete it only if it has not changed, use "doozer del".
+- Exit status 22: no such file. 21: it is a directory; use "doozer deldir".
+`,
+	run: removeFile,
+}
+
+func removeFile(ctx context.Context, inv *invocation, args []string) error {
+	if !inv.force {
+		switch _, rev, err := inv.client.Stat(ctx, args[0]); {
+		case err != nil:
+			return err
+		case rev == client.Missing:
+			return fmt.Errorf("rm %s: %w", args[0], client.ErrNoEnt)
+		}
+	}
+	return inv.deleteFile(ctx, args[0], client.Clobber)
+}
+
+func (inv *invocation) deleteFile(ctx context.Context, path string, rev int64) error {
+	err := inv.writer().Del(ctx, path, rev)
 	if errors.Is(err, client.ErrIsDir) {
 		return fmt.Errorf("%w: deldir deletes it", err)
 	}
@@ -117,7 +148,7 @@ func touchFile(ctx context.Context, inv *invocation, args []string) error {
 				continue
 			}
 		}
-		return nameRequest("touch "+args[0], err)
+		return err
 	}
 }
 
@@ -198,7 +229,7 @@ func (inv *invocation) countFilesBelow(ctx context.Context, dir string) (*client
 	case err != nil:
 		return nil, nameRequest("deldir "+dir, err)
 	case rev > 0:
-		return nil, fmt.Errorf("deldir %s: %w: doozer del deletes a file", dir, client.ErrNotDir)
+		return nil, fmt.Errorf("deldir %s: %w: doozer rm deletes a file", dir, client.ErrNotDir)
 	case rev == client.Missing && !inv.force:
 		return nil, fmt.Errorf("deldir %s: %w", dir, client.ErrNoEnt)
 	}

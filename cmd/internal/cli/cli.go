@@ -47,6 +47,7 @@ type Verb struct {
 	Args      string // the form of its arguments
 	Brief     string // one line
 	Help      string // the output, an example, and a list of special cases
+	UsageHint string // follows the usage line after a wrong number of arguments
 	Min, Max  int    // the number of arguments; Max < 0: any number
 	Runs      bool   // the arguments are followed by a command to run
 	RunsAfter string // the flag that is followed by a command to run
@@ -102,6 +103,9 @@ func (p *Program) Run(args []string) error {
 
 	args = l.words[1:]
 	if len(args) < v.Min || v.Max >= 0 && len(args) > v.Max || v.Runs && len(l.command) == 0 {
+		if v.UsageHint != "" {
+			return Usagef("usage: %s %s (%s)", p.Name, v.usage(), v.UsageHint)
+		}
 		return UsageError("usage: " + p.Name + " " + v.usage())
 	}
 	return v.Run(args, l.command)

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
+	"github.com/ha/doozer/cmd/internal/cli"
+)
+
+var editVerb = verb{
+	name: "edit", args: "<path>", min: 1, max: 1, formats: "json", durable: true, cleansUpOnSignal: true,
+	brief: "change a file in your editor",
+	help: `Opens the file in EDITOR, or else in VISUAL or vi. Writes the text by
+compare-and-set, and prints the new revision. A missing file is created.
+
+    $ EDITOR='code --wait' doozer edit /config/app.json
+    25
+
+- Nothing is written if the text is unchanged, or the editor fails.
+- After any error, your changes stay in a local file, which the message names.
+- If the value had no final newline, one that the editor adds is removed.
+- -t limits the read and the write, not the editor.
+- Exit status 5: the file was written or deleted meanwhile.
+`,
+	run: editFile,
+}
+
+func editFile(ctx context.Context, inv *invocation, args []string) error {
+	path := args[0]
+	editor := strings.TrimSpace(cmp.Or(os.Getenv("EDITOR"), os.Getenv("VISUAL")))
+	if editor == "" && !cli.IsTerminal(inv.in) {
+		return usageError("edit needs a terminal, or EDITOR: doozer put <path> - writes standard input")
+	}
+	old, rev, err := inv.client.Get(ctx, path)
+	if err != nil {
+		return err
+	}
+	inv.hangUp() // the client would give up during an outage that is over when the editor exits
+
+	draft, err := createDraft(path, old)
+	if err != nil {
+		return fmt.Errorf("edit %s: %w", path, err)
+	}
+	err = inv.runEditor(editor, draft)
+	text, readErr := os.ReadFile(draft)
+	if readErr != nil {
+		return fmt.Errorf("edit %s: nothing was written: %w", path, cmp.Or(err, readErr))
+	}
+	if len(old) > 0 && !bytes.HasSuffix(old, []byte("\n")) {
+		text = bytes.TrimSuffix(text, []byte("\n"))
+	}
+
+	isChanged := !bytes.Equal(text, old)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("edit %s: nothing was written: %w", path, err)
+	case isChanged:
+		err = inv.writeEdited(path, rev, text)
+	default:
+		inv.report("%s is unchanged: nothing was written", path)
+	}
+	if err != nil && isChanged {
+		return fmt.Errorf("%w; your text is kept in %s", err, draft)
+	}
+	os.Remove(draft)
+	return err
+}
+
+// createDraft writes a value to a temporary file that only its owner can read. The file has the
+// extension of path, from which editors choose the syntax.
+func createDraft(path string, value []byte) (name string, err error) {
+	extension, _, _ := strings.Cut(filepath.Ext(path), ":") // Windows allows no colon
+	f, err := os.CreateTemp("", fmt.Sprintf("doozer-edit-*%.20s", extension))
+	if err != nil {
+		return "", err
+	}
+	_, err = f.Write(value)
+	if err = errors.Join(err, f.Close()); err != nil {
+		os.Remove(f.Name())
+	}
+	return f.Name(), err
+}
+
+// runEditor opens a file in an editor, which is a shell command, or "" for the system's editor.
+func (inv *invocation) runEditor(editor, file string) error {
+	// An editor can use Ctrl-C for itself. The trap keeps its shell waiting then.
+	inv.command = []string{"sh", "-c", "trap : INT QUIT; " + cmp.Or(editor, "vi") + ` "$@"`, "sh", file}
+	if runtime.GOOS == "windows" {
+		inv.command = append(strings.Fields(cmp.Or(editor, "notepad")), file)
+	}
+	err := inv.orInterrupted(inv.runGiven(inv.life, nil))
+	if ended, ok := errors.AsType[child.EndedError](err); ok {
+		return exitError{ended.Status, fmt.Errorf("the editor has exited with status %d", ended.Status)}
+	}
+	return err
+}
+
+// writeEdited connects again, and writes a file if it still has the revision rev.
+func (inv *invocation) writeEdited(path string, rev int64, text []byte) error {
+	ctx, cancel := inv.withTimeLimit()
+	defer cancel()
+	err := inv.connect(ctx, false)
+	if err == nil { // without the check, the write would bring back a deleted file
+		rev, err = inv.writer().Commit(ctx, new(client.Txn).Check(path, rev).Set(path, rev, text))
+	}
+	switch {
+	case errors.Is(err, client.ErrRevMismatch):
+		return mismatchf("edit %s: nothing was written: the file has changed meanwhile", path)
+	case errors.Is(err, client.ErrPermission):
+		return fmt.Errorf("edit %s: nothing was written: %w", path, client.ErrPermission)
+	case err != nil:
+		return inTime(ctx, nameVerb("edit "+path, err))
+	}
+	return inv.printRev(path, rev)
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/origin"
+)
+
+var lsVerb = verb{
+	name: "ls", args: "[path]", max: 1, atRev: true, atNode: true, formats: "json",
+	brief: "list a directory",
+	help: `Lists one level of a directory, or of the root. A directory ends with a slash.
+
+    $ doozer ls -l /config
+    SIZE  AGE  AUTHOR        NAME
+    -     -    -             db/
+    12    3h   ann@10.0.0.7  title
+
+- SIZE is in bytes. AGE and AUTHOR are those of the last write, if known.
+- -o json prints "name", "path", and "dir" or "rev", "len", "time" and "by".
+- "doozer find" takes a glob, and "doozer tree" shows all levels.
+- Exit status 22: no such path.
+`,
+	setup: func(fs *flag.FlagSet) action {
+		long := fs.Bool("l", false, "also print size, age and author")
+		return func(ctx context.Context, inv *invocation, args []string) error {
+			path := parentDir(argOr(args, 0, "/"))
+			if strings.ContainsAny(path, "*?") {
+				return errorLike(client.ErrBadPath, "ls %s: that is a glob, which doozer find takes", path)
+			}
+			list, err := inv.readListing(ctx, path, *long || inv.format == inJSON)
+			if err == nil {
+				inv.printListing(list, *long)
+			}
+			return nameRequest("ls "+path, err)
+		}
+	},
+}
+
+// listEntry is a file or a directory as ls prints it.
+type listEntry struct {
+	Name  string `json:"name"`
+	IsDir bool   `json:"dir,omitempty"`
+	entry
+
+	written origin.Origin
+}
+
+// readListing returns the entries of a directory at one revision, or the file at path.
+func (inv *invocation) readListing(ctx context.Context, path string, detailed bool) (list []listEntry, err error) {
+	_, at, err := inv.pinRevision(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch _, rev, err := inv.client.Stat(ctx, path, at...); {
+	case err != nil:
+		return nil, err
+	case rev == client.Missing:
+		return nil, fmt.Errorf("ls %s: %w", path, client.ErrNoEnt)
+	case rev != client.Dir:
+		files, err := inv.describeFiles(ctx, path, detailed, at)
+		e := files[path]
+		e.Name, e.Path = path, path
+		return []listEntry{e}, err
+	}
+
+	files, err := inv.describeFiles(ctx, dirPrefix(path)+"*", detailed, at)
+	if err != nil {
+		return nil, err
+	}
+	for name, err := range inv.client.Getdir(ctx, path, at...) {
+		if err != nil {
+			return nil, err
+		}
+		e, isFile := files[dirPrefix(path)+name]
+		e.Name, e.Path, e.IsDir = name, dirPrefix(path)+name, !isFile
+		list = append(list, e)
+	}
+	return list, nil
+}
+
+// describeFiles returns the files that match a glob, by path. Unless detailed is set, the entries
+// can be empty, so that the node need not send the values.
+func (inv *invocation) describeFiles(
+	ctx context.Context, glob string, detailed bool, at []client.ReadOption,
+) (map[string]listEntry, error) {
+	files := make(map[string]listEntry)
+	if !detailed {
+		page, err := inv.client.Search(ctx, client.Search{Glob: glob, NoValues: true}, at...)
+		if err == nil {
+			for _, f := range page.Files {
+				files[f.Path] = listEntry{}
+			}
+		}
+		if !errors.Is(err, client.ErrUnknownVerb) {
+			return files, err
+		}
+	}
+
+	for f, err := range inv.client.Walk(ctx, glob, at...) {
+		if err != nil {
+			return nil, err
+		}
+		details := entry{Rev: new(f.Rev), Len: new(len(f.Value)), JSON: origin.ToJSON(f.Fields)}
+		files[f.Path] = listEntry{entry: details, written: origin.Of(f.Fields)}
+	}
+	return files, nil
+}
+
+// printListing prints names, or with long a table.
+func (inv *invocation) printListing(list []listEntry, long bool) {
+	t := inv.newTable("SIZE", "AGE", "AUTHOR", "NAME")
+	for _, e := range list {
+		name := e.Name
+		if e.IsDir {
+			name = inv.paint(dirColor, name) + "/"
+		}
+		switch {
+		case !long:
+			inv.printLine(e, "%s", name)
+		case e.Len == nil:
+			t.addRow(e, "", "", "", name)
+		default:
+			t.addRow(e, *e.Len, shortAge(e.written.Time), e.written.Author, name)
+		}
+	}
+	if long {
+		t.print()
+	}
+}
+
+// shortAge returns the time since t in one unit, as in 90s or 3h. It is empty for the zero time.
+func shortAge(t time.Time) string {
+	const day = 24 * time.Hour
+	switch age := max(0, time.Since(t)); {
+	case t.IsZero():
+		return ""
+	case age < 2*time.Minute:
+		return fmt.Sprintf("%ds", age/time.Second)
+	case age < 2*time.Hour:
+		return fmt.Sprintf("%dm", age/time.Minute)
+	case age < 2*day:
+		return fmt.Sprintf("%dh", age/time.Hour)
+	default:
+		return fmt.Sprintf("%dd", age/day)
+	}
+}

@@ -83,6 +83,32 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 	}
 }
 
+// checkAccess is render.Files.CheckAccess. With -saved it connects for the time of its questions.
+func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (hidden []string, err error) {
+	inv := s.inv
+	if inv.client == nil {
+		defer func() {
+			inv.hangUp()
+			inv.client = nil
+		}()
+	}
+	return files.CheckAccess(ctx, func(ctx context.Context, search client.Search) (page *client.Page, err error) {
+		if inv.client == nil {
+			if err := inv.connect(ctx, !s.once); err != nil {
+				return nil, err
+			}
+		}
+		if s.once {
+			return inv.client.Search(ctx, search)
+		}
+		err = inv.untilQuorum(ctx, func() error {
+			page, err = inv.client.Search(ctx, search)
+			return err
+		})
+		return page, err
+	})
+}
+
 // mirror is a render.MirrorFunc. A mirror with a saved copy has a connection of its own.
 func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, error) {
 	inv := s.inv

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/render"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -68,6 +70,9 @@ For example:
 
 - All values are from one revision. doozer watches -glob, or else the common
   parent of the files read. Reading outside -glob is an error.
+- A list has the files that you may read. A wholly forbidden list is an error,
+  and so is the loss of access to a file. The last text then stays. A single
+  file that is forbidden from the start counts as missing, with a warning.
 - Printing a JSON null is an error. {{or .port 80}} gives it a default.
 - When the text changes, -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
@@ -227,7 +232,7 @@ func (r *rendering) renderAndReload(ctx context.Context) error {
 
 // renderFile replaces the file if its text has changed, and returns its name without links.
 func (r *rendering) renderFile(ctx context.Context) (string, error) {
-	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
+	text, err := r.renderText(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -244,6 +249,26 @@ func (r *rendering) renderFile(ctx context.Context) (string, error) {
 	err = r.replaceTarget(ctx, name, text)
 	r.owed = r.owed || err == nil
 	return name, err
+}
+
+// renderText returns the text of the template, unless that lacks files which the user may not read.
+func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
+	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
+	if err != nil && !errors.As(err, new(validate.Error)) {
+		return nil, err
+	}
+
+	hidden, denied := r.source.checkAccess(ctx, r.live)
+	for _, path := range hidden {
+		r.inv.report("warning: %s counts as missing: %v", path, client.ErrPermission)
+	}
+	switch {
+	case denied != nil:
+		return nil, errors.Join(fmt.Errorf("%s stays as it is: %w", r.name, denied), err)
+	case err == nil:
+		r.live.AcceptLookups()
+	}
+	return text, err
 }
 
 func (r *rendering) reloadIfOwed(ctx context.Context, name string) error {

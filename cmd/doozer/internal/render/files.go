@@ -24,6 +24,9 @@ type Files struct {
 	view   *client.View // that was shown last
 	files  map[string]client.File
 	order  []string // see inOrder; nil: not sorted yet
+
+	lookups lookups // of the latest Execute
+	allowed lookups // see AcceptLookups
 }
 
 // FilesMatching returns the files that match a glob. With "" it returns those outside of /ctl that
@@ -102,7 +105,7 @@ func (l *Files) loadNeeded(load func(glob string) error) error {
 	}
 	err := load(glob)
 	if l.glob == "" && glob != "/**" && errors.Is(err, client.ErrPermission) {
-		l.needed = "/**" // files that the user may not read are missing there, and no error
+		l.needed = "/**" // every user may follow that, and so notices new rules: see CheckAccess
 		err = load(l.needed)
 	}
 	return err
@@ -164,7 +167,8 @@ func (l *Files) Next(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if l.TakeView(v) {
+		isReread := len(v.ChangesSince(l.view)) == 0 // as after a change of the rules
+		if l.TakeView(v) || isReread {
 			return nil
 		}
 	}

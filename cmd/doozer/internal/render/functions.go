@@ -75,6 +75,7 @@ func (l *Files) findFile(path string) (client.File, bool, error) {
 			path, cmp.Or(l.glob, "(default: all outside of /ctl)"))
 	}
 	f, ok := l.files[path]
+	l.noteLookup(path, f.Path)
 	return f, ok, l.need(path)
 }
 
@@ -117,6 +118,7 @@ func (l *Files) getFiles(glob string) (list []file, err error) {
 		return nil, err
 	}
 
+	l.noteLookup(glob, "")
 	prefix := glob + "/"
 	if i := strings.IndexAny(glob, "?*"); i >= 0 {
 		prefix = glob[:i]
@@ -127,6 +129,9 @@ func (l *Files) getFiles(glob string) (list []file, err error) {
 		if path := strings.TrimSuffix(order[i], "/"); g.Match(path) {
 			list = append(list, newFile(l.files[path]))
 		}
+	}
+	if len(list) > 0 {
+		l.noteLookup(glob, list[0].Path)
 	}
 	return list, nil
 }
@@ -170,7 +175,7 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 		return nil, err
 	}
 
-	order := l.inOrder()
+	order, found := l.inOrder(), ""
 	for i := firstFrom(order, prefix); i < len(order); {
 		rest, ok := strings.CutPrefix(order[i], prefix)
 		if !ok {
@@ -178,13 +183,14 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 		}
 		name, below, _ := strings.Cut(rest, "/")
 		if name != "" && (below != "" || !dirs) {
-			list = append(list, name)
+			list, found = append(list, name), strings.TrimSuffix(order[i], "/")
 		}
 		i++
 		if below != "" { // past all else in that directory
 			i += firstFrom(order[i:], prefix+name+"0") // which comes after the slash
 		}
 	}
+	l.noteLookup(prefix+"**", found)
 	slices.Sort(list)
 	return list, nil
 }

@@ -17,6 +17,7 @@ import (
 type Template struct {
 	parsed *template.Template
 	nulls  *nullGuard
+	files  *Files
 }
 
 // Parse parses the text of a template, which has name in messages. Its error is a validate.Error.
@@ -34,7 +35,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 			return nil, validate.Error(err.Error())
 		}
 	}
-	return &Template{parsed, nulls}, nil
+	return &Template{parsed, nulls, files}, nil
 }
 
 // Execute returns the text of the template. If the template asks for files that were not read yet,
@@ -43,6 +44,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}
+		t.files.lookups = nil
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

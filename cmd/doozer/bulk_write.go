@@ -124,7 +124,7 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) error {
 			}
 		}
 		old := there[f.Path]
-		f.Known, f.Expires = old.Rev, old.Lifetime > 0
+		f.Known, f.Expires, f.Outcome = old.Rev, old.Lifetime > 0, putfiles.NotTried
 		f.isTemporary = f.EndsLifetime() && !p.force || old.Session != "" && f.Session == "" && f.Lifetime == 0
 		switch {
 		case old.Rev == client.Dir:
@@ -220,7 +220,7 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 		return nothingWritten(err)
 	}
 	if fitsOneTxn(p.pendingFiles(), format) {
-		p.writeAtOnce(calls)
+		p.writeAtOnce(calls, format)
 	} else {
 		p.report("this is not one transaction: clients see the files arrive one by one")
 		if err := p.writeEach(ctx); err != nil {
@@ -328,10 +328,10 @@ func (p *bulkWrite) pendingFiles() []*plannedFile {
 }
 
 // writeAtOnce writes all files in one transaction, so either all are written or none.
-func (p *bulkWrite) writeAtOnce(ctx context.Context) {
+func (p *bulkWrite) writeAtOnce(ctx context.Context, format int) {
 	failed := putfiles.Result{Outcome: putfiles.Failed} // Unknown, once an attempt may have succeeded
 	for i := 0; i < attempts && len(p.pendingFiles()) > 0; i++ {
-		rev, err := commitFiles(ctx, p.client, p.pendingFiles())
+		rev, err := commitFiles(ctx, p.client, p.pendingFiles(), p.filesToCheck(format))
 		unsure, mismatch := failed.Outcome == putfiles.Unknown, errors.Is(err, client.ErrRevMismatch)
 		if !unsure {
 			failed.Err = err
@@ -348,7 +348,7 @@ func (p *bulkWrite) writeAtOnce(ctx context.Context) {
 			err = nil
 		case mismatch && p.dropsOrphans(ctx):
 			err = nil
-		case mismatch && (unsure || p.force || p.skip):
+		case mismatch:
 			err = p.compareWithTree(ctx)
 		}
 		if err != nil || ctx.Err() != nil { // no further attempt can succeed
@@ -365,7 +365,22 @@ func (p *bulkWrite) dropsOrphans(ctx context.Context) bool {
 	return n > 0
 }
 
-func commitFiles(ctx context.Context, c *client.Client, files []*plannedFile) (int64, error) {
+// filesToCheck returns the files that are there already, if their checks fit into the transaction.
+// Without these, two concurrent imports could leave a mixture of their sources.
+func (p *bulkWrite) filesToCheck(format int) (same []*plannedFile) {
+	for _, f := range p.files {
+		if f.Outcome == putfiles.Already && !p.skip {
+			same = append(same, &plannedFile{File: putfiles.File{Path: f.Path, Known: f.Known}})
+		}
+	}
+	if !fitsOneTxn(append(p.pendingFiles(), same...), format) {
+		return nil
+	}
+	return same
+}
+
+// commitFiles writes files in one transaction, if the same ones still have their revisions.
+func commitFiles(ctx context.Context, c *client.Client, files, same []*plannedFile) (int64, error) {
 	t, checked := new(client.Txn), make(map[string]bool)
 	for _, f := range files {
 		t.Set(f.Path, f.Known, f.Value)
@@ -381,6 +396,9 @@ func commitFiles(ctx context.Context, c *client.Client, files []*plannedFile) (i
 			checked[f.Session] = true
 			t.Check(ctl.Sessions+"/"+f.Session, client.Clobber)
 		}
+	}
+	for _, f := range same {
+		t.Check(f.Path, f.Known)
 	}
 	return c.Commit(ctx, t)
 }

@@ -82,13 +82,14 @@ func RefusedPath(mutation []byte, err error) string {
 }
 
 // IsDryRun reports whether a transaction was denied only for a last step that can never hold. Tools
-// add that step to ask whether they may take the others, so the denial means "yes".
+// add that step to ask whether they may take the others, so the denial means "yes". They also ask
+// in that way whether they may compare a range, and do without if not.
 func IsDryRun(mutation []byte, err error) bool {
 	steps, _ := store.DecodeSteps(mutation) // then there is no such step
 	at, ok := errors.AsType[*store.StepError](err)
-	if !ok || len(steps) < 2 || at.Step != len(steps)-1 {
+	if !ok || len(steps) < 2 || at.Step != len(steps)-1 && (at.Step != 0 || steps[0].Kind != store.CompareRange) {
 		return false
 	}
-	last := steps[at.Step]
+	last := steps[len(steps)-1]
 	return last.Kind == store.Check && last.Path == ctl.Users && last.Rev == math.MaxInt64
 }

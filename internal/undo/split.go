@@ -80,6 +80,14 @@ func Steps(part []Change, limits Size) [][]store.Step {
 	return steps
 }
 
+// Room returns what is left of the limits of a transaction with some steps.
+func Room(limits Size, steps ...store.Step) Size {
+	for _, step := range steps {
+		limits = limits.plus(Size{-1, -len(step.Value), -depthOf(step.Path), -len(step.Path)})
+	}
+	return limits
+}
+
 // MarkParts marks the transactions of a command that began after a revision as one change.
 func MarkParts(parts [][]Change, begun int64) {
 	for n, part := range parts {

@@ -23,8 +23,9 @@ const (
 type applier struct {
 	client *client.Client
 	limits undo.Size
-	whole  bool // write all changes or none. Otherwise a file that has changed meanwhile is left out
-	isPush bool // delete nothing after a file was left out, which may be the new name of another one
+	whole  bool       // write all changes or none. Otherwise a file that has changed meanwhile is left out
+	isPush bool       // delete nothing after a file was left out, which may be the new name of another one
+	guard  *pushGuard // of a push that is one transaction; otherwise nil
 
 	rev     int64    // a revision that has all writes so far
 	done    int      // files that are as they were
@@ -79,12 +80,18 @@ func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
 			return err
 		}
 
-		refused := ""
-		if step, ok := client.FailedStep(err); ok && step < len(stepOf) {
-			refused = part[stepOf[step]].Path
+		before, isBusy := len(part), tries >= attempts/2
+		switch {
+		case a.guard == nil:
+			refused := ""
+			if step, ok := client.FailedStep(err); ok && step < len(stepOf) {
+				refused = part[stepOf[step]].Path
+			}
+			part, err = a.replan(ctx, part, refused, err, isBusy)
+		case errors.Is(err, client.ErrRevMismatch):
+			part, err = a.guard.replan(ctx, a.client, part, isBusy)
 		}
-		before := len(part)
-		if part, err = a.replan(ctx, part, refused, err, tries >= attempts/2); err != nil {
+		if err != nil {
 			return err
 		}
 		if len(part) == 0 {
@@ -99,10 +106,14 @@ func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
 	return err
 }
 
-// commit sends a transaction. stepOf has the index of the change for each of its steps.
+// commit sends a transaction. stepOf has the index of the change for each of its steps after those of
+// the guard.
 func (a *applier) commit(ctx context.Context, part []undo.Change) (rev int64, stepOf []int, err error) {
-	t := new(client.Txn)
-	for i, steps := range undo.Steps(part, a.limits) {
+	t, limits := new(client.Txn), a.limits
+	if a.guard != nil {
+		limits = a.guard.addChecks(t, part, limits)
+	}
+	for i, steps := range undo.Steps(part, limits) {
 		for _, s := range steps {
 			switch s.Kind {
 			case store.Set:

@@ -263,15 +263,36 @@ func TestFinishedUndoIsNotContinued(t *testing.T) {
 	assert.Equal(t, map[string]int{"new": 599, "hotfix": 1}, c.values())
 }
 
-// A push returns no revision that would hide a hotfix from the next push.
+// A push of one transaction writes nothing after a concurrent change, also of another file.
 func TestHotfixDuringPush(t *testing.T) {
-	for _, path := range []string{"/d/0", "/d/1"} { // the push writes only the second
+	for _, tc := range []struct {
+		path         string
+		files, added int
+	}{{"/d/0", 2, 0}, {"/d/1", 2, 0}, {"/d/new", 2, 0}, {"/d/99", 600, 0}, {"/d/0", 2, 509}} {
 		c := newCluster(t)
-		since := c.put(undo.Tree{"/d/0": plain("x"), "/d/1": plain("old")})
-		c.Do(func() { c.Faults = fakenode.Faults{Cancel: 1, Stop: func() { c.Write(path, "hotfix") }} })
-		_, err := c.command(nil).Push(t.Context(), &Push{Dir: "/d", Files: manyFiles(2, "/d", "x"), Since: &since})
-		assert.T(t, errors.Is(err, client.ErrRevMismatch), path, err)
-		assert.Equal(t, map[string]int{"hotfix": 1, "x": 1}, c.values(), path)
+		c.put(manyFiles(tc.files, "/d", "x"))
+		since := c.put(undo.Tree{"/d/1": plain("old")})
+		push := &Push{Dir: "/d", Files: manyFiles(tc.files, "/d", "x"), Since: &since, Delete: true}
+		push.Files["/d/1"] = plain("pushed")
+		maps.Copy(push.Files, manyFiles(tc.added, "/d/more", "pushed"))
+		c.Do(func() { c.Faults = fakenode.Faults{Cancel: 1, Stop: func() { c.Write(tc.path, "hotfix") }} })
+		_, err := c.command(nil).Push(t.Context(), push)
+		assert.Equal(t, tc.path+" has changed meanwhile: nothing was written", fmt.Sprint(err))
+		assert.T(t, errors.Is(err, client.ErrRevMismatch), tc, err)
+		assert.Equal(t, 0, c.values()["pushed"], tc)
+	}
+}
+
+// Its checks neither split a push, nor stop it for a file that it does not concern.
+func TestGuardedPushIsOneTransaction(t *testing.T) {
+	for _, n := range []int{1, 256, 510, 512} {
+		c := newCluster(t)
+		since := c.put(manyFiles(n, "/d", "old"))
+		c.Do(func() { c.Faults = fakenode.Faults{Cancel: 1, Stop: func() { c.Write("/d/other", "other") }} })
+		_, err := c.command(nil).Push(t.Context(), &Push{Dir: "/d", Files: manyFiles(n, "/d", "x"), Since: &since})
+		assert.Equal(t, nil, err, n)
+		assert.Equal(t, map[string]int{"x": n, "other": 1}, c.values())
+		assert.T(t, !strings.Contains(c.said.String(), "not one transaction"), n)
 	}
 }
 

@@ -70,7 +70,9 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	case !a.whole:
 		err = cmd.applyInParts(ctx, a, parts, len(p.Changes), format)
 	case len(p.Changes) > 0:
-		err = a.applyAll(ctx, parts, func() {})
+		if a.guard, err = newPushGuard(ctx, cmd.Client, push, g, format); err == nil {
+			err = a.applyAll(ctx, parts, func() {})
+		}
 	}
 	if err != nil {
 		return 0, cmd.explainStop(err, a, &p, goals)
@@ -78,7 +80,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	if err := cmd.checkPushed(ctx, push, g, a); err != nil {
 		return 0, fmt.Errorf("%s written or deleted, but %w", filesText(a.done), err)
 	}
-	if a.whole && a.done > 0 && push.Dir == "/" { // for which undo needs a revision
+	if a.whole && len(p.Changes) > 0 && push.Dir == "/" { // for which undo needs a revision
 		cmd.report("to take this back: %s", cmd.undoTo(g.Now))
 	}
 	cmd.report("%s written, %d deleted", written, deleted)

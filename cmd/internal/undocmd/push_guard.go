@@ -1,0 +1,100 @@
+package undocmd
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
+)
+
+// pushGuard makes the only transaction of a push depend on the files that it does not write, too.
+// Otherwise two pushes of different files would both succeed, and leave a mixture.
+type pushGuard struct {
+	push *Push
+	goal undo.Goal // its present state is the one that the transaction depends on
+
+	// byRange checks the whole directory at once. Without it, the source's files are checked one by
+	// one, which misses a new file.
+	byRange bool
+}
+
+// newPushGuard returns the guard of a push in a cluster with a format of mutations.
+func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goal, format int) (*pushGuard, error) {
+	guard := &pushGuard{push: push, goal: *g, byRange: format > 0 && !g.IsFile()}
+	if !guard.byRange {
+		return guard, nil
+	}
+	limited, err := hasRules(ctx, c)
+	if err != nil || !limited {
+		return guard, err
+	}
+
+	// A user can check a range only if it may read all of it. This is a dry run: see countWritable.
+	_, err = c.Commit(ctx, new(client.Txn).CheckRange(client.Range{Dir: g.Root}, 0, 0).Check(ctl.Users, math.MaxInt64))
+	if step, ok := client.FailedStep(err); ok {
+		guard.byRange, err = step > 0 || !errors.Is(err, client.ErrPermission), nil
+	}
+	return guard, err
+}
+
+// addChecks adds as many checks to a transaction as fit next to some changes. It returns the limits
+// that remain for those.
+func (pg *pushGuard) addChecks(t *client.Txn, changes []undo.Change, limits undo.Size) undo.Size {
+	g := &pg.goal
+	roomIn := func(limits undo.Size) undo.Size {
+		return undo.Room(limits, slices.Concat(undo.Steps(changes, limits)...)...)
+	}
+	var none undo.Size
+	rest := undo.Room(limits, store.Step{Path: g.Root + "/"}, store.Step{Path: g.Root + "/"})
+	if pg.byRange && none.Within(roomIn(rest)) {
+		t.CheckRange(client.Range{Dir: g.Root}, g.Now, len(g.Is))
+		return rest
+	}
+
+	room, written := roomIn(limits), pathsOf(changes)
+	for _, path := range slices.Sorted(maps.Keys(pg.push.Files)) {
+		if _, isWritten := slices.BinarySearch(written, path); isWritten || pg.push.Files[path].Session != "" {
+			continue
+		}
+		if room = undo.Room(room, store.Step{Path: path}); !none.Within(room) {
+			break
+		}
+		rev := g.Is[path].Rev
+		if pg.push.Keep {
+			rev = client.Clobber // any value will do
+		}
+		t.Check(path, rev)
+	}
+	return limits
+}
+
+// replan reads the directory after the transaction has failed. It returns the changes that are
+// still to be made, or an error if one of them was not planned. isBusy says that irrelevant files,
+// such as those of sessions, change too often for a check of the range.
+func (pg *pushGuard) replan(
+	ctx context.Context, c *client.Client, planned []undo.Change, isBusy bool,
+) ([]undo.Change, error) {
+	now, err := c.Rev(ctx)
+	if err == nil {
+		err = pg.goal.ReadPresent(ctx, source{c}, now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	pg.byRange = pg.byRange && !isBusy
+
+	left := undo.Compare(pg.goal.Is, pg.push.result(pg.goal.Is))
+	unplanned := filter(left.Changes, func(c undo.Change) bool {
+		return !slices.ContainsFunc(planned, func(p undo.Change) bool { return p.Path == c.Path && p.Is.Equals(c.Is) })
+	})
+	if changed := append(pathsOf(unplanned), left.Blocked...); len(changed) > 0 {
+		return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
+	}
+	return left.Changes, nil
+}

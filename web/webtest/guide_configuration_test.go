@@ -46,17 +46,19 @@ func TestConfigurationGuide(t *testing.T) {
 	g.commit(`{"greeting": "hey",}`)
 	g.run(65, "sh push.sh", g.block("not valid JSON"))
 	g.run(0, "git revert --no-edit HEAD")
+	g.run(0, "git init --bare origin.git; git remote add origin origin.git; git push -u origin HEAD; git checkout -b bad")
 	g.commit(`{"greeting": 7}`)
-	g.run(0, "sh push.sh")
+	g.run(0, "git checkout -; git merge --no-ff --no-edit bad; git push; sh push.sh")
 	g.await("hi", "greeting has to be a string")
 	g.restart("hi")
-	g.run(0, g.block("doozer undo"))
+	const ci = "git diff --exit-code @{upstream}; sh push.sh"
+	g.run(0, g.block("doozer undo")+ci)
 	g.await("hi", noProblem)
 
 	g.run(0, g.block("back soon"))
 	g.await("back soon", noProblem)
 	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by ci")
-	g.run(0, g.block("Keep the hotfix"), "0 files written")
+	g.run(0, g.block("Keep the hotfix")+ci, "0 files written")
 
 	cluster.Kill()
 	g.await("back soon", anyProblem)

@@ -167,7 +167,7 @@ func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *
 }
 
 // checkSince returns an error if the file of a change was written, created or deleted after a
-// revision, and is not again as it was then.
+// revision, and is not again as it was then. The undo of a push does not stop its correction.
 func (cmd *Command) checkSince(ctx context.Context, since int64, g *undo.Goal, changes []undo.Change) error {
 	if since > g.Now {
 		return cli.Usagef("-unchanged-since %d: this cluster is at revision %d, so that is one of another cluster",
@@ -186,6 +186,10 @@ func (cmd *Command) checkSince(ctx context.Context, since int64, g *undo.Goal, c
 	}
 
 	conflicts = filter(conflicts, func(c undo.Change) bool { return !c.Is.Equals(then.Was[c.Path]) })
+	if len(conflicts) > 0 && since > 0 {
+		undone := cmd.findCorrectedUndo(ctx, g, since, then.Was)
+		conflicts = filter(conflicts, func(c undo.Change) bool { return !undone[c.Path] })
+	}
 	if len(conflicts) == 0 {
 		return nil
 	}

@@ -148,19 +148,40 @@ func nameRequest(what string, err error) error {
 // nameVerb puts the verb that the user has typed in the place of the request that has failed:
 // "set /a: no quorum" becomes "put /a: no quorum".
 func nameVerb(verb string, err error) error {
-	for outer := err; errors.Unwrap(outer) != nil; outer = errors.Unwrap(outer) {
-		if _, isLocal := outer.(*fs.PathError); isLocal { // such as "stat conf: ..."
-			break
+	for call := err; call != nil; call = firstCause(call) {
+		args, cause := cutRequest(call)
+		if cause == nil {
+			continue
 		}
-		text := outer.Error()
-		call, isPrefix := strings.CutSuffix(text, ": "+errors.Unwrap(outer).Error())
-		request, _, _ := strings.Cut(call, " ")
-		_, isRequest := proto.Request_Verb_value[strings.ToUpper(request)]
-		if isPrefix && (isRequest || request == "mirror") {
-			return rewordedError{strings.Replace(err.Error(), text, verb+text[len(request):], 1), err}
+		for inner := cause; inner != nil; _, inner = cutRequest(inner) { // "mirror /a: watch /a: ..."
+			cause = inner
 		}
+		return rewordedError{strings.Replace(err.Error(), call.Error(), verb+args+": "+cause.Error(), 1), err}
 	}
 	return err
+}
+
+// firstCause is errors.Unwrap, also for an error that wraps several.
+func firstCause(err error) error {
+	if several, ok := err.(interface{ Unwrap() []error }); ok && len(several.Unwrap()) > 0 {
+		return several.Unwrap()[0]
+	}
+	return errors.Unwrap(err)
+}
+
+// cutRequest splits an error of the client, "<request><args>: <cause>". For others, cause is nil.
+func cutRequest(err error) (args string, cause error) {
+	cause = errors.Unwrap(err)
+	if _, isLocal := err.(*fs.PathError); isLocal || cause == nil { // such as "stat conf: ..."
+		return "", nil
+	}
+	call, isPrefix := strings.CutSuffix(err.Error(), ": "+cause.Error())
+	request, _, _ := strings.Cut(call, " ")
+	_, isRequest := proto.Request_Verb_value[strings.ToUpper(request)]
+	if !isPrefix || !isRequest && request != "mirror" && request != "election" {
+		return "", nil
+	}
+	return call[len(request):], cause
 }
 
 // rewordedError is an error with another text.

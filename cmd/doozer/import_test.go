@@ -50,7 +50,7 @@ func TestImportFailsInTheMiddle(t *testing.T) {
 	assert.T(t, count["unknown"] > 0 && count["not written"] > 0, count)
 	assert.Equal(t, all, taken+count["unknown"]+count["not written"])
 	assert.Equal(t, fmt.Sprintf("doozer: this is not one transaction: clients see the files arrive one by one\n"+
-		"doozer: not all files are there: %d written, %d unknown, %d not written: set ",
+		"doozer: not all files are there: %d written, %d unknown, %d not written: import ",
 		taken, count["unknown"], count["not written"]), errs.String()[:strings.Index(errs.String(), "/i/")])
 }
 
@@ -90,7 +90,7 @@ func TestImportRaced(t *testing.T) {
 	} {
 		for j, put := range []func(p *bulkWrite){
 			func(p *bulkWrite) { p.writeEach(ctx) },
-			func(p *bulkWrite) { p.writeAtOnce(ctx) },
+			func(p *bulkWrite) { p.writeAtOnce(ctx, 0) },
 		} {
 			p := bulkWrite{invocation: &invocation{client: c, force: want.force}, skip: want.skip}
 			path := fmt.Sprintf("/%d/%d", i, j)
@@ -106,6 +106,26 @@ func TestImportRaced(t *testing.T) {
 			assert.Equal(t, want.value, string(value), i, j)
 		}
 	}
+}
+
+// Two imports with -f leave one of their sources, and no mixture.
+func TestImportChecksUnchangedFiles(t *testing.T) {
+	addr, ctx := mustServe(t), t.Context()
+	write(t, addr, "/same")
+	c, err := client.Dial(ctx, addr)
+	assert.Equal(t, nil, err)
+	defer c.Close()
+
+	p := bulkWrite{invocation: &invocation{client: c, force: true}, dir: "/"}
+	p.addFile("/same", "", nil, life{})
+	p.addFile("/new", "", nil, life{})
+	assert.Equal(t, nil, p.compareWithTree(ctx))
+	_, err = c.Set(ctx, "/same", client.Clobber, []byte("theirs"))
+	assert.Equal(t, nil, err)
+	p.writeAtOnce(ctx, 0)
+	value, _, err := c.Get(ctx, "/same")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "", string(value))
 }
 
 // A large folder takes long to read, and a signal ends that.

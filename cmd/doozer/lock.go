@@ -332,6 +332,13 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 		return err
 	}
 
+	if len(locks) == 0 && len(args) > 0 {
+		_, err := inv.client.Search(ctx, client.Search{Glob: args[0], NoFiles: true}, inv.readOptions()...)
+		if errors.Is(err, client.ErrPermission) {
+			inv.report("warning: locks %s: %v", args[0], client.ErrPermission)
+		}
+	}
+
 	t := inv.newTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
 	for _, l := range locks {
 		first, ago := &l.Queue[0], "-"

@@ -74,7 +74,7 @@ func (l *line) takeFlag(arg string) (runs bool, err error) {
 	f, runs := l.p.lookupFlag(name)
 	switch {
 	case f == nil:
-		return false, UsageError("there is no flag -" + name + " (" + l.p.Name + " help)")
+		return false, Usagef("there is no flag -%s (%s)", name, l.helpCommand())
 	case !isSwitch(f) && !given:
 		l.pending = name
 		return false, nil
@@ -86,6 +86,14 @@ func (l *line) takeFlag(arg string) (runs bool, err error) {
 	}
 	l.flags = append(l.flags, setting{name, value})
 	return runs, nil
+}
+
+// helpCommand returns the command that explains the line's verb, or else the program.
+func (l *line) helpCommand() string {
+	if len(l.words) > 0 && slices.Contains(l.p.verbNames(), l.words[0]) {
+		return l.p.Name + " help " + l.words[0]
+	}
+	return l.p.Name + " help"
 }
 
 // lookupFlag finds a flag before the verb is known: verbs that share a flag's name agree on whether

@@ -178,7 +178,8 @@ func cutRequest(err error) (args string, cause error) {
 	call, isPrefix := strings.CutSuffix(err.Error(), ": "+cause.Error())
 	request, _, _ := strings.Cut(call, " ")
 	_, isRequest := proto.Request_Verb_value[strings.ToUpper(request)]
-	if !isPrefix || !isRequest && request != "mirror" && request != "election" {
+	isRequest = isRequest || request == "mirror" || request == "election"
+	if !isPrefix || !isRequest || request == "access" { // a failed login is the same for all verbs
 		return "", nil
 	}
 	return call[len(request):], cause

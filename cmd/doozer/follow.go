@@ -84,7 +84,7 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 }
 
 // checkAccess is render.Files.CheckAccess. With -saved it connects for the time of its questions.
-func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (hidden []string, err error) {
+func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warnings []string, err error) {
 	inv := s.inv
 	if inv.client == nil {
 		defer func() {

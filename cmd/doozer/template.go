@@ -69,7 +69,8 @@ For example:
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
 - All values are from one revision. doozer watches -glob, or else the common
-  parent of the files read. Reading outside -glob is an error.
+  parent of the files read. A file outside -glob is an error, and a list there
+  is empty, with a warning.
 - A list has the files that you may read. A wholly forbidden list is an error,
   and so is the loss of access to a file. The last text then stays. A single
   file that is forbidden from the start counts as missing, with a warning.
@@ -258,9 +259,9 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 
-	hidden, denied := r.source.checkAccess(ctx, r.live)
-	for _, path := range hidden {
-		r.inv.report("warning: %s counts as missing: %v", path, client.ErrPermission)
+	warnings, denied := r.source.checkAccess(ctx, r.live)
+	for _, warning := range warnings {
+		r.inv.report("warning: %s", warning)
 	}
 	switch {
 	case denied != nil:

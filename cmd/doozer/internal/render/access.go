@@ -31,8 +31,9 @@ type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 // CheckAccess asks the cluster about the lookups of the latest Execute that have found nothing. It
 // returns client.ErrPermission for a list that the user may not read, and for a lookup that has lost
 // its files to a change of the rules. A single file that was forbidden from the start counts as
-// missing, since the template has a default for it. Such files are returned once, as hidden.
-func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (hidden []string, err error) {
+// missing, since the template has a default for it. That gets one warning, as does a list whose
+// files are outside of the Files.
+func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []string, err error) {
 	for _, glob := range slices.Sorted(maps.Keys(l.lookups)) {
 		had, isKnown := l.allowed[glob]
 		isList := strings.ContainsAny(glob, "*?")
@@ -41,20 +42,24 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (hidden []st
 		}
 
 		err := l.checkReadable(ctx, search, glob)
-		if err == nil && isList && had != "" { // the rules may allow only paths that have no files
+		if (err == nil || errors.Is(err, errOutside)) && isList && had != "" { // the rules may allow only other paths
 			err = l.checkReadable(ctx, search, had)
 		}
 		switch {
 		case err == nil:
+		case errors.Is(err, errOutside):
+			if !isKnown {
+				warnings = append(warnings, fmt.Sprintf("%s counts as empty: %v", glob, err))
+			}
 		case !errors.Is(err, client.ErrPermission):
 			return nil, err
 		case isList || had != "":
 			return nil, fmt.Errorf("the template reads %s: %w", glob, client.ErrPermission)
 		default:
-			hidden = append(hidden, glob)
+			warnings = append(warnings, fmt.Sprintf("%s counts as missing: %v", glob, client.ErrPermission))
 		}
 	}
-	return hidden, nil
+	return warnings, nil
 }
 
 // AcceptLookups makes the latest Execute the one with which CheckAccess compares.
@@ -68,7 +73,10 @@ func (l *Files) isSavedCopy() bool {
 	return isCopy
 }
 
-// checkReadable returns client.ErrPermission if the rules are why the Files have no match of a glob.
+var errOutside = errors.New("its files are outside of -glob")
+
+// checkReadable says why the Files have no match of a glob: client.ErrPermission, errOutside, or nil
+// if there is none.
 func (l *Files) checkReadable(ctx context.Context, search SearchFunc, glob string) error {
 	page, err := search(ctx, client.Search{Glob: glob, Limit: 1, NoValues: true, SomeReadable: true})
 	if errors.Is(err, client.ErrUnknownVerb) { // such a node has no users
@@ -78,7 +86,10 @@ func (l *Files) checkReadable(ctx context.Context, search SearchFunc, glob strin
 		return err
 	}
 	for _, f := range page.Files {
-		if _, has := l.files[f.Path]; !has && l.view != nil && f.Rev <= l.view.Rev() && l.includesPath(f.Path) {
+		if !l.includesPath(f.Path) {
+			return errOutside
+		}
+		if _, has := l.files[f.Path]; !has && l.view != nil && f.Rev <= l.view.Rev() {
 			return client.ErrPermission // it was hidden a moment ago, and the mirror is about to read it
 		}
 	}

@@ -19,7 +19,8 @@ func TestBadValues(t *testing.T) {
 	k := newOfflineTools(t)
 	testenv.SkipIfShort(t)
 	k.helm("lint --strict chart")
-	policy := k.helm("template doozer chart --set admissionPolicy=true")
+	policy := k.helm("template doozer chart --set admissionPolicy=true,settings.data-dir=/journal/data," +
+		"settings.listen=0.0.0.0:8046,settings.http=:8080,settings.peers=doozer-0.doozer.prod") // these work
 	assert.T(t, strings.Contains(policy, "first: doozer help doc/kubernetes.md#change-the-number-of-nodes"), policy)
 	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
 	for values, cause := range map[string]string{

@@ -78,12 +78,14 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOOZERD_L, value: ":8046"}
             - {name: DOOZERD_ADVERTISE, value: "$(POD).doozer:8046"}
             - {name: DOOZERD_A, value: "doozer-0.doozer:8046,doozer-1.doozer:8046,doozer-2.doozer:8046"}
             - {name: DOOZERD_MEMBERS, value: "3"}
             - {name: DOOZERD_RECOVER, value: /journal}
-            - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer"}
+            - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer,doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE)"}
             - {name: DOOZERD_DRAIN, value: "10"}
           ports:
             - {name: doozer, containerPort: 8046}

@@ -77,6 +77,9 @@ func testOlderManifests(k *tools) {
 		node := set.Template.Spec.Containers[0]
 		assert.Equal(t, resources{Requests: map[string]string{"cpu": "250m", "memory": "1Gi"}}, node.Resources)
 		for _, v := range before["StatefulSet/doozer"].Spec.Template.Spec.Containers[0].Env {
+			if v.Name == "DOOZERD_HOSTS" && v.Value == "doozer,$(POD).doozer" {
+				v.Value += ",doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE)"
+			}
 			assert.T(t, slices.Contains(node.Env, v), path, v)
 		}
 		k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")

@@ -256,6 +256,8 @@ func (c *pods) environment(p *pod) (env []string) {
 		}
 		if v.ValueFrom.FieldRef.FieldPath == "metadata.name" {
 			value = p.name
+		} else if v.ValueFrom.FieldRef.FieldPath == "metadata.namespace" {
+			value = c.namespace
 		} else if v.ValueFrom.SecretKeyRef != (secretKey{}) {
 			value = c.secret(v.ValueFrom.SecretKeyRef)
 		}

@@ -17,13 +17,14 @@
 {{- end }}
 
 {{/*
-The names in HTTP requests. A node also accepts each with a private domain, such as .default or .prod.svc.cluster.local.
-Other namespaces have to be named, because prod, dev and app are also public domains.
+The names in HTTP requests. A node also accepts each with a private domain, such as .prod.svc.cluster.local.
+The namespace has to be named, because prod, dev and app are also public domains. Manifests that were rendered without
+one can be applied to any.
 */}}
 {{- define "doozer.hosts" -}}
 {{- $name := include "doozer.name" . -}}
-{{- $name }},$(POD).{{ $name }}
-{{- if ne .Release.Namespace "default" }},{{ $name }}.{{ .Release.Namespace }},$(POD).{{ $name }}.{{ .Release.Namespace }}{{ end }}
+{{- $namespace := eq .Release.Namespace "default" | ternary "$(NAMESPACE)" .Release.Namespace -}}
+{{- $name }},$(POD).{{ $name }},{{ $name }}.{{ $namespace }},$(POD).{{ $name }}.{{ $namespace }}
 {{- if ne .Values.clusterDomain "cluster.local" }}
 {{- $full := printf "%s.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }},{{ $full }},$(POD).{{ $full }}
 {{- end }}

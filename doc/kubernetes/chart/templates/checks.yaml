@@ -29,13 +29,17 @@
   {{- fail "podLabels.app: the chart selects its pods by this label. Choose another one" }}
 {{- end }}
 
+{{- /* These settings replace the chart's own. They pass if they fit its volume, ports and pods. */}}
+{{- $fitting := dict "data-dir" "^/journal(/|$)" "listen" ":8046$" "http" ":8080$" "peers" (print $name "-[0-4]") }}
 {{- range $flag, $instead := dict
   "a" "replicaCount" "members" "replicaCount" "drain" "drainSeconds" "recover" "persistence" "l" "" "w" ""
   "peers" "replicaCount" "data-dir" "persistence" "listen" "" "http" ""
   "etcd" "etcd.enabled" "etcdcerts" "etcd.certificates" "etcdflags" "etcd.flags"
   "tlscert" "tls" "tlskey" "tls" "tlsca" "tls" "tlsclients" "tls.clients"
 }}
-  {{- if hasKey ($v.settings | default dict) $flag }}
+  {{- $settings := $v.settings | default dict }}
+  {{- $fits := and (hasKey $fitting $flag) (regexMatch (get $fitting $flag) (get $settings $flag | toString)) }}
+  {{- if and (hasKey $settings $flag) (not $fits) }}
     {{- fail (printf "settings.%s: the chart sets this flag%s" $flag (empty $instead | ternary "" (print ". Use " $instead))) }}
   {{- end }}
 {{- end }}

@@ -71,6 +71,8 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOOZERD_L, value: ":8046"}
             {{- if not (hasKey $settings "advertise") }}
             - {name: DOOZERD_ADVERTISE, value: "$(POD).{{ $name }}:8046"}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -71,7 +72,7 @@ func Parse(path, text string) (*File, error) {
 	for _, node := range textfile.List(values["nodes"]) {
 		f.Nodes = append(f.Nodes, hostport.WithPort(node, proto.DefaultPort))
 	}
-	f.CAs, _, err = secure.SplitPEM(path, text)
+	f.CAs, _, err = secure.SplitPEM(path, commentLine.ReplaceAllString(text, ""))
 	switch {
 	case err != nil:
 		return nil, err
@@ -87,6 +88,9 @@ func Parse(path, text string) (*File, error) {
 	}
 	return f, nil
 }
+
+// commentLine matches a comment. A CA in comments is not trusted.
+var commentLine = regexp.MustCompile(`(?m)^[ \t]*[#;][^\r\n]*`)
 
 const howToGet = ` ("doozer user add -save" writes a client file)`
 

@@ -113,7 +113,7 @@ func Without(list, others []string) (rest []string) {
 	return rest
 }
 
-var certificateBlock = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]*-----END [A-Z0-9 ]+-----\s*`)
+var certificateBlock = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-#;]*-----END [A-Z0-9 ]+-----\s*`)
 
 // EditedText returns the text that f was parsed from, with the addresses and CAs that f has now.
 // Secrets, comments and unknown lines stay.

@@ -49,3 +49,11 @@ func TestEditedTextKeepsOtherLines(t *testing.T) {
 	f.Nodes, f.CAs, f.Secret = []string{"b:1"}, []string{block("BBBB")}, ""
 	assert.Equal(t, "# mine\nnodes = b:1\nurls = https://a\nsecret = ' s'\nlater = 1\n"+block("BBBB"), f.EditedText())
 }
+
+func TestCAInCommentsIsIgnoredAndKept(t *testing.T) {
+	text := "nodes = a:1\n# " + strings.Replace(block("AAAA"), "\n", "\n# ", 2) + "secret = s\n" + block("BBBB")
+	f, err := Parse("f", text)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{block("BBBB")}, f.CAs)
+	assert.Equal(t, text, f.EditedText())
+}

@@ -196,7 +196,7 @@ func (j *joinedCluster) tryEditedFiles() {
 		strings.Replace(text, "secret", "secert", 1): `.*no line "secret".*`,
 		text + text: ".*same name",
 
-		strings.Replace(strings.ReplaceAll(text, "\n", "\n# "), "\n# ", "\n", 3): ".*(damaged|complete).*", // the CA
+		strings.Replace(strings.ReplaceAll(text, "\n", "\n# "), "\n# ", "\n", 3): ".*complete.*", // the CA
 	} {
 		assert.Equal(j.t, nil, os.WriteFile(j.dir+"/edited", []byte(edited), 0o600))
 		j.expectWrites("edited", says)

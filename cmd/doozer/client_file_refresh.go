@@ -131,7 +131,7 @@ func (inv *invocation) refreshed(ctx context.Context, f *clientfile.File) (*clie
 	}
 
 	found, scheme := clientfile.Cluster{CAs: own.CAs}, "http://"
-	if len(f.CAs) > 0 {
+	if len(f.CAs) > 0 || inv.tls.CA != "" { // -tlsca also applies to a file without a CA
 		scheme = "https://"
 	}
 	for _, n := range cl.members() {

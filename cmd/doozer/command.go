@@ -23,7 +23,7 @@ import (
 // and env.
 func (inv *invocation) newCommand(ctx context.Context, argv, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.addr)
+	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.file.LatestAddr(inv.addr))
 	cmd.Env = append(cmd.Env, inv.file.Environ()...)
 	if inv.tls != (client.Files{}) {
 		cmd.Env = append(cmd.Env, inv.tls.Environ()...)

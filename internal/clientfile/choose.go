@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
@@ -55,6 +57,8 @@ func (g Given) Choose() (addr string, f *File, err error) {
 		return cmp.Or(addr, "127.0.0.1:"+proto.DefaultPort), nil, nil
 	case addr == "" || f.listsAll(addr):
 		return cmp.Or(addr, f.Addr()), f, nil
+	case g.Addr == "" && slices.ContainsFunc(strings.Split(addr, ","), f.listsAll):
+		return f.Addr(), f, nil // the file was refreshed after a parent process had set the variable
 	case inherited, g.Addr != "" && g.Path == "":
 		return addr, nil, nil
 	}
@@ -88,6 +92,10 @@ func (g Given) Environ(f *File) []string {
 
 // readInherited reads the file of the parent process as a default file.
 func (g Given) readInherited(path string) (*File, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("the client file %s is a pipe, which the doozer that runs this command has read: "+
+			"give this command its own with -client-file or %s", path, Variable)
+	}
 	f, err := Read(path)
 	switch {
 	case g.HasSecret && errors.Is(err, fs.ErrPermission): // the child runs under another account

@@ -33,6 +33,8 @@ func TestSecretGoesOnlyToItsCluster(t *testing.T) {
 		{given: Given{Path: named}, uri: "other", addr: "a:8046,b:8046", secret: "web:2 "},
 		{given: Given{Addr: "b"}, file: named, addr: "b", secret: "web:2 "},
 		{given: Given{Addr: "b,other"}, file: named, addr: "b,other"},
+		{uri: "retired:8046,b:8046", file: named, addr: "a:8046,b:8046", secret: "web:2 "},
+		{uri: "other,another", file: named},
 		{given: Given{Addr: "b:1", Path: named}},
 		{uri: "doozer:?ca=a&tlsca=", file: named},
 		{file: named + ".missing"},

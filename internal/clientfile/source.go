@@ -39,6 +39,16 @@ func (s *Source) Reload() (_ *File, ignored error) {
 	return f, nil
 }
 
+// LatestAddr returns the address that the file has now if addr is its first one, and otherwise addr.
+// s may be nil.
+func (s *Source) LatestAddr(addr string) string {
+	if s == nil || addr != s.First.Addr() {
+		return addr
+	}
+	f, _ := s.Reload() // clients log why a content is ignored
+	return f.Addr()
+}
+
 // continues reports whether f can be a later version of old: both have TLS or neither has, and
 // they share a CA or an address. The secret of another cluster must not reach this one.
 func (f *File) continues(old *File) bool {

@@ -26,6 +26,7 @@ func TestReloadKeepsLastGoodContent(t *testing.T) {
 		kept, err := s.Reload()
 		assert.T(t, kept == f && err != nil)
 	}
+	assert.Equal(t, "b:1 own:1", s.LatestAddr("a:1")+" "+s.LatestAddr("own:1"))
 }
 
 func TestErrorsShowNoContent(t *testing.T) {

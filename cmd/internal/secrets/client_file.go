@@ -59,6 +59,9 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 	return cfg
 }
 
+// LatestAddr returns the result of Choose for the content that the file has now.
+func (c *ClientFile) LatestAddr(chosen string) string { return c.source.LatestAddr(chosen) }
+
 // Environ returns the variables for a child process: see clientfile.Given.Environ.
 func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
 
@@ -66,7 +69,7 @@ func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
 func (c *ClientFile) Explain(err error, addr string) error {
 	switch {
 	case c.File != nil && len(c.File.CAs) > 0 && errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w (that file is %s, which is for another cluster or has missed a new CA: "+
+		return fmt.Errorf("%w (the client file %s is for another cluster, or has missed a new CA: "+
 			"doozer help doc/security.md#refresh-a-client-file)", err, c.File.Path)
 	case !c.hasSecret() || !errors.Is(err, client.ErrPermission):
 		return Explain(err, addr)

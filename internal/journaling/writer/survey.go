@@ -147,7 +147,7 @@ func dialOneNode(ctx context.Context, dialing client.Config, addr string) (*clie
 // them. If cfg.Addr has only the name of a cluster, the addresses are those of the name service.
 func (cfg *Config) configuredNodes(ctx context.Context) (dialing client.Config, addrs []string, err error) {
 	dialing = cfg.Client
-	u, err := dialing.ParseURI(cfg.Addr)
+	u, err := dialing.ParseURI(dialing.ClientFile.LatestAddr(cfg.Addr))
 	if err != nil {
 		return dialing, nil, err
 	}

@@ -80,7 +80,8 @@ func (c comparison) compareInMemory(ctx context.Context) error {
 		return nil
 	}
 	return c.byTurns(func(side, round int, add func(string, sample)) error {
-		return sides[side].besideSlow(ctx, func(state string, healthy *system) error {
+		note := func(row string, value float64) { c.printProgress("%s: %s", row, formatFigure(value)) }
+		return sides[side].besideSlow(ctx, note, func(state string, healthy *system) error {
 			return c.measureLevels(ctx, healthy, "%ss at one node, %v"+state, round, add)
 		})
 	})

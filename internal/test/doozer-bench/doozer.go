@@ -169,22 +169,9 @@ func setMode(ctx context.Context, addr string, durable bool) error {
 
 // compareEtcdAPI compares both systems by etcd's client. Doozer should be ahead in each row.
 func (b *bench) compareEtcdAPI(ctx context.Context, t *table) error {
-	err := b.compare(b.disk, []string{"set", "get", "watch"}, b.startEtcdAPI, startEtcd(false))(ctx, t)
+	err := b.compare(b.disk, []string{"set", "get", "watch"}, b.startEtcdAPI, startSecureEtcd)(ctx, t)
 	t.goals = t.aheadInEachRow()
 	return err
-}
-
-// startEtcdAPI starts three durable nodes with a doozer-etcd next to each. Loads use etcd's client.
-func (b *bench) startEtcdAPI(ctx context.Context, s *system) error {
-	err := b.settled(3)(ctx, s)
-	for i := 0; i < len(s.addrs) && err == nil; i++ {
-		s.addrs[i], err = s.addEtcdAPI(ctx, b.doozerEtcd, "-a", s.addrs[i])
-	}
-	if err != nil {
-		return err
-	}
-	s.dial = s.user.dialEtcd
-	return s.writeFiles(ctx)
 }
 
 // addEtcdAPI starts a doozer-etcd, and returns its address when it serves.

@@ -3,7 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os/exec"
 	"path/filepath"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -12,8 +17,14 @@ import (
 // shipped starts the cluster of the manual: three durable nodes from init and join, with TLS. Loads
 // use it as a restricted user. It also writes the files.
 func (b build) shipped(flags ...string) starter {
+	return b.shippedWith(testcluster.Config{Flags: flags})
+}
+
+// shippedWith is shipped with further settings.
+func (b build) shippedWith(base testcluster.Config) starter {
 	return func(ctx context.Context, s *system) (err error) {
-		cfg := testcluster.Config{Doozerd: b.doozerd, Flags: flags}
+		cfg := base
+		cfg.Doozerd = b.doozerd
 		for _, dir := range userDirs() {
 			cfg.Rights = append(cfg.Rights, "write "+dir+"/**")
 		}
@@ -39,6 +50,32 @@ func (b build) shipped(flags ...string) starter {
 		}
 		return errors.Join(s.checkRestricted(ctx, client.ErrPermission), s.writeFiles(ctx))
 	}
+}
+
+// startEtcdAPI starts the shipped cluster, whose nodes each run a doozer-etcd. Loads use etcd's
+// client, and log in as the restricted user.
+func (b *bench) startEtcdAPI(ctx context.Context, s *system) error {
+	var gateways []string
+	cfg := testcluster.Config{Launch: func(name string, cmd *exec.Cmd) (*testcluster.Process, error) {
+		addr, err := testcluster.FreeAddr()
+		if err != nil {
+			return nil, err
+		}
+		gateways, cmd.Args = append(gateways, addr), append(cmd.Args, "-etcd", addr)
+		return testcluster.Start(name, cmd)
+	}}
+	for _, dir := range userDirs() {
+		glob, err := exec.CommandContext(ctx, b.doozerEtcd, "path", "-prefix", dir+"/").Output()
+		if err != nil {
+			return fmt.Errorf("%s path: %w", b.doozerEtcd, err)
+		}
+		cfg.Rights = append(cfg.Rights, "write "+strings.TrimSpace(string(glob)))
+	}
+	if err := afterSettling(b.shippedWith(cfg))(ctx, s); err != nil {
+		return err
+	}
+	s.addrs, s.dial = gateways, s.user.dialEtcd
+	return errors.Join(s.checkRestricted(ctx, rpctypes.ErrPermissionDenied), s.writeFiles(ctx))
 }
 
 func loginOf(l testcluster.Login) login { return login{TLS: l.Config().TLS, Secret: l.Secret} }

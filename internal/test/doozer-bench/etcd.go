@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"go.etcd.io/etcd/api/v3/version"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
@@ -46,7 +47,7 @@ func startEtcd(noFsync bool) starter {
 
 // startEtcdMembers starts three members. edit can change the configuration of each.
 func (s *system) startEtcdMembers(ctx context.Context, noFsync bool, edit func(config string) string) error {
-	s.name, s.dial, s.findLeader = "etcd", s.user.dialEtcd, s.findEtcdLeader
+	s.name, s.dial, s.findLeader, s.readTerm = "etcd", s.user.dialEtcd, s.findEtcdLeader, s.readEtcdTerm
 	s.replace = func(ctx context.Context, node int) error { // by itself, with the data that it has
 		return errors.Join(s.startAgain(node), s.awaitServers(ctx))
 	}
@@ -64,15 +65,28 @@ func (s *system) startEtcdMembers(ctx context.Context, noFsync bool, edit func(c
 	return errors.Join(err, s.awaitServers(ctx))
 }
 
-func (s *system) findEtcdLeader(ctx context.Context) (int, error) {
-	c, err := s.admin.newEtcdClient(s.addrs[:1])
+func (s *system) readEtcdStatus(ctx context.Context, node int) (*clientv3.StatusResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	c, err := s.admin.newEtcdClient(s.addrs[node : node+1])
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.Status(ctx, s.addrs[node])
+}
+
+func (s *system) readEtcdTerm(ctx context.Context, node int) (uint64, error) {
+	status, err := s.readEtcdStatus(ctx, node)
 	if err != nil {
 		return 0, err
 	}
-	defer c.Close()
+	return status.RaftTerm, nil
+}
 
-	for i, addr := range s.addrs {
-		status, err := c.Status(ctx, addr)
+func (s *system) findEtcdLeader(ctx context.Context) (int, error) {
+	for i := range s.addrs {
+		status, err := s.readEtcdStatus(ctx, i)
 		if err != nil {
 			return 0, err
 		}

@@ -76,6 +76,11 @@ func (f *failover) measure(ctx context.Context, signal syscall.Signal, add recor
 		return err
 	}
 
+	for _, c := range f.clients {
+		if c != writer && c.Addr() != f.nodes.addrs[f.victim] {
+			return fmt.Errorf("%w to a client, which has moved to %s before it", errNoFault, c.Addr())
+		}
+	}
 	p := f.nodes.procs[f.victim]
 	signalNodes(signal, p)
 	begun := time.Now()

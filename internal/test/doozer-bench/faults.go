@@ -3,10 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
-
-	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // How nodes are killed.
@@ -29,7 +28,7 @@ const (
 // killNode kills the leader while clients use the other nodes, and replaces it. It adds the longest
 // times that a client was without an answer.
 func (s *system) killNode(ctx context.Context, add record) error {
-	victim, err := s.findLeader(ctx)
+	victim, term, err := s.findLeaderAndTerm(ctx)
 	if err != nil {
 		return err
 	}
@@ -53,6 +52,9 @@ func (s *system) killNode(ctx context.Context, add record) error {
 	if err := errors.Join(err, clients.wait()); err != nil {
 		return err
 	}
+	if err := s.checkElection(ctx, (victim+1)%len(s.procs), term, true); err != nil {
+		return err
+	}
 
 	longest := func(got sample, from, to time.Duration) float64 {
 		return inMicros(got.longestPause(killed.Add(from), killed.Add(to))) / 1e3
@@ -63,41 +65,26 @@ func (s *system) killNode(ctx context.Context, add record) error {
 	return s.replace(ctx, victim)
 }
 
-// A slow node is stopped for 9 of every 10 ms. The others need some time to notice that, and that
-// it is over.
-const (
-	slowStopped = 9 * time.Millisecond
-	slowRunning = time.Millisecond
-	slowNotice  = 3 * time.Second
-)
+// errNoFault ends a measurement whose table would claim a fault that did not happen.
+var errNoFault = errors.New("the fault did not happen")
 
-// besideSlow calls measure with a healthy node: while no node is slow, while a follower is, and
-// while the leader is.
-func (s *system) besideSlow(ctx context.Context, measure func(state string, healthy *system) error) error {
-	leader, err := s.findLeader(ctx)
-	if err != nil {
-		return err
+// findLeaderAndTerm is findLeader, and also returns the leader's term if the system has elections.
+func (s *system) findLeaderAndTerm(ctx context.Context) (leader int, term uint64, err error) {
+	if leader, err = s.findLeader(ctx); err == nil && s.readTerm != nil {
+		term, err = s.readTerm(ctx, leader)
 	}
+	return leader, term, err
+}
 
-	n := len(s.procs)
-	healthy := s.at(s.addrs[(leader+2)%n])
-	if err := measure("", healthy); err != nil {
-		return err
+// checkElection asks a node whether there was an election since a term, and returns an error if the
+// answer is not the expected one. A system without elections passes.
+func (s *system) checkElection(ctx context.Context, node int, since uint64, expected bool) error {
+	if s.readTerm == nil {
+		return nil
 	}
-
-	for _, slow := range []struct {
-		state string
-		node  int
-	}{{", while a follower is slow", (leader + 1) % n}, {", while the leader is slow", leader}} {
-		speedUp := s.procs[slow.node].SlowDown(testcluster.Slowness{Stopped: slowStopped, Running: slowRunning})
-		err := pauseFor(ctx, slowNotice)
-		if err == nil {
-			err = measure(slow.state, healthy)
-		}
-		speedUp()
-		if err := errors.Join(err, pauseFor(ctx, slowNotice)); err != nil {
-			return err
-		}
+	term, err := s.readTerm(ctx, node)
+	if err == nil && (term != since) != expected {
+		err = fmt.Errorf("%w to the leader: the term was %d, and is %d", errNoFault, since, term)
 	}
-	return nil
+	return err
 }

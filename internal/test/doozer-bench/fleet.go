@@ -73,15 +73,15 @@ func (b *bench) fleetSections() []section {
 	own := slices.DeleteFunc(slices.Clone(kinds), func(k fleetKind) bool { return !k.isDoozer })
 	faults := slices.DeleteFunc(fleetFaults(), func(f fleetFault) bool { return !b.faults.selects(f.name) })
 	return []section{
-		b.fleetSection("fleet", 3, fleetPlan{b.programs, kinds, faults, true}),
-		b.fleetSection("fleet5000", 1, fleetPlan{5000, own, faults, false}),
+		b.fleetSection("fleet", fleetPlan{b.programs, kinds, faults, true}),
+		b.fleetSection("fleet5000", fleetPlan{5000, own, faults, false}),
 	}
 }
 
-func (b *bench) fleetSection(name string, rounds int, p fleetPlan) section {
+func (b *bench) fleetSection(name string, p fleetPlan) section {
 	measure := func(ctx context.Context, t *table) error { return b.measureFleet(ctx, p, t) }
 	title := humanize.Comma(int64(p.programs)) + " programs, with TLS and a user"
-	return section{name, nil, p.compares, rounds, title, measure, p.goals()}
+	return section{name, nil, p.compares, leastRounds, title, measure, p.goals()}
 }
 
 // addFleetFlags defines the flags that choose a part of a fleet's table.
@@ -142,8 +142,7 @@ func (p fleetPlan) costGoals() []goal {
 	return goals
 }
 
-// measureFleet runs a drill for each kind of program, round after round. The other systems and the
-// cost at rest have one round.
+// measureFleet runs a drill for each kind of program, round after round.
 func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 	for _, kind := range p.kinds {
 		t.columns = append(t.columns, kind.title)
@@ -155,14 +154,11 @@ func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 
 	for round := range b.rounds {
 		for i, kind := range p.kinds {
-			if round > 0 && !kind.isDoozer {
-				continue
-			}
 			d := &drill{kind: kind, programs: p.programs, add: func(row string, value float64) {
 				b.printProgress("%d %s, round %d: %s: %s", p.programs, kind.name, round+1, row, formatFigure(value))
 				t.add(row, 1+i, value)
 			}}
-			err := d.run(ctx, b.disk, p.faults, p.compares && round == 0)
+			err := d.run(ctx, b.disk, p.faults, p.compares)
 			isOverloaded := d.nodes != nil && errors.Is(err, context.DeadlineExceeded) // unfinishedRow shows it
 			if ctx.Err() == nil && (isOverloaded || err != nil && !kind.isDoozer) {
 				b.printProgress("%s gets no further figures in this round: %v", kind.title, err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,7 +23,7 @@ import (
 )
 
 // userDirs returns the only directories that the restricted user may read and write.
-func userDirs() []string { return []string{filesDir, configDir, programsDir} }
+func userDirs() []string { return []string{filesDir, watchDir, configDir, programsDir} }
 
 // login holds a client's credentials. The zero value is for a cluster without TLS and users.
 type login struct {
@@ -52,16 +53,21 @@ func (l login) tlsConfig() (cfg *tls.Config, err error) {
 	return cfg, err
 }
 
-// newEtcdClient returns a client that connects in the background.
+// newEtcdClient returns a client that connects in the background, unless it has to log in.
 func (l login) newEtcdClient(addrs []string, options ...grpc.DialOption) (*clientv3.Client, error) {
 	cfg, err := l.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
-	return clientv3.New(clientv3.Config{
+	settings := clientv3.Config{
 		Endpoints: addrs, TLS: cfg, DialOptions: options,
 		Logger: zap.NewNop(), // errors are returned anyway
-	})
+	}
+	if l.Secret != "" { // for doozer-etcd
+		settings.Username, settings.Password, _ = strings.Cut(l.Secret, ":")
+		settings.DialTimeout = startTime
+	}
+	return clientv3.New(settings)
 }
 
 // dialEtcd waits for the connection, as dialDoozer does, so that no load includes a handshake.

@@ -9,7 +9,8 @@
 // client library (library.go). doozer.go, etcd.go and echo.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs, and failover.go under
-// a few. regions.go puts the nodes far apart.
+// a few. regions.go puts the nodes far apart. published.go reads the page for its chart and the
+// README.
 package main
 
 import (
@@ -65,7 +66,7 @@ func (b *bench) printResult(format string, args ...any) {
 }
 
 func main() {
-	if len(os.Args) == 3 { // as a server or a fleet, in a process of its own
+	if len(os.Args) == 3 { // as a server, a fleet or a throttle, in a process of its own
 		switch os.Args[1] {
 		case echoCommand:
 			exitWith(runEcho(os.Args[2]))
@@ -73,6 +74,8 @@ func main() {
 			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
+		case throttleCommand:
+			exitWith(runThrottle(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
 		}
@@ -82,9 +85,10 @@ func main() {
 	flag.StringVar(&b.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure")
 	flag.StringVar(&b.old.backup, "backup", "",
 		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
-	flag.StringVar(&b.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd")
+	flag.StringVar(&b.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd, next to doozerd")
 	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md")
-	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures, README.md")
+	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures of -o, README.md")
+	redraw := flag.Bool("redraw", false, "measure nothing: write the chart and -readme from the tables of -o")
 	flag.StringVar(&b.clients, "clients", "client", "the `folder` with the clients for Python and TypeScript")
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
 		strings.Join(allParts(), ", "), b.only.Set)
@@ -97,7 +101,7 @@ func main() {
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 0,
 		"how long to count answers at least, for each figure of a round (default 2s; with -against 400ms)")
-	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 1 to 5; with -against 5)")
+	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3 to 5; with -against 5)")
 	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
 	b.addFleetFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
@@ -106,6 +110,12 @@ func main() {
 		fmt.Fprintln(os.Stderr,
 			"doozer-bench: takes no arguments, no negative -round or -rounds, and at least 10 -programs and -watchers")
 		os.Exit(2)
+	}
+	if b.out == "" && (*redraw || b.readme != "") {
+		exitWith(errors.New("-readme and -redraw need the page of -o"))
+	}
+	if *redraw {
+		exitWith(b.publishSummaries())
 	}
 
 	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
@@ -170,8 +180,8 @@ func (s selection) run(ctx context.Context) error {
 	}
 	s.bench.printProgress("%s done, in %v", s.name, time.Since(begun).Round(time.Second))
 	err := s.bench.publishTable(s.name, t)
-	if err == nil && s.name == headlineTable {
-		err = s.bench.publishHeadline(t)
+	if err == nil && s.bench.out != "" {
+		err = s.bench.publishSummaries()
 	}
 	return err
 }

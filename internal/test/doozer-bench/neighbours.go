@@ -32,6 +32,7 @@ const (
 const (
 	politeP99Row    = "64 writes of 1 MB under way: a polite write, p99, ms"
 	pauseGrowthRow  = "pause per file at 400,000, relative to 100,000"
+	largeWritesRow  = "writes of 1 MB per second"
 	failedWritesRow = "writes that failed, in all rounds"
 	lostSessionsRow = "sessions that ended, in all rounds"
 )
@@ -174,7 +175,7 @@ func (n *neighbourhood) measureLargeWrites(ctx context.Context) error {
 	}
 	n.add(politeP99Row, percentileOf(times, 99).Seconds()*1e3)
 	n.add("the same, median, ms", percentileOf(times, 50).Seconds()*1e3)
-	n.add("writes of 1 MB per second", report.Rate)
+	n.add(largeWritesRow, report.Rate)
 	n.lost.writes.Add(report.Failed)
 	if !report.KeptSession {
 		n.lost.sessions.Add(1)

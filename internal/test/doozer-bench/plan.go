@@ -23,6 +23,9 @@ type section struct {
 	goals   []goal
 }
 
+// leastRounds is how many rounds a table needs to be published.
+const leastRounds = 3
+
 // Rows that have goals.
 const (
 	someWritesRow      = "writes per second, 64 concurrent"
@@ -32,7 +35,7 @@ const (
 )
 
 // plan returns all sections. Nodes have journals and are in the durable mode, and etcd has its
-// defaults, except in "inmemory". To save time, most tables with long rounds have only one.
+// defaults, except in "inmemory".
 func (b *bench) plan() []section {
 	requests, all := []string{"set", "get"}, []string{"set", "get", "watch", "kill"}
 	headline := []string{"set", "get", "kill"}
@@ -61,15 +64,15 @@ func (b *bench) plan() []section {
 			}},
 		{"mixed", []string{mixPart, burstPart}, true, 5, "three nodes, on disk",
 			b.compare(b.disk, b.only.selected(mixPart, burstPart), doozer, etcd), mixedGoals()},
-		{"slow", nil, true, 1, "three nodes, on disk", b.compare(b.disk, []string{"slow"}, doozer, etcd), nil},
+		{"slow", nil, true, 3, "three nodes, on disk", b.compare(b.disk, []string{"slow"}, doozer, etcd), nil},
 		{"inmemory", nil, true, 3, "three nodes, in memory",
 			b.compare(b.temp, []string{"set"}, b.inMemory(3), startEtcd(true)), []goal{
 				{row: someWritesRow, to: 2, least: 10},
 				{row: manyWritesRow, to: 2, least: 10},
 				{row: loneWriteMicrosRow, to: 2, most: 0.25},
 			}},
-		{"etcdapi", nil, true, 1, "three nodes, on disk, by etcd's client", b.compareEtcdAPI, nil},
-		{"httpwatch", nil, true, 1, "three nodes, on disk", b.compareHTTPWatchers, []goal{
+		{etcdAPITable, nil, true, 3, "three nodes, on disk, with TLS and a user, by etcd's client", b.compareEtcdAPI, nil},
+		{"httpwatch", nil, true, 3, "three nodes, on disk", b.compareHTTPWatchers, []goal{
 			{row: rowOfWatchers(b.watchers, lastWatcherRow), to: 2, most: 0.5},
 			{row: rowOfWatchers(b.watchers, watcherMemoryRow), to: 2, most: 1},
 			{row: tenfoldTimeRow, most: 10},
@@ -77,19 +80,19 @@ func (b *bench) plan() []section {
 		}},
 		{"neighbours", []string{largeWritesPart, deletionsPart}, true, 3, "three nodes, on disk",
 			b.compareNeighbours, neighbourGoals()},
-		{"restart100mb", nil, true, 1, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
-		{"restart1gb", nil, true, 1, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
-		{"requests", requests, false, 1, "concurrent requests", b.measureRequests, nil},
-		{"members", []string{"sessions", "sizes"}, false, 1, "a cluster", b.measureMembers, []goal{
+		{"restart100mb", nil, true, 3, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
+		{"restart1gb", nil, true, 3, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
+		{"requests", requests, false, 3, "concurrent requests", b.measureRequests, nil},
+		{"members", []string{"sessions", "sizes"}, false, 3, "a cluster", b.measureMembers, []goal{
 			{row: "of 5 members", to: 2, least: 0.7},
 			{row: "of 7 members", to: 2, least: 0.5},
 		}},
 	}, b.fleetSections(), []section{
 		{"failover", nil, false, 3, "with TLS and a user, the clients' node", b.measureFailover, nil},
-		{"memory", nil, false, 1, "memory of a node for", b.measureMemory, nil},
+		{"memory", nil, false, 3, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, 3, "operation", b.measureGrowth, nil},
-		{"regions", regionParts(), true, 1, "", b.measureRegions, nil},
-		{"near", nil, false, 1, "Go clients, without TLS", b.measureNearNodes, nil},
+		{"regions", regionParts(), true, 3, "", b.measureRegions, nil},
+		{"near", nil, false, 3, "Go clients, without TLS", b.measureNearNodes, nil},
 	})
 }
 
@@ -157,6 +160,11 @@ func (b *bench) selectSections() (sections []selection, err error) {
 	if b.out != "" && len(b.systems)+len(b.faults) > 0 {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -systems and -faults", b.out)
 	}
+	if b.readme != "" {
+		if _, err := pageWith(b.readme, headlineMarker, ""); err != nil {
+			return nil, err
+		}
+	}
 	plan := b.plan()
 	for _, name := range b.without {
 		if !slices.ContainsFunc(plan, func(s section) bool { return s.name == name }) {
@@ -173,20 +181,16 @@ func (b *bench) selectSections() (sections []selection, err error) {
 		own.only, own.rounds = parts, cmp.Or(b.rounds, s.rounds)
 		sections = append(sections, selection{own.plan()[i], &own})
 
-		places := map[string]string{s.name: b.out}
-		if s.name == headlineTable {
-			places[headlineMarker] = b.readme
+		switch {
+		case b.out == "":
+			continue
+		case len(parts) < len(s.parts):
+			return nil, fmt.Errorf("only a whole table can replace that in %s: use -only %s", b.out, s.name)
+		case own.rounds < leastRounds:
+			return nil, fmt.Errorf("the table %s needs at least %d rounds to replace that in %s", s.name, leastRounds, b.out)
 		}
-		for marker, page := range places {
-			if page == "" {
-				continue
-			}
-			if len(parts) < len(s.parts) {
-				return nil, fmt.Errorf("only a whole table can replace that in %s: use -only %s", page, s.name)
-			}
-			if _, err := pageWith(page, marker, ""); err != nil {
-				return nil, err
-			}
+		if _, err := pageWith(b.out, s.name, ""); err != nil {
+			return nil, err
 		}
 	}
 

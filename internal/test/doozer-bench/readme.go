@@ -1,30 +1,31 @@
 package main
 
-import (
-	"slices"
-)
+import "fmt"
 
-// The README shows some rows of one table. They replace the text between the markers of this name.
+// The README shows some rows of two tables, between the comments that headlineMarker names.
 const (
 	headlineTable  = "secure"
+	etcdAPITable   = "etcdapi"
 	headlineMarker = "figures"
 )
 
-// headline returns the rows for the README, with the columns of Doozer and etcd.
-func headline(t *table) *table {
-	short := &table{columns: slices.Clone(t.columns[:3]), cells: t.cells}
-	short.columns[2] += " " + etcdVersion
-	short.rows = slices.DeleteFunc([]string{someWritesRow, someReadsRow, loneWriteMicrosRow, writePause},
-		func(row string) bool { return !slices.Contains(t.rows, row) })
-	return short
-}
-
-// publishHeadline prints the figures for the README, and replaces them there, if it is given.
-func (b *bench) publishHeadline(t *table) error {
-	text := headline(t).String() + "\n" + b.describeSetting() + "\n"
-	b.printResult("For the README:\n\n%s", text)
-	if b.readme == "" {
-		return nil
+// headline returns the figures for the README.
+func (p published) headline() string {
+	text := "| three nodes, on disk, with TLS and a user | Doozer | etcd | Doozer's lead | with etcd's client |\n" +
+		"|---|---:|---:|---:|---:|\n"
+	for _, row := range []string{someWritesRow, someReadsRow, loneWriteMicrosRow, writePause} {
+		own, found := p.find(headlineTable, row)
+		if !found {
+			continue
+		}
+		byEtcdClient := "-"
+		if r, found := p.find(etcdAPITable, row); found {
+			byEtcdClient = formatRatio(r.lead)
+		}
+		text += fmt.Sprintf("| %s | %s | %s | %s | %s |\n",
+			row, formatFigure(own.doozer), formatFigure(own.etcd), formatRatio(own.lead), byEtcdClient)
 	}
-	return replaceInPage(b.readme, headlineMarker, text)
+	return text + "\nEach system serves its own Go client. The last column is the lead when both serve etcd's, " +
+		"Doozer through `doozer-etcd`. The kill hits etcd's leader, and each of Doozer's nodes in turn. " +
+		p.setting(headlineTable) + "\n"
 }

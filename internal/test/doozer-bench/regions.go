@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -36,7 +37,7 @@ func regionParts() (parts []string) {
 // measureRegions adds a table for each topology. Doozer and etcd run at the same time, each in
 // sites of its own, so that both have the same machine.
 func (b *bench) measureRegions(ctx context.Context, t *table) error {
-	t.once = true
+	t.counted = true
 	dir, err := os.MkdirTemp(b.temp, "doozer-bench-")
 	if err != nil {
 		return err
@@ -48,28 +49,31 @@ func (b *bench) measureRegions(ctx context.Context, t *table) error {
 	}
 
 	for _, stage := range regionStages() {
-		var pairs [][2]*spread
-		running := newGroup(ctx)
-		for _, places := range stage {
-			if !b.only.selects(places.part) {
-				continue
+		stage = slices.DeleteFunc(stage, func(places *topology) bool { return !b.only.selects(places.part) })
+		rounds := make([][]regionRound, len(stage))
+		for range b.rounds {
+			running := newGroup(ctx)
+			for i, places := range stage {
+				pair := regionRound{b.newSpread(spreadDoozer{b.build}, places), b.newSpread(spreadEtcd{}, places)}
+				for _, s := range pair {
+					s.scripts = scripts
+					running.start(s.measure)
+				}
+				rounds[i] = append(rounds[i], pair)
 			}
-			pair := [2]*spread{b.newSpread(spreadDoozer{b.build}, places), b.newSpread(spreadEtcd{}, places)}
-			for _, s := range pair {
-				s.scripts = scripts
-				running.start(s.measure)
+			if err := running.wait(); err != nil {
+				return err
 			}
-			pairs = append(pairs, pair)
 		}
-		if err := running.wait(); err != nil {
-			return err
-		}
-		for _, pair := range pairs {
-			t.parts = append(t.parts, regionTable(pair[0], pair[1]))
+		for _, ofTopology := range rounds {
+			t.parts = append(t.parts, regionTable(ofTopology...))
 		}
 	}
 	return nil
 }
+
+// regionRound is the clusters of Doozer and of etcd that run at the same time.
+type regionRound [2]*spread
 
 // spread is a cluster whose members are at the sites of a topology, and what was measured of it.
 type spread struct {

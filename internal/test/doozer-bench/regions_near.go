@@ -15,13 +15,13 @@ const (
 
 // measureNearNodes adds a column for each topology of regions.
 func (b *bench) measureNearNodes(ctx context.Context, t *table) error {
-	t.once = true
+	t.counted = true
 	for i, places := range []*topology{continent, world, world5} {
 		t.columns = append(t.columns, places.title)
 		t.goals = append(t.goals, goal{row: nearShareRow, column: 1 + i, least: 100})
 		s := b.newSpread(spreadDoozer{b.build}, places)
 		measure := func(ctx context.Context) error { return s.timeNearClients(ctx, t.column(1+i)) }
-		if err := s.runPhases(ctx, []regionPhase{{"near nodes", measure}}); err != nil {
+		if err := s.runPhases(ctx, slices.Repeat([]regionPhase{{"near nodes", measure}}, b.rounds)); err != nil {
 			return err
 		}
 	}

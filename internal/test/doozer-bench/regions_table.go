@@ -27,29 +27,31 @@ const (
 	returnRow       = "longest pause when a site returns, ms"
 	badLineWriteRow = "on a lossy link: a write, p99, ms"
 	badLineReadRow  = "on a lossy link: a read, p99, ms"
-	badLineFailsRow = "on a lossy link: requests that fail"
-	failsRow        = "on a healthy link: requests that fail"
+	badLineFailsRow = "most requests that fail on a lossy link"
+	failsRow        = "most requests that fail on a healthy link"
 )
 
 func nearRow(language string) string { return language + " clients that use the node at their site, %" }
 
 // regionTable returns the figures and goals of a topology.
-func regionTable(doozer, etcd *spread) *table {
+func regionTable(rounds ...regionRound) *table {
+	doozer, etcd := rounds[0][0], rounds[0][1]
 	t := &table{
 		columns: []string{doozer.title, doozer.system.String(), etcd.system.String(), "limit"},
 		goals:   regionGoals(doozer.topology),
 	}
-	doozer.addFigures(t.column(1))
-	etcd.addFigures(t.column(2))
-	for _, row := range []string{loneWriteRow, allWriteRow, mixedWriteRow, watchElsewhereRow, lockRow} {
-		t.add(row, 3, meanOfSites(doozer.timings[row]).limit.Seconds()*1e3)
+	var median, p99 time.Duration // of the lateness, in the worst round
+	for _, round := range rounds {
+		for i, s := range round {
+			s.addFigures(t.column(1 + i))
+			median = max(median, time.Duration(s.late.ValueAtPercentile(50))*time.Microsecond)
+			p99 = max(p99, time.Duration(s.late.ValueAtPercentile(99))*time.Microsecond)
+		}
+		for _, row := range []string{loneWriteRow, allWriteRow, mixedWriteRow, watchElsewhereRow, lockRow} {
+			t.add(row, 3, meanOfSites(round[0].timings[row]).limit.Seconds()*1e3)
+		}
 	}
-
-	late := func(percentile float64) time.Duration {
-		micros := max(doozer.late.ValueAtPercentile(percentile), etcd.late.ValueAtPercentile(percentile))
-		return time.Duration(micros) * time.Microsecond
-	}
-	t.note = describeLateness(late(50), late(99))
+	t.note = describeLateness(median, p99)
 	return t
 }
 
@@ -76,6 +78,7 @@ func (s *spread) addFigures(add record) {
 	onBadLine := s.failed[badLineWriteRow] + s.failed[badLineReadRow]
 	add(failsRow, float64(all-onBadLine))
 	add(badLineFailsRow, float64(onBadLine))
+	add("on a lossy link: packets lost", float64(s.lost))
 	addTime(badLineWriteRow, percentileOf(s.timings[badLineWriteRow], 99))
 	addTime(badLineReadRow, percentileOf(s.timings[badLineReadRow], 99))
 	for _, language := range clientLanguages() {

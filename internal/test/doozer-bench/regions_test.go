@@ -128,7 +128,7 @@ func TestRegionGoals(t *testing.T) {
 			quick.near[language], slow.near[language] = 100, 99
 		}
 		for verdict, s := range map[string]*spread{"goal met": quick, "goal MISSED": slow} {
-			got := (&table{parts: []*table{regionTable(s, etcd)}}).checkGoals()
+			got := (&table{parts: []*table{regionTable(regionRound{s, etcd}, regionRound{s, etcd})}}).checkGoals()
 			assert.Equal(t, len(regionGoals(on)), strings.Count(got, verdict), got)
 		}
 	}

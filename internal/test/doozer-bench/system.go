@@ -37,6 +37,8 @@ type system struct {
 	// These are set for clusters whose nodes can fail. Each process is a node then.
 	findLeader func(ctx context.Context) (int, error)
 	replace    func(ctx context.Context, node int) error // after it was killed
+
+	readTerm func(ctx context.Context, node int) (uint64, error) // of Raft; nil without elections
 }
 
 // starter starts the processes of a new system, and waits until it serves.

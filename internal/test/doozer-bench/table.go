@@ -119,11 +119,13 @@ type goal struct {
 	least, most float64 // most counts if least is 0
 }
 
-// aheadInEachRow returns the goals that the first column beats the second one. Of a rate more is
-// better, and of all else less.
+// isRate reports whether a row has a rate. Of a rate more is better, and of all else less.
+func isRate(row string) bool { return strings.Contains(row, " per second") }
+
+// aheadInEachRow returns the goals that the first column beats the second one.
 func (t *table) aheadInEachRow() (goals []goal) {
 	for _, row := range t.rows {
-		if strings.Contains(row, " per second") {
+		if isRate(row) {
 			goals = append(goals, goal{row: row, to: 2, least: 1})
 		} else {
 			goals = append(goals, goal{row: row, to: 2, most: 1})
@@ -167,11 +169,14 @@ func (t *table) checkGoals() (text string) {
 	return text
 }
 
+// oneRound stands below a table that has no medians.
+const oneRound = "One round"
+
 // publishTable prints a table, and replaces it in the page, if there is one.
 func (b *bench) publishTable(name string, t *table) error {
 	rounds := fmt.Sprintf("Medians of %d rounds", b.rounds)
 	if t.once || b.rounds == 1 {
-		rounds = "One round"
+		rounds = oneRound
 	}
 	if !t.once && !t.counted {
 		rounds += fmt.Sprint(" of at least ", b.round)

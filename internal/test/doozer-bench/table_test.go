@@ -95,21 +95,6 @@ func TestPage(t *testing.T) {
 	assert.T(t, strings.HasSuffix(string(page), "\n<!-- end of a -->\nafter\n"), string(page))
 }
 
-// The README gets figures of the table, and the versions of both systems.
-func TestHeadline(t *testing.T) {
-	b := &bench{readme: filepath.Join(t.TempDir(), "README.md"), version: "v9.8.7", stdout: new(strings.Builder)}
-	assert.Equal(t, nil, os.WriteFile(b.readme, []byte("<!-- figures -->old<!-- end of figures -->"), 0o600))
-	all := &table{columns: []string{"three nodes", "Doozer", "etcd", "bare loop"}}
-	all.add(manyWritesRow, 1, 4, 5, 6)
-	all.add(someWritesRow, 1, 1, 2, 3)
-	assert.Equal(t, nil, b.publishHeadline(all))
-
-	page, err := os.ReadFile(b.readme)
-	assert.Equal(t, nil, err)
-	want := "| etcd " + etcdVersion + " |\n|---|---:|---:|\n| " + someWritesRow + " | 1 | 2 |\n\nDoozer v9.8.7, etcd 3."
-	assert.T(t, strings.Contains(string(page), want), string(page))
-}
-
 func TestSettingIsNamedOnce(t *testing.T) {
 	b := &bench{out: filepath.Join(t.TempDir(), "page"), stdout: new(strings.Builder), version: "v1"}
 	empty := "<!-- setting --><!-- end of setting --><!-- a --><!-- end of a -->"

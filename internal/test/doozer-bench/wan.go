@@ -30,6 +30,7 @@ type wan struct {
 	// These belong to the goroutine that carries the packets, until close has returned.
 	links [][]packet              // by sender and receiver; each link keeps its packets in order
 	late  *hdrhistogram.Histogram // by how many microseconds packets have missed their time
+	lost  int                     // packets that the bad line has dropped
 }
 
 type packet struct {
@@ -73,6 +74,7 @@ func (w *wan) accept(from int, data []byte, now time.Time) {
 	due := now.Add(w.roundTrip(from, to) / 2)
 	if w.badLine.Load() {
 		if rand.Float64() < badLineLoss {
+			w.lost++
 			return
 		}
 		due = due.Add(rand.N(badLineJitter))

@@ -82,6 +82,25 @@ func checkers() []checker {
 	}
 }
 
+// findMissing returns the name of what c needs and the machine lacks, or "".
+func (c checker) findMissing() string {
+	if _, err := exec.LookPath(c.program); err != nil {
+		return c.program
+	}
+	if c.program == "tsc" {
+		if _, err := os.Stat(filepath.Join(typesFolder(), "node")); err != nil {
+			return "tsc with @types/node"
+		}
+	}
+	return ""
+}
+
+// typesFolder returns where `make tools` installs the types of Node.js: next to tsc.
+func typesFolder() string {
+	tsc, _ := exec.LookPath("tsc") // findMissing has found it
+	return filepath.Join(tsc, "../../lib/node_modules/@types")
+}
+
 // selectPaths returns the paths of the files that c reads.
 func (c checker) selectPaths(files []file) (paths []string) {
 	for _, f := range files {
@@ -137,10 +156,6 @@ func scriptSettings(paths []string) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	tsc, err := exec.LookPath("tsc")
-	if err != nil {
-		return nil, err
-	}
 
 	var files []string
 	for _, p := range paths {
@@ -151,8 +166,7 @@ func scriptSettings(paths []string) (map[string]any, error) {
 		"noEmit": true, "allowJs": true, "checkJs": true, "skipLibCheck": true, "rootDir": top,
 		"module": "preserve", "moduleResolution": "bundler",
 		"paths": map[string][]string{"doozer-client": {client + "/src/index.ts"}},
-		// `make tools` installs the types of Node.js next to tsc.
-		"types": []string{"node"}, "typeRoots": []string{filepath.Join(tsc, "../../lib/node_modules/@types")},
+		"types": []string{"node"}, "typeRoots": []string{typesFolder()},
 	}
 	return map[string]any{
 		"extends": client + "/tsconfig.json", "include": []string{}, "files": files, "compilerOptions": options,

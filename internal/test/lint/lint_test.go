@@ -34,9 +34,18 @@ const (
 	badShell      = "#!/bin/sh\nrm $1\n"
 )
 
+func needsCheckers(t *testing.T) {
+	t.Helper()
+	for _, c := range checkers() {
+		if missing := c.findMissing(); missing != "" {
+			testenv.SkipWithout(t, missing)
+		}
+	}
+}
+
 func TestEachCheckerFindsAFault(t *testing.T) {
 	testenv.SkipIfShort(t)
-	testenv.NeedsTool(t, "ruff", "mypy", "biome", "tsc", "shellcheck", "actionlint")
+	needsCheckers(t)
 	faults := map[string]string{
 		"tests/unused.py":    "import os\n",
 		"untyped.py":         untypedPython,
@@ -62,7 +71,7 @@ func TestEachCheckerFindsAFault(t *testing.T) {
 // Exempt files pass, also if new ones import them, and tests need no types.
 func TestGoodAndExemptFilesPass(t *testing.T) {
 	testenv.SkipIfShort(t)
-	testenv.NeedsTool(t, "ruff", "mypy", "biome", "tsc", "shellcheck")
+	needsCheckers(t)
 	enterRepository(t, map[string]string{
 		"old.py": "import os\n" + untypedPython, "old.js": "debugger;\n" + untypedScript, "old.sh": badShell,
 		"tests/a.py": untypedPython, "tests/a.mjs": untypedScript,
@@ -83,11 +92,12 @@ func TestExemptFileMustExist(t *testing.T) {
 }
 
 func TestMissingCheckerIsNamed(t *testing.T) {
-	enterRepository(t, map[string]string{"new.sh": badShell})
+	enterRepository(t, map[string]string{"new.sh": badShell, "new.js": untypedScript})
 	git, err := exec.LookPath("git")
 	assert.Equal(t, nil, err)
 	programs, skipped := t.TempDir(), filepath.Join(t.TempDir(), "skipped")
 	assert.Equal(t, nil, os.Symlink(git, filepath.Join(programs, "git")))
+	assert.Equal(t, nil, os.Symlink(git, filepath.Join(programs, "tsc"))) // without types next to it
 	t.Setenv("PATH", programs)
 	t.Setenv(testenv.SkippedTests, skipped)
 
@@ -95,7 +105,7 @@ func TestMissingCheckerIsNamed(t *testing.T) {
 	assert.Equal(t, nil, lintRepository(t.Context(), new(strings.Builder), ""))
 	text, err := os.ReadFile(skipped)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, "shellcheck\tmake lint\n", string(text))
+	assert.Equal(t, "biome\tmake lint\ntsc with @types/node\tmake lint\nshellcheck\tmake lint\n", string(text))
 
 	t.Setenv(testenv.NoSkip, "1")
 	assert.NotEqual(t, nil, lintRepository(t.Context(), new(strings.Builder), ""))

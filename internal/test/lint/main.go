@@ -45,8 +45,8 @@ func lintRepository(ctx context.Context, out io.Writer, exempt string) error {
 		if len(paths) == 0 {
 			continue
 		}
-		if _, err := exec.LookPath(c.program); err != nil {
-			failures = append(failures, skipChecker(out, c.program))
+		if missing := c.findMissing(); missing != "" {
+			failures = append(failures, skipChecker(out, missing))
 			continue
 		}
 		if findings, err := c.check(ctx, paths); err != nil {

@@ -7,10 +7,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestFileList applies random changes to a view, and compares it with a map.
 func TestFileList(t *testing.T) {
+	testenv.SkipIfRace(t)
 	r := rand.New(rand.NewPCG(8, 23))
 	view, want := new(View), map[string]int64{}
 	for rev := int64(1); rev < 1500; rev++ {

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // anyOrder is a cluster whose links deliver all messages in order, but each link at its own pace.
@@ -55,6 +57,7 @@ func (a *anyOrder) deliver(limit int) {
 // writes, and all writes and reads have ended. No time passes, so there is no heartbeat that could
 // repeat what a member lacks.
 func TestNobodyWaitsForHeartbeats(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		ids := []ID{"a", "b", "c", "d", "e", "f", "g"}[:2+r.IntN(6)]

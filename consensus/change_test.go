@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // mail stores the messages between nodes. Each link delivers in order, and the next link is chosen
@@ -63,6 +65,7 @@ func (m *mail) deliver() {
 // repetition. Only a node that is not yet or no longer a member begins to follow with its next
 // tick.
 func TestChangeWaitsForNothing(t *testing.T) {
+	testenv.SkipIfRace(t)
 	old := []ID{"a", "b", "c"}
 	for seed := range uint64(200) {
 		c := newCluster(t, 1024, old...)

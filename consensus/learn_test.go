@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestAllLearnAsSoonAsTheyAreTold: any member writes, and the votes and skips of the others arrive
@@ -33,6 +35,7 @@ func TestAllLearnAsSoonAsTheyAreTold(t *testing.T) {
 // TestNopsThatAreToldAreNops: members write and receive messages in any order. No message reports a
 // nop at a seqn with a mutation, whether or not the sender has applied it.
 func TestNopsThatAreToldAreNops(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		c := newCluster(t, 64, "a", "b", "c")

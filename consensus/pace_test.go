@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestJudgePace(t *testing.T) {
@@ -120,6 +122,7 @@ func (c *cluster) stutter(node ID) func(from, to ID) int64 {
 // for it, and reads there need no message. When it is quick again, it gets a read lease, and
 // nominates its writes itself.
 func TestSlowMemberSlowsNobody(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, member := range []ID{"a", "b", "c"} {
 		c := newCluster(t, 4096, "a", "b", "c")
 		at := ID("a")

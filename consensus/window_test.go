@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestWindowIsAMap compares the window with a map of the instances that were used, while pages are
 // reused.
 func TestWindowIsAMap(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		alpha := 4 + r.Int64N(4*pageSize)

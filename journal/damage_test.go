@@ -44,6 +44,7 @@ func (c *committed) whole(size int64) (n int) {
 // A process that is killed during a write may leave any part of it. For each possible length of a
 // segment, Open must find exactly the complete records, and continue after them.
 func TestCutAnywhere(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	c := commit(t, 12)
 	all := mustRead(t, c.path)
@@ -94,6 +95,7 @@ func sound(t *testing.T, dir string) {
 // A damaged byte affects nothing else, and is reported with its position. A reopened journal
 // continues before the damage, because the cluster may still have the lost changes.
 func TestFlipAnywhere(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	c := commit(t, 9)
 	all := mustRead(t, c.path)
@@ -150,6 +152,7 @@ func damageIn(t *testing.T, dir string) (found []*Damage) {
 // Damage in an older segment is permanent. All revisions before it, and all from the next snapshot
 // on, stay available.
 func TestFlipInTheMiddle(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	testenv.SkipIfShort(t)
 	dir := memoryDir(t)
@@ -198,6 +201,7 @@ func TestFlipInTheMiddle(t *testing.T) {
 
 // A snapshot that is damaged or cut anywhere is not used. An older one takes its place.
 func TestDamagedSnapshot(t *testing.T) {
+	testenv.SkipIfRace(t)
 	dir := memoryDir(t)
 	j := based(t, dir, Config{})
 	put(t, j, 1, 31, 1)

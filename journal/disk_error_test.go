@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // disk accepts a limited number of bytes, and sometimes fails to sync.
@@ -61,6 +62,7 @@ func (f *diskFile) Truncate(size int64) error {
 // The disk is full after any number of bytes. Commit fails until there is room again. No durable
 // data is lost, and no other data counts as durable.
 func TestDiskFull(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	for room := range 3000 {
 		d := &disk{room: room, noCut: room%2 == 0}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -268,6 +269,7 @@ func TestChangeThatCannotFollowCostsOnlyTheHistory(t *testing.T) {
 
 // The records take more batches than are read ahead. A failed replay ends the reading, too.
 func TestLongReplay(t *testing.T) {
+	testenv.SkipIfRace(t)
 	n := newJournaled(t, t.TempDir(), store.Config{})
 	steps := make([]store.Step, 100)
 	fill := func() {

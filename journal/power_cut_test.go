@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/memdisk"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -197,6 +198,7 @@ const machineSeeds = 50
 
 // Everything that was reported as durable survives kills, power cuts, and disks that fail or fill.
 func TestPowerCuts(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(machineSeeds) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -318,6 +319,7 @@ func (w *cluster) step(gaps, power bool) string {
 // After any sequence of commits, failures and crashes, all durable revisions are available, and
 // Verify finds no loss.
 func TestRandomCrashes(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	seeds := 20
 	if testing.Short() {
@@ -352,6 +354,7 @@ func TestRandomCrashes(t *testing.T) {
 
 // After any damage there is no panic, every result is correct, and only the damaged data is lost.
 func TestRandomDamage(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	begun := time.Now()
 	n := 0

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -71,6 +72,7 @@ func TestSalvageSnapshotWithEachByteDamaged(t *testing.T) {
 // With random damage in all files of a folder, the losses explain each difference from the real
 // tree. Without losses there is none.
 func TestSalvageExplainsEachDifference(t *testing.T) {
+	testenv.SkipIfRace(t)
 	const n = 30
 	good := memoryDir(t)
 	put(t, based(t, good, Config{}), 1, n+1, 1)

@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/memdisk"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -98,6 +99,7 @@ func assertOneCluster(t *testing.T, d Disk) *Head {
 // The power is cut at each call of Supersede. The journal always has a tree that counts, never
 // mixes two clusters, and follows at the next attempt.
 func TestSupersedeWithPowerCuts(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, c := range []interrupted{
 		{name: "one record", successor: true},
 		{name: "one record and a snapshot", successor: true, snapshot: true},

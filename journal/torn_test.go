@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/memdisk"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -22,6 +23,7 @@ func closeWithoutMark(t *testing.T, j *Journal) {
 
 // Each byte before the last batch is known to be durable, and no byte of that batch is.
 func TestLaterBatchProvesSync(t *testing.T) {
+	testenv.SkipIfRace(t)
 	dir := memoryDir(t)
 	j := based(t, dir, Config{})
 	assert.Equal(t, nil, j.Split())

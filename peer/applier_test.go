@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
@@ -39,6 +40,7 @@ func newStore(t *testing.T, history int) *store.Store {
 // The applier against a dumb twin, that applies one seqn at a time and looks
 // after each: the same results, tree and changes, however short the history.
 func TestApplierModel(t *testing.T) {
+	testenv.SkipIfRace(t)
 	rnd := rand.New(rand.NewPCG(5, 6))
 	ids := []string{"AAAAAAAAAAAAAAAA", "BBBBBBBBBBBBBBBB", "CCCCCCCCCCCCCCCC", ""}
 	mutation := func() []byte {

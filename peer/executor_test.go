@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -107,6 +108,7 @@ func TestWorkAddedDuringATurn(t *testing.T) {
 // TestNoWorkIsLeftBehind has goroutines add work at the same moment, and wait for it. Only a
 // wake-up that is lost stops them all, since no tick comes.
 func TestNoWorkIsLeftBehind(t *testing.T) {
+	useAllCores(t)
 	const rounds = 20000
 	for first, one := range afterWork {
 		for second, other := range afterWork {
@@ -144,6 +146,7 @@ func TestNoWorkIsLeftBehind(t *testing.T) {
 
 // TestStopEndsTurns stops an executor while others add work: no turn runs afterwards.
 func TestStopEndsTurns(t *testing.T) {
+	useAllCores(t)
 	for range 100 {
 		j := newJobs()
 		running, stopped := 0, false
@@ -225,4 +228,10 @@ func TestLongTurnBlocksNobody(t *testing.T) {
 			<-late
 		})
 	}
+}
+
+// useAllCores overrides the single thread that `make race` gives this package.
+func useAllCores(t *testing.T) {
+	before := runtime.GOMAXPROCS(runtime.NumCPU())
+	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 }

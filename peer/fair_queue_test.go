@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/server"
 )
 
@@ -38,6 +39,7 @@ func popAll(q *fairQueue, n int) (tags []uint64) {
 // TestFairQueueTakesTurns: who has much waiting hands over a turn's length, and then come the
 // others.
 func TestFairQueueTakesTurns(t *testing.T) {
+	testenv.SkipIfRace(t)
 	a, b := &someone{0}, &someone{1}
 	var q fairQueue
 	pushAll(t, &q, a, 0, flowTurn+2)
@@ -54,6 +56,7 @@ func TestFairQueueTakesTurns(t *testing.T) {
 // TestFairQueueInteractiveFirst: a connection with few writes waits for one write of the others,
 // however many there are, and these continue as well.
 func TestFairQueueInteractiveFirst(t *testing.T) {
+	testenv.SkipIfRace(t)
 	a, b, c := &someone{0}, &someone{1}, &someone{2}
 	var q fairQueue
 	pushAll(t, &q, a, 0, 100)
@@ -66,6 +69,7 @@ func TestFairQueueInteractiveFirst(t *testing.T) {
 // TestFairQueueCountsWhatIsOpen: a connection with many writes in consensus is not interactive,
 // though few of its writes wait.
 func TestFairQueueCountsWhatIsOpen(t *testing.T) {
+	testenv.SkipIfRace(t)
 	a, b := &someone{0}, &someone{1}
 	var q fairQueue
 	pushAll(t, &q, b, 1000, 100)
@@ -89,6 +93,7 @@ func TestFairQueueCountsWhatIsOpen(t *testing.T) {
 }
 
 func TestFairQueueBounds(t *testing.T) {
+	testenv.SkipIfRace(t)
 	var q fairQueue
 	to := &someone{0}
 	big := make([]byte, 1<<20)
@@ -107,6 +112,7 @@ func TestFairQueueBounds(t *testing.T) {
 // write is lost. None waits for more than one turn of each other flow, and for as many that come in
 // between.
 func TestFairQueueModel(t *testing.T) {
+	testenv.SkipIfRace(t)
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for range 50 {
 		var q fairQueue
@@ -181,6 +187,7 @@ func TestHandleTable(t *testing.T) {
 
 // A connection that always has something waiting must not make its line grow.
 func TestFairQueueDoesNotGrow(t *testing.T) {
+	testenv.SkipIfRace(t)
 	var q fairQueue
 	to := &someone{0}
 	q.push(0, server.Proposal{To: to})
@@ -194,6 +201,7 @@ func TestFairQueueDoesNotGrow(t *testing.T) {
 // TestFairQueueRoomForInteractive: however many bulk writes wait, there is room for interactive
 // ones.
 func TestFairQueueRoomForInteractive(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, size := range []int{1, 1 << 20} {
 		var q fairQueue
 		heavy, mutation := &someone{0}, make([]byte, size)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -50,6 +51,7 @@ func (p *pipeliner) keep(n int, to *node) {
 // TestOverload: beside many who want more than the node can do, one who does one thing at a time is
 // served at once, and all of the many get their share.
 func TestOverload(t *testing.T) {
+	testenv.SkipIfRace(t)
 	virtual.Run(t, func(t *testing.T) {
 		const turns, each = 400, 8
 		n := start(t, testConfig())

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
@@ -163,6 +164,7 @@ func (c *client) changes(tag int32) string {
 // Promise: A user reads, watches and writes what its rules allow, and learns the cluster's members
 // and revision. It cannot see other files in any way, or write them.
 func TestUserCannotTellWhatIsHidden(t *testing.T) {
+	testenv.SkipIfRace(t)
 	runOnce(t)
 	denied, answered := 0, 0
 	modeltest.Run(t, 6, func(t *testing.T, seed uint64) {
@@ -236,6 +238,7 @@ func askForPage(q *ask) {
 // TestUserWritesWhatRulesAllow sends random requests of all verbs that write. Those that the rules
 // forbid change nothing. All others have the same answers as without users.
 func TestUserWritesWhatRulesAllow(t *testing.T) {
+	testenv.SkipIfRace(t)
 	runOnce(t)
 	denied, answered := 0, 0
 	modeltest.Run(t, 8, func(t *testing.T, seed uint64) {

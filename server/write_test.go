@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -179,6 +180,7 @@ func (c *client) everyFile(glob string, at int64) map[string]string {
 // A transaction of one step has the same effect and error as the verb alone. Its response reveals
 // nothing about the files.
 func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
+	testenv.SkipIfRace(t)
 	runOnce(t)
 	long := "/" + strings.Repeat("x", 5000)
 	large := strings.Repeat("x", smallMaxValue+1)

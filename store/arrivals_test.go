@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestArrivals compares the order of the files in a directory with a sorted list, at the newest and
 // at older revisions.
 func TestArrivals(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, history := range []int{500, 100_000} {
 		s, err := New(Config{History: history})
 		assert.Equal(t, nil, err)

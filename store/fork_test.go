@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // difference returns the changes that turn the files of v into those of w.
@@ -26,6 +28,7 @@ func difference(t *testing.T, v, w View) (changes []File) {
 // TestFork forks a store into a later state of itself. The new store must continue like the
 // original, and the old one must not change.
 func TestFork(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(8) {
 		p := newPair(t, seed, Config{History: 30})
 		for range 30 {

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // FuzzApply applies any bytes as a mutation. If they decode, encoding the result must give the same
@@ -164,6 +166,7 @@ func FuzzGlob(f *testing.F) {
 // TestGlobRandom matches short globs of a small alphabet, which covers most cases, and long ones
 // whose states take more than one word.
 func TestGlobRandom(t *testing.T) {
+	testenv.SkipIfRace(t)
 	r := rand.New(rand.NewPCG(3, 3))
 	random := func(alphabet string, n int) string {
 		s, letters := "/", []rune(alphabet)

@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestLastChange compares the latest change in directories, also at older revisions, with a list of
@@ -54,6 +55,7 @@ func TestLastChange(t *testing.T) {
 // TestDeletionMark compares the latest change in directories with that of a store which was
 // restored at the same revision. The marks are set at some time, as in a cluster that has had none.
 func TestDeletionMark(t *testing.T) {
+	testenv.SkipIfRace(t)
 	dirs := []string{"/a", "/a/b", "/c", "/"}
 	deletedLast := 0
 	for seed := range uint64(20) {
@@ -166,6 +168,7 @@ func TestLastChangeOfTurnedFiles(t *testing.T) {
 // TestKnowsLastChange reads more directories than there are notes, while others change. Only the
 // first read of a large one looks at many files or changes.
 func TestKnowsLastChange(t *testing.T) {
+	testenv.SkipIfRace(t)
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)
 	w, dirs := applier{s: s, batch: 256}, 2*maxNotes

@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestListingsFollowChanges reads positions and counts of listings between changes, at the newest
 // and at older revisions, and compares them with a whole pass.
 func TestListingsFollowChanges(t *testing.T) {
+	testenv.SkipIfRace(t)
 	s, err := New(Config{History: 2000})
 	assert.Equal(t, nil, err)
 	w, r := applier{s: s, batch: 1}, rand.New(rand.NewPCG(7, 23))

@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestEntriesAmongDeletedOnes lists a directory in which most entries were deleted, at the newest
 // and at older revisions.
 func TestEntriesAmongDeletedOnes(t *testing.T) {
+	testenv.SkipIfRace(t)
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)
 	w, r := applier{s: s, batch: 1}, rand.New(rand.NewPCG(12, 23))
@@ -65,6 +68,7 @@ func TestEntriesAmongDeletedOnes(t *testing.T) {
 // TestFewStepsAmongDeletedOnes lists a directory with one file and ten times as many deleted ones,
 // and counts the steps.
 func TestFewStepsAmongDeletedOnes(t *testing.T) {
+	testenv.SkipIfRace(t)
 	steps := func(deleted int) (n int) {
 		s, err := New(Config{})
 		assert.Equal(t, nil, err)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // compareLog reads the log backwards, in pieces of random size, and compares it with the
@@ -52,6 +54,7 @@ func sameChange(a, b Event) bool {
 // TestLogModel compares the log with the reference's while the history is trimmed, also for views
 // that are kept. It uses few names, so that single files get long histories.
 func TestLogModel(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(8) {
 		p := newPair(t, seed, Config{History: 1 + int(seed)*20})
 		p.names = p.names[:3+seed]

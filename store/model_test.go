@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store/internal/btree"
 )
 
@@ -359,6 +360,7 @@ func (p *modelTest) compareEvents() {
 //
 // Promise: Reads at the same revision return the same tree at every node.
 func TestModel(t *testing.T) {
+	testenv.SkipIfRace(t)
 	raised := 0
 	for seed := range uint64(8) {
 		cfg := Config{History: 1 + int(seed)*10, HistoryBytes: 1 << 20}

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // filesIn returns the files in the range of a step, in the order of a walk.
@@ -145,6 +147,7 @@ func (p *modelTest) raiseFormat() {
 // TestModelRanges is TestModel for a tree of format 1, whose transactions often compare and delete
 // ranges.
 func TestModelRanges(t *testing.T) {
+	testenv.SkipIfRace(t)
 	var compared [3]int
 	for seed := range uint64(12) {
 		p := newPair(t, 900+seed, Config{History: 5 + int(seed)*20, HistoryBytes: 1 << 20})
@@ -435,6 +438,7 @@ func TestCountOfFlatDirectory(t *testing.T) {
 // TestHoldsForAllReadsTheRange compares the files that holdsForAll reads with the range. The names
 // begin with each other, and are followed by bytes below and above that of a slash.
 func TestHoldsForAllReadsTheRange(t *testing.T) {
+	testenv.SkipIfRace(t)
 	names := []string{"a", "a+", "a-", "a-b", "a-b-c", "a.", "a0", "ab", "b", "ctl", "ctl-", "ctm"}
 	var paths []string
 	for _, one := range names {
@@ -470,6 +474,7 @@ func TestHoldsForAllReadsTheRange(t *testing.T) {
 // A comparison reads large ranges in another order than small ones. It tests each file of the range
 // once, and no other.
 func TestHoldsForAllOfLargeRange(t *testing.T) {
+	testenv.SkipIfRace(t)
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)
 	w := applier{s: s, batch: 1000}

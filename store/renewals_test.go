@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // storeOfFormat returns a store at revision 1.
@@ -122,6 +123,7 @@ func drain(t *testing.T, w *Watch, limit int) (events []Event) {
 //
 // Promise: Reads and watches show the latest renewals as they show any change.
 func TestRecentRenewalsAreExact(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(6) {
 		rng, p := rand.New(rand.NewPCG(seed, 0)), newTwins(t, Config{})
 		var watches [][2]*Watch
@@ -406,6 +408,7 @@ func TestSuccessorWithOtherRenewals(t *testing.T) {
 // Promise: With 10,000 sessions and default settings, 20 other changes a second stay in the history
 // for more than an hour.
 func TestHistoryHoldsAnHourOfAFleet(t *testing.T) {
+	testenv.SkipIfRace(t)
 	if testing.Short() {
 		t.Skip("it applies 18 million renewals")
 	}

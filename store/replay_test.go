@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // replayed returns a store that continues s with the changes that v has beyond it.
@@ -58,6 +60,7 @@ func checkSameHistory(t *testing.T, want, got *Store) {
 // TestReplay replays the changes of random mutations, in several parts. The result must equal a
 // store that has applied them, and continue like it. The stores before must not change.
 func TestReplay(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(8) {
 		cfg := Config{History: 20 + 30*int(seed)}
 		if seed%4 == 3 {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // fewNames returns a test whose mutations often hit files, links and notes of earlier ones.
@@ -90,6 +92,7 @@ func (p *modelTest) crowdedBatch() {
 // TestModelCrowded is TestModel with transactions that write the links and notes that belong to
 // their other steps.
 func TestModelCrowded(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(60) {
 		if testing.Short() && seed%5 != 0 {
 			continue

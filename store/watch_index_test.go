@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // indexModel is an index of random watches, and the meaning of each glob as a regular expression.
@@ -24,6 +26,7 @@ type indexModel struct {
 // TestIndexModel opens and closes random watches. For each path it compares the notified watches
 // with those whose glob matches.
 func TestIndexModel(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(8) {
 		m := &indexModel{t: t, r: rand.New(rand.NewPCG(seed, 7))}
 		for idx := range int64(200) {
@@ -146,6 +149,7 @@ func (x *watchIndex) asked() (n int) {
 
 // A change is compared with a few globs only, however many there are.
 func TestIndexAsksFew(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, c := range []struct {
 		form, path string
 		most       int

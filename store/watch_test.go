@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // follower is a watch and the events that it has returned.
@@ -40,6 +42,7 @@ func (f *follower) read(limit int) {
 //
 // Promise: Changes arrive at a watch in the order of their revisions, and none arrives twice.
 func TestWatchModel(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(6) {
 		p := newPair(t, 100+seed, Config{History: 40 + 400*int(seed)})
 		var all []*follower

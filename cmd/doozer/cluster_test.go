@@ -30,7 +30,7 @@ import (
 // These scripts have real nodes, processes of their own, which "nodes" starts.
 func TestCluster(t *testing.T) {
 	testscript.Run(t, testscript.Params{
-		Dir: filepath.Join("testdata", "cluster"),
+		Files: scriptsIn(t, filepath.Join("testdata", "cluster")),
 		Setup: func(env *testscript.Env) error {
 			env.Values[theProcesses] = map[string]*testcluster.Node{}
 			return errors.Join(reserveAddr(env, "NOBODY"), reserveAddr(env, "DOOZER_URI"))

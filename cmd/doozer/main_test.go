@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -103,7 +104,7 @@ const aNode = "node"
 // its majority. Lines that begin with [tool:fish] need that program.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata",
+		Files: scriptsIn(t, "testdata"),
 		Setup: func(env *testscript.Env) error {
 			n, addr, end, err := serve()
 			if err != nil {
@@ -126,6 +127,18 @@ func TestScripts(t *testing.T) {
 			},
 		},
 		Condition: hasTool(t),
+	})
+}
+
+// scriptsIn returns the scripts that this build runs. The race detector slows down the start of each
+// process, so a long script without signals, children or parallel requests begins with "# norace".
+func scriptsIn(t *testing.T, dir string) []string {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.txtar"))
+	assert.Equal(t, nil, err)
+	return slices.DeleteFunc(paths, func(path string) bool {
+		text, err := os.ReadFile(path)
+		assert.Equal(t, nil, err)
+		return !testenv.RunsInThisBuild(bytes.HasPrefix(text, []byte("# norace\n")))
 	})
 }
 

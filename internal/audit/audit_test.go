@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +16,12 @@ import (
 func TestFloodIsLimitedAndHidesNoOtherClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lines []string
-		log := Log{Warn: func(msg string, args ...any) { lines = append(lines, fmt.Sprint(msg, args)) }}
+		var mu sync.Mutex // a timer logs too
+		log := Log{Warn: func(msg string, args ...any) {
+			mu.Lock()
+			defer mu.Unlock()
+			lines = append(lines, fmt.Sprint(msg, args))
+		}}
 		refuse := func(addr, path string) { log.Refused(Client{Addr: addr}, "GET", path, errors.New("no")) }
 		for i := range 1000 {
 			refuse(fmt.Sprint("10.0.0.1:", i), strings.Repeat("/a", 2000))

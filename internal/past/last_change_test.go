@@ -13,11 +13,13 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
 // The last change is the last one that the user may read, however short the history is.
 func TestLastChange(t *testing.T) {
+	testenv.SkipIfRace(t)
 	modeltest.Run(t, 300, func(t *testing.T, seed uint64) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
 		n := pasttest.NewNode(t, 1+rnd.IntN(12))

@@ -15,11 +15,13 @@ import (
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
 // However little room a node has, the parts have each file that a user may read once, in order.
 func TestPartsAreTheWhole(t *testing.T) {
+	testenv.SkipIfRace(t)
 	modeltest.Run(t, 100, func(t *testing.T, seed uint64) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
 		n := pasttest.NewNode(t, 3)

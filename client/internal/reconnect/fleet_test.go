@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 var (
@@ -134,6 +136,7 @@ func simulate(t *testing.T, cause func(*fleet, func(recovery)), patience time.Du
 // A fleet is back within twice the time of its necessary handshakes, plus detection and backoff. No
 // client begins more than one handshake with a node.
 func TestFleetReturns(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, fault := range faults {
 		t.Run(fault.name, func(t *testing.T) {
 			for _, bound := range simulate(t, fault.cause, 0) {
@@ -145,6 +148,7 @@ func TestFleetReturns(t *testing.T) {
 
 // The planted bug: a client gives a handshake up after 5 s, and dials again.
 func TestImpatientFleetFails(t *testing.T) {
+	testenv.SkipIfRace(t)
 	broken := simulate(t, pauseAll, 5*time.Second)
 	if !strings.Contains(fmt.Sprint(broken), "a client has begun") {
 		t.Error("the bound on handshakes holds:", broken)

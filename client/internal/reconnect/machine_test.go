@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func randomEvent(m *Machine, r *rand.Rand) Event {
@@ -30,6 +32,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 // After any events, the machine has one handshake for each address, leaves no call waiting, and finds
 // the only node that works.
 func TestAnyOrderOfEvents(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		m := New(Config{Keepalive: keepalive, MaxBackoff: maxBackoff, Patient: true, GiveUp: time.Duration(r.IntN(2)) * time.Second}, r)

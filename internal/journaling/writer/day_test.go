@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -32,6 +33,7 @@ func fleetFiles(yield func(store.File, error) bool) {
 //
 // Promise: A member's journal keeps a day of these changes.
 func TestJournalHoldsADayOfAFleet(t *testing.T) {
+	testenv.SkipIfRace(t)
 	if testing.Short() {
 		t.Skip("it writes two million records")
 	}

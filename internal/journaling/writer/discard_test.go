@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/memdisk"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -107,6 +108,7 @@ func (s *site) expectOldOrNew() {
 }
 
 func TestPowerCutAtEachStepOfDiscard(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	changes := []memdisk.Op{memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.Remove}
 	for _, c := range []struct {

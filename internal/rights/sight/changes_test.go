@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -207,6 +208,7 @@ func TestWatchContinuesAfterWiderRules(t *testing.T) {
 // A watch returns a very large revision in parts. Some changes of it are hidden, among them the
 // last ones.
 func TestWatchOfLargeRevision(t *testing.T) {
+	testenv.SkipIfRace(t)
 	seeds := uint64(12)
 	if testing.Short() {
 		seeds = 4

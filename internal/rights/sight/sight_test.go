@@ -13,12 +13,14 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
 // TestUserSeesTheTreeWithoutHiddenFiles compares all methods of View and Events for random trees
 // and rules.
 func TestUserSeesTheTreeWithoutHiddenFiles(t *testing.T) {
+	testenv.SkipIfRace(t)
 	modeltest.Run(t, 150, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		who := randomUser(t, r)

@@ -5,10 +5,14 @@
 //
 // It reads the source of the tests in these folders. A test is long if it refers to a function that
 // asks for -short, also through other declarations of its package's tests.
+//
+// With -norace it selects the tests that the race detector leaves out or shortens, by package testenv
+// or by a build constraint. So `make test-all` does not run the others twice.
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -21,7 +25,13 @@ import (
 )
 
 func main() {
-	args, err := testArguments(os.Args[1:])
+	noRace := flag.Bool("norace", false, "select the tests that opt out of the race detector")
+	flag.Parse()
+	marks := shortMarks()
+	if *noRace {
+		marks = raceMarks()
+	}
+	args, err := testArguments(flag.Args(), marks)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "longtests:", err)
 		os.Exit(1)
@@ -29,8 +39,19 @@ func main() {
 	fmt.Println(strings.Join(args, " "))
 }
 
+// withoutRace is a name to which all declarations of a file with that build constraint refer.
+const withoutRace = "!race"
+
+// shortMarks returns the names by which a test depends on -short.
+func shortMarks() []string { return []string{"testing.Short", "testenv.SkipIfShort", "modeltest.Run"} }
+
+// raceMarks returns the names by which a test depends on the race detector.
+func raceMarks() []string {
+	return []string{"testenv.SkipIfRace", "testenv.RunsInThisBuild", withoutRace}
+}
+
 // testArguments returns the flag -run for the long tests in folders, and the folders that have any.
-func testArguments(folders []string) ([]string, error) {
+func testArguments(folders, marks []string) ([]string, error) {
 	var names, withLong []string
 	for _, folder := range folders {
 		paths, err := filepath.Glob(filepath.Join(folder, "*_test.go"))
@@ -39,13 +60,13 @@ func testArguments(folders []string) ([]string, error) {
 		}
 		uses := make(references)
 		for _, path := range paths {
-			f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution|parser.ParseComments)
 			if err != nil {
 				return nil, err
 			}
 			uses.addFile(f)
 		}
-		if long := uses.longTests(); len(long) > 0 {
+		if long := uses.longTests(marks); len(long) > 0 {
 			names = append(names, long...)
 			withLong = append(withLong, folder)
 		}
@@ -64,7 +85,13 @@ type references map[string][]string
 // addFile adds the declarations of a file. A name behind a dot counts both alone and with the name
 // before the dot.
 func (r references) addFile(f *ast.File) {
+	optsOut := slices.ContainsFunc(f.Comments, func(c *ast.CommentGroup) bool {
+		return strings.HasPrefix(c.List[0].Text, "//go:build ") && strings.Contains(c.List[0].Text, withoutRace)
+	})
 	add := func(name string, declaration ast.Node) {
+		if optsOut {
+			r[name] = append(r[name], withoutRace)
+		}
 		for n := range ast.Preorder(declaration) {
 			switch n := n.(type) {
 			case *ast.Ident:
@@ -93,9 +120,12 @@ func (r references) addFile(f *ast.File) {
 	}
 }
 
-// longTests returns the names of the tests that depend on -short. If TestMain does, all tests do.
-func (r references) longTests() (tests []string) {
-	isLong := map[string]bool{"testing.Short": true, "testenv.SkipIfShort": true, "modeltest.Run": true}
+// longTests returns the names of the tests that refer to a mark. If TestMain does, all tests do.
+func (r references) longTests(marks []string) (tests []string) {
+	isLong := make(map[string]bool)
+	for _, mark := range marks {
+		isLong[mark] = true
+	}
 	for before := 0; len(isLong) > before; {
 		before = len(isLong)
 		for name, used := range r {

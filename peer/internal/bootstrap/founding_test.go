@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -106,6 +107,7 @@ func (w *simWorld) apart() error {
 
 // However nodes are started, killed, restarted and cut off, exactly one cluster begins.
 func TestOneClusterComesToBe(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for seed := range uint64(1000) {
 		if trace, err := simulate(seed, func(*plan) {}); err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, strings.Join(trace, "\n"))
@@ -116,6 +118,7 @@ func TestOneClusterComesToBe(t *testing.T) {
 // Each of these rules is needed: without it the simulation finds two clusters, or nodes that never
 // come together.
 func TestFoundingRulesAreNeeded(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for name, plant := range map[string]func(*plan){
 		"all seeds answer":                  func(p *plan) { p.someFound = true },
 		"only the first founds":             func(p *plan) { p.eachFounds = true },

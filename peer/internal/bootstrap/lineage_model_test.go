@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
@@ -135,6 +136,7 @@ func (m *lineModel) check(steps string) {
 }
 
 func TestLineageOfAllShortSequences(t *testing.T) {
+	testenv.SkipIfRace(t)
 	var explore func(m *lineModel, steps string)
 	explore = func(m *lineModel, steps string) {
 		next := []rune{byLossless, byLossy, byInterrupted, byInterruptedLoss, byRestore, byEarlyRestore, byOldSnapshot}
@@ -152,6 +154,7 @@ func TestLineageOfAllShortSequences(t *testing.T) {
 
 // When the records are full, the oldest revisions become unknown.
 func TestLineageBeyondItsRecords(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for _, pattern := range []string{"Y", "R", "YYYR", "yY"} {
 		m := newLineModel(t)
 		for _, step := range "R" + strings.Repeat(pattern, ctl.MaxLost+2) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // leavePlanOf draws what a run is like.
@@ -34,6 +36,7 @@ func leavePlanOf(seed uint64) leavePlan {
 // TestHandOverSimulated stops nodes in good order, in any number, together with other faults: the
 // tree stays, and the nodes continue with it.
 func TestHandOverSimulated(t *testing.T) {
+	testenv.SkipIfRace(t)
 	base, over := rand.Uint64(), 0
 	const runs = 100
 	for seed := base; seed < base+runs; seed++ {
@@ -50,6 +53,7 @@ func TestHandOverSimulated(t *testing.T) {
 
 // TestHandOverRulesAreNeeded breaks one rule at a time: the simulation notices each.
 func TestHandOverRulesAreNeeded(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for name, plant := range map[string]func(*leavePlan){
 		"the last member waits for 3 s":             func(p *leavePlan) { p.hasty = true },
 		"silent members keep their slots":           func(p *leavePlan) { p.keepsSilent = true },

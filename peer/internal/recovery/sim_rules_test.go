@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
@@ -45,6 +46,7 @@ var (
 
 // Promise: A recovery causes no split brain, and no older state replaces a newer one.
 func TestRecoverySimulated(t *testing.T) {
+	testenv.SkipIfRace(t)
 	if *seedFlag != 0 {
 		w := simulate(*seedFlag, planOf(*seedFlag))
 		t.Logf("%+v\n%s", w.simPlan, w.log())

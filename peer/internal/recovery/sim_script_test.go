@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
@@ -43,6 +44,7 @@ var simBugList = []struct {
 // TestRecoveryRulesAreNeeded runs each script without its bug for several seeds, and with it until
 // a run notices it.
 func TestRecoveryRulesAreNeeded(t *testing.T) {
+	testenv.SkipIfRace(t)
 	const leastSeeds = 4 // of the runs without a bug
 
 	for _, bug := range simBugList {

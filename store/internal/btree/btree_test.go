@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // sorted is the reference model of a B-tree.
@@ -23,6 +25,7 @@ func randomEntry(r *rand.Rand) sortedEntry { return sortedEntry{r.Uint32(), Dir 
 // TestEdits grows and shrinks a tree by thousands of keys, and compares it with the model. Roots of
 // earlier edits must stay as they were.
 func TestEdits(t *testing.T) {
+	testenv.SkipIfRace(t)
 	r := rand.New(rand.NewPCG(7, 7))
 	testEdits(t, r, nil, sorted{})
 	for _, n := range []int{1, Fan, Fan + 1, 2500} {

@@ -6,7 +6,30 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"testing"
 )
+
+// Raced is an environment variable. `make test-all` sets it, to say that the tests also run with
+// the race detector. The build without it then needs to run only those that opt out.
+const Raced = "RACED"
+
+// SkipIfRace leaves a test to the build without the race detector. Use it in a test that computes
+// for long in one goroutine at a time, or that measures memory.
+func SkipIfRace(t testing.TB) {
+	t.Helper()
+	if hasDetector {
+		t.Skip("it runs without the race detector")
+	}
+}
+
+// RunsInThisBuild is for a test of which only some cases opt out of the race detector. It reports
+// whether to run a case.
+func RunsInThisBuild(optsOut bool) bool {
+	if optsOut {
+		return !hasDetector
+	}
+	return hasDetector || os.Getenv(Raced) == ""
+}
 
 // WithoutRaces is the tests of a package, like *testing.M. They also fail if there is a data race
 // in a program that they run, which is a race build if the tests are.

@@ -13,6 +13,7 @@ import (
 var large = flag.Bool("large", false, "check the large instances instead of the small ones")
 
 func TestSpin(t *testing.T) {
+	testenv.SkipIfRace(t)
 	testenv.SkipIfShort(t)
 	v := buildVerifier(t)
 

@@ -12,40 +12,35 @@ SHORT ?=
 # With REST=1, only the tests run that SHORT leaves out or shortens.
 REST ?=
 
-# A command that runs its arguments without the privileges of root, for `make unit`.
+# With RACED set, `make unit` and `make modules` leave out the tests that `make race` runs.
+RACED ?=
+
+# A command that runs its arguments without the privileges of root, for `make unit` and `make race`.
 UNPRIVILEGED ?=
 
 # The arguments for `go test` that select the tests in the folders $(1), by REST.
 tests_in = $(if $(REST),$$($(GO) run ./internal/test/longtests $(1) || echo -no-tests),$(1))
 
+# The same for the tests that opt out of the race detector. Go's cache would miss a change of the programs that they start.
+unraced_in = -count=1 $$($(GO) run ./internal/test/longtests -norace $(1) || echo -no-tests)
+
 # Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
 TEST := test -vet=off -timeout 30m
 
-# The packages that the race detector runs with one thread. The slowest ones come first, so that none is left to run alone.
-RACY := ./cmd/doozer/... ./client ./peer ./internal/journaling/... ./web ./cmd/doozer-backup ./cmd/doozerd ./internal/api ./internal/dnsserver
-RACY += ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./internal/test/kit/testenv
+# The packages of the main module, without the simulators and the tests of whole systems, which have targets of their own.
+UNITS = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /nodesim -e /e2e -e /kubernetes)
 
-# Long tests in which one goroutine works at a time. The race detector finds nothing in them, and `make unit` runs them.
-SERIAL := Model|ModelCrowded|ModelRanges|IndexModel|Arrivals|ListingsFollowChanges|Fork|GlobRandom|FileList|HandOverSimulated
-SERIAL := $(SERIAL)|WatchModel|LogModel|IndexAsksFew|\w+AmongDeletedOnes|HoldsForAll\w+|KnowsLastChange|DeletionMark
-SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
-SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs|\w+OfAFleet
-
-# The same for the scripts of cmd/doozer, which start a process for each line. Those with signals, children or parallel requests stay.
-SERIAL_SCRIPTS := color|completion|deldir|exportplace|globs|import(consul|form|other)|jsonbytes|lifetime|local|log|manual
-SERIAL_SCRIPTS := $(SERIAL_SCRIPTS)|output|put_dash|read|room|savedtext|time|tree|txn|txnvalue|use|user|user_group|user_order|write
+# Many tests wait for nodes, so more packages run at a time than there are cores.
+AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 
 # The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
 WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client|TrackPrograms
-
-# The tests of doozer-etcd that run most goroutines, without the long ones.
-ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWithout
 
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
 PARTS      := lint unit e2e browser sim kubernetes
 REST_PARTS := api race modules robustness e2e packages unit browser kubernetes darwin shortchaos mutants sim
-ALL_PARTS  := lint race unit e2e packages modules browser sim kubernetes darwin mutants robustness shortchaos api
+ALL_PARTS  := lint race e2e packages unit modules browser sim kubernetes mutants robustness shortchaos darwin api
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl postgresql prometheus python3 python3-etcd3 python3-pytest rpm shellcheck spin systemd zsh
@@ -58,10 +53,10 @@ CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
-$(ALL_PARTS) soak fuzz: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+$(ALL_PARTS) vet-darwin soak fuzz: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
-# The released commits.
-RELEASED := e4814d0 98bc8ec3 41324522 d319c6ce 19892991
+# The latest release. It has the exported names of all earlier ones, since each passed `make api`.
+RELEASED := 19892991
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
@@ -72,6 +67,12 @@ STAMP      = -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)
 LDFLAGS    = -s -w $(STAMP)
 CONTAINER ?= podman
 ARCH      := $(shell $(GO) env GOARCH)
+
+# The oldest Go that builds packages, images and releases: it has the fixes to the standard library. An older one downloads it.
+# go.mod does not ask for it, so that other builds need no download.
+PATCHED_GO ?= go1.26.8
+OLDER_GO    = $(shell printf '%s\n' $(PATCHED_GO) $(firstword $(shell $(GO) env GOVERSION)) | sort -V | head -n 1)
+TOOLCHAIN   = $(if $(filter $(PATCHED_GO),$(OLDER_GO)),,GOTOOLCHAIN=$(PATCHED_GO))
 
 # The systems of a release. Linux gets all programs and packages, the others get doozer.
 SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
@@ -84,7 +85,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin vet-darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 
@@ -119,6 +120,7 @@ test-rest:
 # The tests of both targets, each once.
 test-all: export SHORT =
 test-all: export REST =
+test-all: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
 test-all:
 	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
 
@@ -148,10 +150,9 @@ lint:
 	$(GO) run $(STATIC) ./...
 	$(GO) run ./internal/test/lint
 
-# Many tests wait for nodes, so more packages run at a time than there are cores. The long tests of REST mostly compute.
-unit: AT_ONCE = $(if $(REST),,-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
+# The long tests of REST and RACED mostly compute.
 unit:
-	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(AT_ONCE) $(call tests_in,$$($(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /nodesim -e /e2e -e /kubernetes))
+	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(if $(REST)$(RACED),,$(AT_ONCE)) $(call $(if $(RACED),unraced_in,tests_in),$(UNITS))
 
 # Test the Helm chart. Its pods need root.
 kubernetes:
@@ -159,6 +160,10 @@ kubernetes:
 
 # Check that the code and its tests compile for macOS.
 darwin:
+	$(GO) run ./internal/test/typecheck darwin ./...
+
+# Also run vet for macOS, which compiles everything once more.
+vet-darwin:
 	GOOS=darwin $(GO) vet ./...
 
 # Test the web page in Chromium.
@@ -176,21 +181,22 @@ modules:
 	$(GO) -C $(BENCH) $(TEST) ./...
 	$(GO) -C $(ETCD) vet ./...
 	$(GO) -C $(ETCD) run $(STATIC) ./...
-	$(GO) -C $(ETCD) $(TEST) ./...
+	$(GO) -C $(ETCD) $(TEST) $(if $(RACED),$(call unraced_in,$$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)),./...)
 	$(GO) -C $(PROOF) vet ./...
 	$(GO) -C $(PROOF) run $(STATIC) ./...
 	$(GO) -C $(PROOF) $(TEST) ./clients ./coredns
 
 # Check that programs written for the released commit still compile with the exported Go names.
 api:
-	for commit in $(RELEASED); do internal/release/api.sh $$commit || exit 1; done
+	internal/release/api.sh $(RELEASED)
 
 # Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones.
 sim:
 	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./consensus/sim) -simtime $(SIMTIME)
 	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) -simtime $(or $(NODE_SIMTIME),$(SIMTIME))
 
-# Give each simulator fresh seeds for SIMTIME.
+# Give each simulator fresh seeds for SIMTIME. Several tests take that time each, so there is no timeout.
+soak: TEST += -timeout 0
 soak: sim
 	$(GO) $(TEST) -count=1 ./peer/internal/recovery -run RecoverySimulated -simtime $(SIMTIME)
 
@@ -231,13 +237,13 @@ etcd-robustness:
 
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
 # In virtual time, Go 1.26's detector can crash when two threads run timers that are due at once (https://go.dev/issue/78156).
-# So packages with many such timers get one thread. The store, the server and the executor of a node's loop get all threads.
-race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)'
+# So packages get one thread, except those that have few such timers and share much between threads.
+race: THREADED := ./proto ./server ./store
+race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED) GORACE=atexit_sleep_ms=0'
 race:
-	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -cpu 1 -skip '^Test($(SERIAL))$$|^Test(Scripts|Cluster)$$/^($(SERIAL_SCRIPTS))$$' $(RACY)
-	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -skip '^Test($(SERIAL))$$' ./store ./server
-	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -run '^Test(NoWorkIsLeftBehind|StopEndsTurns)$$' ./peer
-	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) -run '$(ETCD_RACY)' .
+	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED),$(UNITS))
+	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(THREADED)
+	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) ./...
 
 # Test real processes.
 e2e:
@@ -265,7 +271,7 @@ bench: build
 
 # Measure only the tables that compare Doozer with etcd.
 bench-peers: build
-	./bin/doozer-bench -peers -o doc/bench.md $(BENCHFLAGS)
+	./bin/doozer-bench -peers -o doc/bench.md -readme README.md $(BENCHFLAGS)
 
 # Measure Doozer and etcd across zones and regions, as root.
 bench-regions: build
@@ -314,7 +320,7 @@ image: static
 
 # Prepare all files of a release in bin/release. This publishes nothing: see "Release" in doc/hacking.md.
 release:
-	GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
+	$(TOOLCHAIN) GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
 
 # Copy the number in cmd/internal/version/VERSION to the clients' packages and the chart, whose formats cannot refer to it.
 version: NUMBER = $(shell cat cmd/internal/version/VERSION)
@@ -325,8 +331,8 @@ version:
 
 # Build the programs for a release. They run on any Linux without other files.
 static:
-	CGO_ENABLED=0 GOOS=linux $(GO) build $(TRIM) -ldflags '$(LDFLAGS)' -o bin/linux/$(ARCH)/ ./cmd/doozer ./cmd/doozerd ./cmd/doozer-backup
-	CGO_ENABLED=0 GOOS=linux $(GO) -C $(ETCD) build $(TRIM) -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/linux/$(ARCH)/ .
+	$(TOOLCHAIN) CGO_ENABLED=0 GOOS=linux $(GO) build $(TRIM) -ldflags '$(LDFLAGS)' -o bin/linux/$(ARCH)/ ./cmd/doozer ./cmd/doozerd ./cmd/doozer-backup
+	$(TOOLCHAIN) CGO_ENABLED=0 GOOS=linux $(GO) -C $(ETCD) build $(TRIM) -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/linux/$(ARCH)/ .
 	mkdir -p bin/completion
 	for shell in bash zsh fish; do \
 		GOARCH= $(GO) run ./cmd/doozer completion $$shell >bin/completion/doozer.$$shell && \

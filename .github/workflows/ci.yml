@@ -33,4 +33,6 @@ jobs:
           init-shell: none
       - name: Give the clone and the caches to root
         run: chown -R root:root . "$HOME"
+      - name: Allow user namespaces, which Ubuntu restricts also in containers
+        run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: .ci/run

@@ -1,5 +1,5 @@
-# Checks that can fail without a new commit, and `make test` as a contributor runs it: without root
-# and without `make tools`.
+# Checks that can fail without a new commit or take long, and `make test` as a contributor runs it:
+# without root and without `make tools`.
 name: Nightly
 
 on:
@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, fuzz, vuln, test]
+        target: [soak, fuzz, vuln, vet-darwin, test]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -18,16 +18,8 @@ GOBIN=$dir/bin go install "$tool"
 (cd "$dir" && bin/apidiff -m -w exported github.com/ha/doozer) >"$dir/log" 2>&1 || { cat "$dir/log"; exit 1; }
 changes=$("$dir/bin/apidiff" -m -incompatible "$dir/exported" github.com/ha/doozer 2>"$dir/log") || { cat "$dir/log"; exit 1; }
 
-# These packages held tools and tests, and exported nothing. store.Format means "the highest format
-# that this release knows", so it rises.
-changes=$(echo "$changes" | grep -v -E -e '^- package github.com/ha/doozer/(cmd/(scale|chaos|dist|e2e)|doc): removed$' \
-	-e '^- ./store.Format: value changed from [0-9]+ to [0-9]+$' || true)
-# These two types are aliases, and ProblemOf returns one. apidiff calls that a change, although
-# programs still compile. server/compat_test.go checks their fields and the function.
-changes=$(echo "$changes" | grep -v -F -x \
-	-e '- ./server.FormatError: changed from FormatError to github.com/ha/doozer/internal/api.FormatError' \
-	-e '- ./server.Problem: changed from Problem to github.com/ha/doozer/internal/api.Problem' \
-	-e '- ./server.ProblemOf: changed from func(error) Problem to func(error) Problem' || true)
+# store.Format means "the highest format that this release knows", so it rises.
+changes=$(echo "$changes" | grep -v -E '^- ./store.Format: value changed from [0-9]+ to [0-9]+$' || true)
 if [ -n "$changes" ]; then
 	echo "incompatible with $1:"
 	echo "$changes"

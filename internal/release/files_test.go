@@ -53,3 +53,12 @@ func TestImageWithEtcd(t *testing.T) {
 	).Replace(instructions("Containerfile"))
 	assert.Equal(t, want, instructions("etcd/Containerfile.node"))
 }
+
+func TestPatchedGoBuildsPackages(t *testing.T) {
+	testenv.NeedsTool(t, "make")
+	testenv.TrackFile(t, "../../Makefile")
+	for patched, builds := range map[string]int{"go1.9.0": 0, "go1.100.1": 2} {
+		commands := says(t, "make", "-n", "-C", "../..", "static", "product", "VERSION=v1", "PATCHED_GO="+patched)
+		assert.Equal(t, builds, strings.Count(commands, "GOTOOLCHAIN="+patched), commands)
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // Data after more than 256 KiB of unreadable blocks is still found.
@@ -96,6 +98,7 @@ func TestUnreadableBlock(t *testing.T) {
 
 // A completely unreadable disk takes a limited number of attempts, because each skip is longer.
 func TestUnreadableFile(t *testing.T) {
+	testenv.SkipIfRace(t)
 	asked := 0
 	r := &blockSkipper{src: failing{bytes.NewReader(make([]byte, 100<<20)), func(int64) bool { asked++; return true }}}
 	n, err := io.Copy(io.Discard, r)

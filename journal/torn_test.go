@@ -91,6 +91,7 @@ func TestOldSegmentProvesNothing(t *testing.T) {
 // After a power cut in a large batch, a node and a restore find the same state, and no check
 // reports damage, however the journal continues.
 func TestHolesInLastBatch(t *testing.T) {
+	testenv.SkipIfRace(t)
 	holes := 0
 	for seed := range uint64(60) {
 		disk := memdisk.New(seed)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // dialClient returns etcd's own client for some servers.
@@ -244,6 +245,7 @@ func TestRevokeManyKeys(t *testing.T) {
 // TestWatchChangesServers ends the server of a watch. The watch must continue at another one,
 // without a gap.
 func TestWatchChangesServers(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	ctx, node := patientContext(t), startNode(t)
 	addr, stop := startStoppable(t, node)

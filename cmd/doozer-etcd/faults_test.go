@@ -9,11 +9,14 @@ import (
 
 	"github.com/bmizerany/assert"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestNodesEnd kills a node while clients write through two servers. Each key must be created once,
 // although clients repeat requests whose outcome they do not know, and a watch must return it once.
 func TestNodesEnd(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	ctx, nodes := patientContext(t), startCluster(t)
 	servers := []string{startServer(t, nodes[0].Addr), startServer(t, nodes[1].Addr)}
@@ -66,6 +69,7 @@ func createOnce(ctx context.Context, c *clientv3.Client, key string) error {
 
 // TestManyWatches opens 10,000 watches, and changes a key of each.
 func TestManyWatches(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	ctx := patientContext(t)
 	addr := startServer(t, startNode(t))

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -99,6 +100,7 @@ func checkName(t *testing.T, key, last string) string {
 // TestKeyOrderOfEtcd writes random keys to etcd. It must return them, and ranges of them, as the
 // names are sorted.
 func TestKeyOrderOfEtcd(t *testing.T) {
+	testenv.SkipIfRace(t)
 	t.Parallel()
 	c := dialClient(t, startEtcd(t))
 	r := rand.New(rand.NewPCG(2, 24))

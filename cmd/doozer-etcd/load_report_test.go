@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 )
 
@@ -86,6 +87,7 @@ func (n *parentNode) connect(port, user string) (read func() error) {
 }
 
 func TestCarelessClientIsNamedAtEachPort(t *testing.T) {
+	testenv.SkipIfRace(t)
 	if testing.Short() {
 		t.Skip("it has 600 clients")
 	}

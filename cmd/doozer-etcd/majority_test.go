@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,18 +22,19 @@ import (
 func TestMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		var answer error
+		var answer atomic.Pointer[error]
+		answer.Store(new(error))
 		m := new(majority)
 		m.begin()
-		go m.follow(ctx, func(context.Context) error { return answer })
+		go m.follow(ctx, func(context.Context) error { return *answer.Load() })
 		first := m.current()
 		time.Sleep(time.Minute + majorityEvery/2)
-		answer = errors.New("no majority")
+		answer.Store(new(errors.New("no majority")))
 		time.Sleep(majorityLost - majorityEvery)
 		assert.Equal(t, nil, first.Err())
 		time.Sleep(2 * majorityEvery)
 		assert.Equal(t, rpctypes.ErrGRPCNoLeader, context.Cause(first))
-		answer = nil
+		answer.Store(new(error))
 		time.Sleep(2 * majorityEvery)
 		assert.Equal(t, nil, m.current().Err())
 		stop()

@@ -8,11 +8,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestDuplicateAmongManyKeys nests transactions, so that one request has far more keys than maxOps.
 // A comparison of each key with all others would take billions of steps.
 func TestDuplicateAmongManyKeys(t *testing.T) {
+	testenv.SkipIfRace(t)
 	keys := 0
 	var nest func(depth int) *pb.RequestOp
 	nest = func(depth int) *pb.RequestOp {

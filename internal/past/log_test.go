@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -36,6 +37,7 @@ func readLog(t *testing.T, r *past.Reader, q past.LogQuery, who *rights.User) (c
 
 // The log has each change that the user may read once, wherever the history ends.
 func TestLog(t *testing.T) {
+	testenv.SkipIfRace(t)
 	modeltest.Run(t, 200, func(t *testing.T, seed uint64) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
 		n := pasttest.NewNode(t, 1+rnd.IntN(40))

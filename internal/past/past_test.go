@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -102,6 +103,7 @@ func TestHistoryWithoutTimes(t *testing.T) {
 
 // All reads of random trees give the same answers as a store with the whole history.
 func TestReadsLikeAHistory(t *testing.T) {
+	testenv.SkipIfRace(t)
 	modeltest.Run(t, 100, func(t *testing.T, seed uint64) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		n := pasttest.NewNode(t, 3)

@@ -30,7 +30,7 @@ func chartBars() []bar {
 		{others, "changes per second to watchers", "durable", watchRow},
 		{others, "restart of a node with 100 MB", "restart100mb", restartRow},
 		{others, "writes of 1 MB per second", "neighbours", largeWritesRow},
-		{others, "pause if a zone dies (etcd's follower)", "regions", otherDeathRow},
+		{others, "pause if a follower's zone dies", "regions", otherDeathRow},
 	}
 }
 

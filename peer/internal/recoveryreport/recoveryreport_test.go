@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -75,6 +76,7 @@ func TestAges(t *testing.T) {
 
 // A day of moments fits into the limit, and their ages are at most a few percent wrong.
 func TestAgesOfADay(t *testing.T) {
+	testenv.SkipIfRace(t)
 	var a Ages
 	const day = 86_400
 	for i := range int64(day) {

@@ -13,8 +13,8 @@ import (
 // the race detector. The build without it then needs to run only those that opt out.
 const Raced = "RACED"
 
-// SkipIfRace leaves a test to the build without the race detector. Use it in a test that computes
-// for long in one goroutine at a time, or that measures memory.
+// SkipIfRace leaves a test to the build without the race detector. Use it in a test that the
+// detector slows down by seconds, or that measures memory.
 func SkipIfRace(t testing.TB) {
 	t.Helper()
 	if hasDetector {

@@ -103,8 +103,9 @@ const aboutCommands = `For the commands of lock, elect, session, register and ex
   twice.
 - If doozer is killed, its second process, command-watcher, kills the process
   group at once, and those of running checks and hooks. Windows has no watcher.
-- doozer cannot stop a process that leaves the group, as with setsid or "su -c".
-  Only root can stop one that changes its user.
+  On Linux it also kills descendants in other groups, as under "su -c".
+- doozer cannot stop a daemon that detaches itself. Only root can stop a process
+  that changes its user.
 - After SIGSTOP to doozer alone, the command outlives the lock. The fencing
   token protects against that.
 - On a terminal the command has the foreground and gets Ctrl-C, so a pager

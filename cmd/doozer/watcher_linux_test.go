@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // stubborn has a second process, which the kernel does not kill with doozer. It first waits for
@@ -37,6 +39,16 @@ func TestKilledWrapperEndsCommand(t *testing.T) {
 		args := append(strings.Fields(line), stubborn)
 		t.Run(args[0], func(t *testing.T) { kill(t, startDoozer(t, addr, args...)) })
 	}
+
+	t.Run("another group", func(t *testing.T) {
+		testenv.NeedsTool(t, "setsid")
+		script := strings.NewReplacer("(", "(setsid sh -c '", ")", "' & wait)").Replace(stubborn)
+		kill(t, startDoozer(t, addr, "session", "sh", "-c", script))
+	})
+
+	t.Run("nested", func(t *testing.T) {
+		kill(t, startDoozer(t, addr, "session", "doozer", "session", "sh", "-c", stubborn))
+	})
 
 	t.Run("terminal", func(t *testing.T) {
 		r, w, err := os.Pipe() // the terminal hangs up with doozer

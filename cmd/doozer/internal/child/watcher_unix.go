@@ -99,6 +99,7 @@ func (w *watcher) ensureProcess() {
 
 	cmd := exec.Command(ownProgram())
 	cmd.Args, cmd.Env, cmd.Stdin, cmd.Stderr = []string{WatcherName}, []string{"GOMAXPROCS=1"}, in, os.Stderr
+	cmd.Stdout = os.Stderr                               // nil would need /dev/null, which a chroot can lack
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // signals for doozer's group or terminal miss it
 	if err := w.starter.Start(cmd); err != nil {
 		out.Close()
@@ -153,17 +154,13 @@ func ownProgram() string {
 	return os.Args[0]
 }
 
-// RunWatcher is the watcher's process. When its input ends, it kills the groups of the last line.
-// They get no time to stop, because the lock may be about to pass on.
+// RunWatcher is the watcher's process. When its input ends, it kills the groups of the last line,
+// and those below them. They get no time to stop, because the lock may be about to pass on.
 func RunWatcher(in io.Reader) (err error) {
 	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) // as systemd sends to a whole service
-	last := ""
-	for lines := bufio.NewScanner(in); lines.Scan(); {
-		last = lines.Text()
-	}
-	for word := range strings.FieldsSeq(last) {
-		group, _ := strconv.Atoi(word)
-		if group <= 1 { // kill(2) gives these other meanings
+	leaders, noted := followCommands(in)
+	for _, group := range noted.groupsBelow(leaders, readProcesses()) {
+		if isWatcher(group) { // of a doozer among the commands: it has its own groups to kill
 			continue
 		}
 		if failure := syscall.Kill(-group, syscall.SIGKILL); failure != nil && failure != syscall.ESRCH {
@@ -171,4 +168,43 @@ func RunWatcher(in io.Reader) (err error) {
 		}
 	}
 	return err
+}
+
+// The watcher looks for children often while a command starts, and later rarely.
+const (
+	firstLook = 10 * time.Millisecond
+	laterLook = time.Second
+)
+
+// followCommands reads the input to its end. It returns the groups of the last line, and the
+// children of their leaders.
+func followCommands(in io.Reader) (leaders []int, noted offspring) {
+	lines := make(chan string)
+	go func() {
+		defer close(lines)
+		for scanner := bufio.NewScanner(in); scanner.Scan(); {
+			lines <- scanner.Text()
+		}
+	}()
+
+	noted = make(offspring)
+	for pause := laterLook; ; noted.noteChildren(leaders) {
+		select {
+		case <-time.After(pause):
+			pause = min(pause+pause/8, laterLook)
+		case line, ok := <-lines:
+			if !ok {
+				return leaders, noted
+			}
+			if len(leaders) == 0 { // otherwise a health check has begun or ended
+				pause = firstLook
+			}
+			leaders = nil
+			for word := range strings.FieldsSeq(line) {
+				if group, _ := strconv.Atoi(word); group > 1 { // kill(2) gives the others special meanings
+					leaders = append(leaders, group)
+				}
+			}
+		}
+	}
 }

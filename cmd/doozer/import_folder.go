@@ -128,8 +128,20 @@ func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (strin
 // trackedPlaces returns the files that the git repository of a folder tracks, and the folders above
 // them in the repository. Without git or a repository there are none.
 func (inv *invocation) trackedPlaces(ctx context.Context, folder string) map[string]bool {
+	// git runs next to .git, which no commit can create. In the folder it could take committed files
+	// for a bare repository, whose index can name any file of the machine.
+	for {
+		if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
+			break
+		}
+		if folder == filepath.Dir(folder) {
+			return nil
+		}
+		folder = filepath.Dir(folder)
+	}
+
 	var names, complaint strings.Builder
-	cmd := exec.CommandContext(ctx, "git", "-c", "core.fsmonitor=", "ls-files", "-z", "--recurse-submodules", ":/")
+	cmd := exec.CommandContext(ctx, "git", "-c", "core.fsmonitor=", "ls-files", "-z", "--recurse-submodules")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = folder, &names, &complaint
 	if err := inv.runner.RunCheck(cmd); err != nil {
 		inv.report("git ls-files: %s", cmp.Or(strings.TrimSpace(complaint.String()), err.Error()))

@@ -56,8 +56,8 @@ prints the revision for the next -unchanged-since. See
     $ doozer import -delete -strict -unchanged-since 17 conf.d /config
     24
 
-- Session files stay. One "doozer undo <path>" reverts the push. A file that is
-  as before that push counts as unchanged, unless the source repeats the push.
+- Session files stay. One "doozer undo <path>" reverts the push. Its files then
+  count as unchanged, unless the source repeats that push.
 - A push of several transactions says so first, and deletes last.
 - Exit status 5: a file has changed since that revision. 65: the source may be
   incomplete, or -strict found an error.

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// findCorrectedUndo returns the files that are again as they were before the last push, if the new
+// findCorrectedUndo returns the files of the last push, if all are again as before it, and the new
 // push corrects at least one of them. Otherwise it would only repeat what was undone. pushed is the
 // state of revision since. Without the history of that push there are no such files.
 func (cmd *Command) findCorrectedUndo(
@@ -25,7 +25,7 @@ func (cmd *Command) findCorrectedUndo(
 	}
 	back, err := before.Plan()
 	undone := filter(back.Changes, func(c undo.Change) bool { return g.Is[c.Path].Equals(c.Was) })
-	if err != nil || len(undone) == 0 {
+	if err != nil || len(undone) == 0 || len(undone) < len(back.Changes) { // a part is a hotfix
 		return nil
 	}
 	if !slices.ContainsFunc(undone, func(c undo.Change) bool { return !g.Was[c.Path].Equals(c.Is) }) {

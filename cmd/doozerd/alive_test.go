@@ -78,7 +78,7 @@ func TestHealthCheckIgnoresSettings(t *testing.T) {
 	t.Setenv("DOOZERD_TLSCERT", "/none")
 	opt, err := parseSettings([]string{"-alive"}, nil)
 	assert.Equal(t, nil, err)
-	assert.T(t, opt.alive)
+	assert.Equal(t, modeAlive, opt.mode)
 	assert.Equal(t, "127.0.0.9:2", opt.peer.Addr)
 	opt, err = parseSettings([]string{"-alive", "-l", "127.0.0.9:3"}, nil)
 	assert.Equal(t, nil, err)

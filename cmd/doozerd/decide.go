@@ -22,7 +22,7 @@ import (
 
 // addDecisionFlags adds their flags.
 func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
-	fs.BoolVar(&opt.forceQuorum, "force-quorum", false,
+	fs.Bool("force-quorum", false,
 		"after a permanent loss of quorum: make the running node with these settings, and the survivors that it "+
 			"reaches, the only members. Shows what may be lost, asks, and exits")
 	fs.BoolVar(&opt.supersede, "supersede", false,
@@ -38,16 +38,14 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 
 // validateDecision checks the combinations of these flags with others.
 func (opt *options) validateDecision() error {
-	switch decides := opt.follow != "" || opt.forceQuorum; {
-	case opt.supersede && !opt.forceQuorum:
+	switch decides := opt.mode == modeFollow || opt.mode == modeForceQuorum; {
+	case opt.supersede && opt.mode != modeForceQuorum:
 		return errors.New("-supersede needs -force-quorum")
 	case opt.reverse != "" && !opt.supersede:
 		return errors.New("-reverse needs -force-quorum -supersede")
 	case !decides && opt.yes:
 		return errors.New("-yes needs -force-quorum or -follow")
 	case !decides:
-	case opt.follow != "" && opt.forceQuorum, opt.check, opt.restore != "", opt.restoreJournal != "":
-		return errors.New("give only one of -force-quorum, -follow, -check, -restore and -restore-journal")
 	case opt.peer.Recover == "":
 		return errors.New("-force-quorum and -follow need the settings of a node with a journal: give its -config, or its flags")
 	}
@@ -58,7 +56,7 @@ func (opt *options) validateDecision() error {
 // would count at each start.
 func refuseStoredDecisions(stored []settings.Setting) error {
 	for _, s := range stored {
-		if s.Flag == "force-quorum" || s.Flag == "supersede" || s.Flag == "reverse" || s.Flag == "follow" || s.Flag == "yes" {
+		if settings.NodeRow(s.Flag).Scope == settings.CommandLine {
 			return fmt.Errorf("%s: -%s is for the command line only", s.From, s.Flag)
 		}
 	}
@@ -85,7 +83,7 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 		return cli.Confirm(ctx, os.Stdin, stdout, "Continue?")
 	}
 
-	if opt.forceQuorum {
+	if opt.mode == modeForceQuorum {
 		force := peer.Force{Confirm: confirm, Supersede: opt.supersede, Reverse: opt.reverse}
 		if !opt.yes {
 			force.Declare = func() (bool, error) { return cli.Confirm(ctx, os.Stdin, stdout, supersedeQuestion) }
@@ -107,18 +105,15 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 // node. typed has the flags of the command line, which the settings file does not replace.
 func commandFor(opt *options, typed map[string]bool) string {
 	words := []string{"doozerd"}
-	for _, name := range []string{
-		"config", "data-dir", "secrets", "tlscert", "tlskey", "tlsca", "tlscakey",
-		"listen", "advertise", "peers", "members", "cluster-name",
-	} {
+	for _, name := range settings.NodeNames(settings.FindsNode) {
 		value := opt.values[name]
 		if value == "" || !opt.given[name] || opt.file != "" && name != "config" && !typed[name] {
 			continue
 		}
-		switch name {
-		case "peers":
+		switch {
+		case name == "peers":
 			value = strings.Join(opt.peer.Attach, ",")
-		case "config", "data-dir", "tlscert", "tlskey", "tlsca", "tlscakey", "secrets":
+		case settings.NodeRow(name).Has(settings.IsPath):
 			if path, err := filepath.Abs(value); err == nil {
 				value = path
 			}

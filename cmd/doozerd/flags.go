@@ -28,6 +28,7 @@ import (
 
 // options are the settings of the command line.
 type options struct {
+	mode       mode
 	peer       peer.Config
 	web        string          // the address of the page; "": none
 	hosts      hostList        // further names of the page
@@ -42,10 +43,7 @@ type options struct {
 	openWrites bool            // clients and nodes need no secret
 	dns        dnsOptions
 	etcd       etcdOptions
-	tls        secure.Files // zero: it speaks no TLS
-	version    bool
-	alive      bool               // ask the node that runs here whether it is alive
-	check      bool               // see whether a node could begin, and begin none
+	tls        secure.Files       // zero: it speaks no TLS
 	unitFile   string             // check this file of secrets, and begin no node
 	level      slog.Level         // of the log
 	logFormat  string             // text or json
@@ -63,11 +61,10 @@ type options struct {
 	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
 	restoreAlone   bool          // the restored journal does not wait for the nodes in -peers
 
-	follow      string // only tell the running node to follow the cluster with this id
-	forceQuorum bool   // only tell it to continue without a majority
-	supersede   bool   // and to supersede the other members
-	reverse     string // although the cluster with this id has superseded the node's
-	yes         bool   // these two ask no question
+	follow    string // only tell the running node to follow the cluster with this id
+	supersede bool   // a forced quorum supersedes the other members
+	reverse   string // although the cluster with this id has superseded the node's
+	yes       bool   // -follow and -force-quorum ask no question
 }
 
 const webPort = "8080"
@@ -205,13 +202,13 @@ func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 	fs.Var((*level)(&opt.level), "loglevel", "log messages of this `level` and above: debug, info, warn or error")
 	fs.StringVar(&opt.logFormat, "logformat", "text", "the `format` of the log: text or json")
 	fs.StringVar(&opt.file, "config", "", "read settings from this `file`, now and on SIGHUP")
-	fs.BoolVar(&opt.check, "check", false, "check the settings and "+secrets.UnitFile+", print what is wrong, and exit")
+	fs.Bool("check", false, "check the settings and "+secrets.UnitFile+", print what is wrong, and exit")
 	fs.StringVar(&opt.unitFile, "check-secrets", "", "check that systemd can parse this secrets `file`, and exit")
 	fs.BoolVar(&opt.pprof, "pprof", false, "serve /debug/pprof over HTTP, to this machine only")
-	fs.BoolVar(&opt.alive, "alive", false,
+	fs.Bool("alive", false,
 		"liveness probe: ask the node in this container or machine, and exit. Among several, -listen selects one")
-	fs.BoolVar(&opt.version, "v", false, "print the version and exit")
-	fs.BoolVar(&opt.version, "version", false, "alias of -v")
+	fs.Bool("v", false, "print the version and exit")
+	fs.Bool("version", false, "alias of -v")
 }
 
 // withDefault sets the field of a flag to its default, and returns the field.
@@ -237,8 +234,8 @@ func (opt *options) validate() error {
 		return fmt.Errorf("-restore-above: %d is not within 0 and %d", opt.restoreAbove, int64(store.MaxRev/2))
 	case opt.restore != "" && len(cfg.Attach) > 0:
 		return errors.New("-restore begins a new cluster, and -peers attaches to one that is there: give one of them")
-	case opt.restoreJournal != "" && (opt.restore != "" || opt.check):
-		return errors.New("-restore-journal does not go together with -restore or -check")
+	case opt.restore != "" && opt.mode != modeServe && opt.mode != modeCheck:
+		return errors.New("-restore starts a node, so it does not go together with -restore-journal, -force-quorum or -follow")
 	case opt.salvage && opt.restoreJournal == "":
 		return errors.New(`-salvage goes with -restore-journal; for -restore, run "doozer-backup restore -salvage"`)
 	case opt.restoreAlone && opt.restoreJournal == "":

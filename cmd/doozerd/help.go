@@ -2,7 +2,6 @@ package main
 
 import (
 	"flag"
-	"slices"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
@@ -15,46 +14,15 @@ const (
 	markdownArg = "-markdown"
 )
 
-// topic is a group of flags that the help explains together.
-type topic struct {
-	title string
-	flags []string
-}
-
-func flagTopics() []topic {
-	return []topic{
-		{
-			"the cluster",
-			[]string{
-				"peers", "members", "listen", "advertise", "http", "hosts", "cluster-name", "b", "data-dir",
-				"journal-socket", "fast-writes", "prefer", "secrets", "open-reads", "open-writes",
-			},
-		},
-		{"disaster recovery", []string{
-			"force-quorum", "supersede", "reverse", "follow", "yes",
-			"restore-journal", "restore-alone", "restore-above", "salvage", "restore",
-		}},
-		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
-		{"etcd's clients", []string{"etcd", "etcdcerts", "etcdflags"}},
-		{"limits", []string{"max-bytes", "max-clients", "max-clients-host", "max-watches", "hist", "histbytes"}},
-		{"failover and shutdown", []string{"timeout", "fill", "pulse", "drain"}},
-		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlscakey", "tlslifetime", "tlsclients"}},
-		{
-			"settings and logging",
-			[]string{"config", "check", "check-secrets", "loglevel", "logformat", "pprof", "alive", "v", "version"},
-		},
-	}
-}
-
-// flagItems explains the flags with these names, each with its alias if it has one.
-func flagItems(fs *flag.FlagSet, names []string) []cli.Item {
-	items := cli.FlagItems(fs, names...)
-	fs.VisitAll(func(f *flag.Flag) {
-		i := slices.Index(names, settings.MainName(f))
-		if i >= 0 && names[i] != f.Name {
-			items[i].Text += ". Alias: -" + f.Name
+// flagItems explains some flags, each with its alias if it has one.
+func flagItems(fs *flag.FlagSet, rows []settings.Row) (items []cli.Item) {
+	for _, r := range rows {
+		item := cli.FlagItems(fs, r.Name)[0]
+		if r.Alias != "" {
+			item.Text += ". Alias: -" + r.Alias
 		}
-	})
+		items = append(items, item)
+	}
 	return items
 }
 
@@ -62,11 +30,11 @@ func flagItems(fs *flag.FlagSet, names []string) []cli.Item {
 func program() *cli.Program {
 	p := &cli.Program{Name: "doozerd", Brief: "run a node of a Doozer cluster", Usage: "[flags]", About: about}
 	fs := new(options).flagSet()
-	for _, t := range flagTopics() {
+	for _, t := range settings.NodeTopics() {
 		p.Topics = append(p.Topics, cli.Topic{
-			Name:  t.title,
-			Title: "Flags for " + t.title,
-			Items: flagItems(fs, t.flags),
+			Name:  t.Title,
+			Title: "Flags for " + t.Title,
+			Items: flagItems(fs, t.Rows),
 		})
 	}
 

@@ -48,18 +48,21 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportFailure(stderr, err, 1)
 	case err != nil:
 		return reportFailure(stderr, err, 2)
-	case opt.manual != "":
+	}
+
+	switch opt.mode {
+	case modeManual:
 		fmt.Fprint(stdout, opt.manual)
 		return 0
-	case opt.version:
+	case modeVersion:
 		fmt.Fprintln(stdout, "doozerd", version.Long())
 		return 0
-	case opt.alive:
+	case modeAlive:
 		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr, healthTimeout))
-	case opt.unitFile != "":
+	case modeCheckSecrets:
 		warn := func(text string) { fmt.Fprintln(stderr, "doozerd: warning:", text) }
 		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile, warn))
-	case opt.restoreJournal != "":
+	case modeRestoreJournal:
 		if err := restoreJournal(ctx, opt, stdout, stderr); err != nil {
 			return reportFailure(stderr, fmt.Errorf("-restore-journal: %w", opt.adviseSalvage(err)), 1)
 		}
@@ -69,7 +72,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportFailure(stderr, err, 1)
 	}
 
-	if opt.follow != "" || opt.forceQuorum {
+	if opt.mode == modeFollow || opt.mode == modeForceQuorum {
 		if err := decide(ctx, opt, stdout); err != nil {
 			return reportFailure(stderr, err, 1)
 		}
@@ -83,7 +86,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	for _, s := range opt.empty {
 		log.Warn("ignoring a setting without a value", "setting", s.Flag, "at", s.From)
 	}
-	if opt.check {
+	if opt.mode == modeCheck {
 		return reportCheck(stdout, stderr, checkStart(ctx, opt, log))
 	}
 
@@ -105,7 +108,7 @@ func (opt *options) readSecrets() (err error) {
 		// In the package only root can read the file, and systemd passes its variables on.
 		err := secrets.LoadFile(opt.secretsFile)
 		isForRoot := errors.Is(err, os.ErrPermission) && opt.secretsFile == secrets.UnitFile &&
-			(opt.check || secrets.IsSet(access.RWVariable))
+			(opt.mode == modeCheck || secrets.IsSet(access.RWVariable))
 		if err != nil && !isForRoot {
 			return fmt.Errorf("-secrets: %w", err)
 		}

@@ -57,8 +57,10 @@ func TestEachFlagHasItsTopic(t *testing.T) {
 			there = append(there, f.Name)
 		}
 	})
-	for _, t := range flagTopics() {
-		explained = append(explained, t.flags...)
+	for _, t := range settings.NodeTopics() {
+		for _, r := range t.Rows {
+			explained = append(explained, r.Name)
+		}
 	}
 	slices.Sort(explained)
 	assert.Equal(t, there, explained)

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/settings"
@@ -25,10 +24,10 @@ const variables = "DOOZERD_"
 // the help was asked for, it writes that to help, and returns flag.ErrHelp.
 func parseSettings(args []string, help io.Writer) (*options, error) {
 	if len(args) == 1 && args[0] == manArg {
-		return &options{manual: program().ManPage()}, nil
+		return &options{mode: modeManual, manual: program().ManPage()}, nil
 	}
 	if len(args) == 1 && args[0] == markdownArg {
-		return &options{manual: program().Markdown()}, nil
+		return &options{mode: modeManual, manual: program().Markdown()}, nil
 	}
 	if len(args) == 1 && args[0] == "help" {
 		args = []string{"-h"}
@@ -45,7 +44,8 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	if fs.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q (doozerd -h lists all flags)", redact.Address(fs.Arg(0)))
 	}
-	if asked.version || asked.alive || strings.TrimSpace(asked.unitFile) != "" { // wrong settings do not matter
+	asked.mode, _ = chooseMode(fs) // buildOptions reports a conflict
+	if asked.mode.ignoresSettings() {
 		if !settings.Given(fs)["listen"] {
 			asked.peer.Addr = cmp.Or(os.Getenv(variables+"LISTEN"), os.Getenv(variables+"L"), asked.peer.Addr)
 		}
@@ -79,14 +79,11 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 // upgrade. The log names them.
 func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	for _, s := range all {
-		switch s.Flag {
-		case "cluster-name", "dns", "dns-dir", "dns-user", "dns-zone", "data-dir", "tlsca", "tlscert", "tlskey":
-			if s.Value == "" {
-				empty = append(empty, s)
-				continue
-			}
+		if s.Value == "" && settings.NodeRow(s.Flag).Has(settings.EmptyIsUnset) {
+			empty = append(empty, s)
+		} else {
+			others = append(others, s)
 		}
-		others = append(others, s)
 	}
 	return others, empty
 }
@@ -98,12 +95,14 @@ func buildOptions(args []string) (*options, error) {
 	if err := fs.Parse(args); err != nil {
 		return nil, settings.ExplainFlag(err)
 	}
-	if err := settings.CheckValues(fs, "b", "http", "advertise"); err != nil {
+	if err := settings.CheckValues(fs, settings.NodeNames(settings.EmptyIsValue)...); err != nil {
 		return nil, err
 	}
 	opt.given, opt.values = settings.Given(fs), make(map[string]string)
 	fs.VisitAll(func(f *flag.Flag) { opt.values[f.Name] = f.Value.String() })
-	return opt, opt.validate()
+	var err error
+	opt.mode, err = chooseMode(fs)
+	return opt, cmp.Or(err, opt.validate())
 }
 
 // keepSettings reads the settings file again at each SIGHUP, until end is called. Without such a
@@ -140,7 +139,7 @@ func reloadSettings(args []string, begun *options, level *slog.LevelVar, log *sl
 	level.Set(now.level)
 	var later []string
 	for _, name := range slices.Sorted(maps.Keys(now.values)) {
-		if name != "loglevel" && now.values[name] != begun.values[name] {
+		if !settings.NodeRow(name).Has(settings.Reloads) && now.values[name] != begun.values[name] {
 			later = append(later, name)
 		}
 	}

@@ -71,7 +71,7 @@ func TestEachFlagSetsAnOption(t *testing.T) {
 			return fs.Set(f.Name, value) == nil
 		}) {
 			t.Errorf("-%s accepts no value of this test", f.Name)
-		} else if reflect.DeepEqual(defaults, opt) {
+		} else if opt.mode, _ = chooseMode(fs); reflect.DeepEqual(defaults, opt) {
 			t.Errorf("-%s changes no option", f.Name)
 		}
 	})

@@ -18,11 +18,9 @@ func (alias) String() string { return "" }
 
 // AddNodeAliases adds the earlier names of doozerd's settings, for the flags that fs has.
 func AddNodeAliases(fs *flag.FlagSet) {
-	for old, name := range map[string]string{
-		"recover": "data-dir", "l": "listen", "w": "http", "a": "peers", "c": "cluster-name",
-	} {
-		if fs.Lookup(name) != nil {
-			fs.Var(alias{fs, name}, old, "alias of -"+name)
+	for _, r := range nodeRows() {
+		if r.Alias != "" && fs.Lookup(r.Name) != nil {
+			fs.Var(alias{fs, r.Name}, r.Alias, "alias of -"+r.Name)
 		}
 	}
 }

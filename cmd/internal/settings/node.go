@@ -1,0 +1,158 @@
+package settings
+
+import "slices"
+
+// Scope says where a setting of doozerd can be stored.
+type Scope int
+
+// The scopes.
+const (
+	Shared      Scope = iota // in the cluster file, or on one machine
+	OftenLocal               // the same, but one machine's value says nothing about the others
+	PerMachine               // not in the cluster file
+	OneRun                   // not in the cluster file either: it is about one run of the program
+	CommandLine              // nowhere, since it would count at each start
+)
+
+// Trait is a property of a setting. Traits combine with |.
+type Trait int
+
+// The traits.
+const (
+	IsPath       Trait = 1 << iota // the value names a file or a folder
+	IsList                         // several values add up
+	Listens                        // the node listens at this address
+	FindsNode                      // a command needs it to reach the running node
+	TiesMachine                    // a machine that sets it belongs to a cluster
+	Required                       // each cluster file has it
+	EmptyIsUnset                   // a line without a value, as a template leaves it, is ignored
+	EmptyIsValue                   // the empty value has a meaning
+	Reloads                        // SIGHUP applies a change
+	OnlyAtStart                    // a node that serves no longer needs it
+	OpensAccess                    // true turns authentication off
+	GuardsAccess                   // false turns authentication off
+)
+
+// Row describes a setting of doozerd. Its flag has the type, the default and the help.
+type Row struct {
+	Name   string
+	Alias  string // an earlier name; "": none
+	Scope  Scope
+	Traits Trait
+}
+
+// Has reports whether the setting has one of some traits.
+func (r Row) Has(t Trait) bool { return r.Traits&t != 0 }
+
+// Topic is a group of settings that the help explains together.
+type Topic struct {
+	Title string
+	Rows  []Row
+}
+
+// NodeTopics returns the table of all settings of doozerd, in the order of its help.
+func NodeTopics() []Topic {
+	return []Topic{
+		{"the cluster", []Row{
+			{Name: "peers", Alias: "a", Traits: Required | FindsNode | TiesMachine | OnlyAtStart | IsList},
+			{Name: "members", Traits: Required | FindsNode | TiesMachine | OnlyAtStart},
+			{Name: "listen", Alias: "l", Scope: PerMachine, Traits: Listens | FindsNode | TiesMachine},
+			{Name: "advertise", Scope: PerMachine, Traits: FindsNode | TiesMachine | EmptyIsValue},
+			{Name: "http", Alias: "w", Scope: PerMachine, Traits: Listens | EmptyIsValue},
+			{Name: "hosts", Scope: OftenLocal, Traits: IsList},
+			{Name: "cluster-name", Alias: "c", Traits: Required | FindsNode | TiesMachine | EmptyIsUnset},
+			{Name: "b", Traits: TiesMachine | EmptyIsValue},
+			{Name: "data-dir", Alias: "recover", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
+			{Name: "journal-socket", Scope: OftenLocal, Traits: IsPath},
+			{Name: "fast-writes"},
+			{Name: "prefer"},
+			{Name: "secrets", Scope: PerMachine, Traits: IsPath | FindsNode | TiesMachine},
+			{Name: "open-reads", Scope: OftenLocal, Traits: OpensAccess},
+			{Name: "open-writes", Traits: OpensAccess},
+		}},
+		{"disaster recovery", []Row{
+			{Name: "force-quorum", Scope: CommandLine},
+			{Name: "supersede", Scope: CommandLine},
+			{Name: "reverse", Scope: CommandLine},
+			{Name: "follow", Scope: CommandLine},
+			{Name: "yes", Scope: CommandLine},
+			{Name: "restore-journal", Scope: OneRun, Traits: IsPath},
+			{Name: "restore-alone", Scope: OneRun},
+			{Name: "restore-above", Scope: OneRun},
+			{Name: "salvage", Scope: OneRun},
+			{Name: "restore", Scope: OneRun, Traits: IsPath},
+		}},
+		{"DNS", []Row{
+			{Name: "dns", Traits: Listens | EmptyIsUnset},
+			{Name: "dns-zone", Traits: EmptyIsUnset},
+			{Name: "dns-dir", Traits: EmptyIsUnset},
+			{Name: "dns-user", Traits: EmptyIsUnset},
+			{Name: "dns-open"},
+		}},
+		{"etcd's clients", []Row{
+			{Name: "etcd", Traits: Listens},
+			{Name: "etcdcerts"},
+			{Name: "etcdflags", Scope: OftenLocal},
+		}},
+		{"limits", []Row{
+			{Name: "max-bytes"},
+			{Name: "max-clients"},
+			{Name: "max-clients-host"},
+			{Name: "max-watches"},
+			{Name: "hist"},
+			{Name: "histbytes"},
+		}},
+		{"failover and shutdown", []Row{
+			{Name: "timeout"},
+			{Name: "fill"},
+			{Name: "pulse"},
+			{Name: "drain"},
+		}},
+		{"TLS", []Row{
+			{Name: "tlscert", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
+			{Name: "tlskey", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
+			{Name: "tlsca", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset | TiesMachine},
+			{Name: "tlscakey", Scope: PerMachine, Traits: IsPath | FindsNode},
+			{Name: "tlslifetime"},
+			{Name: "tlsclients", Traits: GuardsAccess},
+		}},
+		{"settings and logging", []Row{
+			{Name: "config", Scope: OneRun, Traits: IsPath | FindsNode},
+			{Name: "check", Scope: OneRun},
+			{Name: "check-secrets", Scope: OneRun, Traits: IsPath},
+			{Name: "loglevel", Scope: OftenLocal, Traits: Reloads},
+			{Name: "logformat"},
+			{Name: "pprof", Scope: OftenLocal},
+			{Name: "alive", Scope: OneRun},
+			{Name: "v", Scope: OneRun},
+			{Name: "version", Scope: OneRun},
+		}},
+	}
+}
+
+func nodeRows() (rows []Row) {
+	for _, t := range NodeTopics() {
+		rows = append(rows, t.Rows...)
+	}
+	return rows
+}
+
+// NodeRow returns the setting of doozerd with a name or an alias, or else the zero Row.
+func NodeRow(name string) Row {
+	rows := nodeRows()
+	i := slices.IndexFunc(rows, func(r Row) bool { return r.Name == name || r.Alias == name })
+	if i < 0 || name == "" {
+		return Row{}
+	}
+	return rows[i]
+}
+
+// NodeNames returns the names of the settings of doozerd that have one of some traits.
+func NodeNames(t Trait) (names []string) {
+	for _, r := range nodeRows() {
+		if r.Has(t) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}

@@ -21,6 +21,9 @@ var (
 	// placeholder of the manual or a template.
 	unexpanded = regexp.MustCompile("\\$[({]|^\\$[A-Z_a-z]+$|`.*`|^<.*>$|\\{\\{.*\\}\\}")
 
+	// joinedSecret matches a secret to which another one was appended without a line feed.
+	joinedSecret = regexp.MustCompile(`.(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)=`)
+
 	// sameInShell matches the values that systemd and the shell read in the same way.
 	sameInShell = regexp.MustCompile("^('[^']*'|\"[^\"$`]*\"|[^\\s'\"$`;&|<>()\\\\]*)$")
 )
@@ -28,9 +31,24 @@ var (
 const isUnexpanded = " looks like a command, a variable or a placeholder. Nothing expands it, so the secret is " +
 	"this very text, which others can guess. Replace it: doozer help doc/security.md#rotate-a-secret"
 
+// doubtOf returns a warning about the text of a secret, which follows its name, or "".
+func doubtOf(secret string) string {
+	if later := joinedSecret.FindStringSubmatch(secret); later != nil {
+		return " contains the line of " + later[1] + ", which is therefore not set: a line break is missing. " +
+			"If nodes run with this secret, replace it: doozer help doc/security.md#rotate-a-secret"
+	}
+	if unexpanded.MatchString(secret) {
+		return isUnexpanded
+	}
+	return ""
+}
+
 // findDoubts returns a warning for each line of a unit's file that sets another secret than it
 // seems to. Each begins with the number of the line.
 func findDoubts(text string) (doubts []string) {
+	if err := textfile.CheckLineBreaks("1", text); err != nil {
+		return []string{err.Error()}
+	}
 	before := make(map[string]string)
 	for i, line := range textfile.Lines(text) {
 		name, value, _ := strings.Cut(line, "=")
@@ -46,8 +64,8 @@ func findDoubts(text string) (doubts []string) {
 		switch {
 		case secret == "" && !strings.HasSuffix(name, "_OLD"):
 			doubt = " is empty, so it counts as not set"
-		case unexpanded.MatchString(secret):
-			doubt = isUnexpanded
+		case doubtOf(secret) != "":
+			doubt = doubtOf(secret)
 		case !sameInShell.MatchString(value):
 			doubt = " may not be the secret that it seems: systemd keeps comments, $ and ; as a part of it, and " +
 				"drops backslashes. Put the secret in single quotes, with nothing after them"

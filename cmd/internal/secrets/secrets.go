@@ -42,8 +42,8 @@ func prepare(node bool) error {
 		if err != nil {
 			return err
 		}
-		if node && unexpanded.MatchString(s.Text) { // "docker run --env-file" expands nothing either
-			warn(name + isUnexpanded)
+		if doubt := doubtOf(s.Text); node && doubt != "" { // "docker run --env-file" expands nothing either
+			warn(name + doubt)
 		}
 		values[name] = cmp.Or(s.Text, values[name])
 		if isCluster := name == access.RWVariable || name == access.ROVariable; isCluster && s.Text != s.Literal {

@@ -33,10 +33,15 @@ func CheckUnitFile(path string, warn func(text string)) error {
 	if err != nil {
 		return fmt.Errorf("the file with the secrets: %w", err)
 	}
-	if line, fault := findIgnoredLine(string(text)); fault != "" {
+	return CheckUnitText(path, string(text), warn)
+}
+
+// CheckUnitText is CheckUnitFile for a text that is to be written to path.
+func CheckUnitText(path, text string, warn func(text string)) error {
+	if line, fault := findIgnoredLine(text); fault != "" {
 		return fmt.Errorf("%s:%d: %s. %s", path, line, fault, firstSecretHint)
 	}
-	for _, doubt := range findDoubts(string(text)) {
+	for _, doubt := range findDoubts(text) {
 		warn(path + ":" + doubt)
 	}
 	return nil

@@ -81,3 +81,13 @@ func TestLinesThatSetAnotherSecret(t *testing.T) {
 		assert.T(t, strings.Contains(said, says) && !strings.Contains(said, "hush"), value, said)
 	}
 }
+
+func TestLostLineBreaksAreNamed(t *testing.T) {
+	for _, text := range []string{
+		"DOOZER_RWSECRET=hushDOOZER_ROSECRET=hush\n", "# note DOOZER_RWSECRET=hush DOOZER_ROSECRET=hush\n",
+	} {
+		said := ""
+		assert.Equal(t, nil, CheckUnitText("secrets", text, func(text string) { said += text }))
+		assert.T(t, strings.Contains(said, "line break") && !strings.Contains(said, "hush"), said)
+	}
+}

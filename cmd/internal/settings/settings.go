@@ -81,7 +81,7 @@ func (p Places) Read(fs *flag.FlagSet) ([]Setting, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the settings file: %w", err)
 	}
-	inFile, err := p.parseFile(fs, path, text)
+	inFile, err := p.ParseFile(fs, path, text)
 	return append(found, dropGiven(given, inFile)...), err
 }
 
@@ -120,8 +120,8 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 	}
 
 	for i, line := range textfile.Lines(text) {
-		if name, value, ok := cutSetting(strings.TrimSpace(line)); ok && fs.Lookup(name) != nil {
-			found = append(found, Setting{MainName(fs.Lookup(name)), value, fmt.Sprintf("%s:%d", path, i+1)})
+		if f, ok := textfile.CutField(line); ok && fs.Lookup(f.Name) != nil {
+			found = append(found, Setting{MainName(fs.Lookup(f.Name)), f.Value, fmt.Sprintf("%s:%d", path, i+1)})
 		}
 	}
 
@@ -141,36 +141,37 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 // variableName returns the end of the name of the variable for a flag.
 func variableName(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 
-// cutSetting splits a line of a settings file. ok is false for a line that has no setting.
-func cutSetting(line string) (name, value string, ok bool) {
-	name, value, ok = strings.Cut(line, "=")
-	name, value = strings.TrimSpace(name), textfile.Value(value)
-	return name, value, ok && !strings.HasPrefix(name, "#")
-}
-
-// parseFile returns the settings in the text of a file. Its lines have the form "name = value",
-// with the names of flags. Empty lines and lines that begin with # are ignored. A value may be in
-// quotes.
-func (p Places) parseFile(fs *flag.FlagSet, path, text string) (found []Setting, err error) {
+// ParseFile returns the settings in the text of a file. Its lines are comments, or have the form
+// "name = value", with the names of flags. After an error it returns the valid ones so far.
+func (p Places) ParseFile(fs *flag.FlagSet, path, text string) (found []Setting, err error) {
+	if err := textfile.CheckLineBreaks(path, text); err != nil {
+		return nil, err
+	}
 	flags := map[string]string{}
 	fs.VisitAll(func(f *flag.Flag) { flags[f.Name] = MainName(f) })
 	delete(flags, p.FileFlag)
+
+	var wrong []error
 	for i, line := range textfile.Lines(text) {
 		from := fmt.Sprintf("%s:%d", path, i+1)
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		name, value, ok := cutSetting(line)
-		switch {
+		switch f, ok := textfile.CutField(line); {
+		case textfile.IsComment(line), len(wrong) == MaxWrongLines:
 		case !ok:
-			return nil, fmt.Errorf("%s: %.100q does not have the form name = value", from, redact.Message(line))
-		case flags[name] == "":
-			return nil, fmt.Errorf("%s: there is no setting %.100q%s", from, name, suggestName("", name, flags))
+			wrong = append(wrong, fmt.Errorf("%s: %.100q does not have the form name = value",
+				from, redact.Message(strings.TrimSpace(line))))
+			return found, errors.Join(wrong...) // it may be a file of another kind, with a key in the next line
+		case flags[f.Name] == "":
+			wrong = append(wrong,
+				fmt.Errorf("%s: there is no setting %.100q%s", from, f.Name, suggestName("", f.Name, flags)))
+		default:
+			found = append(found, Setting{flags[f.Name], f.Value, from})
 		}
-		found = append(found, Setting{flags[name], value, from})
 	}
-	return found, nil
+	return found, errors.Join(wrong...)
 }
+
+// MaxWrongLines is how many lines of a file an error names. It leaves out the others.
+const MaxWrongLines = 20
 
 // Args returns settings in the form of a command line. They go before the program's own arguments.
 func Args(settings []Setting) (args []string) {

@@ -34,7 +34,7 @@ func read(t *testing.T, args, environ, file string) ([]Setting, error) {
 }
 
 func TestWhatCounts(t *testing.T) {
-	file := "\ufeff# all there is\r\n\r\nfill = 1\r\nmax-bytes=2\nname = \"a = b\" \n pprof = true"
+	file := "\ufeff# all there is\r\n; fill = 3\r\nfill = 1\r\nmax-bytes=2\nname = \"a = b\" \n pprof = true"
 	found, err := read(t, "-fill 9", "PATH=/bin PROG_MAX_BYTES=8 PROG_NAME= PROG_FILL=7 PROG_CONFIG=conf", file)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []Setting{
@@ -62,6 +62,9 @@ func TestWrongNames(t *testing.T) {
 		{"", "-name = 1", `conf:1: there is no setting "-name": is it name?`},
 		{"", "config = x", `conf:1: there is no setting "config"`},
 		{"", "= 1", `conf:1: there is no setting ""`},
+		{"", "x = 1\ny = 2", "conf:1: there is no setting \"x\"\nconf:2: there is no setting \"y\""},
+		{"", "# all nodes fill = 1 name = x\n", "conf: its line breaks are lost, and all is on one line: " +
+			"copy it again, and put quotes around a variable that holds it"},
 		{"", "pprof", `conf:1: "pprof" does not have the form name = value`},
 	} {
 		_, err := read(t, "-config conf", c.environ, c.file)

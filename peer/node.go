@@ -137,6 +137,7 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		MaxBytesFits: cfg.MaxBytesFits,
 		FastWrites:   cfg.FastWrites,
 		Keys:         cfg.Keys,
+		OldSecrets:   cfg.Secrets.HasOld(),
 		Returns:      cfg.usesSeeds(),
 	})
 }

@@ -19,7 +19,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	}
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
-	s.Certificates = n.members.Certificates()
+	s.Certificates, s.Rotations = n.members.Certificates(), n.members.Rotations()
 	if f := n.faults.Load(); f != nil {
 		s.Uncallable, s.Restarting = f.Uncallable, f.Restarting
 	}

@@ -65,8 +65,19 @@ type Status struct {
 	HTTPPort int `json:"http_port,omitempty"`
 	// the certificates of the CAs that the node trusts, as PEM; none without TLS, or above 32 KiB
 	CAs []string `json:"cas,omitempty"`
+	// the nodes that have not finished a rotation, by their addresses
+	Rotations map[string]Rotation `json:"rotations,omitempty"`
 	// what the client that has asked may do
 	Rights Rights `json:"rights,omitempty"`
+}
+
+// Rotation says how far a node is in a rotation of the secrets and the CA. It is zero outside of one.
+type Rotation struct {
+	OldSecrets bool `json:"old_secrets,omitempty"` // it also accepts the previous secrets
+
+	// Only a node that issues its own certificate reports these.
+	NextCA bool `json:"next_ca,omitempty"` // it trusts a newer CA than the one that it signs with
+	OldCA  bool `json:"old_ca,omitempty"`  // it trusts an older one
 }
 
 // Rights says how much a client may do.

@@ -19,6 +19,7 @@ var (
 	causeConflict      = Cause{"conflict", "two-clusters-have-met"}
 	causeStuck         = Cause{"stuck", "a-node-is-stuck"}
 	causeCertificate   = Cause{"certificate", "a-certificate-expires"}
+	causeRotation      = Cause{"rotation", "a-rotation-is-unfinished"}
 	causeSilent        = Cause{"silent", "a-member-is-missing"}
 	causeSlot          = Cause{"slot", "a-member-is-missing"}
 	causeCut           = Cause{"cut", "a-member-is-cut-off"}

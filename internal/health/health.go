@@ -116,7 +116,11 @@ func Assess(f Facts) Verdict {
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())
 	if len(found) == 0 {
-		return Verdict{cmp.Or(f.suspectMajority(), f.well())}
+		found = collect(f.suspectMajority())
+	}
+	found = append(found, collect(f.unfinishedRotation())...) // it lasts for days, and must hide nothing
+	if len(found) == 0 {
+		return Verdict{f.well()}
 	}
 	return found
 }

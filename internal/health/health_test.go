@@ -139,6 +139,10 @@ var situations = []struct {
 		addCertificate(f, "a:1", false, 31)
 		addCertificate(f, "b:1", false, 29)
 	}, "at risk certificate: the certificate of b:1 expires at 2026-10-31T12:00:00Z; new connections will then fail"},
+	{3, func(f *Facts) {
+		f.Status.Rotations = map[string]proto.Rotation{"a:1": {OldSecrets: true, NextCA: true}, "b:1": {OldSecrets: true, OldCA: true}}
+	}, "at risk rotation: a rotation is unfinished: a:1, b:1 still accept the old secrets; " +
+		"a:1 still signs with the old CA; b:1 still trusts the old CA"},
 	{3, func(f *Facts) { addCertificate(f, "b:1", false, -1) },
 		"at risk certificate: the certificate of b:1 expired at 2026-10-01T12:00:00Z, so new connections fail"},
 	{2, func(f *Facts) { addCertificate(f, "a:1", true, -1); addCertificate(f, "b:1", true, -1) },

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/internal/api/verbs"
 )
@@ -46,6 +47,7 @@ type Secrets struct {
 	granted []grant // by level
 	keys    []Key   // for the proofs of nodes, the newest first; none: no secrets are set
 	metrics []byte  // SHA-256 of Config.Metrics; nil: it is not set
+	hasOld  bool    // see HasOld
 }
 
 // grant is what clients may do that present a secret.
@@ -78,6 +80,7 @@ func (c Config) New() (*Secrets, error) {
 		s.granted = append(s.granted, grantOf(c.OldRW, Write, true))
 	}
 
+	s.hasOld = isReplaced(c.OldRW, c.RW) || isReplaced(c.OldRO, c.RO)
 	if c.Metrics != "" {
 		sum := sha256.Sum256([]byte(c.Metrics))
 		s.metrics = sum[:]
@@ -157,6 +160,20 @@ func (s *Secrets) IsOld(secret []byte) bool {
 		sum, ofLine := sha256.Sum256(secret), sha256.Sum256(bytes.TrimRight(secret, "\r\n"))
 		return hmac.Equal(sum[:], g.sum[:]) || hmac.Equal(ofLine[:], g.sum[:])
 	})
+}
+
+// HasOld reports whether a previous secret is still valid.
+func (s *Secrets) HasOld() bool { return s.hasOld }
+
+// isReplaced reports whether old is a previous secret. It can also be the whole line of the present
+// one, with its quotes or the name of its variable.
+func isReplaced(old, present string) bool {
+	const around = "\ufeff \t\"'"
+	old = strings.Trim(old, around)
+	if _, value, assigns := strings.Cut(old, "SECRET"); assigns {
+		old = strings.TrimLeft(value, around+"=")
+	}
+	return old != "" && old != strings.Trim(present, around)
 }
 
 // IsForMetrics reports whether a secret is the one for metrics and health. Grant refuses it.

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	authorityYears = 20
+	authorityYears  = 20
+	authorityPrefix = "Doozer CA " // of the name
 
 	// backdate is how long before its creation a certificate is valid, for clocks that are behind.
 	backdate = 24 * time.Hour
@@ -37,7 +38,7 @@ func NewAuthority(cluster string) (cert, key string, err error) {
 	now := time.Now()
 	template := &x509.Certificate{
 		// Verifiers look a CA up by its name, so its successor needs another one.
-		Subject:   pkix.Name{CommonName: fmt.Sprintf("Doozer CA %.40s %.8s", cluster, rand.Text())},
+		Subject:   pkix.Name{CommonName: authorityPrefix + fmt.Sprintf("%.40s %.8s", cluster, rand.Text())},
 		NotBefore: now.Add(-backdate), NotAfter: now.AddDate(authorityYears, 0, 0),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -119,13 +120,17 @@ func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string, hints ..
 
 // explainError adds to a handshake error what the user has to change.
 func explainError(err error) error {
+	unknown, isUnknown := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {
 	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET),
 		errors.Is(err, syscall.EPIPE):
 		return ErrNotTLS
 	case errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("%w: a node's certificate has to name the host that is dialed", err)
-	case errors.As(err, new(x509.UnknownAuthorityError)):
+	case isUnknown && unknown.Cert != nil && strings.HasPrefix(unknown.Cert.Issuer.CommonName, authorityPrefix):
+		return fmt.Errorf("%w: that node has the CA of another cluster file. Each doozerd init or rotation creates one, "+
+			"and all machines and client files need the same", err)
+	case isUnknown:
 		return fmt.Errorf("%w: it is none of those in the file of -tlsca, or DOOZER_TLSCA", err)
 	}
 	return err

@@ -80,6 +80,8 @@ type keys struct {
 
 	signer *signer   // nil unless own is self-issued
 	issued time.Time // when it was
+
+	rotation proto.Rotation // see Keys.Rotation
 }
 
 // parseKeys parses the contents.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/proto"
 )
 
 // Issuer has the settings of a node that issues its own certificate. The certificate and its key
@@ -45,7 +47,25 @@ func (i *Issuer) firstKeys(read *keys, c contents) (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", i.CA, i.Key, err)
 	}
+	read.rotation = RotationOf(certs, key)
 	return i.renewKeys(read)
+}
+
+// RotationOf returns how far a node is in a rotation of the CA, if it trusts certs, the oldest first,
+// and signs with key. All are PEM. It is zero without a key.
+func RotationOf(certs []string, key string) proto.Rotation {
+	if key == "" || len(certs) < 2 {
+		return proto.Rotation{}
+	}
+	return proto.Rotation{OldCA: CheckSigner(certs[:1], key) != nil, NextCA: CheckSigner(certs[len(certs)-1:], key) != nil}
+}
+
+// Rotation is RotationOf for the node. It is zero if k is nil, or the certificate is in a file.
+func (k *Keys) Rotation() proto.Rotation {
+	if k == nil {
+		return proto.Rotation{}
+	}
+	return k.keys.Load().rotation
 }
 
 // renewKeys returns a copy of old with a new certificate.

@@ -97,6 +97,7 @@ func (b *backup) followUntilOutvoted(ctx context.Context) error {
 	running.Go(func() { b.reportLosses(ctx) })
 	if b.cfg.Report != "" {
 		running.Go(func() { b.sendReports(ctx) })
+		running.Go(func() { b.reportRotation(ctx) })
 	}
 
 	b.log.Info("follows", "node", b.c.Addr(), "dir", b.dir, "after", b.j.Rev())

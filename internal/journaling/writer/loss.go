@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/fsenv"
@@ -116,19 +115,27 @@ func (b *backup) publishLoss(ctx context.Context, open proto.Loss) error {
 	if b.cfg.Report == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
 	path := b.cfg.Report + ctl.LossSuffix
-	has, rev, err := b.c.Get(ctx, path)
-	switch {
-	case err != nil, open == (proto.Loss{}) && rev == client.Missing:
-		return err
-	case open == (proto.Loss{}):
-		return b.c.Del(ctx, path, rev)
+	if open == (proto.Loss{}) {
+		return b.publish(ctx, path, nil)
 	}
 	text, err := json.Marshal(open)
-	if err != nil || slices.Equal(text, has) {
+	if err != nil {
 		return err
+	}
+	return b.publish(ctx, path, text)
+}
+
+// publish ensures that a file of the tree has a text, or does not exist if that is empty.
+func (b *backup) publish(ctx context.Context, path string, text []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	has, rev, err := b.c.Get(ctx, path)
+	switch {
+	case err != nil, slices.Equal(text, has):
+		return err
+	case len(text) == 0:
+		return b.c.Del(ctx, path, rev)
 	}
 	return b.writeReport(ctx, path, text)
 }

@@ -94,6 +94,7 @@ type Config struct {
 	MaxBytesFits bool
 	FastWrites   bool
 	Keys         *secure.Keys
+	OldSecrets   bool // the node also accepts the previous secrets
 
 	// Returns says that the node takes over the slot of the node that was at its address before.
 	Returns bool
@@ -291,9 +292,9 @@ func (k *Keeper) keepPulse(ctx, serving context.Context) {
 		if err := k.writePulse(ctx, v); err != nil && ctx.Err() == nil {
 			k.Log.Debug("no pulse", "err", err)
 		}
-		err := k.reportCertificates(ctx, v)
+		err := errors.Join(k.reportCertificates(ctx, v), k.reportRotation(ctx, v))
 		if err != nil && ctx.Err() == nil {
-			k.Log.Debug("the certificates are not reported", "err", err)
+			k.Log.Debug("the certificates or a rotation are not reported", "err", err)
 		}
 	}
 }

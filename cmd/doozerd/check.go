@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +35,11 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 
-	running := doozerdListens(ctx, opt.peer.Addr, opt.tls)
+	return checkNode(ctx, opt, doozerdListens(ctx, opt.peer.Addr, opt.tls), log)
+}
+
+// checkNode is checkStart without the file of the secrets. running says that addresses may be in use.
+func checkNode(ctx context.Context, opt *options, running bool, log *slog.Logger) error {
 	if running {
 		opt.web = ""
 		if opt.dns.Addr != "" {
@@ -46,10 +49,10 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 
 	begun, err := prepareNode(opt, log)
 	if err != nil {
-		return err
+		return errors.Join(err, checkPrograms(opt))
 	}
 
-	err = cmp.Or(checkWriter(opt.peer.Recover, opt.socket), checkEtcd(ctx, opt, running, log),
+	err = errors.Join(checkWriter(opt.peer.Recover, opt.socket), checkEtcd(ctx, opt, running, log),
 		begun.cfg.CheckRestore(ctx))
 	begun.close()
 	if err != nil {
@@ -69,6 +72,18 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 	return system.checkOwnSeed(ctx, &begun.cfg)
+}
+
+// checkPrograms returns an error for each program that the node would start, and cannot find.
+func checkPrograms(opt *options) error {
+	var noBackup, noEtcd error
+	if opt.peer.Recover != "" && opt.socket == "" {
+		_, noBackup = findBackup()
+	}
+	if opt.etcd.addr != "" {
+		_, noEtcd = findEtcd()
+	}
+	return errors.Join(noBackup, noEtcd)
 }
 
 // doozerdListens reports whether a doozerd listens at an address. It looks for the node's health

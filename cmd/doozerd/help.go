@@ -74,6 +74,7 @@ func program() *cli.Program {
 				{Name: "0", Text: "stopped by a signal; or -check found nothing wrong"},
 				{Name: "1", Text: "it could not start or continue; standard error says why"},
 				{Name: "2", Text: "a flag or setting is invalid"},
+				{Name: "3", Text: "join -exit-code has changed a file"},
 			},
 			Notes: "A panic, which is a bug, ends in SIGABRT.\n",
 		})
@@ -85,6 +86,9 @@ each machine. See "doozerd init -h" and "doozerd join -h":
 
     doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3
     ssh 10.0.0.1 sudo doozerd join - <prod.cluster
+
+Later, "doozerd cluster-file" on a node writes that file again, and "doozerd
+rotate" replaces its secrets and its CA.
 
 Without flags, doozerd is a one-node cluster for development: its data is in
 memory only, and everyone who reaches a port can read and write it. With

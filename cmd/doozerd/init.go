@@ -23,12 +23,12 @@ type initVerb struct {
 
 func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.path, "o", "", "the `file` to write (default: <name>.cluster)")
-	fs.IntVar(&v.httpPort, "http-port", 8080, "the `port` of the web UI. Further nodes on one host take the next ports")
+	fs.IntVar(&v.httpPort, "http-port", setup.DefaultHTTPPort, "the `port` of the web UI. Further nodes on one host take the next ports")
 	return cli.Topic{Title: "Describe a cluster", Items: cli.FlagItems(fs), Text: `    doozerd init [flags] <name> <address>...
 
 Writes a private cluster file with the settings, fresh secrets and a new CA. It
 never overwrites a file, and changes nothing else. Give the address of each
-member: host, or host:port.
+member: host, or host:port. Run it once, and not on each machine.
 `}
 }
 
@@ -41,7 +41,7 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 		return cli.UsageError(err.Error())
 	}
 	path := cmp.Or(v.path, args[0]+".cluster")
-	c, err := setup.Parse(path, text, new(options).flagSet())
+	c, err := parseCluster(path, text)
 	if err == nil {
 		_, err = buildOptions(c.Args())
 	}
@@ -62,7 +62,12 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 	if len(c.Peers)%2 == 0 {
 		fmt.Fprintf(stderr, "doozerd: warning: %d members survive no more failures than %d\n", len(c.Peers), len(c.Peers)-1)
 	}
-	_, err = fmt.Fprintf(stdout, "Wrote %s for the cluster %s at %s.\n"+
+	return printWritten(stdout, path, c)
+}
+
+// printWritten says what to do with a cluster file that has just been written.
+func printWritten(stdout io.Writer, path string, c *setup.Cluster) error {
+	_, err := fmt.Fprintf(stdout, "Wrote %s for the cluster %s at %s.\n"+
 		"Keep it private, and keep a copy. Now join each machine:\n\n"+
 		"    ssh <machine> sudo doozerd join - <%[1]s\n", quoteForShell(path), c.Name, strings.Join(c.Peers, ", "))
 	return err

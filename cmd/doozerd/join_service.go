@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"os/exec"
@@ -39,9 +41,24 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 	return text, nil
 }
 
+// runService starts the service of an installed plan, and waits for it.
+func (v *joinVerb) runService(ctx context.Context, plan *setup.Plan, changed []string) error {
+	unit, await := "doozerd", v.awaitNode
+	if v.backup {
+		unit, await = "doozer-backup", v.awaitBackup
+	}
+	if started, err := v.startService(ctx, unit, plan.Effect, changed); !started {
+		return err
+	}
+	if err := v.machine.Read(v.backup); err != nil {
+		return err
+	}
+	return await(ctx)
+}
+
 // startService enables and starts a service, and reports whether it runs with the installed files.
 // It restarts none: the same command on all machines at once would stop the cluster.
-func (v *joinVerb) startService(ctx context.Context, unit string, changed []string) (bool, error) {
+func (v *joinVerb) startService(ctx context.Context, unit string, effect setup.Effect, changed []string) (bool, error) {
 	if v.noStart {
 		fmt.Fprintf(v.out, "Start it with: sudo systemctl enable --now --no-block %s\n", unit)
 		return false, nil
@@ -54,20 +71,21 @@ func (v *joinVerb) startService(ctx context.Context, unit string, changed []stri
 		return false, err
 	}
 
-	isReadOnce := func(name string) bool {
-		return name == setup.SettingsFile || name == setup.SecretsFile || name == setup.BackupFile
-	}
-	if pid != "0" && slices.ContainsFunc(changed, isReadOnce) {
+	if pid != "0" && effect != setup.NoRestart {
 		fmt.Fprintf(v.out,
 			"The changes take effect after a restart, one machine at a time: sudo systemctl restart %s\n", unit)
 		return false, nil
 	}
-	return true, nil
+	// A node that waits for its cluster needs a restart for new peers, so it might never serve.
+	return pid == "0" || !slices.Contains(changed, setup.SettingsFile), nil
 }
 
 // awaitNode waits until the node serves, so that the next command can use the cluster. It does not
 // wait for other machines, because a script joins them one after the other.
-func (v *joinVerb) awaitNode(ctx context.Context, addr, listens string) error {
+func (v *joinVerb) awaitNode(ctx context.Context) error {
+	addr, listens := v.machine.Addr(), v.machine.Listens()
+	others := slices.DeleteFunc(slices.Clone(v.cluster.Peers), func(peer string) bool { return peer == addr })
+	v.warnOfOtherCAs(ctx, others)
 	return v.awaitService(ctx, "doozerd", func(isActive bool) string {
 		if isActive && v.hasQuorum(ctx) {
 			v.awaitJournals(ctx)
@@ -76,7 +94,6 @@ func (v *joinVerb) awaitNode(ctx context.Context, addr, listens string) error {
 		if len(unreachable(ctx, []string{listens})) > 0 {
 			return ""
 		}
-		others := slices.DeleteFunc(slices.Clone(v.cluster.Peers), func(peer string) bool { return peer == addr })
 		missing := unreachable(ctx, others)
 		if len(missing) == 0 || len(missing) < len(others) && v.hasQuorum(ctx) {
 			return ""
@@ -86,16 +103,29 @@ func (v *joinVerb) awaitNode(ctx context.Context, addr, listens string) error {
 	})
 }
 
+// warnOfOtherCAs names the peers that have joined with another cluster file.
+func (v *joinVerb) warnOfOtherCAs(ctx context.Context, peers []string) {
+	for _, addr := range peers {
+		ctx, cancel := context.WithTimeout(ctx, joinProbe)
+		if _, err := askStatus(ctx, nodeLogin(v.machine), addr); errors.As(err, new(x509.UnknownAuthorityError)) {
+			v.warn(err.Error())
+		}
+		cancel()
+	}
+}
+
+// nodeAddrs returns the address of the machine's node, and those of its peers.
+func (v *joinVerb) nodeAddrs() []string {
+	return append([]string{v.machine.Addr()}, v.cluster.Peers...)
+}
+
 // awaitJournals waits a moment until no node reports a problem with its journal. A journal starts
 // before its node, so its first report says that it cannot connect.
 func (v *joinVerb) awaitJournals(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, joinJournals)
 	defer cancel()
-	cfg, addrs, err := client.Config{Pinned: true}.WithFile(v.machine.Path(setup.ClientFile))
-	if err != nil {
-		return
-	}
-	for addr := range strings.SplitSeq(addrs, ",") {
+	cfg := nodeLogin(v.machine)
+	for _, addr := range v.nodeAddrs() {
 		for hasJournalProblem(ctx, cfg, addr) && wait.Sleep(ctx, joinPollInterval) {
 		}
 	}
@@ -103,12 +133,7 @@ func (v *joinVerb) awaitJournals(ctx context.Context) {
 
 // hasJournalProblem reports whether a node answers, and says that its journal is not written.
 func hasJournalProblem(ctx context.Context, cfg client.Config, addr string) bool {
-	c, err := cfg.Dial(ctx, addr)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	s, err := c.Status(ctx)
+	s, err := askStatus(ctx, cfg, addr)
 	return err == nil && s.Recovery != nil && s.Recovery.Own != nil && s.Recovery.Own.Problem != ""
 }
 
@@ -150,11 +175,11 @@ func (v *joinVerb) awaitService(ctx context.Context, unit string, result func(is
 	return fmt.Errorf("%w; the service keeps running", context.Cause(ctx))
 }
 
-// hasQuorum reports whether the cluster answers a read with the installed client file.
+// hasQuorum reports whether the cluster answers a read with the installed files.
 func (v *joinVerb) hasQuorum(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, joinProbe)
 	defer cancel()
-	c, err := client.DialFile(ctx, v.machine.Path(setup.ClientFile))
+	c, err := nodeLogin(v.machine).Dial(ctx, strings.Join(v.nodeAddrs(), ","))
 	if err != nil {
 		return false
 	}

@@ -36,7 +36,7 @@ func main() {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) > 0 && (args[0] == "init" || args[0] == "join") {
+	if len(args) > 0 && findSetupVerb(args[0]) != nil {
 		return runSetup(ctx, args, stdout, stderr)
 	}
 

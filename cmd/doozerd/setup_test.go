@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 )
 
 func TestInit(t *testing.T) {
@@ -88,4 +90,50 @@ func TestDialEnvWithClientFile(t *testing.T) {
 		c.Close()
 		assert.T(t, errors.Is(err, want), uri, err)
 	}
+}
+
+func TestJoinChecksBeforeItWrites(t *testing.T) {
+	t.Chdir(t.TempDir())
+	bin := t.TempDir()
+	assert.Equal(t, nil, os.WriteFile(bin+"/doozer-backup", nil, 0o700))
+	t.Setenv("PATH", bin)
+	expect := func(status int, line string, says ...string) string {
+		t.Helper()
+		var out, errs bytes.Buffer
+		assert.Equal(t, status, run(t.Context(), strings.Fields(line), &out, &errs), line, &errs)
+		for _, part := range says {
+			assert.T(t, strings.Contains(out.String()+errs.String(), part), part, &out, &errs)
+		}
+		return out.String()
+	}
+	read := func(glob string) (all string) {
+		paths, _ := filepath.Glob(glob)
+		for _, path := range paths {
+			text, _ := os.ReadFile(path)
+			all += "# " + path + "\n" + string(text)
+		}
+		return all
+	}
+	addrs, err := freeaddr.ReserveRange("127.0.0.1", 2)
+	assert.Equal(t, nil, err)
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer busy.Close()
+	expect(0, "init -o good prod "+addrs[0]+" -http-port "+strings.TrimPrefix(addrs[1], "127.0.0.1:"))
+	expect(0, "join -dir n good -dry-run")
+	assert.Equal(t, read("good"), read("*"))
+	expect(3, "join -dir n good -exit-code")
+
+	before := read("n/*")
+	assert.Equal(t, nil, os.WriteFile("bad", []byte(read("good")+"pears = 1\nfill = soon\nhist = 0\nlogformat = x\netcd = :0\n"), 0o600))
+	expect(1, "join -dir n bad -http "+busy.Addr().String(), "pears", "-fill", "-hist", "-logformat", "doozer-etcd", "in use")
+	expect(1, "rotate begin good", "does not answer")
+	expect(1, "rotate switch good", "the next step of this file is begin")
+	expect(0, "rotate -force begin good")
+	expect(1, "rotate -force switch good", "-yes")
+	dry := expect(0, "join -dir n good -dry-run", "DOOZER_RWSECRET: replaced", "A restart is needed")
+	assert.Equal(t, before, read("n/*"))
+	assert.Equal(t, dry, expect(0, "join -dir n good"))
+	expect(0, "cluster-file -dir n again", "from the node's settings")
+	expect(0, "join -dir n again -exit-code", "nothing has changed")
 }

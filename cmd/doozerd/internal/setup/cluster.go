@@ -1,9 +1,9 @@
-// Package setup has the files behind "doozerd init" and "doozerd join". A Cluster is the content of
-// a cluster file. A Machine plans which files a node or a backup needs from it, and writes them.
+// Package setup has the files behind the subcommands of doozerd. A Cluster is the content of a
+// cluster file. A Machine plans which files a node or a backup needs from it, and writes them. In
+// the other direction, it describes the cluster of its node.
 package setup
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"flag"
@@ -27,14 +27,38 @@ type Cluster struct {
 	Name  string
 	Peers []string // host:port
 
+	text     string
 	settings values // of doozerd, for all nodes
 	secrets  values
 	httpPort int
-	cas      []string // PEM
-	key      string   // PEM, of one of the CAs
+	tls      tlsMode
+	authorities
 }
 
-const clusterText = `# A Doozer cluster. "doozerd join" installs it on a machine: see doozer help doc/production.md.
+// tlsMode says where the certificates of nodes come from. It is the value of the line "tls".
+type tlsMode string
+
+const (
+	tlsIssued tlsMode = ""      // each node issues its own, with the CA's key
+	tlsOwn    tlsMode = "own"   // the operator puts one on each machine
+	tlsOff    tlsMode = "false" // there are none
+)
+
+// The lines of a cluster file that are no settings of doozerd. A file has to state that it lacks a
+// protection, so that a truncated one is invalid.
+const (
+	httpPortLine = "http-port"
+	tlsLine      = "tls"
+	openLine     = "open"
+
+	openReads = "reads" // there is no read-only secret
+	openAll   = "all"   // there is no read-write secret either
+)
+
+// DefaultHTTPPort is the port of the web UI if no setting names one.
+const DefaultHTTPPort = 8080
+
+const clusterHead = `# A Doozer cluster. "doozerd join" installs it on a machine: see doozer help doc/production.md.
 # This file gives full control of the cluster. Keep it private, and keep a copy for later machines.
 
 # Further settings of doozerd can follow these.
@@ -42,7 +66,9 @@ cluster-name = %s
 peers = %s
 members = %d
 http-port = %d
+`
 
+const clusterText = clusterHead + `
 DOOZER_RWSECRET=%s
 DOOZER_ROSECRET=%s
 DOOZER_METRICS_SECRET=%s
@@ -119,71 +145,111 @@ func isLoopback(addr string) bool {
 	return hostOf(addr) == "localhost" || net.ParseIP(hostOf(addr)).IsLoopback()
 }
 
-// Parse reads a cluster file. path is for errors, and flags are those of doozerd.
+// portOf returns the port of an address, or 0.
+func portOf(addr string) int {
+	_, text, _ := net.SplitHostPort(addr)
+	port, _ := strconv.Atoi(text)
+	return port
+}
+
+func joinAddr(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// Parse reads a cluster file. path is for errors. flags are those of doozerd, which it sets.
+//
+// If only optional lines are wrong, it returns the cluster without them along with the error, so
+// that the caller can look for further faults.
 func Parse(path, text string, flags *flag.FlagSet) (*Cluster, error) {
-	cas, keys, err := secure.SplitPEM(path, text)
-	if err != nil {
-		return nil, err
-	}
-	if len(cas) == 0 || len(keys) == 0 {
-		return nil, fmt.Errorf(`%s has no CA with its key: is it the whole file of "doozerd init"?`, path)
-	}
 	fields, err := textfile.Fields(path, text)
 	if err != nil {
 		return nil, err
 	}
+	c := &Cluster{text: text, settings: values{}, secrets: values{}}
+	c.cas, c.keys, err = secure.SplitPEM(path, text)
+	if err != nil {
+		return nil, err
+	}
 
-	c := &Cluster{settings: values{}, secrets: values{}, cas: cas, key: keys[len(keys)-1]}
+	var wrong []error
 	for _, f := range fields {
-		err = c.addField(f.Name, f.Value, flags)
-		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", path, f.Line, err)
+		if err := c.addField(f, flags); err != nil && len(wrong) < settings.MaxWrongLines {
+			wrong = append(wrong, fmt.Errorf("%s:%d: %w", path, f.Line, err))
 		}
 	}
-	err = c.complete()
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	lines := len(wrong)
+	for _, err := range []error{c.completeTLS(), c.completeAddrs(), c.completeSecrets()} {
+		if err != nil {
+			wrong = append(wrong, fmt.Errorf("%s: %w", path, err))
+		}
 	}
-	return c, nil
+	if len(wrong) > lines {
+		c = nil
+	}
+	return c, errors.Join(wrong...)
 }
 
-func (c *Cluster) addField(name, value string, flags *flag.FlagSet) error {
-	to := c.settings
-	switch {
-	case name == "http-port":
-	case name != access.UserVariable && slices.Contains(access.Variables(), name):
-		if !plainSecret.MatchString(value) {
-			return fmt.Errorf(`%s needs letters and digits, as "openssl rand -hex 24" prints them`, name)
+// secretNames returns the variables with the secrets of a cluster.
+func secretNames() []string {
+	return slices.DeleteFunc(access.Variables(), func(name string) bool { return name == access.UserVariable })
+}
+
+func (c *Cluster) addField(f textfile.Field, flags *flag.FlagSet) error {
+	name, to := mainName(f.Name), c.settings
+	switch row := settings.NodeRow(name); {
+	case name == httpPortLine, name == tlsLine, name == openLine:
+	case slices.Contains(secretNames(), name):
+		isQuoted := f.Value != "" && f.Literal == "'"+f.Value+"'" && !strings.Contains(f.Value, "'")
+		if !plainSecret.MatchString(f.Value) && !isQuoted {
+			return fmt.Errorf(`%s needs letters and digits, as "openssl rand -hex 24" prints them, `+
+				"or single quotes around it and none inside", name)
 		}
 		to = c.secrets
-	case flags.Lookup(name) == nil:
+	case row.Name == "":
 		return fmt.Errorf("there is no setting %.40q", name)
-	default:
-		name = settings.MainName(flags.Lookup(name))
+	case row.Scope == settings.PerMachine:
+		return fmt.Errorf("%s differs between machines: join sets it in doozerd.conf, where you can change it", name)
+	case row.Scope == settings.OneRun, row.Scope == settings.CommandLine:
+		return fmt.Errorf("%s is for the command line only", name)
+	case f.Value != "":
+		if err := flags.Parse([]string{"-" + name + "=" + f.Value}); err != nil {
+			return settings.ExplainFlag(err)
+		}
 	}
 
-	if slices.Contains([]string{"advertise", "listen", "http", "data-dir", "secrets", "tlsca", "tlscakey"}, name) {
-		return fmt.Errorf("%s differs between machines: join sets it in doozerd.conf, where you can change it", name)
-	}
 	if to[name] != "" {
 		return fmt.Errorf("%s is there twice", name)
 	}
-	to[name] = value
+	to[name] = f.Value
 	return nil
 }
 
-// complete checks that nothing is missing, and sets the fields that follow from the settings.
-func (c *Cluster) complete() error {
-	for _, name := range []string{"cluster-name", "peers", "members", "http-port", access.RWVariable, access.ROVariable} {
-		if c.settings[name]+c.secrets[name] == "" {
-			return fmt.Errorf("it does not set %s", name)
-		}
+// completeTLS checks that the PEM blocks fit the line "tls".
+func (c *Cluster) completeTLS() error {
+	c.tls = tlsMode(c.settings.take(tlsLine))
+	switch {
+	case c.tls == tlsIssued && (c.cas == nil || c.keys == nil):
+		return errors.New(`it has no CA with its key: is it the whole file of "doozerd init"?`)
+	case c.tls == tlsIssued:
+		return secure.CheckSigner(c.cas, c.keys[len(c.keys)-1])
+	case c.tls == tlsOwn && (c.cas == nil || c.keys != nil):
+		return errors.New(`with "tls = own" it needs the certificate of a CA, and no key: is it the whole file?`)
+	case c.tls == tlsOff && (c.cas != nil || c.keys != nil):
+		return errors.New(`with "tls = false" it cannot have a CA`)
+	case c.tls != tlsOwn && c.tls != tlsOff:
+		return errors.New("tls is neither own nor false")
 	}
-	port, err := strconv.ParseUint(c.settings["http-port"], 10, 16)
+	return nil
+}
+
+// completeAddrs sets the fields that follow from the required settings.
+func (c *Cluster) completeAddrs() error {
+	isSet := func(name string) bool { return c.settings[name] != "" }
+	if missing := slices.DeleteFunc(append(settings.NodeNames(settings.Required), httpPortLine), isSet); len(missing) > 0 {
+		return fmt.Errorf("it does not set %s", strings.Join(missing, ", "))
+	}
+	port, err := strconv.ParseUint(c.settings.take(httpPortLine), 10, 16)
 	if err != nil || port == 0 {
 		return errors.New("http-port is not a number from 1 to 65535")
 	}
-	delete(c.settings, "http-port")
 	c.Name, c.httpPort = c.settings["cluster-name"], int(port)
 
 	c.Peers, err = parsePeers(c.settings["peers"])
@@ -191,27 +257,44 @@ func (c *Cluster) complete() error {
 		return fmt.Errorf("peers: %w", err)
 	}
 	c.settings["peers"] = strings.Join(c.Peers, ", ")
-	for _, peer := range c.Peers {
-		if slices.Contains(c.Peers, c.httpAddr(peer)) {
-			return fmt.Errorf(
-				"%s is the address of a node, and of a web UI: choose another http-port", c.httpAddr(peer))
-		}
-	}
+	return checkHTTPPort(c.Peers, c.httpPort)
+}
 
-	_, err = access.FromEnv(c.Secret)
-	return cmp.Or(err, secure.CheckSigner(c.cas, c.key))
+// completeSecrets checks that the file has the secrets that its line "open" calls for.
+func (c *Cluster) completeSecrets() error {
+	open := c.settings.take(openLine)
+	switch has := c.secrets.openness(); {
+	case open == has:
+	case open != "":
+		return fmt.Errorf(`the line "open" does not fit the secrets: write "open = all" without %s, `+
+			`"open = reads" without %s, and otherwise remove it`, access.RWVariable, access.ROVariable)
+	case has == openAll:
+		return fmt.Errorf("it does not set %s", access.RWVariable)
+	default:
+		return fmt.Errorf("it does not set %s", access.ROVariable)
+	}
+	_, err := access.FromEnv(c.Secret)
+	return err
 }
 
 // Secret returns the secret with the name of a variable, or "".
 func (c *Cluster) Secret(variable string) string { return c.secrets[variable] }
 
-// Args returns the settings for all nodes, as flags of doozerd.
-func (c *Cluster) Args() []string { return c.settings.format("-%s=%s") }
+// HasTLS reports whether the nodes use TLS.
+func (c *Cluster) HasTLS() bool { return c.tls != tlsOff }
 
-// httpAddr returns the address of a node's web page. Nodes on one host have consecutive ports.
-func (c *Cluster) httpAddr(node string) string {
-	port := c.httpPort
-	for _, peer := range c.Peers {
+// IssuesCertificates reports whether the nodes issue their own certificates.
+func (c *Cluster) IssuesCertificates() bool { return c.tls == tlsIssued }
+
+// Args returns the settings for all nodes, as flags of doozerd.
+func (c *Cluster) Args() []string {
+	return c.settings.format(func(name, value string) string { return "-" + name + "=" + value })
+}
+
+// httpPortOf returns the port of a node's web UI. Nodes on one host have consecutive ports.
+func httpPortOf(node string, peers []string, first int) int {
+	port := first
+	for _, peer := range peers {
 		if peer == node {
 			break
 		}
@@ -219,5 +302,15 @@ func (c *Cluster) httpAddr(node string) string {
 			port++
 		}
 	}
-	return net.JoinHostPort(hostOf(node), strconv.Itoa(port))
+	return port
+}
+
+// checkHTTPPort returns an error if a web UI would need the port of a node.
+func checkHTTPPort(peers []string, first int) error {
+	for _, peer := range peers {
+		if addr := joinAddr(hostOf(peer), httpPortOf(peer, peers, first)); slices.Contains(peers, addr) {
+			return fmt.Errorf("%s is the address of a node, and of a web UI: choose another http-port", addr)
+		}
+	}
+	return nil
 }

@@ -8,88 +8,186 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// fileNames returns all files in the order of writing. The CA is first, so that a second join
-// recognizes an interrupted one. The settings are last, so that they never lack their secrets.
-func fileNames() []string {
-	return []string{caFile, keyFile, SecretsFile, ClientFile, SettingsFile, BackupFile}
+// stagePrefix begins the names of temporary files.
+const stagePrefix = ".join-"
+
+// differs reports whether a plan changes a file.
+func (m *Machine) differs(p *Plan, name string) bool {
+	text, isPlanned := p.texts[name]
+	return isPlanned && text != m.texts[name]
 }
 
-// Read reads what the machine has. It comes before a plan.
-func (m *Machine) Read(isBackup bool) error {
-	m.texts = make(map[string]string)
-	for _, name := range fileNames() {
-		text, err := textfile.Read(m.Path(name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		m.texts[name] = text
-	}
+// Changed returns the names of the files that a plan changes.
+func (m *Machine) Changed(p *Plan) []string {
+	return slices.DeleteFunc(fileNames(), func(name string) bool { return !m.differs(p, name) })
+}
 
-	if !isBackup {
-		m.DataDir = cmp.Or(m.valuesIn(m.texts[SettingsFile])["data-dir"], m.DataDir)
+// write replaces a file. An empty text removes it.
+type write struct{ name, text string }
+
+// orderWrites returns the writes of a plan. The node can start after each of them.
+func (m *Machine) orderWrites(p *Plan) []write {
+	var first, last []write
+	for _, name := range m.Changed(p) {
+		w := write{name, p.texts[name]}
+		dropsCA := slices.ContainsFunc(m.cas, func(ca string) bool { return !strings.Contains(w.text, ca) })
+		switch {
+		case name == caFile && dropsCA && m.differs(p, keyFile): // the old key needs its CA until it is gone
+			first, last = append(first, write{name, strings.Join(m.cas, "") + w.text}), append(last, w)
+		case name == SecretsFile && valuesIn(w.text).openness() == openAll: // the old settings need a secret
+			last = append(last, w)
+		case name == ClientFile && m.IsNode(): // see readRecord
+			last = append(last, w)
+		default:
+			first = append(first, w)
+		}
 	}
-	entries, err := os.ReadDir(m.DataDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	return append(first, last...)
+}
+
+// Write installs a plan. All files are on disk before the first one replaces another, so a full
+// disk changes nothing.
+func (m *Machine) Write(p *Plan) error {
+	err := cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)), m.createDataDir())
+	if err != nil {
 		return err
 	}
-	m.hasData = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+	defer m.removeStaged()
+
+	writes := m.orderWrites(p)
+	staged := make([]string, len(writes))
+	for i, w := range writes {
+		if staged[i], err = stageFile(m.Dir, w.text, m.permissionsFor(w.name)); err != nil {
+			return fmt.Errorf("write %s: %w. Nothing was changed", m.Path(w.name), err)
+		}
+	}
+	for i, w := range writes {
+		if w.text == "" {
+			err = os.Remove(m.Path(w.name))
+		} else {
+			err = os.Rename(staged[i], m.Path(w.name))
+		}
+		if err = cmp.Or(err, cli.SyncFolder(m.Dir)); err != nil {
+			return fmt.Errorf("write %s: %w. Correct that, and repeat the command", m.Path(w.name), err)
+		}
+	}
 	return nil
 }
 
-// Write writes the files of a plan that differ from those on disk, and returns their names.
-func (m *Machine) Write(p *Plan) (changed []string, err error) {
-	err = cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)), m.createDataDir())
-	if err != nil {
-		return nil, err
+// removeStaged removes the temporary files, also those of an interrupted join.
+func (m *Machine) removeStaged() {
+	entries, _ := os.ReadDir(m.Dir) // what stays does no harm, and the next join tries again
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), stagePrefix) {
+			_ = os.Remove(m.Path(e.Name()))
+		}
 	}
-	for _, name := range fileNames() {
-		text := p.texts[name]
-		if text == "" || text == m.texts[name] {
-			continue
+}
+
+// StageTLS writes the CA and its key to temporary files, where a check can open them. It returns
+// the copies by the paths that the plan would replace. The caller must call remove.
+func (m *Machine) StageTLS(p *Plan) (copies map[string]string, remove func(), err error) {
+	copies = make(map[string]string)
+	remove = func() {
+		for _, path := range copies {
+			_ = os.Remove(path) // see removeStaged
 		}
-		mode, group := fs.FileMode(0o644), -1
-		switch {
-		case name == keyFile && m.Group >= 0:
-			mode, group = 0o640, m.Group
-		case name == keyFile, name == SecretsFile, name == ClientFile:
-			mode = 0o600
-		}
-		err = replaceFile(m.Path(name), text, mode, group)
-		if err != nil {
-			return changed, fmt.Errorf("write %s: %w", m.Path(name), err)
-		}
-		changed = append(changed, name)
 	}
-	return changed, nil
+	dir := m.Dir // the key belongs on this disk, and not in /tmp
+	for _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist); _, err = os.Stat(dir) {
+		dir = filepath.Dir(dir)
+	}
+	for _, name := range []string{caFile, keyFile} {
+		if err == nil && m.differs(p, name) {
+			copies[m.Path(name)], err = stageFile(dir, p.texts[name], permissions{0o600, -1, -1})
+		}
+	}
+	return copies, remove, err
 }
 
 // createDataDir creates the default data directory where no package does. Only the first join does
 // so: later, a missing one is a fault that an empty one would hide.
 func (m *Machine) createDataDir() error {
-	if m.Group >= 0 || m.DataDir != m.Path("data") || m.texts[caFile] != "" {
+	if m.Group >= 0 || m.DataDir != m.Path("data") || m.IsNode() || len(m.backup) > 0 {
 		return nil
 	}
 	return os.MkdirAll(m.DataDir, 0o700)
 }
 
-// replaceFile writes a file atomically and durably.
-func replaceFile(path, text string, mode fs.FileMode, group int) error {
-	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, ".join-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
+// permissions are the mode, the owner and the group of a file. An id of -1 is that of this process.
+type permissions struct {
+	mode        fs.FileMode
+	user, group int
+}
 
+// permissionsOf returns the permissions of a file, as far as this process can pass them on.
+func permissionsOf(path string) (p permissions, exists bool) {
+	p = permissions{0o600, -1, -1}
+	info, err := os.Stat(path)
+	if err != nil {
+		return p, false
+	}
+	p.mode = info.Mode().Perm()
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+		p.user, p.group = int(st.Uid), int(st.Gid)
+	}
+	return p, true
+}
+
+// permissionsFor returns the permissions for one of the machine's files. It keeps those that the
+// file has, so that the node's user can still read it. A new one belongs to the folder's owner.
+func (m *Machine) permissionsFor(name string) permissions {
+	p, exists := permissionsOf(m.Path(name))
+	if !exists {
+		folder, _ := permissionsOf(m.Dir)
+		p.mode, p.user = 0o644, folder.user
+	}
+	switch {
+	case name == keyFile && m.Group >= 0:
+		p.mode, p.group = 0o640, m.Group
+	case (name == keyFile || name == SecretsFile || name == ClientFile) && p.mode&0o007 != 0:
+		p.mode = 0o600
+	}
+	return p
+}
+
+// stageFile writes a temporary file durably, and returns its path.
+func stageFile(dir, text string, p permissions) (string, error) {
+	f, err := os.CreateTemp(dir, stagePrefix)
+	if err != nil {
+		return "", err
+	}
 	_, err = f.WriteString(text)
-	err = cmp.Or(err, f.Chown(-1, group), f.Chmod(mode), f.Sync(), f.Close())
+	if err = cmp.Or(err, f.Chown(p.user, p.group), f.Chmod(p.mode), f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(f.Name()) // the first error names the cause
+		return "", err
+	}
+	return f.Name(), nil
+}
+
+// ReplaceFile replaces a cluster file atomically and durably, unless it has changed since it was
+// read. The file keeps its owner, and is not open to all users afterwards.
+func (c *Cluster) ReplaceFile(path, text string) error {
+	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(f.Name(), path), cli.SyncFolder(dir))
+	p, _ := permissionsOf(path)
+	p.mode &^= 0o007
+	staged, err := stageFile(filepath.Dir(path), text, p)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	defer os.Remove(staged)
+
+	if now, err := readIfExists(path); err != nil || now != c.text {
+		return cmp.Or(err, fmt.Errorf("%s has changed meanwhile: repeat the command", path))
+	}
+	return cmp.Or(os.Rename(staged, path), cli.SyncFolder(filepath.Dir(path)))
 }

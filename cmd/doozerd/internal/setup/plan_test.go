@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"slices"
@@ -12,13 +13,21 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 )
 
-func newMachine(t *testing.T, host string) *Machine {
+func parse(text string) (*Cluster, error) {
 	flags := new(flag.FlagSet)
-	for _, name := range []string{"cluster-name", "peers", "members", "data-dir", "listen"} {
-		flags.String(name, "", "")
+	for _, topic := range settings.NodeTopics() {
+		for _, r := range topic.Rows {
+			flags.String(r.Name, "", "")
+		}
 	}
-	settings.AddNodeAliases(flags)
-	m := &Machine{Dir: t.TempDir(), Group: -1, Flags: flags, IsOwn: func(addr string) bool { return hostOf(addr) == host }}
+	return Parse("file", text, flags)
+}
+
+func newMachine(t *testing.T, hosts ...string) *Machine {
+	m := &Machine{
+		Dir: t.TempDir(), Group: -1, IsTaken: func(string) bool { return false },
+		IsOwn: func(addr string) bool { return slices.Contains(hosts, hostOf(addr)) },
+	}
 	m.DataDir = m.Path("data")
 	assert.Equal(t, nil, os.MkdirAll(m.Path("data/lost+found"), 0o700))
 	return m
@@ -30,22 +39,36 @@ func newText(t *testing.T) string {
 	return text
 }
 
+func plan(m *Machine, text string, req Request) (*Plan, error) {
+	c, err := parse(text)
+	if err = cmp.Or(err, m.Read(false)); err != nil {
+		return nil, err
+	}
+	return m.PlanNode(c, req)
+}
+
 // join returns the node's settings, and the files that have changed.
 func join(m *Machine, text, advertise string) (args, changed []string, err error) {
-	c, err := Parse("file", text, m.Flags)
-	if err == nil {
-		err = m.Read(false)
-	}
+	p, err := plan(m, text, Request{Advertise: advertise})
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := m.PlanNode(c, advertise, "")
-	if err != nil {
-		return nil, nil, err
-	}
-	changed, err = m.Write(p)
-	return p.Args, changed, err
+	return (&Cluster{settings: valuesIn(p.texts[SettingsFile])}).Args(), m.Changed(p), m.Write(p)
 }
+
+func install(t *testing.T, m *Machine, text string, req Request) *Plan {
+	t.Helper()
+	p, err := plan(m, text, req)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, cmp.Or(m.Write(p), m.Read(false)))
+	return p
+}
+
+func put(t *testing.T, m *Machine, name, text string) {
+	assert.Equal(t, nil, cmp.Or(os.WriteFile(m.Path(name), []byte(text), 0o600), m.Read(false)))
+}
+
+func edit(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }
 
 func refuses(t *testing.T, m *Machine, text, advertise, says string) {
 	t.Helper()
@@ -125,6 +148,8 @@ func TestDamagedClusterFile(t *testing.T) {
 		"whole file": "", "cannot be read": text[:len(text)-40], "twice": text + other,
 		"does not set DOOZER_ROSECRET": strings.Replace(text, "DOOZER_RO", "#", 1),
 		"letters and digits":           text + "DOOZER_RWSECRET_OLD=$(date)",
+		"line breaks":                  strings.Join(strings.Fields(text), " "),
+		"command line only":            text + "check = true",
 		"no setting":                   text + "pears = 1",
 		"differs between machines":     text + "l = :1",
 		"none of the CAs":              text + other[strings.Index(other, "-----BEGIN PRIVATE"):],
@@ -135,15 +160,160 @@ func TestDamagedClusterFile(t *testing.T) {
 
 func TestBackupDoesNotBecomeNode(t *testing.T) {
 	m, text := newMachine(t, "db4"), newText(t)
-	c, err := Parse("file", text, m.Flags)
+	c, err := parse(text)
 	assert.Equal(t, nil, err)
-	p, err := m.PlanBackup(c, "/ctl/backup/db4")
+	p, err := m.PlanBackup(c, "/ctl/backup/db4", false)
 	assert.Equal(t, nil, err)
-	_, err = m.Write(p)
+	err = m.Write(p)
 	assert.Equal(t, nil, err)
 	refuses(t, m, text, "db4", "sets up a backup")
 
 	assert.Equal(t, nil, os.Remove(m.Path(BackupFile)))
 	_, _, err = join(m, text, "db4")
 	assert.Equal(t, nil, err)
+}
+
+func TestNodeFollowsFile(t *testing.T) {
+	for _, hasRecord := range []bool{true, false} {
+		m, text := newMachine(t, "db2", "new2"), newText(t)
+		install(t, m, text, Request{})
+		conf := m.texts[SettingsFile]
+		if !hasRecord {
+			conf, _, _ = strings.Cut(conf, recordPrefix)
+		}
+		put(t, m, SettingsFile, conf+"; mine\ntimeout = 5\n")
+		_, changed, err := join(m, text, "")
+		assert.T(t, err == nil && len(changed) == 0, err, changed)
+
+		moved := edit(text, "db2:8046", "new2:9046", "= 8080", "= 9080")
+		p := install(t, m, moved+"fill = 1\n", Request{})
+		assert.Equal(t, []string{"new2:9046", ":9046", ":9080", "1"}, []string{m.Addr(), m.Listens(), m.httpAddr(), m.Setting("fill")})
+		assert.Equal(t, Restart, p.Effect)
+		assert.Equal(t, !hasRecord, slices.Equal(p.Kept, []string{"timeout"}))
+
+		p = install(t, m, edit(moved, "DOOZER_METRICS", "#"), Request{})
+		assert.Equal(t, []string{"fill: removed (was 1)", "DOOZER_METRICS_SECRET: removed"}, p.Changes)
+		assert.Equal(t, "5", m.Setting("timeout"))
+		assert.T(t, !strings.Contains(m.texts[SecretsFile], "METRICS"))
+
+		put(t, m, SettingsFile, edit(m.texts[SettingsFile], ":9080", ":81", "= :9046", "= 10.9.9.9:9046"))
+		install(t, m, text, Request{})
+		assert.Equal(t, []string{"10.9.9.9:8046", ":81"}, []string{m.Listens(), m.httpAddr()})
+		assert.T(t, strings.Contains(m.texts[ClientFile], "https://db1:8080, https://db2:81,"))
+
+		p = install(t, m, edit(text, "db1:", "x1:", "db2:", "x2:", "db3:", "x3:"), Request{})
+		assert.T(t, strings.Contains(p.Warning, "second cluster") && p.Effect == NoRestart, p.Warning)
+	}
+}
+
+func TestFollowerStaysOne(t *testing.T) {
+	m, text := newMachine(t, "db9"), newText(t)
+	for _, req := range []Request{{Advertise: "db9", Follower: true}, {}} {
+		install(t, m, text, req)
+		assert.Equal(t, "", m.Setting("data-dir")+m.Setting("members"))
+	}
+}
+
+// steps returns a file before a rotation, and after each of its steps.
+func steps(t *testing.T, text string) (all []string) {
+	for {
+		c, err := parse(text)
+		assert.Equal(t, nil, err)
+		if all = append(all, text); len(all) > 1 && c.NextStep() == Begin {
+			return all
+		}
+		text, err = c.Rotate()
+		assert.Equal(t, nil, err)
+	}
+}
+
+// No earlier or truncated file changes a machine. At each step, the machine can write the file again.
+func TestRotationOnlyAdvances(t *testing.T) {
+	m, all := newMachine(t, "db1"), steps(t, newText(t)+"fill = 1\n")
+	assert.Equal(t, 4, len(all))
+	for i, text := range all {
+		p := install(t, m, text, Request{})
+		assert.Equal(t, i != 2, p.Effect == Restart)
+		for _, stale := range all[:i] {
+			refuses(t, m, stale, "", "")
+		}
+		lines := strings.SplitAfter(text, "\n")
+		for n := 0; i > 0 && n < len(lines)-1; n++ {
+			refuses(t, m, strings.Join(lines[:n], ""), "", "")
+		}
+
+		again, _ := m.Describe(Members{m.Peers(), 3})
+		_, changed, err := join(m, again, "")
+		assert.T(t, err == nil && len(changed) == 0, err, changed)
+		steps(t, again)
+	}
+	for _, line := range strings.Split(all[0], "\n") {
+		if _, secret, ok := strings.Cut(line, "SECRET="); ok {
+			assert.T(t, !strings.Contains(all[3], secret), line)
+		}
+	}
+}
+
+// A machine that has missed a whole rotation has a key with its CA after each write.
+func TestInterruptedJoin(t *testing.T) {
+	m, all := newMachine(t, "db1"), steps(t, newText(t))
+	install(t, m, all[0], Request{})
+	p, err := plan(m, all[3], Request{Force: true})
+	assert.Equal(t, nil, err)
+	for _, w := range m.orderWrites(p) {
+		put(t, m, w.name, w.text)
+		assert.T(t, m.signer() >= 0, w.name)
+	}
+	assert.Equal(t, 0, len(m.Changed(p)))
+}
+
+func TestClustersSetUpByHand(t *testing.T) {
+	issued, err := parse(newText(t))
+	assert.Equal(t, nil, err)
+	for _, c := range []struct{ tls, secrets string }{
+		{"", ""}, {"", "DOOZER_RWSECRET='a $b'\n"},
+		{"tlsca = DIR/corp.pem\ntlscert = n.pem\ntlskey = n.key\ntlsclients = true\n", "DOOZER_RWSECRET=a\nDOOZER_ROSECRET=b\n"},
+	} {
+		m := newMachine(t, "db1")
+		put(t, m, "data/id", "1")
+		put(t, m, "corp.pem", issued.cas[0])
+		put(t, m, SecretsFile, c.secrets)
+		put(t, m, SettingsFile, edit("c = prod\nl = :8046\nw = :81\na = db1:8046\na = db2:8046\nmembers = 2\n"+
+			"recover = DIR/data\nfill = 1\ndns = 10.0.0.1:53\n"+c.tls, "DIR", m.Dir))
+		before, secrets := m.settings, m.secrets
+		refuses(t, m, newText(t), "", "another cluster")
+
+		text, own := m.Describe(Members{m.Peers(), 2})
+		assert.Equal(t, []string{"dns"}, own)
+		for n := range len(text) - 1 {
+			_, err := parse(text[:n])
+			assert.NotEqual(t, nil, err, text[:n])
+		}
+		install(t, m, text, Request{})
+		assert.Equal(t, secrets, m.secrets)
+		for name, value := range before {
+			assert.Equal(t, value, m.Setting(name), name)
+		}
+		fresh := newMachine(t, "db2")
+		install(t, fresh, text, Request{})
+		assert.Equal(t, []any{m.tlsMode(), ":81", "1", secrets}, []any{fresh.tlsMode(), fresh.httpAddr(), fresh.Setting("fill"), fresh.secrets})
+
+		backup := newMachine(t, "db4")
+		for range 2 {
+			cluster, _ := parse(text)
+			p, err := backup.PlanBackup(cluster, "/ctl/backup/b", false)
+			assert.Equal(t, nil, cmp.Or(err, backup.Write(p), backup.Read(true)))
+		}
+
+		if c.tls != "" {
+			plain := edit(text, "tls = own", "tls = false", issued.cas[0], "")
+			refuses(t, m, plain, "", "turn off TLS")
+			refuses(t, m, edit(text, "tlsclients", "#"), "", "drops tlsclients")
+			refuses(t, m, text+"open-writes = true", "", "sets open-writes")
+			refuses(t, m, edit(text, "DOOZER_ROSECRET=b", "open = reads"), "", "lacks the DOOZER_ROSECRET")
+			assert.Equal(t, 3, len(steps(t, text)))
+			install(t, m, plain, Request{Force: true})
+			assert.Equal(t, tlsOff, m.tlsMode())
+		}
+	}
 }

@@ -1,73 +1,108 @@
 package setup
 
 import (
-	"fmt"
+	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto/access"
 )
 
 // values are settings or variables, by their names.
 type values map[string]string
 
-// format returns each name with its value, in the order of the names.
-func (v values) format(layout string) (lines []string) {
-	for _, name := range slices.Sorted(maps.Keys(v)) {
-		if v[name] != "" {
-			lines = append(lines, fmt.Sprintf(layout, name, v[name]))
-		}
+// layout returns the line for a name with its value.
+type layout func(name, value string) string
+
+func asSetting(name, value string) string  { return name + " = " + value }
+func asVariable(name, value string) string { return name + "=" + value }
+
+func asSecret(name, value string) string {
+	if !plainSecret.MatchString(value) {
+		value = "'" + value + "'"
+	}
+	return asVariable(name, value)
+}
+
+// names returns the names that have a value, sorted.
+func (v values) names() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(v)), func(name string) bool { return v[name] == "" })
+}
+
+// format returns a line for each name that has a value.
+func (v values) format(line layout) (lines []string) {
+	for _, name := range v.names() {
+		lines = append(lines, line(name, v[name]))
 	}
 	return lines
 }
 
-// cutLine returns the main name and the value in a line. Both are "" for a comment.
-func (m *Machine) cutLine(line string) (name, value string) {
-	name, value, _ = strings.Cut(line, "=")
-	name = strings.TrimSpace(name)
-	if name == "" || name[0] == '#' || name[0] == ';' {
-		return "", ""
-	}
-	f := m.Flags.Lookup(name)
-	if f != nil {
-		name = settings.MainName(f)
-	}
-	return name, textfile.Value(value)
+// take removes a name, and returns its value.
+func (v values) take(name string) string {
+	value := v[name]
+	delete(v, name)
+	return value
 }
 
-// valuesIn returns the values in a text.
-func (m *Machine) valuesIn(text string) values {
+// isOn reports whether a switch is true.
+func (v values) isOn(name string) bool {
+	on, _ := strconv.ParseBool(v[name]) // false if it is invalid
+	return on
+}
+
+// openness returns the value of the line "open" that fits these secrets.
+func (v values) openness() string {
+	switch {
+	case v[access.RWVariable] == "":
+		return openAll
+	case v[access.ROVariable] == "":
+		return openReads
+	}
+	return ""
+}
+
+// mainName returns the name of the setting that has an alias, and any other name as it is.
+func mainName(name string) string { return cmp.Or(settings.NodeRow(name).Name, name) }
+
+// valuesIn returns the values in a text, by their main names.
+func valuesIn(text string) values {
 	found := values{}
 	for _, line := range textfile.Lines(text) {
-		name, value := m.cutLine(line)
-		if name != "" && value != "" {
-			found[name] = value
+		f, _ := textfile.CutField(line)
+		switch name := mainName(f.Name); {
+		case f.Value == "":
+		case found[name] != "" && settings.NodeRow(name).Has(settings.IsList):
+			found[name] += ", " + f.Value
+		default:
+			found[name] = f.Value
 		}
 	}
 	return found
 }
 
 // withValues returns a text in which some names have new values, and those with the value "" are
-// removed. Comments and other lines stay, so a second join keeps the changes of an operator.
-func (m *Machine) withValues(text, layout string, set values) string {
+// removed. Comments and other lines stay. New names come last, after the lines of a heading.
+func withValues(text string, line layout, set values, heading ...string) string {
 	var lines []string
 	missing := maps.Clone(set)
-	for _, line := range textfile.Lines(text) {
-		name, old := m.cutLine(line)
+	for _, old := range textfile.Lines(text) {
+		f, _ := textfile.CutField(old)
+		name := mainName(f.Name)
 		value, isSet := set[name]
 		switch {
-		case !isSet, missing[name] != "" && value == old:
-			lines = append(lines, line)
+		case !isSet, missing[name] != "" && value == f.Value:
+			lines = append(lines, old)
 		case missing[name] != "":
-			lines = append(lines, fmt.Sprintf(layout, name, value))
+			lines = append(lines, line(name, value))
 		}
 		delete(missing, name)
 	}
-	added := missing.format(layout)
-	if len(added) > 0 {
-		lines = slices.Concat(lines, []string{"", `# From "doozerd join".`}, added)
+	if added := missing.format(line); len(added) > 0 {
+		lines = slices.Concat(lines, heading, added)
 	}
-	return strings.TrimLeft(strings.Join(lines, "\n"), "\n") + "\n"
+	return strings.TrimLeft(strings.Join(lines, "\n")+"\n", "\n")
 }

@@ -1,0 +1,119 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// chooseAddr returns the address of the machine's node. given is that of -advertise.
+func (m *Machine) chooseAddr(c *Cluster, given string) (string, error) {
+	own := slices.DeleteFunc(slices.Clone(c.Peers), func(peer string) bool { return !m.IsOwn(peer) })
+	switch installed := m.Addr(); {
+	case given != "":
+		addr, err := parseAddr(given)
+		if err != nil {
+			return "", fmt.Errorf("-advertise: %w", err)
+		}
+		if len(own) > 0 && !m.IsOwn(addr) {
+			return "", fmt.Errorf("-advertise: this machine is %s, and not %s", own[0], addr)
+		}
+		return addr, nil
+	case installed != "" && (len(own) == 0 || slices.Contains(own, installed)):
+		return installed, nil
+	case installed != "" && m.IsOwn(installed):
+		if own = m.successors(installed, own); len(own) == 0 {
+			return installed, nil
+		}
+	}
+
+	switch len(own) {
+	case 0:
+		return "", fmt.Errorf("this machine has none of the addresses %s. For a further node, or one behind NAT, "+
+			"give its address with -advertise. For a backup, add -backup", strings.Join(c.Peers, ", "))
+	case 1:
+		return own[0], nil
+	}
+	return "", fmt.Errorf("%s are all on this machine: choose one with -advertise", strings.Join(own, ", "))
+}
+
+// successors returns which of the file's addresses on this machine can replace the installed one,
+// which the file does not list. The others belong to further nodes here.
+func (m *Machine) successors(installed string, own []string) []string {
+	before := m.Peers()
+	var samePort, others []string
+	for _, addr := range own {
+		replaces := slices.Contains(before, installed) && !slices.Contains(before, addr)
+		switch {
+		case m.IsTaken(addr):
+		case portOf(addr) == portOf(installed) && (replaces || !isLoopback(addr)):
+			samePort = append(samePort, addr)
+		case replaces:
+			others = append(others, addr)
+		}
+	}
+	if samePort != nil {
+		return samePort
+	}
+	return others
+}
+
+// warnOfAddr returns a warning if the file has dropped the node at addr from its peers, or "".
+func (m *Machine) warnOfAddr(c *Cluster, addr string) string {
+	switch before := m.Peers(); {
+	case before == nil || slices.Contains(c.Peers, addr):
+	case !c.listsAny(before):
+		return "peers lists neither this node nor any that it knows. Empty machines at those addresses would " +
+			"bootstrap a second cluster: add them as spares first (doozer help doc/maintenance.md#replace-all-machines)"
+	case slices.Contains(before, addr):
+		return "peers no longer lists " + addr + ", which this node keeps. If it has a new address, give that with -advertise"
+	}
+	return ""
+}
+
+// listenHost returns the host at which a node listens that is reached at addr. The host of addr may
+// be that of a NAT, or a name that the machine itself maps to loopback.
+func listenHost(addr string) string {
+	if isLoopback(addr) {
+		return hostOf(addr)
+	}
+	return ""
+}
+
+// httpAddr returns the address of the node's web UI, or "false".
+func (m *Machine) httpAddr() string {
+	return cmp.Or(m.settings["http"], joinAddr(hostOf(m.Listens()), DefaultHTTPPort))
+}
+
+// placeListeners returns the settings "listen" and "http" for a node at addr. A host or port that
+// came from the cluster file follows it. Any other one is the machine's own, and stays.
+func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) {
+	was, httpPort := m.Addr(), httpPortOf(addr, c.Peers, c.httpPort)
+	if !m.IsNode() {
+		return joinAddr(listenHost(addr), portOf(addr)), cmp.Or(m.settings["http"], joinAddr(listenHost(addr), httpPort))
+	}
+	move := func(listener string, fromPort, toPort int) string {
+		host, port := hostOf(listener), portOf(listener)
+		if port == 0 {
+			return listener
+		}
+		if hostOf(was) != hostOf(addr) && (host == hostOf(was) || host == listenHost(was)) {
+			host = listenHost(addr)
+		}
+		if port == fromPort {
+			port = toPort
+		}
+		return joinAddr(host, port)
+	}
+
+	oldHTTPPort := 0 // other nodes on this host come and go, which must not move the port
+	if r, _ := m.readRecord(); r.httpPort != 0 && (r.httpPort != c.httpPort || was != addr) {
+		oldHTTPPort = httpPortOf(was, m.Peers(), r.httpPort)
+	}
+	listen, http = move(m.Listens(), portOf(was), portOf(addr)), move(m.httpAddr(), oldHTTPPort, httpPort)
+	if http == m.httpAddr() {
+		http = m.settings["http"] // without the line, a node takes the next free port
+	}
+	return listen, http
+}

@@ -1,0 +1,122 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/proto/access"
+)
+
+// checkCluster returns all reasons why a cluster file does not fit the machine. force overrides
+// them, except that it hands no data to a cluster of another name.
+func (m *Machine) checkCluster(c *Cluster, force bool) error {
+	var renamed error
+	if m.IsNode() && m.Name() != c.Name {
+		renamed = fmt.Errorf("the cluster of this machine is called %s, and not %s", m.Name(), c.Name)
+	}
+	switch {
+	case force && m.hasData:
+		return renamed
+	case force:
+		return nil
+	case !m.belongsTo(c):
+		return m.checkUnused()
+	}
+	return errors.Join(renamed, m.checkAuthorities(c), m.checkSecrets(c))
+}
+
+// belongsTo reports whether the machine shares a CA or the read-write secret with a cluster. One
+// that has neither is known by its name and addresses.
+func (m *Machine) belongsTo(c *Cluster) bool {
+	secret := m.secrets[access.RWVariable]
+	if m.cas != nil || secret != "" {
+		return slices.ContainsFunc(m.cas, c.trusts) || secret != "" && c.accepts(access.RWVariable, secret)
+	}
+	_, hasJoined := m.readRecord()
+	isNode := m.Name() == c.Name && (hasJoined || c.listsAny(append(m.Peers(), m.Addr(), m.Listens())))
+	return !c.HasTLS() && (isNode || c.listsAny(validAddrs(m.backup["DOOZER_URI"])))
+}
+
+// accepts reports whether a secret is that of a variable, or the one before it.
+func (c *Cluster) accepts(variable, secret string) bool {
+	return secret == c.secrets[variable] || secret == c.secrets[variable+"_OLD"]
+}
+
+func (c *Cluster) listsAny(addrs []string) bool {
+	return slices.ContainsFunc(addrs, func(addr string) bool { return slices.Contains(c.Peers, addr) })
+}
+
+// checkUnused returns an error if the machine has been set up before.
+func (m *Machine) checkUnused() error {
+	var errs []error
+	for _, name := range []string{caFile, keyFile, ClientFile} {
+		if m.texts[name] != "" {
+			errs = append(errs, fmt.Errorf("%s belongs to another cluster", m.Path(name)))
+		}
+	}
+	for _, name := range []string{SecretsFile, BackupFile} {
+		if len(valuesIn(m.texts[name])) > 0 {
+			errs = append(errs, fmt.Errorf("%s has the values of another cluster", m.Path(name)))
+		}
+	}
+	for _, name := range settings.NodeNames(settings.TiesMachine) {
+		if m.settings[name] != "" {
+			errs = append(errs, fmt.Errorf("%s sets %s for another cluster", m.Path(SettingsFile), name))
+			break
+		}
+	}
+	if m.hasData {
+		errs = append(errs, fmt.Errorf("%s is not empty, and may have the data of another cluster", m.DataDir))
+	}
+	if m.IsNode() {
+		errs = append(errs, errors.New(`if the cluster is the same, the file is from a second "doozerd init", `+
+			`or a rotation lies between file and machine: "doozerd cluster-file" on a member writes the current one`))
+	}
+	return errors.Join(errs...)
+}
+
+// checkAuthorities returns an error if the file's TLS would cut the machine off, or weaken it.
+func (m *Machine) checkAuthorities(c *Cluster) error {
+	switch {
+	case m.cas != nil && !c.HasTLS():
+		return errors.New("the cluster file would turn off TLS")
+	case m.IsNode() && m.tlsMode() == tlsOff && c.HasTLS():
+		return errors.New("the cluster file would turn on TLS, which nodes without it refuse")
+	case m.keys != nil && c.indexOfKey(m.signingKey()) < 0, m.cas != nil && !slices.ContainsFunc(m.cas, c.trusts):
+		return errors.New("the cluster file lacks the CA that this node uses")
+	case c.isBefore(m.authorities):
+		return errors.New("the cluster file would undo a rotation of the CA")
+	}
+	return nil
+}
+
+// checkSecrets is like checkAuthorities, for the secrets.
+func (m *Machine) checkSecrets(c *Cluster) (err error) {
+	for _, name := range []string{access.RWVariable, access.ROVariable} {
+		switch own, old := m.secrets[name], c.secrets[name+"_OLD"]; {
+		case own == "":
+		case !c.accepts(name, own):
+			err = errors.Join(err, fmt.Errorf("the cluster file lacks the %s that this machine uses", name))
+		case own == c.secrets[name] && old != "" && old != m.secrets[name+"_OLD"]:
+			err = errors.Join(err, fmt.Errorf("the cluster file would undo a rotation of %s", name))
+		}
+	}
+	return err
+}
+
+// checkAccess returns an error if the next settings would turn off authentication that a node has.
+func (m *Machine) checkAccess(next values) (err error) {
+	for _, name := range settings.NodeNames(settings.OpensAccess) {
+		if m.IsNode() && m.secrets[access.RWVariable] != "" && next.isOn(name) && !m.settings.isOn(name) {
+			err = errors.Join(err, fmt.Errorf("the cluster file would turn off authentication: it sets %s", name))
+		}
+	}
+	for _, name := range settings.NodeNames(settings.GuardsAccess) {
+		if m.settings.isOn(name) && !next.isOn(name) {
+			err = errors.Join(err, fmt.Errorf("the cluster file would turn off authentication: it drops %s", name))
+		}
+	}
+	return err
+}

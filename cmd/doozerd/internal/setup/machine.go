@@ -1,0 +1,192 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ha/doozer/internal/text/secretenv"
+	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
+)
+
+// The files that a machine can have in its folder.
+const (
+	caFile       = "ca.pem"
+	keyFile      = "ca.key"
+	SecretsFile  = "secrets"
+	ClientFile   = "client"
+	SettingsFile = "doozerd.conf"
+	BackupFile   = "backup"
+)
+
+// fileNames returns all files in the usual order of writing. The CA is first, so that a second join
+// recognizes an interrupted one. The settings are last, so that they never lack their secrets.
+func fileNames() []string {
+	return []string{caFile, keyFile, SecretsFile, ClientFile, SettingsFile, BackupFile}
+}
+
+// Machine is the place where a node or a backup is installed.
+type Machine struct {
+	Dir         string // for the files; absolute
+	DataDir     string // for the journal, unless the settings name another folder
+	Group       int    // of the node's user, who has to read the CA's key; -1: its owner
+	DefaultName string // of a cluster whose settings have none
+
+	IsOwn   func(addr string) bool // reports whether an address is of this machine
+	IsTaken func(addr string) bool // reports whether a program other than its node listens there
+
+	texts       map[string]string // of the files that exist, by their names
+	settings    values            // in SettingsFile
+	backup      values            // in BackupFile
+	secrets     values            // in use
+	authorities                   // in use
+	hasData     bool              // the journal's folder is not empty
+}
+
+// Path returns the path of one of the machine's files.
+func (m *Machine) Path(name string) string { return filepath.Join(m.Dir, name) }
+
+// Read reads what the machine has. It comes before all other methods.
+func (m *Machine) Read(isBackup bool) (err error) {
+	m.texts = make(map[string]string)
+	for _, name := range fileNames() {
+		if m.texts[name], err = readIfExists(m.Path(name)); err != nil {
+			return err
+		}
+	}
+	m.settings, m.backup = valuesIn(m.texts[SettingsFile]), valuesIn(m.texts[BackupFile])
+
+	if !isBackup {
+		m.DataDir = cmp.Or(m.settings["data-dir"], m.DataDir)
+	}
+	entries, err := os.ReadDir(m.DataDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	m.hasData = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+	return cmp.Or(m.readSecrets(), m.readAuthorities())
+}
+
+func readIfExists(path string) (string, error) {
+	text, err := textfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return text, err
+}
+
+func (m *Machine) readSecrets() error {
+	text, err := readIfExists(cmp.Or(m.settings["secrets"], m.Path(SecretsFile)))
+	if err != nil {
+		return err
+	}
+	m.secrets = values{}
+	variables := valuesIn(text)
+	return m.AddSecrets(func(name string) string { return variables[name] })
+}
+
+// AddSecrets takes the secrets that the machine's file lacks from an environment.
+func (m *Machine) AddSecrets(getenv func(string) string) error {
+	for _, name := range secretNames() {
+		if m.secrets[name] != "" {
+			continue
+		}
+		s, err := secretenv.Find(getenv, name)
+		if err != nil {
+			return err
+		}
+		m.secrets[name] = s.Text
+	}
+	return nil
+}
+
+// readAuthorities reads the files that the settings name, or before there are any, join's own.
+func (m *Machine) readAuthorities() (err error) {
+	ca, key := cmp.Or(m.settings["tlsca"], m.Path(caFile)), m.Path(keyFile)
+	switch {
+	case m.IsNode():
+		ca, key = m.settings["tlsca"], m.settings["tlscakey"]
+	case len(m.backup) > 0:
+		ca, key = m.backup["DOOZER_TLSCA"], ""
+	}
+	if m.cas, _, err = readPEM(ca); err != nil {
+		return err
+	}
+	_, m.keys, _ = readPEM(key) // join replaces a damaged key
+	slices.Reverse(m.keys)      // see keyFileText
+	return nil
+}
+
+func readPEM(path string) (certs, keys []string, err error) {
+	text, err := readIfExists(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	return secure.SplitPEM(path, text)
+}
+
+// IsNode reports whether a node has been set up here, by join or by hand.
+func (m *Machine) IsNode() bool {
+	return m.settings["peers"]+m.settings["listen"]+m.settings["advertise"] != ""
+}
+
+// MayHaveNode is like IsNode, but also counts a node that has run with the default settings.
+func (m *Machine) MayHaveNode() bool { return m.IsNode() || m.hasData }
+
+// Secret returns the secret with the name of a variable, or "".
+func (m *Machine) Secret(variable string) string { return m.secrets[variable] }
+
+// Setting returns the value of a setting of the node, or "".
+func (m *Machine) Setting(name string) string { return m.settings[name] }
+
+// Listens returns the address at which the node listens.
+func (m *Machine) Listens() string {
+	return cmp.Or(m.settings["listen"], "127.0.0.1:"+proto.DefaultPort)
+}
+
+// Name returns the name of the node's cluster.
+func (m *Machine) Name() string { return cmp.Or(m.settings["cluster-name"], m.DefaultName) }
+
+// Peers returns the valid addresses in the node's setting of that name.
+func (m *Machine) Peers() []string { return validAddrs(m.settings["peers"]) }
+
+func validAddrs(list string) (peers []string) {
+	for _, text := range textfile.List(list) {
+		if addr, err := parseAddr(text); err == nil {
+			peers = append(peers, addr)
+		}
+	}
+	return peers
+}
+
+// Addr returns the address at which others reach the node, or "" if the settings do not show it.
+func (m *Machine) Addr() string {
+	if !m.IsNode() {
+		return ""
+	}
+	if addr, err := parseAddr(cmp.Or(m.settings["advertise"], m.Listens())); err == nil {
+		return addr
+	}
+	for _, peer := range m.Peers() {
+		if portOf(peer) == portOf(m.Listens()) && m.IsOwn(peer) {
+			return peer
+		}
+	}
+	return ""
+}
+
+// tlsMode returns how the node gets its certificate.
+func (m *Machine) tlsMode() tlsMode {
+	switch {
+	case m.settings["tlscakey"] != "":
+		return tlsIssued
+	case m.settings["tlscert"] != "":
+		return tlsOwn
+	}
+	return tlsOff
+}

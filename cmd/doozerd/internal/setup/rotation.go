@@ -1,0 +1,132 @@
+package setup
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/proto/secure"
+)
+
+// Step is a step of a rotation. Machines that are one step apart work together:
+//
+//	step    secrets      trusted CAs  signing CA
+//	begin   new and old  old and new  old
+//	switch  new and old  old and new  new
+//	finish  new          new          new
+//
+// A file's step follows from its content. Without a CA's key in it, Begin includes Switch.
+type Step string
+
+// The steps. A cluster that has never rotated is at Finish.
+const (
+	Begin  Step = "begin"
+	Switch Step = "switch"
+	Finish Step = "finish"
+)
+
+// rotation returns what a node reports that runs with this file.
+func (c *Cluster) rotation() proto.Rotation {
+	secrets, _ := access.FromEnv(c.Secret) // Parse has checked them
+	r := secure.RotationOf(c.cas, c.signingKey())
+	r.OldSecrets = secrets.HasOld()
+	return r
+}
+
+// NextStep returns the only step that changes the file.
+func (c *Cluster) NextStep() Step {
+	switch r := c.rotation(); {
+	case r.NextCA:
+		return Switch
+	case r != proto.Rotation{}:
+		return Finish
+	}
+	return Begin
+}
+
+// HasTaken reports whether the file has taken a step. It is an error to skip one.
+func (c *Cluster) HasTaken(s Step) (bool, error) {
+	next := c.NextStep()
+	if next == Begin && s == Switch || next == Switch && s == Finish {
+		return false, fmt.Errorf("the next step of this file is %s, and not %s", next, s)
+	}
+	return s != next, nil
+}
+
+// pemBlock matches a certificate or a key, with its line end.
+var pemBlock = regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----[ \t\r]*\n?`)
+
+// Rotate returns the text of the file after its next step. Settings and comments stay.
+func (c *Cluster) Rotate() (string, error) {
+	set, next := values{}, c.authorities
+	switch c.NextStep() {
+	case Begin:
+		for _, name := range []string{access.RWVariable, access.ROVariable} {
+			if c.secrets[name] != "" {
+				set[name], set[name+"_OLD"] = rand.Text(), c.secrets[name]
+			}
+		}
+		if c.tls == tlsIssued {
+			cert, key, err := secure.NewAuthority(c.Name)
+			if err != nil {
+				return "", err
+			}
+			next = authorities{cas: append(slices.Clone(c.cas), cert), keys: []string{key, c.signingKey()}}
+		} else if len(set) == 0 {
+			return "", errors.New("the file has neither secrets nor the key of a CA")
+		}
+	case Switch:
+		if next.keys = []string{c.nextKey()}; c.nextKey() == "" {
+			return "", errors.New("the file lacks the key of its last CA: put it before the other key")
+		}
+	case Finish:
+		set[access.OldRWVariable], set[access.OldROVariable] = "", ""
+		if c.secrets[access.MetricsVariable] != "" { // nodes accept only one
+			set[access.MetricsVariable] = rand.Text()
+		}
+		if c.tls == tlsIssued {
+			next = authorities{cas: c.cas[c.signer():], keys: []string{c.signingKey()}}
+		}
+	}
+
+	// The line "tls" stays after the secrets, so that a cut within one of them is noticed.
+	text := withValues(strings.TrimSpace(pemBlock.ReplaceAllString(c.text, "")), asSetting, values{tlsLine: ""})
+	text = withValues(withValues(text, asSecret, set), asSetting, values{tlsLine: string(c.tls)})
+	return text + "\n" + next.blocks(), nil
+}
+
+// CheckNode returns an error unless a node runs with this file. The node has accepted its secret.
+func (c *Cluster) CheckNode(st *proto.Status) error {
+	switch has, want := st.Rotations[st.Addr], c.rotation(); {
+	case st.Rights == "":
+		return fmt.Errorf("runs the release %.40s, which does not report its step: upgrade it", st.Version)
+	case has.OldSecrets != want.OldSecrets:
+		return ErrOtherSecrets
+	case has != want:
+		return errOtherCAs
+	}
+	return nil
+}
+
+// ErrOtherSecrets describes a node or a backup. Like errOtherCAs, it follows a name.
+var ErrOtherSecrets = errors.New("runs with other secrets than the file: join its machine, and restart it")
+
+var errOtherCAs = errors.New("does not use the CAs as in the file: join its machine")
+
+// CheckBackup returns an error unless a backup runs with this file. report is zero if it has none.
+func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
+	want, r := ctl.NewBackupRotation(c.secrets[access.RWVariable], c.cas), c.rotation()
+	switch {
+	case r.OldSecrets && report.Secret != want.Secret && report.Secret != ctl.UserSecret:
+		return ErrOtherSecrets
+	case c.tls == tlsIssued && (r.NextCA || r.OldCA || report.CAs != "") && report.CAs != want.CAs:
+		return errOtherCAs
+	}
+	return nil
+}

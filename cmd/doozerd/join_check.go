@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto/access"
+)
+
+// checkPlan returns all reasons why a planned node could not start.
+func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Logger) error {
+	opt, wrong := plannedOptions(v.machine.Path(setup.SettingsFile), plan.Text(setup.SettingsFile))
+	if opt == nil {
+		return wrong
+	}
+	copies, remove, err := v.machine.StageTLS(plan)
+	defer remove()
+	if err == nil {
+		opt.peer.Secrets, err = access.FromEnv(v.cluster.Secret)
+	}
+	if err != nil {
+		return errors.Join(wrong, err)
+	}
+
+	if opt.openWrites {
+		opt.peer.Secrets = opt.peer.Secrets.Optional()
+	}
+
+	staged := *opt
+	staged.tls.CA, staged.caKey = cmp.Or(copies[opt.tls.CA], opt.tls.CA), cmp.Or(copies[opt.caKey], opt.caKey)
+	err = errors.Join(v.checkPorts(ctx, opt), checkNode(ctx, &staged, true, log))
+	if err != nil {
+		const cannot = "the node could not start: "
+		text := cannot + strings.ReplaceAll(err.Error(), "\n", "\n"+cannot)
+		for path, staged := range copies {
+			text = strings.ReplaceAll(text, staged, path)
+		}
+		err = errors.New(text)
+	}
+	return errors.Join(wrong, err)
+}
+
+// checkSecretsFile returns an error if systemd would not read the secrets as they are planned.
+func (v *joinVerb) checkSecretsFile(plan *setup.Plan) error {
+	path := v.machine.Path(setup.SecretsFile)
+	if v.dir == "" && !slices.Contains(v.machine.Changed(plan), setup.SecretsFile) {
+		return secrets.CheckUnitFile(path, v.warn) // its encoding stays, too
+	}
+	return secrets.CheckUnitText(path, plan.Text(setup.SecretsFile), v.warn)
+}
+
+// plannedOptions reads a text of settings as a node does. It leaves out each optional setting that
+// causes an error, to find the next one. The options are nil if that does not help.
+func plannedOptions(path, text string) (*options, error) {
+	all, wrong := settings.Places{FileFlag: "config"}.ParseFile(new(options).flagSet(), path, text)
+	wrong = errors.Join(wrong, refuseStoredDecisions(all))
+	all, _ = withoutEmpty(all)
+	for {
+		opt, err := buildOptions(settings.Args(all))
+		if err == nil {
+			return opt, wrong
+		}
+		wrong = errors.Join(wrong, err)
+		i := slices.IndexFunc(all, func(s settings.Setting) bool {
+			others := slices.DeleteFunc(slices.Clone(all), func(other settings.Setting) bool { return other == s })
+			_, without := buildOptions(settings.Args(others))
+			return !settings.NodeRow(s.Flag).Has(settings.FindsNode) && fmt.Sprint(without) != err.Error()
+		})
+		if i < 0 {
+			return nil, wrong
+		}
+		all = slices.Delete(all, i, i+1)
+	}
+}
+
+// checkPorts returns an error for each address at which the node could not listen after a restart.
+// A port of its present settings may be in use while it runs.
+func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
+	m := v.machine
+	var held []string
+	if m.MayHaveNode() && (journal.InUse(m.DataDir) || doozerdListens(ctx, m.Listens(), nodeTLS(m))) {
+		held = []string{m.Listens(), cmp.Or(m.Setting("http"), ":"+webPort), m.Setting("dns"), m.Setting("etcd")}
+		held = append(held, runningAddrs(ctx, m, opt.peer.Addr)...)
+	}
+	planned := map[string]string{"listen": opt.peer.Addr, "http": opt.web, "dns": opt.dns.Addr, "etcd": opt.etcd.addr}
+	for _, name := range settings.NodeNames(settings.Listens) {
+		addr := planned[name]
+		if addr == "" || name == "http" && !opt.webGiven {
+			continue
+		}
+		err := errors.Unwrap(cannotListen(addr))
+		switch inUse := errors.Is(err, syscall.EADDRINUSE); {
+		case err == nil, inUse && slices.ContainsFunc(held, func(own string) bool { return overlap(own, addr) }):
+		case inUse && name == "listen":
+			wrong = errors.Join(wrong, fmt.Errorf("a program listens at %s, perhaps a node of another cluster", addr))
+		default:
+			wrong = errors.Join(wrong, fmt.Errorf("-%s: %w", name, err))
+		}
+	}
+	if overlap(opt.web, opt.peer.Addr) && opt.webGiven || overlap(opt.dns.Addr, opt.peer.Addr) || overlap(opt.dns.Addr, opt.web) {
+		wrong = errors.Join(wrong, errors.New("-listen, -http and -dns need different ports"))
+	}
+	return wrong
+}
+
+// runningAddrs asks the machine's node at which addresses it listens. They differ from its settings
+// until the restart after a join, and the operator can take that change back. planned is the next
+// address of -listen.
+func runningAddrs(ctx context.Context, m *setup.Machine, planned string) (addrs []string) {
+	id, _ := journal.ReadID(m.DataDir) // "" if there is none
+	for _, addr := range slices.Compact([]string{m.Listens(), planned}) {
+		st, err := askStatus(ctx, nodeLogin(m), dialable(addr))
+		if err != nil || addr != m.Listens() && (st.Recovery == nil || st.Recovery.Journal != id) {
+			continue
+		}
+		addrs = append(addrs, addr, fmt.Sprint(":", st.HTTPPort))
+		if st.Etcd != nil {
+			addrs = append(addrs, st.Etcd.URL[max(0, strings.LastIndex(st.Etcd.URL, ":")):])
+		}
+	}
+	return addrs
+}
+
+// overlap is like sharePort, for addresses that may have host names or be invalid.
+func overlap(a, b string) bool {
+	x, badA := net.ResolveTCPAddr("tcp", a)
+	y, badB := net.ResolveTCPAddr("tcp", b)
+	return badA == nil && badB == nil && sharePort(x.String(), y.String())
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/proto/access"
+)
+
+// This file asks a running cluster what the subcommands need to know.
+
+// surveyTimeout limits a connection with its requests.
+const surveyTimeout = 10 * time.Second
+
+// nodeTLS returns the files with which a command connects from a node's machine.
+func nodeTLS(m *setup.Machine) client.Files {
+	if needsCert, _ := strconv.ParseBool(m.Setting("tlsclients")); needsCert {
+		return client.Files{CA: m.Setting("tlsca"), Cert: m.Setting("tlscert"), Key: m.Setting("tlskey")}
+	}
+	return client.Files{CA: m.Setting("tlsca")}
+}
+
+// nodeLogin returns the configuration of a client with the rights of the machine's node.
+func nodeLogin(m *setup.Machine) client.Config {
+	return client.Config{Secret: m.Secret(access.RWVariable), OldSecret: m.Secret(access.OldRWVariable), TLS: nodeTLS(m)}
+}
+
+// dialable returns the address at which this machine reaches its own listener.
+func dialable(listens string) string {
+	if host, port, err := net.SplitHostPort(listens); err == nil && hostport.IsWildcard(host) {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return listens
+}
+
+// askCluster calls ask with a client of some addresses, and limits the time.
+func askCluster(ctx context.Context, cfg client.Config, addrs []string, ask func(context.Context, *client.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	c, err := cfg.Dial(ctx, strings.Join(addrs, ","))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return ask(ctx, c)
+}
+
+// askStatus returns the status of the node at an address.
+func askStatus(ctx context.Context, cfg client.Config, addr string) (st *client.Status, err error) {
+	cfg.Pinned = true
+	err = askCluster(ctx, cfg, []string{addr}, func(ctx context.Context, c *client.Client) (err error) {
+		st, err = c.Status(ctx)
+		return err
+	})
+	return st, err
+}
+
+// registered is what a cluster's tree has about its nodes and backups: the values by their paths.
+type registered map[string]string
+
+// readRegistered reads those files.
+func readRegistered(ctx context.Context, cfg client.Config, addrs []string) (registered, error) {
+	files := registered{}
+	return files, askCluster(ctx, cfg, addrs, func(ctx context.Context, c *client.Client) error {
+		for _, glob := range []string{ctl.Name, ctl.Slots + "/*", ctl.Nodes + "/**", ctl.Backups + "/**"} {
+			for f, err := range c.Walk(ctx, glob) {
+				if err != nil {
+					return err
+				}
+				files[f.Path] = strings.TrimSpace(string(f.Value))
+			}
+		}
+		return nil
+	})
+}
+
+// addrOf returns the address of a node, or "".
+func (r registered) addrOf(id string) string {
+	addr := ctl.WholeAddr(r[ctl.NodeFile(id, ctl.Addr)], r[ctl.NodeFile(id, ctl.FullAddr)])
+	if addr == ctl.NoAddr {
+		return ""
+	}
+	return strings.ToLower(addr)
+}
+
+// nodesWith returns the addresses of the nodes that have an entry, and are not shutting down.
+func (r registered) nodesWith(entry string) (addrs []string) {
+	for path, value := range r {
+		id, _ := ctl.CutNodeFile(path)
+		if path == ctl.NodeFile(id, entry) && value != "" && r.addrOf(id) != "" && r[ctl.NodeFile(id, ctl.Leaving)] != "true" {
+			addrs = append(addrs, r.addrOf(id))
+		}
+	}
+	return addrs
+}
+
+// members returns the members and the spares. It names a member without an address in the error.
+func (r registered) members() (now setup.Members, err error) {
+	now.Addrs = r.nodesWith(ctl.Journal)
+	for path, id := range r {
+		if !strings.HasPrefix(path, ctl.Slots+"/") {
+			continue
+		}
+		now.Slots++
+		if addr := r.addrOf(id); addr != "" {
+			now.Addrs = append(now.Addrs, addr)
+		} else if id != "" {
+			err = errors.Join(err, fmt.Errorf("the member in %s has no known address: start, replace or remove it", path))
+		}
+	}
+	return now, err
+}
+
+// backups returns the paths at which backups report.
+func (r registered) backups() (paths []string) {
+	for path, value := range r {
+		if _, err := strconv.ParseInt(value, 10, 64); err == nil && strings.HasPrefix(path, ctl.Backups+"/") {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}

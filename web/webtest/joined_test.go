@@ -213,17 +213,15 @@ func (j *joinedCluster) tryEditedFiles() {
 }
 
 func (j *joinedCluster) replaceCA() {
-	_, section, _ := strings.Cut(readFile(j.t, repository+"/doc/security.md"), "\n### Rotate the CA\n")
-	steps := regexp.MustCompile(`(?m)(^       \S.*\n)+`).FindAllString(section, 3)
-	j.shell("cp prod.cluster old.cluster\n" + steps[0] + "cat new-ca.pem >>.doozer-client")
-	for _, step := range steps[1:] {
-		j.joinAll()
-		j.shell(step)
-	}
+	_, section, _ := strings.Cut(readFile(j.t, repository+"/doc/recover.md"), "\n## A certificate expires\n")
+	j.shell("cp prod.cluster old.cluster\n" + regexp.MustCompile(`(?m)(^       \S.*\n)+`).FindString(section) +
+		"awk '/BEGIN CERT/ { n++ } n == 2' prod.cluster >new-ca.pem; cat new-ca.pem >>.doozer-client")
 	j.joinAll()
 	for i := range j.Machines {
 		j.awaitCertificate(i, "new-ca.pem")
 	}
 	j.expectWrites("", "ok")
+	j.shell("doozerd rotate -force -yes finish prod.cluster")
+	j.joinAll()
 	j.shell("cmp new-ca.pem n1/ca.pem; ! doozerd join old.cluster -dir n1")
 }

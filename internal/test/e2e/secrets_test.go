@@ -23,7 +23,7 @@ import (
 // to replace the secret "old" by "new".
 func secretSettings(t *testing.T) (steps [][]string) {
 	t.Helper()
-	_, text, found := strings.Cut(readPage(t, "security.md").text, "\n### Rotate a secret\n")
+	_, text, found := strings.Cut(readPage(t, "by-hand.md").text, "\n### Rotate a secret by hand\n")
 	assert.T(t, found)
 	text, _, _ = strings.Cut(text, "\n## ")
 	for _, block := range regexp.MustCompile(`(?:\n {8}DOOZER_.*)+`).FindAllString(text, -1) {

@@ -155,7 +155,7 @@ func (c *Cluster) Join(ctx context.Context) error {
 	return nil
 }
 
-// installWithoutTLS writes the settings itself, because join always sets up TLS. It returns the
+// installWithoutTLS writes the settings itself, because init always sets up TLS. It returns the
 // secret for writes, if there is one.
 func (c *Cluster) installWithoutTLS() (secret string, err error) {
 	var secrets []string

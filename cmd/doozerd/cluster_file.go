@@ -44,7 +44,7 @@ func (v *clusterFileVerb) run(ctx context.Context, args []string, stdout, stderr
 		return cli.UsageError("give at most one file")
 	}
 	v.console = console{stdout, stderr}
-	if v.machine, err = openMachine(v.dir, false); err != nil {
+	if v.machine, err = openMachine(ctx, v.dir, false); err != nil {
 		return err
 	}
 	if !v.machine.IsNode() && (!v.machine.MayHaveNode() || v.machine.Setting("data-dir") == "") {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
@@ -118,10 +119,9 @@ func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
 // until the restart after a join, and the operator can take that change back. planned is the next
 // address of -listen.
 func runningAddrs(ctx context.Context, m *setup.Machine, planned string) (addrs []string) {
-	id, _ := journal.ReadID(m.DataDir) // "" if there is none
 	for _, addr := range slices.Compact([]string{m.Listens(), planned}) {
-		st, err := askStatus(ctx, nodeLogin(m), dialable(addr))
-		if err != nil || addr != m.Listens() && (st.Recovery == nil || st.Recovery.Journal != id) {
+		st := askOwnNode(ctx, m, addr)
+		if st == nil {
 			continue
 		}
 		addrs = append(addrs, addr, fmt.Sprint(":", st.HTTPPort))
@@ -130,6 +130,16 @@ func runningAddrs(ctx context.Context, m *setup.Machine, planned string) (addrs 
 		}
 	}
 	return addrs
+}
+
+// askOwnNode returns the status of the machine's node, if that listens at an address, or else nil.
+func askOwnNode(ctx context.Context, m *setup.Machine, addr string) *client.Status {
+	id, _ := journal.ReadID(m.DataDir) // "" if there is none
+	st, err := askStatus(ctx, nodeLogin(m), dialable(addr))
+	if err != nil || addr != m.Listens() && (id == "" || st.Recovery == nil || st.Recovery.Journal != id) {
+		return nil
+	}
+	return st
 }
 
 // overlap is like sharePort, for addresses that may have host names or be invalid.

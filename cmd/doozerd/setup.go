@@ -139,10 +139,12 @@ func readCluster(path string, stderr io.Writer) (*setup.Cluster, error) {
 }
 
 // openMachine reads the folder of -dir, or that of the package.
-func openMachine(dir string, isBackup bool) (m *setup.Machine, err error) {
+func openMachine(ctx context.Context, dir string, isBackup bool) (m *setup.Machine, err error) {
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
 	m = &setup.Machine{Group: -1, DefaultName: peer.DefaultCluster, IsOwn: system.isOwn}
-	m.IsTaken = func(addr string) bool { return isTaken(addr) && !overlap(addr, m.Listens()) }
+	m.IsTaken = func(addr string) bool {
+		return isTaken(addr) && !overlap(addr, m.Listens()) && askOwnNode(ctx, m, addr) == nil
+	}
 	if dir != "" {
 		m.Dir, err = filepath.Abs(dir)
 		m.DataDir = m.Path("data")

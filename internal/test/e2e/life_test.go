@@ -227,6 +227,11 @@ func (l *life) refuseSetting() {
 		l.refuses(fmt.Sprintf("doozerd join -dir n%d bad.cluster", i), "-dns-open", "Nothing was changed")
 	}
 	assert.Equal(l.t, before, l.run("cksum n?/doozerd.conf n?/secrets"))
+
+	// A new port can be taken back while the node still has the old one.
+	l.run("sed s/%s/%s/ prod.cluster >moved.cluster; doozerd join -dir n0 moved.cluster | grep listen:",
+		l.Machines[0].Addr, l.Machines[3].Addr)
+	l.run("doozerd join -dir n0 prod.cluster | grep listen:")
 }
 
 func (l *life) renameHosts() {

@@ -231,7 +231,7 @@ func (p *Plan) noteCredentials(m *Machine, c *Cluster) {
 		}
 	}
 	if m.differs(p, caFile) && !slices.Equal(m.cas, c.cas) {
-		p.note(NoRestart, fmt.Sprintf("trusted CAs: %d (was %d)", len(c.cas), len(m.cas)))
+		p.note(NoRestart, fmt.Sprintf("trusted CAs: changed, %d in all", len(c.cas)))
 	}
 	if m.differs(p, keyFile) && m.signingKey() != c.signingKey() {
 		p.note(NoRestart, "signing CA: replaced")

@@ -40,6 +40,8 @@ type Machine struct {
 	DataDir string   // has the journal
 	Flags   []string // for the next start; they override the settings
 	Env     []string // further variables for the next start
+
+	Ports map[string]string // the address for each of Config.Ports
 }
 
 // StartCluster sets up a cluster, starts it, waits until it is well, and adds its user. The context
@@ -111,6 +113,14 @@ func (c *Cluster) URLs() (urls []string) {
 		urls = append(urls, m.URL)
 	}
 	return urls
+}
+
+// PortAddrs returns the addresses of all machines for one of Config.Ports.
+func (c *Cluster) PortAddrs(flag string) (addrs []string) {
+	for _, m := range c.Machines {
+		addrs = append(addrs, m.Ports[flag])
+	}
+	return addrs
 }
 
 // selectMachines returns the machines with some indexes, or all for none.

@@ -42,6 +42,7 @@ type Config struct {
 	Doozerd  string   // by default that in PATH. It finds doozer-backup next to itself, or in PATH
 	Settings []string // further lines of the cluster file, as in "fill = 0.5"
 	Flags    []string // for all nodes
+	Ports    []string // flags such as "-dns", for which each machine gets an address of its own
 	Env      []string // further variables for all nodes, which inherit none of Doozer's
 
 	// Launch starts the process of a node. By default it is the function Start.
@@ -94,6 +95,16 @@ func (c *Cluster) placeMachines() error {
 			Addr: addrs[(i+c.cfg.Spares)%n], HTTP: web, URL: scheme + web, Dir: dir, DataDir: filepath.Join(dir, "data"),
 			Flags: slices.Clone(c.cfg.Flags), Env: slices.Clone(c.cfg.Env),
 		})
+	}
+
+	for _, m := range c.Machines {
+		m.Ports = make(map[string]string)
+		for _, flag := range c.cfg.Ports {
+			if m.Ports[flag], err = FreeAddr(); err != nil {
+				return err
+			}
+			m.Flags = append(m.Flags, flag, m.Ports[flag])
+		}
 	}
 	return nil
 }

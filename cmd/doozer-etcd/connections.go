@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/socket"
+	"github.com/ha/doozer/internal/sys/tlsversion"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
@@ -154,7 +155,7 @@ func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Con
 	if p.tls != nil {
 		cfg := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			knowsHTTP1 = slices.Contains(hello.SupportedProtos, "http/1.1")
-			return p.tls(), nil
+			return tlsversion.Check(hello, p.tls())
 		}}
 		secured := tls.Server(conn, cfg)
 		if err := secured.HandshakeContext(ctx); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/bounded"
+	"github.com/ha/doozer/internal/sys/tlsversion"
 	"github.com/ha/doozer/proto"
 )
 
@@ -160,7 +161,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 			return nil, err
 		}
 		k = l.keys.handshakeKeys()
-		return k.serverConfig(protocol, tls.RequestClientCert), nil
+		return tlsversion.Check(hello, k.serverConfig(protocol, tls.RequestClientCert))
 	}})
 	var stranger error
 	err := conn.Handshake()

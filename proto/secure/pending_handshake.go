@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/socket"
+	"github.com/ha/doozer/internal/sys/tlsversion"
 )
 
 // errLeft ends the handshake of a client that closed its connection before its turn.
@@ -170,7 +171,8 @@ func (k *Keys) AcceptPage(nc net.Conn, clients bool, limit time.Duration) (conn 
 		if err := p.awaitTurn(laneClient); err != nil {
 			return nil, err
 		}
-		return k.Page(clients).GetConfigForClient(hello)
+		cfg, _ := k.Page(clients).GetConfigForClient(hello) // it never fails
+		return tlsversion.Check(hello, cfg)
 	}})
 	return conn, func() {
 		defer p.limitStall(limit)()

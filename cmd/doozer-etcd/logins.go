@@ -170,7 +170,25 @@ func (l *logins) use(ctx context.Context, token string) (s *services, done func(
 	if !ok {
 		return nil, nil, rpctypes.ErrGRPCInvalidAuthToken
 	}
+	return l.useCredential(ctx, credential)
+}
 
+// useForRenewal is use for the renewal of a lease, which accepts a token of any age. Use extends a
+// token only at one gateway, so it has often expired at the next. Patroni 3.0 does not log in again
+// for a renewal, and would demote its primary. The cluster still checks the secret in the token.
+func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, done func(error) error, err error) {
+	credential, ok := l.credentialOf(token, time.Now())
+	if !ok {
+		credential, ok = l.key.open(token, time.Time{}) // it stays expired for other calls
+	}
+	if !ok {
+		return nil, nil, rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return l.useCredential(ctx, credential)
+}
+
+// useCredential is use for the name and secret from a token.
+func (l *logins) useCredential(ctx context.Context, credential string) (s *services, done func(error) error, err error) {
 	u, conn, err := l.begin(credential)
 	if errors.Is(err, rpctypes.ErrGRPCAuthFailed) {
 		err = rpctypes.ErrGRPCInvalidAuthToken

@@ -221,6 +221,8 @@ func (s *server) servicesFor(ctx context.Context, call string) (found *services,
 		return s.own, func(err error) error { return err }, nil
 	case token == "":
 		return nil, nil, rpctypes.ErrGRPCUserEmpty
+	case call == pb.Lease_LeaseKeepAlive_FullMethodName:
+		return s.logins.useForRenewal(ctx, token)
 	}
 	return s.logins.use(ctx, token)
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -14,9 +15,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -117,6 +120,42 @@ func checkWork(ctx context.Context, t *testing.T, c *clientv3.Client) {
 	deleted, err := c.Delete(ctx, "/app/web/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(1), deleted.Deleted)
+}
+
+func TestExpiredTokenOnlyRenewsLeases(t *testing.T) {
+	t.Parallel()
+	uri, admin := startGuarded(t)
+	addr, _ := startWith(t, uri, &options{dir: "/etcd", usersOnly: true})
+	app, err := logIn(t, "app", appSecret, addr)
+	assert.Equal(t, nil, err)
+	lease, err := app.Grant(patientContext(t), 600)
+	assert.Equal(t, nil, err)
+
+	conn := dialClient(t, addr).ActiveConnection()
+	withExpiredToken := func(gatewaySecret string) context.Context {
+		key, err := newTokenKey(gatewaySecret)
+		assert.Equal(t, nil, err)
+		token := key.newToken("app:"+appSecret, time.Now().Add(-time.Hour))
+		return metadata.AppendToOutgoingContext(patientContext(t), rpctypes.TokenFieldNameGRPC, token)
+	}
+	renew := func(ctx context.Context) (ttl int64, _ error) {
+		stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
+		assert.Equal(t, nil, err)
+		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease.ID)}) // Recv returns the error
+		answer, err := stream.Recv()
+		return answer.GetTTL(), err
+	}
+
+	expired := withExpiredToken(rootSecret)
+	ttl, err := renew(expired)
+	assert.Equal(t, int64(600), ttl, err)
+	_, err = pb.NewKVClient(conn).Range(expired, &pb.RangeRequest{Key: []byte("/app/web")})
+	require.ErrorIs(t, err, rpctypes.ErrGRPCInvalidAuthToken)
+	_, err = renew(withExpiredToken("the secret of another cluster"))
+	require.ErrorIs(t, err, rpctypes.ErrGRPCInvalidAuthToken)
+	setUser(t, admin, "another secret of the user")
+	_, err = renew(expired)
+	require.ErrorIs(t, err, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
 // TestLogins checks who can log in, and that a login ends when the secret changes.

@@ -43,7 +43,10 @@ REST_PARTS := api race modules robustness e2e packages unit browser kubernetes d
 ALL_PARTS  := lint race e2e packages unit modules browser sim kubernetes mutants robustness shortchaos darwin api
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl postgresql prometheus python3 python3-etcd3 python3-pytest rpm shellcheck spin systemd zsh
+TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-pytest rpm shellcheck spin systemd unbound zsh
+
+# The further packages of `make recipes` and `make etcd-proof`.
+RECIPE_TOOLS := patroni postgresql python3-etcd python3-idna
 
 # The checkers and tools that Debian lacks, and the folder in which `make tools` installs them.
 RUFF         := ruff==0.16.9
@@ -218,10 +221,21 @@ vuln:
 mutants:
 	$(GO) $(TEST) ./consensus/sim/mutants ./internal/test/nodesim/mutants
 
-# Test doozer-etcd with Patroni and PostgreSQL, and with the storage tests of Kubernetes. This needs Debian's packages patroni and
-# postgresql, and takes a quarter of an hour.
+# Test doozer-etcd with Patroni and PostgreSQL, and with the storage tests of Kubernetes. This needs RECIPE_TOOLS, and takes
+# half an hour.
 etcd-proof:
 	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h -p 1 ./patroni ./kubernetes
+
+# Run the manual's settings for other programs through outages of Doozer. This needs RECIPE_TOOLS, and takes about 25 minutes.
+recipes: FAULTTIME ?= 1m
+recipes: export NO_SKIP = 1
+recipes:
+	$(GO) $(TEST) -count=1 -v ./internal/test/e2e -run TestSiteSurvivesOutage -faulttime $(FAULTTIME)
+	$(GO) -C $(PROOF) $(TEST) -count=1 -v ./patroni
+
+# Install RECIPE_TOOLS with the other tools.
+recipe-tools: TOOLS += $(RECIPE_TOOLS)
+recipe-tools: tools
 
 # Run etcd's own checker against doozer-etcd, once for each kind of traffic.
 robustness:

@@ -34,3 +34,18 @@ jobs:
         with:
           name: fuzz-inputs
           path: "**/testdata/fuzz"
+
+  recipes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm # the manual names the versions in Debian 12
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Give the clone and the caches to root
+        run: chown -R root:root . "$HOME"
+      - run: make recipe-tools
+      - run: make recipes

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/printed"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -33,7 +33,7 @@ func TestDeploymentGuide(t *testing.T) {
 	const asServer = "DOOZER_CLIENT_FILE=server.client"
 	dir, front := t.TempDir(), freeAddr(t)
 	extendLeases(t, startGuideCluster(t, "guide-deployment.md", dir))
-	block := func(marker string) string { return guideBlock(t, "guide-deployment.md", marker) }
+	block := func(marker string) string { return printed.Block(t, "guide-deployment.md", marker) }
 	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m")
 	shell := func(marker string, env ...string) *process {
 		cmd := exec.Command("sh", "-ec", adapted.Replace(block(marker)))
@@ -52,7 +52,7 @@ func TestDeploymentGuide(t *testing.T) {
 	settings := "http {\nproxy_next_upstream off;\n"
 	template := strings.NewReplacer("listen 8000", "listen "+front, "http {", settings).Replace(block("listen 8000"))
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
-	t.Cleanup(func() { assert.Equal(t, nil, signalByPidFile(dir+"/nginx.pid", syscall.SIGTERM)) })
+	t.Cleanup(func() { stopNginx(t, dir) })
 	var servers []*process
 	for range 2 {
 		port := newPort()

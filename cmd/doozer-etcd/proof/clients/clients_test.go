@@ -30,7 +30,7 @@ func TestPython(t *testing.T) {
 	if exec.Command(debianPython, "-c", "import etcd3").Run() != nil {
 		testenv.SkipWithout(t, "python3-etcd3")
 	}
-	run(t, "testdata", debianPython, "client.py", servers.Start(t, 1).Addrs()[0])
+	run(t, "testdata", debianPython, "client.py", servers.Start(t))
 }
 
 func TestJavaScript(t *testing.T) {
@@ -43,7 +43,7 @@ func TestJavaScript(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	run(t, dir, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund")
-	run(t, dir, "node", "client.mjs", servers.Start(t, 1).Addrs()[0])
+	run(t, dir, "node", "client.mjs", servers.Start(t))
 }
 
 // run runs a program in a folder. It must succeed.

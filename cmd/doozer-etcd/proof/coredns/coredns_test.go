@@ -59,15 +59,15 @@ func TestTrackPrograms(t *testing.T) { servers.Track(t) }
 // TestRecords writes records with etcdctl, and reads them with dig.
 func TestRecords(t *testing.T) {
 	testenv.NeedsTool(t, "etcdctl", "dig")
-	etcds := servers.Start(t, 1).Addrs()
-	at := startCoreDNS(t, etcds)
+	gateway := servers.Start(t)
+	at := startCoreDNS(t, gateway)
 	for _, record := range [][]string{
 		{"/skydns/local/doozer/web/a", `{"host":"10.0.0.1","port":80}`},
 		{"/skydns/local/doozer/web/b", `{"host":"10.0.0.2","port":81}`},
 		{"/skydns/local/doozer/webmail", `{"host":"10.0.0.3"}`},
 		{"/skydns/arpa/in-addr/10/0/0/1", `{"host":"a.web.doozer.local"}`},
 	} {
-		etcdctl(t, etcds[0], "put", record[0], record[1])
+		etcdctl(t, gateway, "put", record[0], record[1])
 	}
 
 	for _, c := range []struct{ query, answer string }{
@@ -80,12 +80,12 @@ func TestRecords(t *testing.T) {
 	} {
 		assert.Equal(t, c.answer, dig(t, at, c.query), c.query)
 	}
-	etcdctl(t, etcds[0], "del", "/skydns/local/doozer/web/a")
+	etcdctl(t, gateway, "del", "/skydns/local/doozer/web/a")
 	assert.Equal(t, "10.0.0.2", dig(t, at, "web.doozer.local A"))
 }
 
 // startCoreDNS starts CoreDNS in this process, and returns the address of its UDP port.
-func startCoreDNS(t *testing.T, etcds []string) string {
+func startCoreDNS(t *testing.T, gateway string) string {
 	t.Helper()
 	caddy.Quiet, dnsserver.Quiet = true, true
 	server, err := caddy.Start(caddy.CaddyfileInput{
@@ -94,7 +94,7 @@ func startCoreDNS(t *testing.T, etcds []string) string {
 		bind 127.0.0.1
 		patient
 		etcd {
-			endpoint http://` + strings.Join(etcds, " http://") + `
+			endpoint http://` + gateway + `
 		}
 	}`),
 	})

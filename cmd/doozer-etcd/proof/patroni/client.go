@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	answerTime = 2 * time.Second       // after which a write counts as failed
-	retryPause = 50 * time.Millisecond // after a refused write
+	answerTime = 2 * time.Second        // after which a write counts as failed
+	retryPause = 250 * time.Millisecond // after a refused write
+	writePause = 20 * time.Millisecond  // between writes, which leaves the processor to the servers
 )
 
 // load writes to all servers all the time. Only the primary accepts writes.
@@ -31,6 +32,7 @@ func (l *load) run(ctx context.Context, s *host) {
 		if c, err := connect(ctx, s); err == nil {
 			for err == nil {
 				err = l.insert(ctx, c, s.name)
+				wait.Sleep(ctx, writePause)
 			}
 			closeConn(c)
 		}

@@ -1,11 +1,10 @@
 // Package patroni tests doozer-etcd with Patroni, which keeps a PostgreSQL cluster available.
-// Patroni elects the primary by keys and leases of etcd. The tests kill and stop hosts, nodes of
-// Doozer and doozer-etcd while clients write all the time.
+// Patroni elects the primary by keys and leases of etcd. The test runs the settings of
+// doc/guide-election.md. It kills and pauses hosts and Doozer's nodes while clients write.
 package patroni
 
 import (
 	"context"
-	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,22 +16,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"text/template"
-	"time"
 
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
-
-// The settings of Patroni that decide how long a failover takes.
-const (
-	ttl      = 20 * time.Second // of the lease of the primary
-	loopWait = 2 * time.Second  // between the rounds of each Patroni
-)
-
-//go:embed patroni.yml
-var settingsText string
-
-var settings = template.Must(template.New("").Parse(settingsText))
 
 // host is a Patroni with its PostgreSQL server.
 type host struct {
@@ -44,9 +30,9 @@ type host struct {
 	patroni *testcluster.Process
 }
 
-// newHost prepares a host with its data below dir, which uses the etcds at these addresses.
+// newHost prepares a host with its data below dir. The caller writes its settings file.
 // PostgreSQL does not run as root, so the owner of its files is the user postgres then.
-func newHost(dir, name string, etcds []string) (*host, error) {
+func newHost(dir, name string) (*host, error) {
 	h := &host{name: name, dir: filepath.Join(dir, name)}
 	addrs, err := testcluster.FreeAddrs("127.0.0.1", "127.0.0.2")
 	if err != nil {
@@ -61,44 +47,23 @@ func newHost(dir, name string, etcds []string) (*host, error) {
 		return nil, err
 	}
 
-	programs, err := filepath.Glob("/usr/lib/postgresql/*/bin")
-	if err != nil || len(programs) == 0 {
-		return nil, fmt.Errorf("PostgreSQL is not installed: %w", err)
-	}
-
-	var text strings.Builder
-	err = settings.Execute(&text, map[string]any{
-		"Name":     name,
-		"Dir":      h.dir,
-		"SQL":      h.sql,
-		"REST":     h.rest,
-		"Etcds":    strings.Join(etcds, ","),
-		"Programs": programs[len(programs)-1],
-		"TTL":      ttl.Seconds(),
-		"LoopWait": loopWait.Seconds(),
-	})
-	if err != nil {
-		return nil, err
-	}
-
 	uid, uidErr := strconv.Atoi(h.owner.Uid)
 	gid, gidErr := strconv.Atoi(h.owner.Gid)
-	return h, errors.Join(uidErr, gidErr, os.Mkdir(h.dir, 0o700),
-		os.WriteFile(h.settingsFile(), []byte(text.String()), 0o600),
-		os.Chown(h.dir, uid, gid), os.Chown(h.settingsFile(), uid, gid))
+	return h, errors.Join(uidErr, gidErr, os.Mkdir(h.dir, 0o700), os.Chown(h.dir, uid, gid))
 }
 
 func (h *host) settingsFile() string { return filepath.Join(h.dir, "patroni.yml") }
 
 func (h *host) url() string {
-	return "postgres://postgres:secret@" + h.sql + "/postgres?sslmode=disable"
+	return "postgres://postgres:ADMIN_PASSWORD@" + h.sql + "/postgres?sslmode=disable"
 }
 
 // start starts Patroni, which starts PostgreSQL.
 func (h *host) start() (err error) {
-	h.patroni, err = testcluster.Start(h.name,
-		exec.Command("setpriv", "--reuid", h.owner.Uid, "--regid", h.owner.Gid, "--clear-groups",
-			"--pdeathsig", "KILL", "patroni", h.settingsFile()))
+	cmd := exec.Command("setpriv", "--reuid", h.owner.Uid, "--regid", h.owner.Gid, "--clear-groups",
+		"--pdeathsig", "KILL", "patroni", h.settingsFile())
+	cmd.Dir, cmd.Env = h.dir, []string{"HOME=" + h.dir, "PATH=" + os.Getenv("PATH")}
+	h.patroni, err = testcluster.Start(h.name, cmd)
 	return err
 }
 

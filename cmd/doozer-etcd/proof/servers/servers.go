@@ -24,15 +24,16 @@ const (
 	etcdModule   = "../.."
 )
 
-// Run builds the programs, runs the tests of a package, and returns their exit status.
-func Run(m *testing.M) int {
+// Run builds the programs, runs the tests of a package, and returns their exit status. It also
+// builds further packages of the main module, such as "./cmd/doozer".
+func Run(m *testing.M, further ...string) int {
 	etcd := testenv.Programs{Tests: m, Packages: []string{"."}, Folder: etcdModule}
-	return testenv.Programs{Tests: etcd, Packages: []string{"./cmd/doozerd"}, Folder: daemonModule}.Run()
+	return testenv.Programs{Tests: etcd, Packages: append([]string{"./cmd/doozerd"}, further...), Folder: daemonModule}.Run()
 }
 
 // Track makes go run the tests of a package again after a change of the programs.
-func Track(t *testing.T) {
-	testenv.TrackSourcesIn(t, daemonModule, "./cmd/doozerd")
+func Track(t *testing.T, further ...string) {
+	testenv.TrackSourcesIn(t, daemonModule, append([]string{"./cmd/doozerd"}, further...)...)
 	testenv.TrackSourcesIn(t, etcdModule, ".")
 }
 
@@ -71,47 +72,20 @@ func StartNode(ctx context.Context, flags ...string) (*testcluster.Node, error) 
 	return n, err
 }
 
-// Cluster is a Doozer cluster with a doozer-etcd for each node.
-type Cluster struct {
-	Nodes   []*testcluster.Node
-	Servers []*Server
-}
-
-// Start starts a cluster of n nodes, which ends with the test.
-func Start(t *testing.T, n int) *Cluster {
+// Start starts a node and a doozer-etcd, which end with the test. It returns the address for etcd's
+// clients.
+func Start(t *testing.T) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTime)
 	defer cancel()
-	c := new(Cluster)
-	var err error
-	c.Nodes, err = testcluster.StartMembers(ctx, n, func(_ int, flags ...string) (*testcluster.Node, error) {
-		node, err := StartNode(ctx, flags...)
-		if err == nil {
-			t.Cleanup(node.Kill)
-		}
-		return node, err
-	})
-
+	node, err := StartNode(ctx)
 	assert.Equal(t, nil, err)
-	addrs := make([]string, n)
-	for i := range addrs {
-		addrs[i], err = testcluster.FreeAddr()
-		assert.Equal(t, nil, err)
-	}
+	t.Cleanup(node.Kill)
 
-	for i, addr := range addrs {
-		s, err := StartServer(ctx, c.Nodes[i].Addr, addr, "-advertise", "http://"+strings.Join(addrs, ",http://"))
-		assert.Equal(t, nil, err)
-		t.Cleanup(s.Kill)
-		c.Servers = append(c.Servers, s)
-	}
-	return c
-}
-
-// Addrs returns the addresses for etcd's clients.
-func (c *Cluster) Addrs() (addrs []string) {
-	for _, s := range c.Servers {
-		addrs = append(addrs, s.Addr)
-	}
-	return addrs
+	addr, err := testcluster.FreeAddr()
+	assert.Equal(t, nil, err)
+	s, err := StartServer(ctx, node.Addr, addr, "-advertise", "http://"+addr)
+	assert.Equal(t, nil, err)
+	t.Cleanup(s.Kill)
+	return s.Addr
 }

@@ -56,7 +56,7 @@ CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
-$(ALL_PARTS) vet-darwin soak fuzz: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+$(ALL_PARTS) vet-darwin soak fuzz recipes: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The latest release. It has the exported names of all earlier ones, since each passed `make api`.
 RELEASED := 19892991
@@ -88,7 +88,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin vet-darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin vet-darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof recipes recipe-tools robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 

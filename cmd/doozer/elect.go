@@ -17,7 +17,7 @@ var electVerb = verb{
 read the value, usually an address, with "doozer leader". Everything else works
 as in "doozer lock".
 
-    $ doozer elect /db/leader 10.0.0.1:5432 sh -c './lead $DOOZER_LOCK_TOKEN'
+    $ doozer elect /job/leader 10.0.0.1:9000 sh -c './lead $DOOZER_LOCK_TOKEN'
 
 With a health check, only a healthy process is a candidate. An unhealthy leader
 stops its command and resigns, which causes a failover. If the command itself
@@ -27,7 +27,7 @@ starts the checked service, add -check-start:
 
 - Exit status 75: leadership was lost, or the leader was unhealthy. With -n,
   also an unhealthy candidate.
-- For PostgreSQL, see "doozer help doc/guide-election.md".
+- Do not use it for database failover: see "doozer help doc/guide-election.md".
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var c candidate

@@ -198,8 +198,8 @@ var leaderVerb = verb{
 	brief: "print an election's leader",
 	help: `Prints "<token> <value>" of the leader from "doozer elect".
 
-    $ doozer leader /db/leader
-    27 10.0.0.1:5432
+    $ doozer leader /job/leader
+    27 10.0.0.1:9000
 
 - -follow prints "0" while there is no leader.
 - Values with control characters are quoted. -o raw prints the bare value. With

@@ -65,7 +65,7 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	}
 	v.console = console{stdout, stderr}
 	plan, err := v.makePlan(ctx, args[0])
-	if err != nil {
+	if err = cmp.Or(context.Cause(ctx), err); err != nil { // a signal cuts the checks short
 		return fmt.Errorf("%w\nNothing was changed: see doozer help doc/production.md#if-join-refuses", err)
 	}
 

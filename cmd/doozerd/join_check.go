@@ -101,8 +101,13 @@ func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
 			continue
 		}
 		err := errors.Unwrap(cannotListen(addr))
+		if err == nil && name == "dns" {
+			err = cannotListenUDP(addr)
+		}
 		switch inUse := errors.Is(err, syscall.EADDRINUSE); {
 		case err == nil, inUse && slices.ContainsFunc(held, func(own string) bool { return overlap(own, addr) }):
+		case inUse && name == "etcd" && held != nil: // the node starts without it, and tries again
+			v.warn("a program listens at " + addr + ": stop it before the restart, or the node cannot serve etcd's clients")
 		case inUse && name == "listen":
 			wrong = errors.Join(wrong, fmt.Errorf("a program listens at %s, perhaps a node of another cluster", addr))
 		default:
@@ -113,6 +118,15 @@ func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
 		wrong = errors.Join(wrong, errors.New("-listen, -http and -dns need different ports"))
 	}
 	return wrong
+}
+
+// cannotListenUDP returns the error of opening a UDP socket at an address, or nil.
+func cannotListenUDP(addr string) error {
+	conn, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }
 
 // runningAddrs asks the machine's node at which addresses it listens. They differ from its settings

@@ -157,6 +157,15 @@ func (r reachability) isOwn(addr string) bool {
 	}))
 }
 
+// ownIP returns the IP address of addr if that is one of this machine, and not loopback, or else "".
+func (r reachability) ownIP(addr string) string {
+	at, err := r.resolve("tcp", addr)
+	if err != nil || at.IP.IsLoopback() || !r.isOwn(at.String()) {
+		return ""
+	}
+	return at.IP.String()
+}
+
 // isRemote reports whether an address is of another machine.
 func (r reachability) isRemote(addr string) bool {
 	at, err := r.resolve("tcp", addr)

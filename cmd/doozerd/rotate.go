@@ -178,7 +178,8 @@ func (v *rotateVerb) checkMachines(ctx context.Context) error {
 	}
 	files, err := readRegistered(ctx, login, c.Peers)
 	if err != nil {
-		return fmt.Errorf("%w with this file: %w", errNoAnswer, err)
+		return fmt.Errorf("%w with this file: %w\nCheck that the file is the current one. "+
+			"With mTLS, set DOOZER_TLSCERT and DOOZER_TLSKEY", errNoAnswer, err)
 	}
 
 	members, unknown := files.members()

@@ -141,7 +141,7 @@ func readCluster(path string, stderr io.Writer) (*setup.Cluster, error) {
 // openMachine reads the folder of -dir, or that of the package.
 func openMachine(ctx context.Context, dir string, isBackup bool) (m *setup.Machine, err error) {
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
-	m = &setup.Machine{Group: -1, DefaultName: peer.DefaultCluster, IsOwn: system.isOwn}
+	m = &setup.Machine{Group: -1, DefaultName: peer.DefaultCluster, IsOwn: system.isOwn, OwnIP: system.ownIP}
 	m.IsTaken = func(addr string) bool {
 		return isTaken(addr) && !overlap(addr, m.Listens()) && askOwnNode(ctx, m, addr) == nil
 	}

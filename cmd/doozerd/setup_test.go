@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -121,13 +122,16 @@ func TestJoinChecksBeforeItWrites(t *testing.T) {
 	defer busy.Close()
 	expect(0, "init -o good prod "+addrs[0]+" -http-port "+strings.TrimPrefix(addrs[1], "127.0.0.1:"))
 	expect(0, "join -dir n good -dry-run")
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.Equal(t, 1, run(interrupted, strings.Fields("join -dir n good"), io.Discard, io.Discard))
 	assert.Equal(t, read("good"), read("*"))
 	expect(3, "join -dir n good -exit-code")
 
 	before := read("n/*")
 	assert.Equal(t, nil, os.WriteFile("bad", []byte(read("good")+"pears = 1\nfill = soon\nhist = 0\nlogformat = x\netcd = :0\n"), 0o600))
 	expect(1, "join -dir n bad -http "+busy.Addr().String(), "pears", "-fill", "-hist", "-logformat", "doozer-etcd", "in use")
-	expect(1, "rotate begin good", "does not answer")
+	expect(1, "rotate begin good", "does not answer", "the current one")
 	expect(1, "rotate switch good", "the next step of this file is begin")
 	expect(0, "rotate -force begin good")
 	expect(1, "rotate -force switch good", "-yes")
@@ -136,4 +140,28 @@ func TestJoinChecksBeforeItWrites(t *testing.T) {
 	assert.Equal(t, dry, expect(0, "join -dir n good"))
 	expect(0, "cluster-file -dir n again", "from the node's settings")
 	expect(0, "join -dir n again -exit-code", "nothing has changed")
+}
+
+// A running node can restart while etcd's port is in use, but not without UDP for DNS.
+func TestJoinWithPortsInUse(t *testing.T) {
+	dir, opt := t.TempDir(), new(options)
+	opt.peer.Addr = startNode(t).addr()
+	assert.Equal(t, nil, os.WriteFile(dir+"/doozerd.conf", []byte("listen = "+opt.peer.Addr), 0o600))
+	m, err := openMachine(t.Context(), dir, false)
+	assert.Equal(t, nil, err)
+	var said bytes.Buffer
+	v := joinVerb{machine: m, console: console{&said, &said}}
+
+	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer tcp.Close()
+	opt.etcd.addr = tcp.Addr().String()
+	assert.Equal(t, nil, v.checkPorts(t.Context(), opt))
+	assert.T(t, strings.Contains(said.String(), opt.etcd.addr), &said)
+
+	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer udp.Close()
+	opt.dns.Addr = udp.LocalAddr().String()
+	assert.NotEqual(t, nil, v.checkPorts(t.Context(), opt))
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ha/doozer/internal/text/hostport"
 )
 
 // chooseAddr returns the address of the machine's node. given is that of -advertise.
@@ -23,8 +25,8 @@ func (m *Machine) chooseAddr(c *Cluster, given string) (string, error) {
 	case installed != "" && (len(own) == 0 || slices.Contains(own, installed)):
 		return installed, nil
 	case installed != "" && m.IsOwn(installed):
-		if own = m.successors(installed, own); len(own) == 0 {
-			return installed, nil
+		if own = m.successors(installed, own); len(own) != 1 {
+			return installed, nil // see warnOfAddr
 		}
 	}
 
@@ -47,6 +49,7 @@ func (m *Machine) successors(installed string, own []string) []string {
 		replaces := slices.Contains(before, installed) && !slices.Contains(before, addr)
 		switch {
 		case m.IsTaken(addr):
+		case slices.Contains(before, addr) && !hostport.IsWildcard(hostOf(m.Listens())) && m.OwnIP(addr) != m.OwnIP(m.Listens()):
 		case portOf(addr) == portOf(installed) && (replaces || !isLoopback(addr)):
 			samePort = append(samePort, addr)
 		case replaces:
@@ -65,7 +68,8 @@ func (m *Machine) warnOfAddr(c *Cluster, addr string) string {
 	case before == nil || slices.Contains(c.Peers, addr):
 	case !c.listsAny(before):
 		return "peers lists neither this node nor any that it knows. Empty machines at those addresses would " +
-			"bootstrap a second cluster: add them as spares first (doozer help doc/maintenance.md#replace-all-machines)"
+			"bootstrap a second cluster: add them as spares first (doozer help doc/maintenance.md#replace-all-machines). " +
+			"If this node has a new address, give that with -advertise"
 	case slices.Contains(before, addr):
 		return "peers no longer lists " + addr + ", which this node keeps. If it has a new address, give that with -advertise"
 	}
@@ -98,8 +102,12 @@ func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) 
 		if port == 0 {
 			return listener
 		}
-		if hostOf(was) != hostOf(addr) && (host == hostOf(was) || host == listenHost(was)) {
+		switch {
+		case hostOf(was) == hostOf(addr):
+		case host == listenHost(was), host == hostOf(was) && isLoopback(addr):
 			host = listenHost(addr)
+		case host == hostOf(was): // it stays on one interface, since the others may be public
+			host = cmp.Or(m.OwnIP(addr), host)
 		}
 		if port == fromPort {
 			port = toPort

@@ -38,7 +38,8 @@ func (m *Machine) orderWrites(p *Plan) []write {
 		w := write{name, p.texts[name]}
 		dropsCA := slices.ContainsFunc(m.cas, func(ca string) bool { return !strings.Contains(w.text, ca) })
 		switch {
-		case name == caFile && dropsCA && m.differs(p, keyFile): // the old key needs its CA until it is gone
+		case name == caFile && dropsCA && (m.differs(p, keyFile) || m.differs(p, SettingsFile)):
+			// The old key needs its CA as long as the node would use it.
 			first, last = append(first, write{name, strings.Join(m.cas, "") + w.text}), append(last, w)
 		case name == SecretsFile && valuesIn(w.text).openness() == openAll: // the old settings need a secret
 			last = append(last, w)
@@ -74,19 +75,26 @@ func (m *Machine) Write(p *Plan) error {
 			err = os.Rename(staged[i], m.Path(w.name))
 		}
 		if err = cmp.Or(err, cli.SyncFolder(m.Dir)); err != nil {
-			return fmt.Errorf("write %s: %w. Correct that, and repeat the command", m.Path(w.name), err)
+			return fmt.Errorf("write %s: %w. Correct that, repeat the command, and restart the service", m.Path(w.name), err)
 		}
 	}
 	return nil
 }
 
-// removeStaged removes the temporary files, also those of an interrupted join.
-func (m *Machine) removeStaged() {
-	entries, _ := os.ReadDir(m.Dir) // what stays does no harm, and the next join tries again
+// listStaged returns the paths of the temporary files, also those of an interrupted join.
+func (m *Machine) listStaged() (paths []string) {
+	entries, _ := os.ReadDir(m.Dir) // none without the folder
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), stagePrefix) {
-			_ = os.Remove(m.Path(e.Name()))
+			paths = append(paths, m.Path(e.Name()))
 		}
+	}
+	return paths
+}
+
+func (m *Machine) removeStaged() {
+	for _, path := range m.listStaged() {
+		_ = os.Remove(path) // the next join tries again
 	}
 }
 
@@ -117,7 +125,13 @@ func (m *Machine) createDataDir() error {
 	if m.Group >= 0 || m.DataDir != m.Path("data") || m.IsNode() || len(m.backup) > 0 {
 		return nil
 	}
-	return os.MkdirAll(m.DataDir, 0o700)
+	if err := os.Mkdir(m.DataDir, 0o700); errors.Is(err, fs.ErrExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	folder, _ := permissionsOf(m.Dir)
+	return os.Lchown(m.DataDir, folder.user, -1)
 }
 
 // permissions are the mode, the owner and the group of a file. An id of -1 is that of this process.
@@ -134,10 +148,23 @@ func permissionsOf(path string) (p permissions, exists bool) {
 		return p, false
 	}
 	p.mode = info.Mode().Perm()
-	if st, ok := info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		p.user, p.group = int(st.Uid), int(st.Gid)
 	}
+	if os.Geteuid() != 0 {
+		groups, _ := os.Getgroups() // none, if they are unknown
+		p = p.withoutRoot(append(groups, os.Getegid()))
+	}
 	return p, true
+}
+
+// withoutRoot returns the part of p that a member of some groups can set. The rights of another
+// group must not pass to the user's default one.
+func (p permissions) withoutRoot(groups []int) permissions {
+	if slices.Contains(groups, p.group) {
+		return permissions{p.mode, -1, p.group}
+	}
+	return permissions{p.mode&^0o070 | p.mode&0o007<<3, -1, -1}
 }
 
 // permissionsFor returns the permissions for one of the machine's files. It keeps those that the
@@ -153,6 +180,8 @@ func (m *Machine) permissionsFor(name string) permissions {
 		p.mode, p.group = 0o640, m.Group
 	case (name == keyFile || name == SecretsFile || name == ClientFile) && p.mode&0o007 != 0:
 		p.mode = 0o600
+	case (name == caFile || name == SettingsFile) && m.Group >= 0 && p.mode&0o004 == 0: // the service opens these
+		p.mode, p.group = p.mode&^0o070|0o040, m.Group
 	}
 	return p
 }

@@ -37,8 +37,9 @@ type Machine struct {
 	Group       int    // of the node's user, who has to read the CA's key; -1: its owner
 	DefaultName string // of a cluster whose settings have none
 
-	IsOwn   func(addr string) bool // reports whether an address is of this machine
-	IsTaken func(addr string) bool // reports whether a program other than its node listens there
+	IsOwn   func(addr string) bool   // reports whether an address is of this machine
+	OwnIP   func(addr string) string // returns its IP address if so, except on loopback; otherwise ""
+	IsTaken func(addr string) bool   // reports whether a program other than its node listens there
 
 	texts       map[string]string // of the files that exist, by their names
 	settings    values            // in SettingsFile
@@ -46,6 +47,7 @@ type Machine struct {
 	secrets     values            // in use
 	authorities                   // in use
 	hasData     bool              // the journal's folder is not empty
+	interrupted bool              // a join has left temporary files
 }
 
 // Path returns the path of one of the machine's files.
@@ -60,6 +62,7 @@ func (m *Machine) Read(isBackup bool) (err error) {
 		}
 	}
 	m.settings, m.backup = valuesIn(m.texts[SettingsFile]), valuesIn(m.texts[BackupFile])
+	m.interrupted = m.listStaged() != nil
 
 	if !isBackup {
 		m.DataDir = cmp.Or(m.settings["data-dir"], m.DataDir)

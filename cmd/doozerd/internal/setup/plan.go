@@ -144,6 +144,9 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 	if c.HasTLS() {
 		set["DOOZER_TLSCA"] = m.Path(caFile)
 	}
+	if !strings.Contains(set["BACKUP_FLAGS"], "-report") {
+		p.Warning = `BACKUP_FLAGS lacks -report, so "doozerd rotate" does not wait for this backup, and can lock it out`
+	}
 	p.texts[BackupFile] = withValues(m.texts[BackupFile], asVariable, set, joinHeading)
 	if len(m.backup) > 0 {
 		p.Effect = NoRestart
@@ -159,7 +162,7 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 func (m *Machine) planClient(c *Cluster, own, http string) *Plan {
 	secrets := values{}
 	for _, name := range secretNames() {
-		secrets[name] = c.secrets[name]
+		secrets[name], secrets[name+"_FILE"] = c.secrets[name], "" // a file would keep a removed secret valid
 	}
 	p := &Plan{Addr: own, Effect: Restart, texts: map[string]string{
 		SecretsFile: withValues(m.texts[SecretsFile], asSecret, secrets, joinHeading),
@@ -215,6 +218,9 @@ func (p *Plan) noteSettings(old, next values) {
 
 // noteCredentials describes how the secrets and the CAs change.
 func (p *Plan) noteCredentials(m *Machine, c *Cluster) {
+	if m.interrupted && len(m.Changed(p)) > 0 {
+		p.note(Restart, "an interrupted join may have changed secrets or settings")
+	}
 	for _, name := range secretNames() {
 		effect := Restart
 		if p.Addr == "" && name != access.RWVariable { // a backup needs no other

@@ -6,11 +6,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 func parse(text string) (*Cluster, error) {
@@ -27,6 +29,7 @@ func newMachine(t *testing.T, hosts ...string) *Machine {
 	m := &Machine{
 		Dir: t.TempDir(), Group: -1, IsTaken: func(string) bool { return false },
 		IsOwn: func(addr string) bool { return slices.Contains(hosts, hostOf(addr)) },
+		OwnIP: func(addr string) string { return edit(hostOf(addr), "db", "10.0.0.") },
 	}
 	m.DataDir = m.Path("data")
 	assert.Equal(t, nil, os.MkdirAll(m.Path("data/lost+found"), 0o700))
@@ -212,6 +215,8 @@ func TestFollowerStaysOne(t *testing.T) {
 		install(t, m, text, req)
 		assert.Equal(t, "", m.Setting("data-dir")+m.Setting("members"))
 	}
+	install(t, m, edit(text, "db3:", "db9:"), Request{}) // as a member of a diskless cluster
+	assert.Equal(t, []string{"", "3"}, []string{m.Setting("data-dir"), m.Setting("members")})
 }
 
 // steps returns a file before a rotation, and after each of its steps.
@@ -256,15 +261,112 @@ func TestRotationOnlyAdvances(t *testing.T) {
 
 // A machine that has missed a whole rotation has a key with its CA after each write.
 func TestInterruptedJoin(t *testing.T) {
-	m, all := newMachine(t, "db1"), steps(t, newText(t))
-	install(t, m, all[0], Request{})
-	p, err := plan(m, all[3], Request{Force: true})
-	assert.Equal(t, nil, err)
-	for _, w := range m.orderWrites(p) {
-		put(t, m, w.name, w.text)
-		assert.T(t, m.signer() >= 0, w.name)
+	all := steps(t, newText(t))
+	last, _ := parse(all[3])
+	for _, text := range []string{all[3], edit(all[3], last.signingKey(), "tls = own\n")} {
+		m := newMachine(t, "db1")
+		install(t, m, all[0], Request{})
+		p, err := plan(m, text, Request{Force: true})
+		assert.Equal(t, nil, err)
+		for _, w := range m.orderWrites(p) {
+			put(t, m, w.name, w.text)
+			assert.T(t, m.signer() >= 0 || m.tlsMode() == tlsOwn, w.name)
+		}
+		assert.Equal(t, 0, len(m.Changed(p)))
 	}
-	assert.Equal(t, 0, len(m.Changed(p)))
+}
+
+func TestRestartAfterInterruptedJoin(t *testing.T) {
+	m, all := newMachine(t, "db1"), steps(t, newText(t))
+	before := install(t, m, all[0], Request{})
+	install(t, m, all[1], Request{})
+	put(t, m, stagePrefix+"1", m.texts[ClientFile]) // the last rename is missing
+	put(t, m, ClientFile, before.Text(ClientFile))
+	assert.Equal(t, Restart, install(t, m, all[1], Request{}).Effect)
+	assert.Equal(t, 0, len(m.listStaged()))
+}
+
+func TestNodeStaysOnItsInterface(t *testing.T) {
+	m, text := newMachine(t, "10.0.0.1", "db1"), newText(t)
+	install(t, m, edit(text, "db1:", "10.0.0.1:"), Request{})
+	put(t, m, SettingsFile, edit(m.texts[SettingsFile], "= :", "= 10.0.0.1:"))
+	install(t, m, text, Request{})
+	assert.Equal(t, []string{"db1:8046", "10.0.0.1:8046", "10.0.0.1:8080"}, []string{m.Addr(), m.Listens(), m.httpAddr()})
+}
+
+func TestSeveralAddressesOnOneHost(t *testing.T) {
+	m, text := newMachine(t, "db1", "db4", "db5"), newText(t)
+	install(t, m, text, Request{})
+	p := install(t, m, edit(text, "db1:", "db4:", "db2:", "db5:"), Request{})
+	assert.T(t, p.Addr == "db1:8046" && strings.Contains(p.Warning, "-advertise"), p.Addr, p.Warning)
+
+	spare := newMachine(t, "db1", "db4") // next to a stopped member
+	install(t, spare, text, Request{Advertise: "db4"})
+	put(t, spare, SettingsFile, edit(spare.texts[SettingsFile], "= :", "= 10.0.0.4:"))
+	assert.Equal(t, "db4:8046", install(t, spare, text, Request{}).Addr)
+}
+
+func TestOldSecretInItsOwnFileGoes(t *testing.T) {
+	m, text := newMachine(t, "db1"), newText(t)
+	install(t, m, text, Request{})
+	put(t, m, "old", "leaked\n")
+	put(t, m, SecretsFile, m.texts[SecretsFile]+"DOOZER_RWSECRET_OLD_FILE="+m.Path("old")+"\n")
+	assert.Equal(t, []string{"DOOZER_RWSECRET_OLD: removed"}, install(t, m, text, Request{}).Changes)
+	assert.Equal(t, "", m.Secret("DOOZER_RWSECRET_OLD"))
+}
+
+func TestPartialRotationIsNotBegin(t *testing.T) {
+	text := newText(t)
+	all := steps(t, text)
+	for text, want := range map[string]bool{
+		all[1]: true, all[2]: true, text + "DOOZER_ROSECRET_OLD=a": false,
+		text + "DOOZER_ROSECRET_OLD=a\nDOOZER_RWSECRET_OLD=b": false,
+	} {
+		c, err := parse(text)
+		assert.Equal(t, nil, err)
+		taken, err := c.HasTaken(Begin)
+		assert.T(t, taken == want && (err == nil) == want, want, err)
+	}
+}
+
+func TestBackupWithoutReport(t *testing.T) {
+	m := newMachine(t, "db4")
+	c, _ := parse(steps(t, newText(t))[1])
+	err := c.CheckBackup(ctl.BackupRotation{})
+	assert.T(t, err != nil && strings.Contains(err.Error(), "upgrade"), err)
+
+	put(t, m, BackupFile, "BACKUP_FLAGS=-keep 5\n")
+	p, err := m.PlanBackup(c, "/ctl/backup/b", true)
+	assert.T(t, err == nil && strings.Contains(p.Warning, "-report"), err)
+}
+
+func TestPermissions(t *testing.T) {
+	assert.Equal(t, permissions{0o640, -1, 7}, permissions{0o640, 0, 7}.withoutRoot([]int{20, 7}))
+	assert.Equal(t, permissions{0o600, -1, -1}, permissions{0o640, 0, 7}.withoutRoot([]int{20}))
+
+	m := newMachine(t, "db1")
+	m.Group = os.Getegid()
+	put(t, m, SettingsFile, "drain = 60\n")
+	install(t, m, newText(t), Request{})
+	for name, mode := range map[string]os.FileMode{
+		SettingsFile: 0o640, keyFile: 0o640, caFile: 0o644, SecretsFile: 0o600, ClientFile: 0o600,
+	} {
+		p, _ := permissionsOf(m.Path(name))
+		assert.Equal(t, mode, p.mode, name)
+	}
+}
+
+func TestRootJoinsForOwnerOfFolder(t *testing.T) {
+	m := newMachine(t, "db1")
+	if err := os.Chown(m.Dir, 4321, -1); err != nil {
+		t.Skip("needs root:", err)
+	}
+	assert.Equal(t, nil, os.Rename(m.DataDir, m.Path("aside")))
+	install(t, m, newText(t), Request{})
+	for _, name := range []string{"data", SecretsFile, keyFile} {
+		info, err := os.Stat(m.Path(name))
+		assert.T(t, err == nil && info.Sys().(*syscall.Stat_t).Uid == 4321, name, err)
+	}
 }
 
 func TestClustersSetUpByHand(t *testing.T) {

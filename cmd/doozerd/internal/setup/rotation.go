@@ -56,7 +56,21 @@ func (c *Cluster) HasTaken(s Step) (bool, error) {
 	if next == Begin && s == Switch || next == Switch && s == Finish {
 		return false, fmt.Errorf("the next step of this file is %s, and not %s", next, s)
 	}
+	if s == Begin && next != Begin && !c.rotatesAll() {
+		return false, fmt.Errorf("the file is in a rotation that replaces only a part of its secrets and CA: "+
+			"complete that one, starting with the step %s, and then begin again", next)
+	}
 	return s != next, nil
+}
+
+// rotatesAll reports whether the file replaces all that Begin does. One that was edited may not.
+func (c *Cluster) rotatesAll() bool {
+	for _, name := range []string{access.RWVariable, access.ROVariable} {
+		if c.secrets[name] != "" && c.secrets[name+"_OLD"] == "" {
+			return false
+		}
+	}
+	return c.tls != tlsIssued || len(c.cas) > 1
 }
 
 // pemBlock matches a certificate or a key, with its line end.
@@ -123,9 +137,12 @@ var errOtherCAs = errors.New("does not use the CAs as in the file: join its mach
 func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
 	want, r := ctl.NewBackupRotation(c.secrets[access.RWVariable], c.cas), c.rotation()
 	switch {
+	case r != proto.Rotation{} && report == ctl.BackupRotation{}:
+		return errors.New("runs without the file's step, or is too old to report it: join its machine, " +
+			"upgrade it if needed, and restart it")
 	case r.OldSecrets && report.Secret != want.Secret && report.Secret != ctl.UserSecret:
 		return ErrOtherSecrets
-	case c.tls == tlsIssued && (r.NextCA || r.OldCA || report.CAs != "") && report.CAs != want.CAs:
+	case c.tls == tlsIssued && report.CAs != "" && report.CAs != want.CAs:
 		return errOtherCAs
 	}
 	return nil

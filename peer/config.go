@@ -446,7 +446,7 @@ func (cfg Config) CheckRestore(ctx context.Context) error {
 		return err
 	}
 
-	_, err = bootstrap.FindTree(ctx, cfg.bootstrap(), cfg.newIdentity(cmp.Or(cfg.Advertise, cfg.Addr)), nil)
+	_, err = bootstrap.FindTree(ctx, *cfg.bootstrap(), cfg.newIdentity(cmp.Or(cfg.Advertise, cfg.Addr)), nil)
 	return err
 }
 

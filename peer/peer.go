@@ -18,7 +18,6 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/sessions"
-	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -50,16 +49,15 @@ func Run(ctx context.Context, cfg Config) error {
 
 	claim := new(journal.Claim)
 	defer claim.Release()
-	var memory *store.Store       // the tree of the node that gave up
-	var rejoin *recovery.State    // of the cluster for which it gave up, if the next node only attaches
-	var wrongUpTo, discards int64 // the writer of the journal may not have heard them from that node
-	var decided decidedError      // for which that node gave up
+	var memory *store.Store         // the tree of the node that gave up
+	var rejoin *recovery.State      // of the cluster for which it gave up, if the next node only attaches
+	var findings bootstrap.Findings // of that node
+	var decided decidedError        // for which that node gave up
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
-		source.Rejoin, source.WrongUpTo, source.Discards = rejoin, wrongUpTo, discards
-		source.Decision, source.SupersededBy = decided.decision, decided.supersededBy
+		source.Rejoin, source.Decision, source.Earlier = rejoin, decided.decision, findings
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -68,21 +66,21 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 
-		wrongUpTo, discards = source.WrongUpTo, source.Discards
 		memory, source.Memory = nil, nil // they would keep a second tree in memory
 		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
 		}
-		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy == nil {
-			decided.supersededBy = source.SupersededBy
-			if own := in.node.ownReply().State.Line; in.node.isServing() && bootstrap.Outdates(own, source.SupersededBy) {
-				decided.supersededBy = own
-			}
+		findings = in.start.Findings
+		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy != nil {
+			findings.SupersededBy = decided.supersededBy
+		} else if own := in.node.ownReply().State.Line; in.node.isServing() &&
+			bootstrap.Outdates(own, findings.SupersededBy) {
+			findings.SupersededBy = own
 		}
 		if cfg.meetsOthers() {
 			memory = in.node.memory()
 		} else if next, ok := errors.AsType[continuedError](err); ok {
-			cfg.Attach = source.Attach // with the addresses that Locate has returned
+			cfg.Attach = in.start.Attach // with the addresses that Locate has returned
 			cfg.attachOnlyTo(next.addr)
 			rejoin = &next.state
 		} else {
@@ -118,9 +116,9 @@ type instance struct {
 	loop     *loop
 	server   *server.Server
 	port     *portLease
-	past     *past.Reader    // the server's
-	listener net.Listener    // at the port
-	start    *snapshot.State // with which the node began
+	past     *past.Reader     // the server's
+	listener net.Listener     // at the port
+	start    bootstrap.Result // with which the node began
 
 	tlsErrors handshake.LimitedLog
 
@@ -154,15 +152,15 @@ func openInstance(
 	in.listener = l
 	me := cfg.newIdentity(dialableAddr(&cfg, l.Addr()))
 	me.Clock = clock.New(me.ID, source.Wall)
-	if in.start, err = bootstrap.FindTree(ctx, source, me, l); err != nil {
+	if in.start, err = bootstrap.FindTree(ctx, *source, me, l); err != nil {
 		return nil, err
 	}
 
-	cfg.Attach = source.Attach
+	cfg.Attach = in.start.Attach
 	if err = cfg.checkCertificate(me.Addr); err != nil { // the address may have become known only now
 		return nil, err
 	}
-	if in.node, in.loop, err = newNode(ctx, &cfg, me, in.start); err != nil {
+	if in.node, in.loop, err = newNode(ctx, &cfg, me, in.start.Tree); err != nil {
 		return nil, err
 	}
 
@@ -191,8 +189,8 @@ func openInstance(
 		Past:    in.past,
 		Wall:    n.wall,
 
-		JournalWrongUpTo: source.WrongUpTo,
-		JournalDiscards:  source.Discards,
+		JournalWrongUpTo: in.start.WrongUpTo,
+		JournalDiscards:  in.start.Discards,
 	}
 
 	cfg.limitConns(&srv)
@@ -307,8 +305,8 @@ func (in *instance) announceReady() {
 		})
 	}
 
-	if in.start.From != "" {
-		n.cfg.Log.Info("attached", "to", in.start.From, "rev", in.start.Consensus.Applied, "bytes", in.start.Bytes)
+	if tree := in.start.Tree; tree.From != "" {
+		n.cfg.Log.Info("attached", "to", tree.From, "rev", tree.Consensus.Applied, "bytes", tree.Bytes)
 	}
 	if n.cfg.usesSeeds() {
 		n.members.WarnFewSlots(n.cfg.Members)

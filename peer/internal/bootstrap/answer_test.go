@@ -60,7 +60,7 @@ func TestAttachingNodeTellsReason(t *testing.T) {
 	defer stop()
 	begun := time.Now()
 	finding.Go(func() {
-		_, _ = FindTree(ctx, cfg, &handshake.Identity{ID: "A", Secrets: access.Open()}, handoff) // it ends with ctx
+		_, _ = FindTree(ctx, *cfg, &handshake.Identity{ID: "A", Secrets: access.Open()}, handoff) // it ends with ctx
 	})
 
 	c, err := client.Config{Pinned: true, Patient: true}.Dial(ctx, l.Addr().String())

@@ -62,19 +62,31 @@ type Config struct {
 	Wall            origin.Clock // of this machine, for the first revision
 
 	Decision *proto.Decision // for which this process has given up its cluster; nil: none
-
-	// SupersededBy is the line of a cluster for which this process has stopped. FindTree updates it.
-	SupersededBy lineage.Line
-
-	// WrongUpTo is set by FindTree if the node's own tree has turned out to differ from the cluster's.
-	// A journal that ends at this revision or before it must not be continued.
-	WrongUpTo int64
-
-	// Discards is set by FindTree if the node gives up the tree in its journal. It is the revision at
-	// which the cluster of that tree began.
-	Discards int64
+	Earlier  Findings        // of the previous node of this process
 
 	beginRefusing func() // see refuseClientsOnWait; nil: the node does not
+}
+
+// Findings is what a process has learned about its own data while it looked for a tree. Each of its
+// nodes passes them on to the next one, because the writer of the journal may not have heard them.
+type Findings struct {
+	// SupersededBy is the line of a cluster for which this process has stopped.
+	SupersededBy lineage.Line
+
+	// WrongUpTo is not 0 if the node's own tree has turned out to differ from the cluster's. A
+	// journal that ends at this revision or before it must not be continued.
+	WrongUpTo int64
+
+	// Discards is not 0 if the node gives up the tree in its journal. It is the revision at which
+	// the cluster of that tree began.
+	Discards int64
+}
+
+// Result is how a node begins.
+type Result struct {
+	Tree   *snapshot.State
+	Attach []string // Config.Attach, or the addresses that Config.Locate has returned
+	Findings
 }
 
 // FindTree returns the tree with which the node me begins. This is the only place that decides
@@ -88,42 +100,44 @@ type Config struct {
 //	Restore       from files, for a new cluster of this node. It is an error if the journal has data
 //	none of them  a new cluster of this node, with an empty tree
 //
-// It sets cfg.Attach to the addresses that Locate has returned. If AnswersWhileWaiting, l is a
-// *proto.HandoffListener, at which this node answers. If MeetsOthers, FindTree stores the address
-// at which the node can be dialed in me.
-func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
+// If AnswersWhileWaiting, l is a *proto.HandoffListener, at which this node answers. If MeetsOthers,
+// FindTree completes me with the address at which the node can be dialed, and the id of its journal.
+func FindTree(ctx context.Context, cfg Config, me *handshake.Identity, l net.Listener) (r Result, err error) {
 	handoff, _ := l.(*proto.HandoffListener)
 	if handoff != nil && !cfg.MeetsOthers() {
 		defer cfg.refuseClientsOnWait(ctx, me, handoff)()
 	}
 
+	r = Result{Attach: cfg.Attach, Findings: cfg.Earlier}
 	if cfg.Rejoin != nil {
-		return rejoinCluster(ctx, cfg, me)
+		r.Tree, err = rejoinCluster(ctx, &cfg, me)
+		return r, err
 	}
 	if handoff != nil && cfg.MeetsOthers() {
-		return findCluster(ctx, cfg, me, handoff)
+		return findCluster(ctx, &cfg, me, handoff)
 	}
 	if len(cfg.Attach) == 0 && cfg.Locate != nil {
-		var err error
 		if cfg.Attach, err = cfg.Locate(ctx, me.ID, me.Addr); err == nil {
 			err = cfg.CheckRestore(me.Alpha) // only a new cluster can be restored
 		}
 		if err != nil {
-			return nil, err
+			return r, err
 		}
+		r.Attach = cfg.Attach
 	}
 
-	if len(cfg.Attach) > 0 {
-		return attachToCluster(ctx, cfg, me)
-	}
 	self := founder{id: me.ID, addr: me.Addr}
 	switch {
+	case len(cfg.Attach) > 0:
+		r.Tree, err = attachToCluster(ctx, &cfg, me)
 	case cfg.Recover != "":
-		return findCluster(ctx, cfg, me, nil)
+		return findCluster(ctx, &cfg, me, nil)
 	case cfg.Restore != nil:
-		return cfg.restoreCluster(ctx, me, self)
+		r.Tree, err = cfg.restoreCluster(ctx, me, self)
+	default:
+		r.Tree, err = cfg.foundCluster(me, cfg.clockRev(), store.Format, self)
 	}
-	return cfg.foundCluster(me, cfg.clockRev(), store.Format, self)
+	return r, err
 }
 
 // reportWait tells the program what the node waits for.

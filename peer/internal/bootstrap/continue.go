@@ -26,7 +26,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	before := s.reader.current
 	own := s.reader.update(ctx)
 	if err := s.syncSuperseder(ctx); err != nil && s.reader.id != "" {
-		own = ownState{waitFor: "its journal: " + err.Error()}
+		own = unusableJournal("its journal: " + err.Error())
 	}
 	own.id, own.journal = s.me.Load().ID, s.reader.id
 	s.journal.Store(new(s.reader.id))
@@ -35,7 +35,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		s.logOffer(o)
 	}
 
-	own.memoryOnly, own.decision = s.cfg.Recover == "", s.currentDecision()
+	own.decision = s.currentDecision()
 	if s.original.journal == own.journal {
 		own.original = s.original.addr
 	}
@@ -44,7 +44,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	}
 
 	// It has no state while the journal is read.
-	offer := &proto.Offer{Known: s.knownAddrs(), Declares: true, SupersededBy: ctl.FormatLine(s.cfg.SupersededBy)}
+	offer := &proto.Offer{Known: s.knownAddrs(), Declares: true, SupersededBy: ctl.FormatLine(s.findings.SupersededBy)}
 	switch {
 	case o != nil:
 		offer.Highest, offer.Time, offer.State = o.highest, o.time, handshake.EncodeState(o.state)
@@ -55,11 +55,11 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	me := *s.me.Load()
 	me.Offer = func(*proto.Hello) *proto.Offer { return offer }
 	me.Journal, me.Offers, me.OffersFormat, me.Stage = "", nil, 0, proto.Stage_TAKING
-	if own.waitFor == "" {
+	if own.state.hasOffer() {
 		me.Stage = proto.Stage_NONE
 	}
 
-	me.Superseded = o != nil && s.cfg.SupersededBy.Supersedes(o.state.Tip())
+	me.Superseded = o != nil && s.findings.SupersededBy.Supersedes(o.state.Tip())
 	var tree *store.Store
 	if o != nil {
 		me.Journal, me.Offers, tree = o.journal, offer.State, o.tree

@@ -75,18 +75,18 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	}
 
 	next := recovery.StateOf(v)
-	if s.cfg.SupersededBy.Supersedes(next.Tip()) {
+	if s.findings.SupersededBy.Supersedes(next.Tip()) {
 		return nil, errors.New("the cluster " + next.Cluster + " is superseded")
 	}
-	if inJournal != s.cfg.Discards || !fromMemory {
-		s.cfg.Discards = 0 // an earlier node of this process has set it, and it is done or out of date
+	if inJournal != s.findings.Discards || !fromMemory {
+		s.findings.Discards = 0 // an earlier node of this process has set it, and it is done or out of date
 	}
 	switch following(next) {
 	case recovery.Refused:
 		s.refused.Store(&next)
 		return nil, &waitError{proto.ReasonNeedsDecision, "the cluster " + next.Cluster + " lacks data of this node"}
 	case recovery.Discarding:
-		s.cfg.Discards = inJournal
+		s.findings.Discards = inJournal
 		s.cfg.Log.Warn("follows another cluster, whose tree replaces that of this node",
 			"cluster", recovery.ClusterOf(v), "had", own.State.Cluster, "rev", own.State.Rev)
 	}

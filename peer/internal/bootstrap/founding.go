@@ -13,17 +13,19 @@ import (
 // How nodes that start with the same command line find their cluster, or found one. This file only
 // decides: seek.go asks the nodes, and makes the tree.
 //
-// Nodes keep no data on disk, so only the members know whether there is a cluster. A node therefore
-// asks all addresses that it was given, the seeds, in rounds:
+// These rules apply while no node that answers offers data from a journal or from its memory, and
+// none has a tree with recovery on. Otherwise package recovery decides: see decideNext. Without
+// such data, only running members know whether there is a cluster. A node therefore asks all
+// addresses that it was given, the seeds, in rounds:
 //
 //  1. If a seed has a tree, the node copies it.
 //  2. Otherwise the first seed founds the cluster, with the others as members. It does so after two
 //     rounds in which the same nodes answered at all seeds, and none of them had a tree.
 //
-// This is safe for two reasons. A node that has a tree never gives it up, and gets a new id when it
-// restarts. So a node that had no tree at the end of the first round had none at the beginning of
-// it either. Between the two rounds, then, no seed had a tree, all at the same moment, so no
-// cluster existed that could continue. No other cluster can have begun since, because only the
+// This is safe because a node keeps its tree for as long as it keeps its id: a process that
+// restarts, or gives up its tree, draws a new one. So a node that has no tree in the second round
+// has never had one. Between the two rounds, then, no seed had a tree, all at the same moment, so
+// no cluster existed that could continue. No other cluster can have begun since, because only the
 // first seed founds one.
 //
 // The founder cannot decide anything alone: first a majority has to copy its tree, and until the
@@ -55,46 +57,31 @@ func (w seedReply) describeProblem() string {
 	return w.Addr + ": " + strings.TrimPrefix(w.Problem.Error(), w.Addr+": ")
 }
 
-// nextAction is what a node without a tree does next. One of the fields up to Wait is set, or
-// Rivals.
-type nextAction struct {
-	AttachTo  []string                   // copy the tree from one of these addresses
-	FoundWith []seedReply                // found a cluster with all of these
-	Continue  *recovery.RecoveredCluster // found this cluster, which continues an older one
-	AskAgain  bool                       // ask once more, soon
-	AtOnce    bool                       // ask once more, at once
-	Wait      waitReason                 // wait, and log the reason
-	Rivals    []recovery.Reply           // nodes with other data, about which an operator has to decide
-
-	CanForce bool              // an operator can end the wait by forcing a quorum
-	Decision recovery.Decision // by which the node attaches
-}
-
 // decideFounding decides by the replies of the seeds in this round and in the one before, both in
 // the order of the seeds.
-func decideFounding(self string, before, now []seedReply) nextAction {
-	var s nextAction
+func decideFounding(self string, before, now []seedReply) recovery.StartStep {
+	var withTree []string
 	for _, w := range now {
 		if w.Problem == nil && w.Stage == proto.Stage_TREE {
-			s.AttachTo = append(s.AttachTo, w.Addr)
+			withTree = append(withTree, w.Addr)
 		}
 	}
 
-	if s.AttachTo != nil {
-		return s
-	}
-	if missing := reasonsToWait(now); len(missing) > 0 {
-		return nextAction{Wait: waitReason{what: strings.Join(missing, "; ")}}
-	}
-
-	switch {
+	switch missing := reasonsToWait(now); {
+	case withTree != nil:
+		return recovery.StartStep{Kind: recovery.StartAttach, AttachTo: withTree}
+	case missing != nil:
+		return waitFor(strings.Join(missing, "; "))
 	case now[0].ID != self:
-		return nextAction{Wait: waitReason{what: now[0].Addr + ": it is the first one, and founds the cluster"}}
+		return waitFor(now[0].Addr + ": it is the first one, and founds the cluster")
 	case !slices.EqualFunc(before, now, sameNode):
-		return nextAction{AskAgain: true}
+		return recovery.StartStep{Kind: recovery.StartConfirm, Pause: settleTime}
 	}
-	return nextAction{FoundWith: now}
+	return recovery.StartStep{Kind: recovery.StartFound}
 }
+
+// waitFor returns the step that waits for an obstacle which has only a description.
+func waitFor(what string) recovery.StartStep { return recovery.WaitFor(recovery.Obstacle{What: what}) }
 
 // reasonsToWait returns the reasons why no cluster can be founded with the nodes of a round.
 func reasonsToWait(round []seedReply) (reasons []string) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -195,17 +196,17 @@ func (w *simWorld) decide(n *simNode, round []seedReply) {
 
 	next := decideFounding(n.id, before, round)
 	switch {
-	case next.AskAgain:
+	case next.Kind == recovery.StartConfirm:
 		w.ask(n)
-	case next.FoundWith != nil:
-		c := &simCluster{name: fmt.Sprint("cluster", len(w.clusters)), first: w.firstRev(n, next.FoundWith)}
-		for _, m := range next.FoundWith[:min(w.members, len(next.FoundWith))] {
+	case next.Kind == recovery.StartFound:
+		c := &simCluster{name: fmt.Sprint("cluster", len(w.clusters)), first: w.firstRev(n, round)}
+		for _, m := range round[:min(w.members, len(round))] {
 			c.members = append(c.members, w.node(m.ID))
 		}
 		w.clusters = append(w.clusters, c)
 		n.stage, n.tree, n.begins = proto.Stage_TREE, c, c.first+simFiles+simAlpha+1
 		w.note("%s founds %s at %d", n.id, c.name, c.first)
-	case next.AttachTo != nil:
+	case next.Kind == recovery.StartAttach:
 		w.take(n, slices.Index(placesOf(w.seeds), next.AttachTo[w.rnd.IntN(len(next.AttachTo))]))
 	default:
 		w.After(50+w.rnd.IntN(500), func() { w.askAgain(n) })

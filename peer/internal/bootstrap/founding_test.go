@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -145,12 +146,12 @@ func none(addr, id string) seedReply { return seedReply{Addr: addr, ID: id, Stag
 
 func TestDecideNext(t *testing.T) {
 	both := []seedReply{none("a:1", "A"), none("b:1", "B")}
-	assert.T(t, decideFounding("A", nil, both).AskAgain)
-	assert.Equal(t, both, decideFounding("A", both, both).FoundWith)
-	assert.Equal(t, nextAction{Wait: waitReason{what: "a:1: it is the first one, and founds the cluster"}},
+	assert.Equal(t, recovery.StartConfirm, decideFounding("A", nil, both).Kind)
+	assert.Equal(t, recovery.StartFound, decideFounding("A", both, both).Kind)
+	assert.Equal(t, waitFor("a:1: it is the first one, and founds the cluster"),
 		decideFounding("B", both, both))
 	twins := []seedReply{none("a:1", "A"), none("b:1", "A")}
-	assert.Equal(t, nextAction{Wait: waitReason{what: "b:1: it is the same node as a:1"}},
+	assert.Equal(t, waitFor("b:1: it is the same node as a:1"),
 		decideFounding("A", twins, twins))
 }
 
@@ -159,17 +160,17 @@ func TestDecideNext(t *testing.T) {
 // it has none. Only the next round shows that B and D have a tree, or are about to have one.
 func TestOneRoundIsNotEnough(t *testing.T) {
 	first := []seedReply{none("a", "A2"), none("b", "B1"), none("c", "C2"), none("d", "D1"), none("e", "E1")}
-	assert.T(t, decideFounding("A2", nil, first).AskAgain)
+	assert.Equal(t, recovery.StartConfirm, decideFounding("A2", nil, first).Kind)
 	second := slices.Clone(first)
 	second[1].Stage, second[3].Stage = proto.Stage_TREE, proto.Stage_TAKING
 	assert.Equal(t, []string{"b"}, decideFounding("A2", first, second).AttachTo)
 	second[1].Stage = proto.Stage_TAKING
 	assert.Equal(t, "b: it is about to join a cluster; d: it is about to join a cluster",
-		decideFounding("A2", first, second).Wait.what)
-	assert.T(t, decideFounding("A2", second, first).AskAgain) // it begins from the start
+		decideFounding("A2", first, second).Obstacle.What)
+	assert.Equal(t, recovery.StartConfirm, decideFounding("A2", second, first).Kind) // it begins from the start
 	third := slices.Clone(first)
 	third[1].ID = "B2" // the node that answered for B before may have had a tree since
-	assert.T(t, decideFounding("A2", first, third).AskAgain)
+	assert.Equal(t, recovery.StartConfirm, decideFounding("A2", first, third).Kind)
 }
 
 // A cluster begins with the new format if all of its founders know that, and so do the seeds that

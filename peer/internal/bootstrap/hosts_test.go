@@ -161,7 +161,8 @@ func (h *host) start(change ...func(*Config)) *testNode {
 func (n *testNode) run(ctx context.Context, cfg *Config, l net.Listener) {
 	defer close(n.ended)
 	defer l.Close()
-	o, err := FindTree(ctx, cfg, n.me, l)
+	found, err := FindTree(ctx, *cfg, n.me, l)
+	o := found.Tree
 	if err == nil {
 		n.me.Tree = o.Store.View
 	}

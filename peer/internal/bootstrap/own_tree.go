@@ -18,8 +18,9 @@ import (
 // ownTree is the tree that a node has before it fetches that of its cluster. The zero ownTree is
 // that of a node without one.
 type ownTree struct {
-	st      *store.Store // nil: there is none, or it is of no use
-	release func()       // drops all other references to st
+	st       *store.Store // nil: there is none, or it is of no use
+	release  func()       // drops all other references to st
+	findings *Findings    // of the node; set if st is
 }
 
 // giveUp logs why the node copies all files, and frees the memory of its own tree for them.
@@ -34,13 +35,13 @@ func (own *ownTree) giveUp(log *slog.Logger, why string) {
 func logWholeCopy(log *slog.Logger, why string) { log.Info("copies the whole tree", "why", why) }
 
 // fetch calls fetchFrom with the node's tree as the base. If the changes since then give a wrong
-// result, it calls fetchFrom again without a base, and sets cfg.WrongUpTo.
+// result, it calls fetchFrom again without a base, and sets Findings.WrongUpTo.
 func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build snapshot.Builder) error) error {
 	build := func(t *snapshot.Tree) (*store.Store, error) {
 		if !t.IsWhole() {
 			st, err := t.Replay(cfg.Limits, own.st)
-			if errors.Is(err, snapshot.ErrWrongBase) {
-				cfg.WrongUpTo = max(cfg.WrongUpTo, t.Applied)
+			if errors.Is(err, snapshot.ErrWrongBase) && own.findings != nil {
+				own.findings.WrongUpTo = max(own.findings.WrongUpTo, t.Applied)
 			}
 			return st, err
 		}
@@ -59,7 +60,7 @@ func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build s
 
 // ownTree returns the tree that this node offers, if it has read one.
 func (s *seeker) ownTree() *ownTree {
-	own := &ownTree{release: s.releaseOffer}
+	own := &ownTree{release: s.releaseOffer, findings: &s.findings}
 	if o := s.reader.current; o != nil {
 		own.st = o.tree
 	}

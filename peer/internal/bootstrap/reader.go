@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 )
 
@@ -51,7 +52,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 			r.current = &offer{}
 			r.current.addTree(r.cfg.Memory, time.Now().UnixNano())
 		}
-		return ownState{}
+		return ownState{state: journalNone}
 	}
 
 	id, err := r.cfg.Claim.TakeOn(disk, dir) // each time: a person may have put a new journal in its place
@@ -59,10 +60,10 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		r.current = nil
 	}
 	if errors.Is(err, journal.ErrNoID) {
-		return ownState{waitFor: "its journal: there is none in " + dir + ", until doozer-backup creates it"}
+		return unusableJournal("its journal: there is none in " + dir + ", until doozer-backup creates it")
 	}
 	if err != nil {
-		return ownState{waitFor: "its journal: " + err.Error()}
+		return unusableJournal("its journal: " + err.Error())
 	}
 
 	first := r.id == ""
@@ -96,14 +97,19 @@ func (r *offerReader) update(ctx context.Context) ownState {
 
 	switch {
 	case r.results != nil:
-		return ownState{waitFor: readsJournal, cluster: r.inside}
+		return ownState{state: journalReading, obstacle: recovery.Obstacle{What: readsJournal}, cluster: r.inside}
 	case errors.Is(r.current.problem, errOtherName):
-		return ownState{waitFor: r.current.problem.Error(), cause: proto.ReasonNeedsDecision}
+		return ownState{state: journalUnusable, obstacle: needsDecision(r.current.problem.Error())}
 	case r.current.problem != nil && r.current.tree == nil:
-		why := "its journal does not count: " + r.current.problem.Error()
-		return ownState{waitFor: why, cause: proto.ReasonNeedsDecision, damaged: true, remains: r.current.remains}
+		why := needsDecision("its journal does not count: " + r.current.problem.Error())
+		return ownState{state: journalDamaged, obstacle: why, remains: r.current.remains}
 	}
-	return ownState{damaged: r.current.problem != nil}
+	return ownState{state: journalReady}
+}
+
+// needsDecision returns an obstacle that an operator has to remove.
+func needsDecision(what string) recovery.Obstacle {
+	return recovery.Obstacle{Cause: proto.ReasonNeedsDecision, What: what}
 }
 
 // read reads the journal after a delay. The tree of an earlier offer is released before.

@@ -35,7 +35,7 @@ func TestJournalIsReplaced(t *testing.T) {
 		t.Helper()
 		for late := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 			state := r.update(t.Context())
-			if o := r.current; state.waitFor == "" && o != nil {
+			if o := r.current; state.state == journalReady && o != nil {
 				assert.Equal(t, id, o.journal)
 				assert.Equal(t, data, o.tree != nil)
 				return
@@ -46,7 +46,7 @@ func TestJournalIsReplaced(t *testing.T) {
 
 	await(old, true)
 	assert.Equal(t, nil, os.Rename(dir, dir+"-old"))
-	assert.NotEqual(t, "", r.update(t.Context()).waitFor)
+	assert.T(t, !r.update(t.Context()).state.hasOffer())
 	next, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
 	await(next, false)

@@ -301,11 +301,11 @@ func TestRejoinWithoutReading(t *testing.T) {
 	}
 
 	// A founding from this cluster may lack what the journal has.
-	assert.Equal(t, nextAction{Wait: waitReason{what: state.waitFor}}, decideNext(state, 1, nil, []seedReply{living}))
+	assert.Equal(t, waitFor(readsJournal), decideNext(state, 1, nil, []seedReply{living}))
 	living.Offer.State.Line = nil
 	assert.Equal(t, []string{a.host.addr}, decideNext(state, 1, nil, []seedReply{living}).AttachTo)
 	living.Offer.State.Cluster = "another"
-	assert.Equal(t, nextAction{Wait: waitReason{what: state.waitFor}}, decideNext(state, 1, nil, []seedReply{living}))
+	assert.Equal(t, waitFor(readsJournal), decideNext(state, 1, nil, []seedReply{living}))
 	untilTogether(t, a, b, c.host.start())
 }
 

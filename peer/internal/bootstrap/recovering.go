@@ -10,43 +10,63 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/proto"
 )
 
 // This file decides what a node without a tree does while some nodes can recover the cluster. It
 // applies package recovery to the replies of a round. Without any data of an old cluster,
 // founding.go decides.
 
-// ownState is the progress of a node with its own journal.
-type ownState struct {
-	id      string
-	journal string       // the id of the journal, also while it is read; "": none
-	waitFor string       // why the node has no offer yet; "": it has
-	cause   proto.Reason // of that wait, as in waitReason
-	cluster string       // the id of the cluster in the journal, while that is read
-	damaged bool         // the journal does not count
-	remains remains      // of that journal
+// journalState says how far a node without a tree has come with its own journal.
+type journalState uint8
 
-	original   string            // the address of the node whose journal this one has a copy of; "": none is known
-	memoryOnly bool              // the node is started without a journal
-	decision   recovery.Decision // of an operator
+const (
+	journalReady    journalState = iota // it is read, or the node offers its memory in place of a damaged one
+	journalNone                         // the node is started without one, and offers only its memory
+	journalReading                      // the node may only join the cluster that the journal names
+	journalDamaged                      // the node may only join a cluster that has the readable part
+	journalUnusable                     // it is missing, locked or of a cluster with another name
+)
+
+// hasOffer reports whether the node can take part in a founding or a recovery.
+func (s journalState) hasOffer() bool { return s == journalReady || s == journalNone }
+
+// ownState is what a node knows about itself when it decides.
+type ownState struct {
+	id       string
+	journal  string            // the id of the journal, also while it is read; "": none
+	decision recovery.Decision // of an operator
+
+	state    journalState
+	obstacle recovery.Obstacle // in the states without an offer
+	cluster  string            // journalReading: the id of the cluster in the journal
+	remains  remains           // journalDamaged
+
+	// The address of the node whose journal this one has a copy of; "": none is known. A copy stays
+	// one in each state, such as while it is read again.
+	original string
+}
+
+// unusableJournal returns the state of a node that waits for the end of a problem with its journal.
+func unusableJournal(what string) ownState {
+	return ownState{state: journalUnusable, obstacle: recovery.Obstacle{What: what}}
 }
 
 // decideNext decides by the replies in this round and in the one before. Those of the seeds come
 // first, in their order. One reply of this round is that of the node itself.
-func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
+func decideNext(own ownState, seeds int, before, now []seedReply) recovery.StartStep {
 	if addr := cmp.Or(own.original, holderOf(own, now)); addr != "" {
-		return nextAction{Wait: waitReason{what: fmt.Sprintf(
+		return waitFor(fmt.Sprintf(
 			"another journal: %s has the same one, %s: stop the node with the copy, and delete the copy",
-			addr, own.journal)}}
+			addr, own.journal))
 	}
 
 	replies := repliesOf(now)
-	if own.waitFor != "" {
+	if !own.state.hasOffer() {
 		if living := joinable(own, replies); living != nil {
-			return nextAction{AttachTo: living}
+			return recovery.StartStep{Kind: recovery.StartAttach, AttachTo: living}
 		}
-		return nextAction{Wait: waitReason{cause: own.cause, what: own.waitFor + own.remains.describeRefusal(replies)}}
+		own.obstacle.What += own.remains.describeRefusal(replies)
+		return recovery.WaitFor(own.obstacle)
 	}
 	if !recovery.HasData(replies) && !slices.ContainsFunc(replies, isInRecoverableCluster) {
 		return decideFounding(own.id, seedsOnly(seeds, before), seedsOnly(seeds, now))
@@ -55,7 +75,7 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 	for i := range replies {
 		replies[i].Seed = i < seeds
 	}
-	if own.memoryOnly {
+	if own.state == journalNone {
 		own.decision.Follow = recovery.ServedByMost(recovery.ReplyOf(own.id, replies), replies)
 	}
 	for i := range replies {
@@ -64,13 +84,8 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 		}
 	}
 	next := recovery.Decide(own.id, repliesOf(before), replies)
-	why := waitReason{what: next.WaitFor, lacks: next.Lacks, founder: next.Founder, survivor: next.Survivor}
-	why.canReverse = next.Superseded
-	if next.NeedsDecision {
-		why.cause = proto.ReasonNeedsDecision
-	}
-	return nextAction{AttachTo: next.AttachTo, Continue: next.Continue, AtOnce: next.AskAgain, Wait: why,
-		Rivals: next.Rivals, CanForce: next.CanForce, Decision: own.decision}
+	next.Decision = own.decision
+	return next
 }
 
 // holderOf returns the address of a node that has a tree, and the same journal as this node, or "".
@@ -107,7 +122,7 @@ func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 			continue
 		}
 		_, left := r.State.Line.ForkFrom(own.cluster)
-		repairs := own.damaged && own.remains.following(r.State) != recovery.Refused
+		repairs := own.state == journalDamaged && own.remains.following(r.State) != recovery.Refused
 		if r.Quorum && (repairs || own.cluster != "" && r.State.Cluster == own.cluster && !left) {
 			addrs = append(addrs, r.Addr)
 		}

@@ -34,15 +34,11 @@ func TestCopyOfLivingNodesJournal(t *testing.T) {
 	living.Offer.Quorum = true
 	copied := answerOf("B", proto.Stage_TAKING, state)
 	copied.ID, copied.Addr = "C1", "c:1"
-	for _, waitFor := range []string{"", "its journal, which it reads"} {
-		own := ownState{id: "C1", journal: "B", cluster: "R", waitFor: waitFor}
+	for _, progress := range []journalState{journalReady, journalReading} {
+		own := ownState{id: "C1", journal: "B", cluster: "R", state: progress}
 		next := decideNext(own, 2, nil, []seedReply{living, copied})
 		assert.Equal(t,
-			nextAction{
-				Wait: waitReason{
-					what: "another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy",
-				},
-			}, next)
+			waitFor("another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy"), next)
 		own.journal, copied.Journal = "C", "C"
 		assert.Equal(t, []string{"b:1"}, decideNext(own, 2, nil, []seedReply{living, copied}).AttachTo)
 		copied.Journal = "B"
@@ -127,15 +123,15 @@ func TestDecideRecovery(t *testing.T) {
 		},
 	} {
 		next := decideNext(ownState{id: c.self}, len(c.now), c.now, c.now)
-		got := next.Wait.describe().For
+		got := waitReason{Obstacle: next.Obstacle}.describe().For
 		switch {
-		case next.Continue != nil:
+		case next.Kind == recovery.StartRecover:
 			got = "continue"
 			assert.Equal(t, map[string]string{"A": "A1", "B": "B1", "C": ""}, next.Continue.Members)
 			assert.Equal(t, "b:1", next.Continue.From.Addr)
-		case next.FoundWith != nil:
+		case next.Kind == recovery.StartFound:
 			got = "found"
-		case next.AttachTo != nil:
+		case next.Kind == recovery.StartAttach:
 			got = "attach " + strings.Join(next.AttachTo, " ")
 		}
 		assert.T(t, strings.Contains(got, c.want) && got != "", name, got)

@@ -40,7 +40,8 @@ func bootWith(ctx context.Context, r *Restore) (*snapshot.State, error) {
 	if err := cfg.CheckRestore(me.Alpha); err != nil {
 		return nil, fmt.Errorf("restore: %w", err) // as peer.Config.Check does
 	}
-	return FindTree(ctx, cfg, me, nil)
+	found, err := FindTree(ctx, *cfg, me, nil)
+	return found.Tree, err
 }
 
 // entry is a file in the notation of the tests.

@@ -45,6 +45,8 @@ type seeker struct {
 	callers *callers
 	answer  func() // lets this node answer others from now on
 
+	findings Findings // so far
+
 	// For recoveries.
 	reader  *offerReader
 	offered atomic.Pointer[store.Store] // the tree that this node sends to one that continues the cluster; nil: none
@@ -71,10 +73,10 @@ func findCluster(
 	cfg *Config,
 	me *handshake.Identity,
 	l *proto.HandoffListener,
-) (*snapshot.State, error) {
+) (Result, error) {
 	began := time.Now()
 	s := &seeker{cfg: cfg, seeds: cfg.seeds(), strange: handshake.LimitedLog{To: cfg.Log}, callers: newCallers(),
-		copies: snapshot.NewCopies(func() int64 { return int64(time.Since(began)) })}
+		findings: cfg.Earlier, copies: snapshot.NewCopies(func() int64 { return int64(time.Since(began)) })}
 	if s.lone = len(s.seeds) == 0; s.lone {
 		s.seeds = []string{me.Addr}
 	}
@@ -98,7 +100,7 @@ func findCluster(
 	end()
 	answering.Wait()
 	me.Addr, me.Journal = s.me.Load().Addr, s.reader.id
-	return o, err
+	return Result{Tree: o, Attach: cfg.Attach, Findings: s.findings}, err
 }
 
 // askUntilFound asks the seeds, and other nodes that it knows, in rounds until there is a tree.
@@ -128,25 +130,26 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		}
 		next := decideNext(own, len(s.seeds), before, now)
 		before = now
-		if next.Continue == nil && !next.AtOnce {
+		if !next.IsRecovering() {
 			s.ready = time.Time{}
 		} else if s.ready.IsZero() {
 			s.ready = time.Now()
 		}
 
-		news, why := s.news(), next.Wait.describe()
-		switch {
-		case next.AtOnce || next.AskAgain && s.lone:
-			rest, why = time.Millisecond, s.latestWait()
-		case next.AskAgain:
-			rest, news = settleTime, nil
-			why = waitReason{cause: proto.ReasonStarting, what: "all are there"}.describe()
-		case next.FoundWith != nil && s.cfg.Restore != nil:
-			me := s.me.Load()
-			return s.cfg.restoreCluster(ctx, me, founder{me.ID, me.Addr, s.reader.id})
-		case next.FoundWith != nil:
-			return s.foundCluster(next.FoundWith)
-		case next.Continue != nil:
+		news, why := s.news(), s.latestWait()
+		switch next.Kind {
+		case recovery.StartConfirm:
+			rest = time.Millisecond
+			if next.Pause > 0 && !s.lone {
+				rest, news = next.Pause, nil
+				why = proto.Wait{Cause: proto.ReasonStarting, For: health.ForMoment + "all are there"}
+			}
+		case recovery.StartFound:
+			if me := s.me.Load(); s.cfg.Restore != nil {
+				return s.cfg.restoreCluster(ctx, me, founder{me.ID, me.Addr, s.reader.id})
+			}
+			return s.foundCluster(seedsOnly(len(s.seeds), now))
+		case recovery.StartRecover:
 			o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
 				return s.continueCluster(ctx, next.Continue, now)
 			})
@@ -157,15 +160,14 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			if !errors.Is(err, errMoreOffers) {
 				news = nil // the attempt itself can cause news
 			}
-		case next.AttachTo != nil:
+		case recovery.StartAttach:
 			o, err := s.takeTree(ctx, next, now)
 			if err == nil {
 				return o, nil
 			}
 			news, why = nil, reasonAfter(err).describe()
-		case own.waitFor == "" && recovery.HasData(repliesOf(now)):
-			s.answer()
-			why = s.completeReason(next, now).describe()
+		case recovery.StartWait:
+			why = s.explainWait(next.Obstacle, own, now).describe()
 		}
 
 		s.logWait(why)
@@ -175,13 +177,20 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 	}
 }
 
-// completeReason returns why a node waits that has read its journal, while some nodes have data.
-func (s *seeker) completeReason(next nextAction, round []seedReply) waitReason {
-	r, o := next.Wait, s.reader.current
+// explainWait adds the other nodes and the operator's commands to an obstacle, and lets this node
+// answer these commands. That needs an offer of this node, and a node without a tree that has data.
+func (s *seeker) explainWait(obstacle recovery.Obstacle, own ownState, round []seedReply) waitReason {
+	r := waitReason{Obstacle: obstacle}
+	if !own.state.hasOffer() || !recovery.HasData(repliesOf(round)) {
+		r.Rivals, r.CanForce = nil, false
+		return r
+	}
+
+	s.answer()
+	o := s.reader.current
 	r.addRound(round)
-	r.own, r.hosts, r.inMemory, r.noJournal = o.state, o.hosts, o.memory, s.cfg.Recover == ""
-	r.rivals, r.canForce, r.command = next.Rivals, next.CanForce, s.cfg.Command
-	r.supersededBy = s.cfg.SupersededBy
+	r.own, r.hosts, r.inMemory, r.noJournal = o.state, o.hosts, o.memory, own.state == journalNone
+	r.command, r.supersededBy = s.cfg.Command, s.findings.SupersededBy
 	return r
 }
 
@@ -245,11 +254,11 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 			delete(missing, a.Addr)
 			next := decideNext(own, len(s.seeds), before, round)
 			switch {
-			case next.AttachTo != nil && !joins && own.waitFor != "":
+			case next.Kind == recovery.StartAttach && !joins && !own.state.hasOffer():
 				joins, late = true, time.After(lastAnswers/2) // before it begins to read its journal
-			case next.AttachTo != nil && !joins:
+			case next.Kind == recovery.StartAttach && !joins:
 				joins, late = true, time.After(lastAnswers)
-			case (next.Continue != nil || next.AtOnce) && late == nil:
+			case next.IsRecovering() && late == nil:
 				late = time.After(waitForStart)
 			}
 		case <-late:
@@ -374,7 +383,7 @@ func (s *seeker) checkOwnAddr() error {
 
 // takeTree gets the tree from one of next.AttachTo, which have answered in a round. Meanwhile no
 // cluster is founded with this node.
-func (s *seeker) takeTree(ctx context.Context, next nextAction, round []seedReply) (*snapshot.State, error) {
+func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []seedReply) (*snapshot.State, error) {
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 
 // This file lets a node remember across restarts that its cluster is superseded.
 
-// supersededName is the file in the journal's folder that has Config.SupersededBy, in the format of
+// supersededName is the file in the journal's folder that has Findings.SupersededBy, in the format of
 // ctl.Line. It can stay when the node has followed: a line does not supersede its own clusters.
 const supersededName = "superseded-by"
 
@@ -62,16 +62,16 @@ func RefreshSuperseder(ctx context.Context, dir string, served lineage.Line) err
 	return SaveSuperseder(ctx, dir, served)
 }
 
-// syncSuperseder gives Config.SupersededBy and its file the later one of their lines. It returns an
+// syncSuperseder gives Findings.SupersededBy and its file the later one of their lines. It returns an
 // error if the file exists and cannot be read. A failed write is logged, and the next call repeats it.
 func (s *seeker) syncSuperseder(ctx context.Context) error {
 	saved, err := readSuperseder(ctx, s.cfg.Recover)
 	if err != nil {
 		return err
 	}
-	if saved.Declared() >= s.cfg.SupersededBy.Declared() {
-		s.cfg.SupersededBy = saved
-	} else if err := SaveSuperseder(ctx, s.cfg.Recover, s.cfg.SupersededBy); err != nil {
+	if saved.Declared() >= s.findings.SupersededBy.Declared() {
+		s.findings.SupersededBy = saved
+	} else if err := SaveSuperseder(ctx, s.cfg.Recover, s.findings.SupersededBy); err != nil {
 		s.strange.Warn("cannot save that this cluster is superseded; do not restart this node", "err", err)
 	}
 	return nil
@@ -84,9 +84,9 @@ func (s *seeker) noteSuperseder(round []seedReply) bool {
 		return false
 	}
 	by := recovery.Superseder(s.reader.current.state, repliesOf(round)...)
-	if by.Declared() <= s.cfg.SupersededBy.Declared() {
+	if by.Declared() <= s.findings.SupersededBy.Declared() {
 		return false
 	}
-	s.cfg.SupersededBy = by
+	s.findings.SupersededBy = by
 	return true
 }

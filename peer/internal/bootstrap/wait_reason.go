@@ -18,28 +18,21 @@ import (
 // waitReason is why a node without a tree waits. Only describe makes a sentence of it, and no code
 // reads that sentence.
 type waitReason struct {
-	cause    proto.Reason       // zero: proto.ReasonWaiting
-	what     string             // what the node waits for, unless another field says it
-	lacks    *recovery.Shortage // the missing journals
-	founder  string             // the journal of the node that has to found the cluster
-	survivor string             // the journal of a node that is missing from a forced quorum
+	recovery.Obstacle
 
 	// The other nodes: see addRound.
 	silent  []seedReply
 	running []string            // the addresses of nodes with a tree, but without quorum
 	copies  map[string][]string // by journal: the addresses of the nodes, if several have it
 
-	// This node and its operator: see seeker.completeReason.
+	// This node and its operator: see seeker.explainWait.
 	own       recovery.State
 	hosts     map[string]string // the addresses of nodes, by journal
-	rivals    []recovery.Reply
-	command   string // begins the operator's commands
-	canForce  bool
-	inMemory  bool // its journal lacks the newest changes
+	command   string            // begins the operator's commands
+	inMemory  bool              // its journal lacks the newest changes
 	noJournal bool
 
 	supersededBy lineage.Line
-	canReverse   bool // by a later declaration
 }
 
 // waitError is the failure of an attempt to get a tree, with the cause of the wait that follows.
@@ -52,10 +45,10 @@ func (e *waitError) Error() string { return e.what }
 
 // reasonAfter returns the reason to wait after a failed attempt to get a tree.
 func reasonAfter(err error) waitReason {
-	r := waitReason{what: err.Error()}
+	r := waitReason{Obstacle: recovery.Obstacle{What: err.Error()}}
 	known, ok := errors.AsType[*waitError](err)
 	if ok {
-		r.cause = known.cause
+		r.Cause = known.cause
 	}
 	return r
 }
@@ -87,11 +80,11 @@ func (r *waitReason) addRound(round []seedReply) {
 
 // describe returns the reason as the node reports it.
 func (r waitReason) describe() proto.Wait {
-	if r.rivals == nil {
+	if r.Rivals == nil {
 		return r.describeOwnCluster()
 	}
 	w := r.describeRivals()
-	if r.canForce { // else only the rivals are in the way
+	if r.CanForce { // else only the rivals are in the way
 		own := r.describeOwnCluster()
 		w.For += "; its own cluster waits for " + own.For
 		w.Commands = append(w.Commands, own.Commands...)
@@ -101,18 +94,18 @@ func (r waitReason) describe() proto.Wait {
 
 // describeOwnCluster is describe without the rivals.
 func (r waitReason) describeOwnCluster() proto.Wait {
-	w := proto.Wait{Cause: cmp.Or(r.cause, proto.ReasonWaiting), For: r.what}
+	w := proto.Wait{Cause: cmp.Or(r.Cause, proto.ReasonWaiting), For: r.What}
 	switch {
-	case r.lacks != nil:
+	case r.Lacks != nil:
 		w.For = r.describeShortage()
-	case r.founder != "":
-		w.For = "the node with the journal " + r.nameJournals(r.founder) + ", which founds the cluster"
-	case r.survivor != "":
-		w.For = "the survivor with the journal " + r.nameJournals(r.survivor) + ", which the operator has confirmed"
-	case r.cause == proto.ReasonStarting:
-		w.For = health.ForMoment + r.what
-	case r.cause == proto.ReasonNeedsDecision:
-		w.For = health.ForDecision + r.what
+	case r.Founder != "":
+		w.For = "the node with the journal " + r.nameJournals(r.Founder) + ", which founds the cluster"
+	case r.Survivor != "":
+		w.For = "the survivor with the journal " + r.nameJournals(r.Survivor) + ", which the operator has confirmed"
+	case r.Cause == proto.ReasonStarting:
+		w.For = health.ForMoment + r.What
+	case r.Cause == proto.ReasonNeedsDecision:
+		w.For = health.ForDecision + r.What
 	}
 
 	var problems []string
@@ -130,12 +123,12 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 		w.For += "; " + addr + " still runs, and has a tree: its log says whether it waits, and what to do"
 	}
 
-	if r.canForce {
+	if r.CanForce {
 		w.Commands = []string{r.command + " -force-quorum"}
 		w.For += "; start the missing nodes; only if they are lost for good, continue without them, " +
 			"on a machine with data: " + w.Commands[0] + "; see " + status.StepsForLostJournals
 	}
-	if r.canReverse && !r.noJournal {
+	if r.Superseded && !r.noJournal {
 		r.offerDeclaration(&w)
 	}
 	if r.inMemory {
@@ -149,11 +142,11 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 
 func (r waitReason) describeShortage() string {
 	text := fmt.Sprintf("a majority of the journals %v; missing: %s",
-		r.lacks.Group, cmp.Or(r.nameJournals(r.lacks.Missing...), "none"))
-	if r.lacks.Running != nil {
-		text += "; in use by a node that still runs: " + r.nameJournals(r.lacks.Running...)
+		r.Lacks.Group, cmp.Or(r.nameJournals(r.Lacks.Missing...), "none"))
+	if r.Lacks.Running != nil {
+		text += "; in use by a node that still runs: " + r.nameJournals(r.Lacks.Running...)
 	}
-	for _, journal := range r.lacks.Back {
+	for _, journal := range r.Lacks.Back {
 		text += "; " + recovery.DescribeBack(r.nameJournals(journal))
 	}
 	return text
@@ -172,9 +165,9 @@ func (r waitReason) nameJournals(journals ...string) string {
 
 // describeRivals describes the conflict with the cluster of the first rival.
 func (r waitReason) describeRivals() proto.Wait {
-	other := r.rivals[0]
+	other := r.Rivals[0]
 	var addrs []string
-	for _, rival := range r.rivals {
+	for _, rival := range r.Rivals {
 		if rival.State.Cluster == other.State.Cluster {
 			addrs = append(addrs, rival.Addr)
 		}

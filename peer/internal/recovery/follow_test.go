@@ -122,11 +122,11 @@ func TestDecisionOutlivesRecovery(t *testing.T) {
 // outcome describes what the first node does after two equal rounds.
 func outcome(replies ...Reply) string {
 	switch next := Decide(replies[0].ID, replies, replies); {
-	case next.AttachTo != nil:
+	case next.Kind == StartAttach:
 		return "joins " + strings.Join(next.AttachTo, "")
-	case next.Rivals != nil:
+	case next.Obstacle.Rivals != nil:
 		return "conflict"
-	case next.Continue != nil:
+	case next.Kind == StartRecover:
 		var ids []string
 		for _, id := range next.Continue.Members {
 			ids = append(ids, id)
@@ -186,7 +186,7 @@ func TestRestoreBeginsOneCluster(t *testing.T) {
 	assert.Equal(t, "waits", outcome(a, b, Reply{Addr: "C", ID: "C", Seed: true, Reading: true}))
 	assert.Equal(t, "conflict", outcome(a, b, freeAt("C", firstAt(50, "CYZ"))))
 	assert.Equal(t, "conflict", outcome(a, b, freeAt("C", restoredTo("C", "y"))))
-	assert.Equal(t, Action{AskAgain: true}, Decide("A", []Reply{a}, []Reply{a, b}))
+	assert.Equal(t, StartStep{Kind: StartConfirm}, Decide("A", []Reply{a}, []Reply{a, b}))
 
 	// The same files were restored before, and clients have written since.
 	first := recovered(restoredTo("X", "x"), "L", 6000, "XYZ")
@@ -265,8 +265,8 @@ func TestNoNodeForgetsWhatIsDurable(t *testing.T) {
 		replies := []Reply{freeAt("C", c.own), servesAt("A", c.tree)}
 		replies[1].Member = c.member
 		next := Decide("C", replies, replies)
-		assert.Equal(t, c.joins, next.AttachTo != nil, name)
-		assert.Equal(t, false, next.CanForce, name)
+		assert.Equal(t, c.joins, next.Kind == StartAttach, name)
+		assert.Equal(t, false, next.Obstacle.CanForce, name)
 	}
 
 	// A founder also notes what is known of the cluster before the one that it continues.

@@ -89,9 +89,9 @@ func (p *ForcePlan) Confirmed() State {
 }
 
 // found founds the cluster of the plan when all survivors have given up their trees.
-func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
+func (p *ForcePlan) found(own Reply, before, now []Reply) StartStep {
 	if p.From.State.compareRevs(*own.Decision.Force) < 0 {
-		return Action{WaitFor: "the node with the state that the operator has confirmed"}
+		return WaitFor(Obstacle{What: "the node with the state that the operator has confirmed"})
 	}
 	next := &RecoveredCluster{
 		From: p.From, Above: highestRev(now), Members: make(map[string]string),
@@ -99,13 +99,13 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) Action {
 	}
 	for _, r := range p.Survivors {
 		if r.HasTree {
-			return Action{WaitFor: r.Addr + ", which has to give up its place in the old cluster"}
+			return WaitFor(Obstacle{What: r.Addr + ", which has to give up its place in the old cluster"})
 		}
 		next.Members[r.Journal] = r.ID
 	}
 	for _, journal := range Union(own.Decision.Force.Groups) {
 		if next.Members[journal] == "" { // it may be cut off, with the same decision
-			return Action{Survivor: journal}
+			return WaitFor(Obstacle{Survivor: journal})
 		}
 	}
 	return foundWithAll(own, p.Survivors[0].Journal, before, next)

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/proto"
 )
 
 // JournalGroup lists the journals of a cluster's members.
@@ -135,32 +136,6 @@ type Reply struct {
 	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
 }
 
-// Action is what a node without a tree does next. One of the fields before Rivals is set, or
-// Rivals.
-type Action struct {
-	AttachTo []string          // copy the tree from one of these addresses
-	Continue *RecoveredCluster // found this cluster
-	AskAgain bool              // ask once more, at once
-	WaitFor  string            // wait, and log the reason
-	Lacks    *Shortage         // wait for these journals
-	Founder  string            // wait for the node with this journal, which founds the cluster
-	Survivor string            // wait for the node with this journal, which an operator has confirmed
-	Rivals   []Reply           // nodes with other data, about which an operator has to decide
-
-	CanForce      bool // an operator can end the wait by forcing a quorum
-	Superseded    bool // an operator can end the wait by a later declaration
-	NeedsDecision bool // with WaitFor: only an operator can end the wait
-}
-
-// Shortage describes a group of which no majority can take part in a recovery. The journals of
-// survivors are not missing, because a person may give the id of a missing journal to an empty one.
-type Shortage struct {
-	Group   JournalGroup
-	Missing []string
-	Running []string // the journals of nodes that still have a tree
-	Back    []string // the journals that do not count: see State.HasGoneBack
-}
-
 // RecoveredCluster is a cluster that continues an older one.
 type RecoveredCluster struct {
 	From    Reply             // the node that offers the newest state; it may still have its tree
@@ -185,28 +160,29 @@ func HasData(replies []Reply) bool {
 
 // Decide decides by the replies of all nodes in this round and in the one before. One of them is
 // the node itself.
-func Decide(self string, before, now []Reply) Action {
+func Decide(self string, before, now []Reply) StartStep {
 	own := ReplyOf(self, now)
 	if own.Decision.Overrule && !own.Awaits(own.State) {
 		own.Decision = Decision{} // it has been carried out
 	}
 	now = withoutStrays(own, now)
 	if addrs := treesToCopy(own, now); addrs != nil {
-		return Action{AttachTo: addrs}
+		return StartStep{Kind: StartAttach, AttachTo: addrs}
 	}
 	if slices.ContainsFunc(now, func(r Reply) bool { return r.Quorum && own.joinsTooEarly(r) && !isOutdated(r.State, now) }) {
-		return Action{WaitFor: "the other nodes, which save their recovered cluster: if the disk of one is full or fails, stop that node"}
+		return WaitFor(Obstacle{What: "the other nodes, which save their recovered cluster: " +
+			"if the disk of one is full or fails, stop that node"})
 	}
 	own.Decision.Follow = "" // it counts only for a cluster that has quorum
 	if rivals := Rivals(own, now); rivals != nil {
-		return Action{Rivals: rivals}
+		return WaitFor(Obstacle{Rivals: rivals})
 	}
 	if own.Decision.Force != nil {
 		switch plan, err := PlanForce(own, now); {
 		case err == nil:
 			return plan.found(own, before, now)
 		case !errors.Is(err, ErrNoNeedToForce):
-			return Action{WaitFor: "a forced quorum: " + err.Error()}
+			return WaitFor(Obstacle{What: "a forced quorum: " + err.Error()})
 		}
 	}
 
@@ -214,27 +190,28 @@ func Decide(self string, before, now []Reply) Action {
 	newest := newestOffer(own, offers)
 	switch others := holdersOfOtherData(own, now); {
 	case own.State.IsUnbound() && len(others) > 0:
-		return Action{Rivals: others}
+		return WaitFor(Obstacle{Rivals: others})
 	case newest.State.IsUnbound():
 		return startRestored(own, before, now)
 	case newest.State.Root == "" && HasData(now):
-		return Action{WaitFor: "a node with a restored journal, which begins the cluster: see its log"}
+		return WaitFor(Obstacle{What: "a node with a restored journal, which begins the cluster: see its log"})
 	case newest.State.Root == "":
-		return Action{WaitFor: "no node that answers has a state to continue from"}
+		return WaitFor(Obstacle{What: "no node that answers has a state to continue from"})
 	case Superseder(newest.State, now...) != nil:
 		by := Superseder(newest.State, now...)
-		return Action{Superseded: true, NeedsDecision: true, WaitFor: "the cluster " + newest.State.Cluster +
-			" has stopped, because " + by[len(by)-1].To + " supersedes it, and that one does not serve within reach: " +
-			"start its nodes, or repair the network"}
+		return WaitFor(Obstacle{Superseded: true, Cause: proto.ReasonNeedsDecision, What: "the cluster " +
+			newest.State.Cluster + " has stopped, because " + by[len(by)-1].To +
+			" supersedes it, and that one does not serve within reach: start its nodes, or repair the network"})
 	case newest.State.Claimed:
-		return Action{CanForce: true, NeedsDecision: true, WaitFor: "the cluster " + newest.State.Cluster +
-			" has stopped, because another one lists its only member, and that one does not serve now: start its nodes"}
+		return WaitFor(Obstacle{CanForce: true, Cause: proto.ReasonNeedsDecision, What: "the cluster " +
+			newest.State.Cluster + " has stopped, because another one lists its only member, " +
+			"and that one does not serve now: start its nodes"})
 	}
 
 	next := continueNewest(self, newest, before, offers)
 	for _, r := range now {
-		if next.CanForce && r.Quorum && InConflict(own, r) { // a cluster of one, which may be the right one
-			next.Rivals = append(next.Rivals, r)
+		if next.Obstacle.CanForce && r.Quorum && InConflict(own, r) { // a cluster of one, which may be the right one
+			next.Obstacle.Rivals = append(next.Obstacle.Rivals, r)
 		}
 	}
 	return next
@@ -331,15 +308,15 @@ func knownDurable(replies []Reply) (known []ctl.Source) {
 
 // continueNewest continues the newest cluster, if enough of the nodes are there. A node that still
 // has its tree offers data like the others, but counts for no majority.
-func continueNewest(self string, newest Reply, before, offers []Reply) Action {
+func continueNewest(self string, newest Reply, before, offers []Reply) StartStep {
 	groups := newest.State.Groups
 	if len(groups) == 0 {
-		return Action{
-			NeedsDecision: true,
-			WaitFor: "the journals were written before recovery was on, so they do not name the members; " +
+		return WaitFor(Obstacle{
+			Cause: proto.ReasonNeedsDecision,
+			What: "the journals were written before recovery was on, so they do not name the members; " +
 				"begin a new cluster with the newest one: " +
 				status.StepsForNewCluster,
-		}
+		})
 	}
 
 	free := freeProcesses(offers)
@@ -357,16 +334,16 @@ func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	groups = append(slices.Clone(groups), all)
 	for _, group := range groups {
 		if !group.hasMajority(free) {
-			return Action{Lacks: shortageOf(group, free, offers, back), CanForce: true}
+			return WaitFor(Obstacle{Lacks: shortageOf(group, free, offers, back), CanForce: true})
 		}
 	}
 
 	founder := all[slices.IndexFunc(all, func(journal string) bool { return free[journal] != "" })]
 	if free[founder] != self {
-		return Action{Founder: founder}
+		return WaitFor(Obstacle{Founder: founder})
 	}
 	if lacksMajority(groups, freeInBoth(before, free)) {
-		return Action{AskAgain: true}
+		return StartStep{Kind: StartConfirm}
 	}
 
 	next := &RecoveredCluster{From: newest, Above: highestRev(offers), Members: make(map[string]string), Back: back}
@@ -383,7 +360,7 @@ func continueNewest(self string, newest Reply, before, offers []Reply) Action {
 	for _, journal := range all {
 		next.Members[journal] = free[journal]
 	}
-	return Action{Continue: next}
+	return StartStep{Kind: StartRecover, Continue: next}
 }
 
 // costOf is lower for nodes whose state is easier to get: this one has its own, and one with a tree

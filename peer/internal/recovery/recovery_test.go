@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/proto"
 )
 
 func TestDecide(t *testing.T) {
@@ -38,17 +39,20 @@ func TestDecide(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		replies []Reply
-		want    Action
+		want    StartStep
 	}{
 		{
 			"nothing is known",
 			[]Reply{free("A", State{}), silent},
-			Action{WaitFor: "no node that answers has a state to continue from"},
+			WaitFor(Obstacle{What: "no node that answers has a state to continue from"}),
 		},
 		{"a minority", []Reply{free("A", state), silent, silent},
-			Action{CanForce: true, Lacks: &Shortage{Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"}}}},
+			WaitFor(Obstacle{CanForce: true, Lacks: &Shortage{
+				Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"},
+			}})},
 		{"a majority", []Reply{free("A", state), free("B", empty), silent},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    free("A", state),
 					Above:   9000,
@@ -58,7 +62,8 @@ func TestDecide(t *testing.T) {
 		{
 			"an empty journal, which a person has given the id of a lost one",
 			[]Reply{free("A", state), free("B", State{}), silent},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    free("A", state),
 					Above:   150,
@@ -68,9 +73,10 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		{"another node founds", []Reply{free("B", state), free("C", state), silent},
-			Action{Founder: "B"}},
+			WaitFor(Obstacle{Founder: "B"})},
 		{"a majority of both Sets", []Reply{free("A", state), free("D", changing), free("C", state)},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    free("D", changing),
 					Above:   160,
@@ -78,15 +84,17 @@ func TestDecide(t *testing.T) {
 				},
 			}},
 		{"the journals that both Sets share", []Reply{free("A", replacing), free("B", state), silent},
-			Action{Continue: &RecoveredCluster{
+			StartStep{Kind: StartRecover, Continue: &RecoveredCluster{
 				From: free("A", replacing), Above: 160, Members: map[string]string{"A": "A1", "B": "B1"}, Shared: true,
 			}}},
 		{"a majority of one Set only", []Reply{free("A", changing), free("B", state), silent},
-			Action{CanForce: true, Lacks: &Shortage{Group: JournalGroup{"B", "C", "D"}, Missing: []string{"C", "D"}}}},
+			WaitFor(Obstacle{CanForce: true, Lacks: &Shortage{
+				Group: JournalGroup{"B", "C", "D"}, Missing: []string{"C", "D"},
+			}})},
 		{
 			"a cluster with a quorum",
 			[]Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true}},
-			Action{AttachTo: []string{"at-C"}},
+			StartStep{Kind: StartAttach, AttachTo: []string{"at-C"}},
 		},
 		{
 			"a tree from before the latest mark",
@@ -95,7 +103,8 @@ func TestDecide(t *testing.T) {
 				free("B", state),
 				{Addr: "at-C", ID: "C1", HasTree: true, Quorum: true, State: early},
 			},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    free("A", state),
 					Above:   150,
@@ -106,10 +115,11 @@ func TestDecide(t *testing.T) {
 		{
 			"a successor that this node is a member of",
 			[]Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Member: true}},
-			Action{AttachTo: []string{"at-C"}},
+			StartStep{Kind: StartAttach, AttachTo: []string{"at-C"}},
 		},
 		{"another cluster's data does not count", []Reply{free("A", state), free("B", state), free("X", other)},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    free("A", state),
 					Above:   150,
@@ -119,11 +129,11 @@ func TestDecide(t *testing.T) {
 		{
 			"a living cluster that is another one",
 			[]Reply{free("A", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
-			Action{
+			WaitFor(Obstacle{
 				Rivals:   []Reply{{Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
 				Lacks:    &Shortage{Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"}},
 				CanForce: true,
-			},
+			}),
 		},
 		{
 			"a living cluster, and no data here",
@@ -132,17 +142,18 @@ func TestDecide(t *testing.T) {
 				free("B", state),
 				{Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other},
 			},
-			Action{AttachTo: []string{"at-X"}},
+			StartStep{Kind: StartAttach, AttachTo: []string{"at-X"}},
 		},
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
-			Action{
-				NeedsDecision: true,
-				WaitFor: "the journals were written before recovery was on, so they do not name the members; " +
+			WaitFor(Obstacle{
+				Cause: proto.ReasonNeedsDecision,
+				What: "the journals were written before recovery was on, so they do not name the members; " +
 					"begin a new cluster with the newest one: " +
 					status.StepsForNewCluster,
-			}},
+			})},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    survivor,
 					Above:   170,
@@ -150,7 +161,8 @@ func TestDecide(t *testing.T) {
 				},
 			}},
 		{"a survivor has no newer state", []Reply{old, free("A", state), free("B", state)},
-			Action{
+			StartStep{
+				Kind: StartRecover,
 				Continue: &RecoveredCluster{
 					From:    free("A", state),
 					Above:   150,
@@ -158,22 +170,24 @@ func TestDecide(t *testing.T) {
 				},
 			}},
 		{"a survivor does not count", []Reply{free("A", state), survivor},
-			Action{CanForce: true, Lacks: &Shortage{
+			WaitFor(Obstacle{CanForce: true, Lacks: &Shortage{
 				Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B"}, Running: []string{"C"},
-			}}},
+			}})},
 		{"two nodes with the same journal", []Reply{free("A", state), free("B", state), twin},
-			Action{CanForce: true, Lacks: &Shortage{Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"}}}},
+			WaitFor(Obstacle{CanForce: true, Lacks: &Shortage{
+				Group: JournalGroup{"A", "B", "C"}, Missing: []string{"B", "C"},
+			}})},
 	} {
 		self := "A1"
 		assert.Equal(t, c.want, Decide(self, c.replies, c.replies), c.name)
 	}
 
 	both := []Reply{free("A", state), free("B", state)}
-	assert.Equal(t, Action{AskAgain: true}, Decide("A1", nil, both))
-	assert.Equal(t, Action{AskAgain: true}, Decide("A1", []Reply{free("A", state), twin}, both)) // another process
+	assert.Equal(t, StartStep{Kind: StartConfirm}, Decide("A1", nil, both))
+	assert.Equal(t, StartStep{Kind: StartConfirm}, Decide("A1", []Reply{free("A", state), twin}, both)) // another process
 
 	// a copy, which does not answer again
-	assert.Equal(t, Action{AskAgain: true}, Decide("A1", append(both, twin), both))
+	assert.Equal(t, StartStep{Kind: StartConfirm}, Decide("A1", append(both, twin), both))
 }
 
 // B was returned to an earlier copy of its disk, as the newest state shows. It counts for no
@@ -195,7 +209,7 @@ func TestJournalGoneBack(t *testing.T) {
 	a, b, c := offer("A", newest), offer("B", old), offer("C", State{Root: "c0", Cluster: "c0"})
 	round := []Reply{a, b}
 	assert.Equal(t, &Shortage{Group: newest.Groups[0], Missing: []string{"B", "C"}, Back: []string{"B"}},
-		Decide("A1", round, round).Lacks)
+		Decide("A1", round, round).Obstacle.Lacks)
 	round = []Reply{a, b, c}
 	next := Decide("A1", round, round).Continue
 	assert.Equal(t, map[string]string{"A": "A1", "B": "", "C": "C1"}, next.Members)

@@ -52,7 +52,7 @@ func holdersOfOtherData(own Reply, replies []Reply) []Reply {
 
 // startRestored founds the first cluster of the restored node own, with a member for each seed. All
 // nodes that answer are empty, or restored from the same files.
-func startRestored(own Reply, before, now []Reply) Action {
+func startRestored(own Reply, before, now []Reply) StartStep {
 	free := freeProcesses(now)
 	next := &RecoveredCluster{From: own, Above: highestRev(now), Members: make(map[string]string), Regroups: true}
 	founder := own.Journal
@@ -60,7 +60,7 @@ func startRestored(own Reply, before, now []Reply) Action {
 		switch {
 		case !r.Seed && r.ID != own.ID:
 		case r.Reading:
-			return Action{WaitFor: r.Addr + ", which reads its journal"}
+			return WaitFor(Obstacle{What: r.Addr + ", which reads its journal"})
 		case free[r.Journal] == "":
 			next.Absent = append(next.Absent, r.Addr)
 		default:
@@ -72,21 +72,21 @@ func startRestored(own Reply, before, now []Reply) Action {
 	}
 
 	if len(next.Members) <= len(next.Absent) {
-		return Action{CanForce: true, WaitFor: fmt.Sprintf(
+		return WaitFor(Obstacle{CanForce: true, What: fmt.Sprintf(
 			"a majority of the nodes in -peers, to begin the restored cluster: start %s with -data-dir, and a journal that is empty or restored from the same files",
-			strings.Join(next.Absent, ", "))}
+			strings.Join(next.Absent, ", "))})
 	}
 	return foundWithAll(own, founder, before, next)
 }
 
 // foundWithAll founds a cluster with a new group if own is next to the journal founder, and all
 // members were free in the round before, too.
-func foundWithAll(own Reply, founder string, before []Reply, next *RecoveredCluster) Action {
+func foundWithAll(own Reply, founder string, before []Reply, next *RecoveredCluster) StartStep {
 	switch {
 	case founder != own.Journal:
-		return Action{Founder: founder}
+		return WaitFor(Obstacle{Founder: founder})
 	case len(freeInBoth(before, next.Members)) < len(next.Members):
-		return Action{AskAgain: true}
+		return StartStep{Kind: StartConfirm}
 	}
-	return Action{Continue: next}
+	return StartStep{Kind: StartRecover, Continue: next}
 }

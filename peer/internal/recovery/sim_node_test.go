@@ -367,9 +367,9 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 
 	next := recovery.Decide(n.id, before, n.round)
 	switch {
-	case next.AskAgain:
+	case next.Kind == recovery.StartConfirm:
 		again(10)
-	case next.Continue != nil:
+	case next.Kind == recovery.StartRecover:
 		n.copies = true
 		w.After(w.rnd.IntN(200), func() {
 			if !n.dead && !w.found(n, next.Continue) {
@@ -377,11 +377,11 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 				again(10)
 			}
 		})
-	case next.AttachTo != nil && w.attach(n, next.AttachTo):
+	case next.Kind == recovery.StartAttach && w.attach(n, next.AttachTo):
 	default:
-		n.why = next.WaitFor + next.Founder + next.Survivor
-		if next.Lacks != nil {
-			n.why = fmt.Sprintf("journals: %+v", *next.Lacks)
+		n.why = next.Obstacle.What + next.Obstacle.Founder + next.Obstacle.Survivor
+		if next.Obstacle.Lacks != nil {
+			n.why = fmt.Sprintf("journals: %+v", *next.Obstacle.Lacks)
 		}
 		again(50 + w.rnd.IntN(500))
 	}

@@ -67,7 +67,7 @@ func TestSupersededClusterNeedsALaterDeclaration(t *testing.T) {
 	a, b := freeAt("A", k), freeAt("B", k)
 	b.SupersededBy = f.Line
 	for _, round := range [][]Reply{{a, b}, {a, b, servesAt("D", k)}} {
-		assert.T(t, Decide("A", round, round).Superseded)
+		assert.T(t, Decide("A", round, round).Obstacle.Superseded)
 	}
 	_, err := PlanForce(a, []Reply{a, b})
 	assert.NotEqual(t, nil, err)

@@ -236,7 +236,8 @@ func (n *node) noteSaved(rev int64, cluster string) {
 
 	path := ctl.Saved + "/" + n.me.Journal
 	before, _ := n.st.View().Get(path)
-	text := ctl.FormatSaved(rev, cluster, store.Format, ctl.RoomIn(before))
+	room := ctl.ParseSavedReport(string(before)).Room
+	text := ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format, Room: room}.Bytes()
 	report := []store.Step{{Kind: store.Set, Path: path, Value: text, Rev: store.Clobber}}
 	n.wall.AddTime(n.st.View(), report)
 	if m, err := store.EncodeStep(&report[0]); err == nil {

@@ -416,8 +416,9 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 }
 
 // isOneGroup reports whether a content of ctl.Journals has one line, with no more than most ids.
-func isOneGroup(groups string, most int) bool {
-	return !strings.Contains(strings.TrimSpace(groups), "\n") && len(strings.Fields(groups)) <= most
+func isOneGroup(text string, most int) bool {
+	groups := ctl.ParseGroups(text)
+	return len(groups) == 0 || len(groups) == 1 && len(groups[0]) <= most
 }
 
 // awaitWritable waits until a node has written to the tree that it accepts writes, or that it does

@@ -4,7 +4,6 @@ package ctl
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -121,8 +120,7 @@ const (
 	// AllLocks is equal to Origin if the recovered tree has all locks in which clients believe.
 	AllLocks = Recovery + "/locks"
 
-	// Saved is a directory. Saved/<journal> has the revision up to which a journal has the tree on
-	// disk, the id of the cluster, and the highest format that the journal's program knows.
+	// Saved is a directory. Saved/<journal> has the SavedReport of a journal.
 	Saved = Recovery + "/saved"
 )
 
@@ -189,27 +187,6 @@ const DurableLocks = "durable"
 
 // NewestReads is the value of Reads.
 const NewestReads = "newest"
-
-// FormatSaved returns the content of a file in Saved: a journal has the tree of a cluster on disk,
-// up to revision rev. The program that writes it knows this format of mutations. Its disk has room
-// for a tree of so many bytes; 0: unknown.
-func FormatSaved(rev int64, cluster string, format int, room int64) []byte {
-	text := fmt.Appendf(nil, "%d %s %d", rev, cluster, format)
-	if room > 0 {
-		text = fmt.Appendf(text, " %d", room)
-	}
-	return text
-}
-
-// RoomIn returns the room in a content of FormatSaved, or 0 if it names none.
-func RoomIn(saved []byte) int64 {
-	words := strings.Fields(string(saved))
-	if len(words) < 4 {
-		return 0
-	}
-	room, _ := strconv.ParseInt(words[3], 10, 64) // 0 if it is no number
-	return max(room, 0)
-}
 
 // nextFormat stands between the two numbers in Format.
 const nextFormat = " next "

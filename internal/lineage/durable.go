@@ -2,8 +2,6 @@ package lineage
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -15,20 +13,14 @@ import (
 // if the files name no journals.
 func ReportedDurable(get func(path string) (value []byte, rev int64)) int64 {
 	text, _ := get(ctl.Journals)
-	var groups [][]string
-	for line := range strings.Lines(string(text)) {
-		group := strings.Fields(line)
-		if len(group) > 0 {
-			groups = append(groups, group)
-		}
-	}
+	groups := ctl.ParseGroups(string(text))
 	if groups == nil {
 		return 0
 	}
 	cluster, _ := get(ctl.ID)
 	return SavedByMajorities(groups, func(journal string) int64 {
 		report, _ := get(ctl.Saved + "/" + journal)
-		return ParseSaved(report, string(cluster))
+		return ctl.ParseSavedReport(string(report)).RevOf(string(cluster))
 	})
 }
 
@@ -44,15 +36,4 @@ func SavedByMajorities[Group ~[]string](groups []Group, savedBy func(journal str
 		durable = min(durable, saved[(len(saved)-1)/2])
 	}
 	return durable
-}
-
-// ParseSaved returns the revision in the report of a journal, or 0 if that is of another cluster.
-func ParseSaved(report []byte, cluster string) int64 {
-	number, rest, _ := strings.Cut(string(report), " ")
-	id, _, _ := strings.Cut(rest, " ")
-	rev, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || id != cluster {
-		return 0
-	}
-	return rev
 }

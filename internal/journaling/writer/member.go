@@ -282,11 +282,7 @@ func (m *member) reportedBefore(ctx context.Context, cluster string) (rev int64,
 	if err != nil {
 		return 0, err
 	}
-	var of string
-	if n, _ := fmt.Sscan(string(text), &rev, &of); n < 2 || of != cluster {
-		return 0, nil
-	}
-	return rev, nil
+	return ctl.ParseSavedReport(string(text)).RevOf(cluster), nil
 }
 
 // settle waits until the cluster knows that everything is on disk which the node has. If the node

@@ -221,7 +221,8 @@ func (f *follower) reportSaved(ctx context.Context) {
 	for f.saved.awaitReport(ctx, last) {
 		last = time.Now()
 		rev, cluster, room := f.saved.take()
-		err := f.writeReport(ctx, ctl.Saved+"/"+f.saved.journal, ctl.FormatSaved(rev, cluster, store.Format, room))
+		report := ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format, Room: room}.Bytes()
+		err := f.writeReport(ctx, ctl.Saved+"/"+f.saved.journal, report)
 		switch {
 		case errors.Is(err, client.ErrLost):
 			return // the next connection reports it

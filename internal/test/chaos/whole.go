@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -88,8 +87,8 @@ func (c *campaign) checkMembers(ctx context.Context, one *client.Client, nodes m
 		return fmt.Errorf("%d slots, and not %d", slots, c.members)
 	}
 	journals, _, err := one.Get(ctx, ctl.Journals)
-	sets := strings.Split(strings.TrimSpace(string(journals)), "\n")
-	if err == nil && (len(sets) != 1 || len(strings.Fields(sets[0])) != c.members) {
+	sets := ctl.ParseGroups(string(journals))
+	if err == nil && (len(sets) != 1 || len(sets[0]) != c.members) {
 		err = fmt.Errorf("%s does not have a journal for each member: %q", ctl.Journals, journals)
 	}
 	return err

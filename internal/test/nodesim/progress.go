@@ -182,9 +182,8 @@ func (w *world) checkJournals(m membership, rev int64) error {
 		}
 	}
 	for _, id := range m.members {
-		var reported int64
 		report := m.files[ctl.Saved+"/"+m.entry(id, ctl.Journal)].Value
-		if _, err := fmt.Sscan(report, &reported); err != nil || reported < rev {
+		if ctl.ParseSavedReport(report).Rev < rev {
 			return fmt.Errorf("the journal of %s reports %q; want revision %d", m.entry(id, ctl.Addr), report, rev)
 		}
 	}

@@ -37,7 +37,7 @@ func TestFormerMemberAwaitsGroupOnDisk(t *testing.T) {
 		return after(time.Second, "A", o).do
 	}
 	save := func(journal string) {
-		set(ctl.Saved+"/"+journal, string(ctl.FormatSaved(st.View().Rev(), "K", store.Format, 0)))
+		set(ctl.Saved+"/"+journal, string(ctl.SavedReport{Rev: st.View().Rev(), Cluster: "K", Format: store.Format}.Bytes()))
 	}
 
 	set(ctl.Journals, "OLD\nNEW\n")

@@ -23,7 +23,7 @@ func Room(v store.View) int64 {
 	groups, _ := GroupsOf(v)
 	room := lineage.SavedByMajorities(groups, func(journal string) int64 {
 		report, _ := v.Get(ctl.Saved + "/" + journal)
-		return cmp.Or(ctl.RoomIn(report), store.MaxRev)
+		return cmp.Or(ctl.ParseSavedReport(string(report)).Room, store.MaxRev)
 	})
 	if room == store.MaxRev {
 		return 0

@@ -31,7 +31,7 @@ func TestRoom(t *testing.T) {
 			{Path: ctl.Durable, Value: []byte(c.mode), Rev: 1},
 		}
 		for journal, room := range c.rooms {
-			report := ctl.FormatSaved(1, "ID", store.Format, room)
+			report := ctl.SavedReport{Rev: 1, Cluster: "ID", Format: store.Format, Room: room}.Bytes()
 			files = append(files, store.File{Path: ctl.Saved + "/" + journal, Value: report, Rev: 1})
 		}
 		st, err := store.Restore(store.Config{}, 1, 1, slices.Values(files))

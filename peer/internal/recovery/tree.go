@@ -3,7 +3,6 @@ package recovery
 import (
 	"bytes"
 	"cmp"
-	"strconv"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -27,15 +26,13 @@ func ClusterOf(v store.View) string {
 // are none while recovery is off.
 func GroupsOf(v store.View) (groups []JournalGroup, rev int64) {
 	text, rev := v.Get(ctl.Journals)
-	return ParseGroups(strings.Split(strings.TrimSpace(string(text)), "\n")), rev
+	return ParseGroups([]string{string(text)}), rev
 }
 
-// ParseGroups parses lines, each with the ids of a group's journals.
+// ParseGroups is ctl.ParseGroups for a text in one or more parts, such as the lines in a hello.
 func ParseGroups(lines []string) (groups []JournalGroup) {
-	for _, line := range lines {
-		if group := strings.Fields(line); len(group) > 0 {
-			groups = append(groups, group)
-		}
+	for _, group := range ctl.ParseGroups(strings.Join(lines, "\n")) {
+		groups = append(groups, group)
 	}
 	return groups
 }
@@ -168,7 +165,7 @@ func MayServe(v store.View) bool {
 // FormatSaved returns the content of a file in ctl.Saved, for a journal of this release whose room is
 // unknown.
 func FormatSaved(rev int64, cluster string) []byte {
-	return ctl.FormatSaved(rev, cluster, store.Format, 0)
+	return ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format}.Bytes()
 }
 
 // Durable returns the revision up to which a majority of each group has the tree on disk, as far as
@@ -228,17 +225,14 @@ func durableIn(v store.View, groups []JournalGroup) int64 {
 // SavedBy returns the revision up to which a journal has the tree of this cluster on disk, or 0.
 func SavedBy(v store.View, journal string) int64 {
 	text, _ := v.Get(ctl.Saved + "/" + journal)
-	return lineage.ParseSaved(text, ClusterOf(v))
+	return ctl.ParseSavedReport(string(text)).RevOf(ClusterOf(v))
 }
 
 // FormatKnownBy returns the highest format of mutations that the program of a journal knows. ok is
 // false if the journal has reported nothing yet.
 func FormatKnownBy(v store.View, journal string) (format int, ok bool) {
 	text, rev := v.Get(ctl.Saved + "/" + journal)
-	if f := strings.Fields(string(text)); len(f) >= 3 {
-		format, _ = strconv.Atoi(f[2]) // 0 if it is no number
-	}
-	return format, rev > 0
+	return ctl.ParseSavedReport(string(text)).Format, rev > 0
 }
 
 // JournalOf returns the id of the journal next to a registered node, or "".

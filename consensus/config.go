@@ -28,6 +28,7 @@ type config struct {
 // place returns x's place in the config, or -1.
 func (c *config) place(x *node) int { return slices.Index(c.nodes, x) }
 
+// owner returns the only member that may nominate a new mutation at s.
 func (c *config) owner(s int64) *node { return c.coordinator(s, 1) }
 
 // coordinator returns the node that owns round r of s.

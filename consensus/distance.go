@@ -34,9 +34,9 @@ const (
 	fadingBeats   = 32 // the counts of mutations lose this part with each heartbeat
 )
 
-// judgeDistance is called with each heartbeat, if the RTT to the nearest majority is known. A busy
-// machine can make that RTT look high for a moment, so a member that was near becomes distant only
-// after a while.
+// judgeDistance decides whether this node is distant, given the base RTT to its nearest majority. A
+// busy machine can make that RTT look high for a moment, so a member that was near becomes distant
+// only after lastingTime. It runs with each heartbeat.
 func (m *Machine) judgeDistance(baseRTT int64) {
 	d := &m.distance
 	if !m.isHighRTT(baseRTT) {
@@ -45,14 +45,15 @@ func (m *Machine) judgeDistance(baseRTT int64) {
 	d.distant = d.nearAt == 0 || m.now-d.nearAt > m.lastingTime()
 }
 
+// isHighRTT reports whether a base RTT is that of a link between regions: by default, above 9 ms.
 func (m *Machine) isHighRTT(baseRTT int64) bool {
 	return baseRTT > int64(min(m.cfg.Fill, DefaultFill))/distantRTT
 }
 
-// WaitsForNews reports whether the node id should get the driver's news at once, or with the next
-// message. For most nodes that depends on whether they have asked for it. The request of a member
-// with a high RTT would come too late for the first write after a pause. So it gets news
-// at once, unless it has a nearer majority.
+// WaitsForNews reports whether the driver should send its own news, such as the revision that its
+// journal has saved, to the node id at once, and not with the next message. For most nodes that
+// depends on whether they have asked for it. The request of a member with a high RTT would come too
+// late for the first write after a pause. So it gets news at once, unless it has a nearer majority.
 func (m *Machine) WaitsForNews(id ID, asked bool) bool {
 	if x := m.byID[id]; x != nil && m.isHighRTT(x.answers.baseRTT) {
 		return m.isNeededBy(x)
@@ -76,7 +77,8 @@ func (m *Machine) mayOmitBeat(x *node) bool {
 // member still sends every fourth one, for the measurements and reports.
 const omittedBeats = 7
 
-// chooseRelays is called with each heartbeat.
+// chooseRelays lists the high-RTT members that forwarded writes here lately. Under load it lists
+// none. It runs with each heartbeat.
 func (m *Machine) chooseRelays() {
 	d := &m.distance
 	d.relayTo = d.relayTo[:0]
@@ -106,11 +108,13 @@ func (m *Machine) relayToForwarders(s int64, v []byte, src *node) {
 // number of members, and under a higher load they would take processor time that the writes need.
 const lowLoad = 128
 
+// hasLowLoad reports whether the recent heartbeat intervals had at most lowLoad mutations each.
 func (m *Machine) hasLowLoad() bool { return max(m.writes[0], m.writes[1]) <= lowLoad }
 
-// judgeWriters is called with each heartbeat. This node becomes the main writer with three quarters
-// of the mutations, and stays it with three fifths. The gap between the two, and a few mutations on
-// top, prevent frequent changes, each of which delays this node's writes by a round trip.
+// judgeWriters decides whether this node is the main writer, and lets the counts of mutations fade.
+// It runs with each heartbeat. This node becomes the main writer with three quarters of the
+// mutations, and stays it with three fifths. The gap between the two, and a few mutations on top,
+// prevent frequent changes, each of which delays this node's writes by a round trip.
 func (d *distance) judgeWriters() {
 	others := d.all - d.own
 	if d.mainWriter {

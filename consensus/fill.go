@@ -194,6 +194,8 @@ func (m *Machine) resetRepeatCounts() {
 	}
 }
 
+// repeatRound sends the current INVITE or NOMINATE of s again, to the members that have not
+// answered. It also asks for a new vote where the old one waits for the holder of a read lease.
 func (m *Machine) repeatRound(s int64, in *instance) {
 	msg := Message{Kind: Invite, Lo: s, Hi: s + 1, Round: in.coord.round}
 	done := in.coord.rsvps

@@ -147,7 +147,8 @@ func (m *Machine) onForwardApplied(x *node, msg *Message) {
 	m.forwards.awaited = append(m.forwards.awaited, p)
 }
 
-// answerAwaited ends the forwarded proposals that this node has now applied too.
+// answerAwaited answers the clients whose forwarded mutations this node has now applied. The member
+// that nominated them has reported their results before.
 func (m *Machine) answerAwaited() {
 	rest := m.forwards.awaited[:0]
 	for _, p := range m.forwards.awaited {

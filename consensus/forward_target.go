@@ -19,8 +19,8 @@ func (m *Machine) forwardTarget() *node {
 	return m.forwards.via
 }
 
-// reviewForwardTarget is called with each heartbeat. It gives up the target if another member is
-// better.
+// reviewForwardTarget drops the member to which this node forwards mutations if another one is
+// fitter or clearly nearer. The next mutation then chooses again. It runs with each heartbeat.
 func (m *Machine) reviewForwardTarget() {
 	if x := m.forwards.via; x != nil {
 		if best := m.bestTarget(0); best != nil && m.isBetterTarget(best, x) {
@@ -67,7 +67,8 @@ func (m *Machine) fitnessOf(x *node) fitness {
 	return central
 }
 
-// isHeldUp reports whether a lost packet may explain the silence of x, this node's target.
+// isHeldUp reports whether x is the member to which this distant node forwards mutations, and its
+// silence is still so short that one lost packet can explain it.
 func (m *Machine) isHeldUp(x *node) bool {
 	return m.distance.distant && x == m.forwards.via && x.linked && !x.partitioned && m.now-x.heard <= m.answerWait()
 }

@@ -102,7 +102,9 @@ func (m *Machine) joinBeatOf(x *node) {
 // hasLoad reports whether there were writes lately.
 func (m *Machine) hasLoad() bool { return m.writes != [2]int64{} }
 
-// onBeat handles x's heartbeat.
+// onBeat records what x's heartbeat reports: its progress, the members that it hears, and the
+// highest seqn in use. It answers a request for a read lease, and repeats this node's skips if x is
+// stuck.
 func (m *Machine) onBeat(x *node, msg *Message) {
 	if stalled := msg.Lo == x.applied && msg.Lo < m.highestInUse; stalled && x.told > msg.Lo+1 {
 		x.told = msg.Lo + 1 // it may have missed the skips
@@ -199,7 +201,7 @@ func (m *Machine) hearEachOther(x, y *node) bool {
 	return m.reportsHearing(x, y) && m.reportsHearing(y, x)
 }
 
-// reportsHearing reports whether x hears y.
+// reportsHearing reports whether x hears y: by x's last heartbeat, or directly if x is this node.
 func (m *Machine) reportsHearing(x, y *node) bool {
 	if x == m.self {
 		return m.hearsFrom(y)
@@ -284,11 +286,12 @@ func (m *Machine) hearsBoth(x, y *node) bool {
 	return x != y && x != m.self && y != m.self && m.hearsFrom(x) && m.hearsFrom(y)
 }
 
+// quorum returns the size of the smallest majority of c.
 func quorum(c *config) int { return len(c.nodes)/2 + 1 }
 
-// excuseSilence is called when this node itself was late. It adds that time to the times of the
-// last messages, so that a node that was paused suspects no other. It runs before the clock is set
-// to the late input, so no time lies in the future.
+// excuseSilence keeps a node that was paused from suspecting the others: it adds the length of the
+// pause to the times of their last messages. It runs before the clock is set to the late input, so
+// no time lies in the future.
 func (m *Machine) excuseSilence(late int64) {
 	if late <= 0 {
 		return

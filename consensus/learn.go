@@ -114,9 +114,9 @@ func (m *Machine) announceChosen() {
 	m.chosen = m.chosen[:0]
 }
 
-// isClearTo reports whether the member at a place learns the value of round 1 by its own vote, as
-// far as this node knows: see isChosenBy. If that vote is still to come, and names a read lease,
-// onVote sends the LEARN.
+// isClearTo reports whether the member at a place needs no LEARN, because its vote and the owner's
+// are a majority in round 1, and name no third member as the holder of a read lease. If its vote is
+// still to come, and names such a holder, onVote sends the LEARN.
 func (co *coordinator) isClearTo(c *config, place int) bool {
 	voters := members(0).with(c.self).with(place)
 	held := members(co.held[c.self] | co.held[place])
@@ -138,7 +138,7 @@ func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 		covered--
 	}
 
-	if !m.anyUntold(c, covered, s) {
+	if !m.hasUnannouncedNop(c, covered, s) {
 		covered = s
 	}
 	lo := covered
@@ -151,7 +151,7 @@ func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 		for hi < covered && m.isNop(hi) {
 			hi++
 		}
-		if m.anyUntold(c, lo, hi) {
+		if m.hasUnannouncedNop(c, lo, hi) {
 			m.broadcast(c, Message{Kind: Value, Lo: lo, Hi: hi})
 		}
 		lo = hi
@@ -171,19 +171,22 @@ func (m *Machine) tellNopsAhead(s int64, c *config) {
 	if lo == s || lo-1 > bottom && !m.isMutation(lo-1) {
 		return
 	}
-	if m.anyUntold(c, lo, s) {
+	if m.hasUnannouncedNop(c, lo, s) {
 		m.broadcast(c, Message{Kind: Value, Lo: lo, Hi: s})
 	}
 	m.announcedTo = s - 1
 }
 
-// isUntold reports whether a nop was learned at s that its owner may have told only this node.
-func (m *Machine) isUntold(c *config, s int64) bool { return s >= c.owner(s).toldAll && m.isNop(s) }
+// isUnannouncedNop reports whether a nop was learned at s that the other members may not know,
+// because its owner may have sent the SKIP only to this node.
+func (m *Machine) isUnannouncedNop(c *config, s int64) bool {
+	return s >= c.owner(s).toldAll && m.isNop(s)
+}
 
-// anyUntold reports whether isUntold holds for a seqn of [lo, hi).
-func (m *Machine) anyUntold(c *config, lo, hi int64) bool {
+// hasUnannouncedNop reports whether isUnannouncedNop holds for a seqn of [lo, hi).
+func (m *Machine) hasUnannouncedNop(c *config, lo, hi int64) bool {
 	for s := lo; s < hi; s++ {
-		if m.isUntold(c, s) {
+		if m.isUnannouncedNop(c, s) {
 			return true
 		}
 	}

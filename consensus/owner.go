@@ -51,6 +51,7 @@ func (m *Machine) nextSlot() int64 {
 // their owner is back.
 func (in *instance) isContested(c *config) bool { return in.coord.rejects&^c.suspects != 0 }
 
+// raiseNext gives up this node's unused slots below s: it will never nominate there.
 func (m *Machine) raiseNext(s int64) {
 	if s < m.next {
 		panic("consensus: next moved down")

@@ -111,7 +111,8 @@ const maxBaseRTT = 8
 // better pace.
 const calmFills = 16
 
-// judgePaces judges the other members.
+// judgePaces rates each other member as quick, far, awaited or slow, by comparing its RTTs with
+// those of the nearest majority. The next heartbeat carries the ratings.
 func (m *Machine) judgePaces() {
 	nearest, ok := m.nearestMajority(m.currentConfig())
 	m.health.nearest = nearest
@@ -164,7 +165,8 @@ const (
 	maxRetests  = 8 // of a slow member: if it is slow by itself, it also answers promptly at times
 )
 
-// countQuietBeat is called with each heartbeat, before the count of writes begins again.
+// countQuietBeat counts the heartbeats in a row whose interval had less than 1/quietPart of the
+// recent writes, which shows that a load has ended. It runs before the count of writes is reset.
 func (m *Machine) countQuietBeat() {
 	m.health.quietBeats++
 	if m.writes[0] >= m.writes[1]/quietPart {
@@ -230,7 +232,8 @@ func (m *Machine) isLastinglySlow(x *node) bool {
 	return x.slowSince > 0 && m.now-x.slowSince > m.lastingTime()
 }
 
-// lastingTime returns the time after which a judgement was made more than once.
+// lastingTime returns how long a state such as slow or distant has to last before this node acts on
+// it: by default 2.2 s. A single wrong measurement expires in half of that time.
 func (m *Machine) lastingTime() int64 { return 2 * calmFills * int64(m.cfg.Fill) }
 
 // isOutlying reports whether a majority of c says that y is not quick. One lost packet can silence
@@ -251,7 +254,8 @@ func (m *Machine) isOutlying(c *config, y *node) bool {
 	return by.majority(len(c.nodes))
 }
 
-// paceBy returns the pace of y as x says.
+// paceBy returns how x rates the speed of y, by x's last heartbeat or this node's own measurements.
+// It returns quick if this node does not hear x.
 func (m *Machine) paceBy(x, y *node) pace {
 	switch {
 	case x == y || !m.hearsFrom(x):

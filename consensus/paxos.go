@@ -10,6 +10,7 @@ type acceptor struct {
 	vval     []byte // the value of that vote; nil: nop
 }
 
+// promise returns the lowest round in which the acceptor may still vote.
 func (a *acceptor) promise() int64 { return max(a.promised, 1) }
 
 // voted returns the round of the vote that may be repeated. It is 0 if there is no vote, or if a
@@ -210,6 +211,8 @@ func (m *Machine) onRsvp(x *node, msg *Message) {
 	}
 }
 
+// countRsvp counts x's promise for round r of s, with x's latest vote: vval in round vrnd. The
+// promise that completes a quorum starts phase 2, in which this node nominates and votes.
 func (m *Machine) countRsvp(s int64, in *instance, x *node, r, vrnd int64, vval []byte) {
 	c := m.configs.at(s)
 	from := c.place(x)
@@ -308,7 +311,8 @@ func (m *Machine) sendTaken(x *node, s int64) {
 	}
 }
 
-// onVote counts votes.
+// onVote counts x's votes in rounds of this node. With Flag, they are copies of votes in the rounds
+// of other members.
 func (m *Machine) onVote(x *node, msg *Message) {
 	if msg.Flag {
 		m.onSharedVote(x, msg)

@@ -112,8 +112,8 @@ func (m *Machine) nominateAt(s int64, p *proposal) {
 	m.countVote(s, in, c, c.self, 1, held)
 }
 
-// settleProposal is called when a value was learned at the slot where in.prop was nominated. If it
-// is a nop, the proposal returns to the queue.
+// settleProposal updates in.prop, this node's proposal, after a value was learned at its slot. Its
+// bytes are no longer in flight. If a nop has won, it returns to the queue for another slot.
 func (m *Machine) settleProposal(in *instance) {
 	p := in.prop
 	m.proposals.inflight -= int64(len(p.value))

@@ -16,8 +16,9 @@ package consensus
 // The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any
 // case. Released nodes ignore a shared vote, since it names no seqn that they coordinate.
 
-// countFirstVotes is called when this node has voted for the first NOMINATE of s, in which the
-// owner's vote named the holders in held.
+// countFirstVotes counts the owner's vote and this node's own in round 1 of s, and learns the
+// mutation if they suffice. A distant member also shares its vote. This node has just voted for the
+// owner's NOMINATE, whose vote named the read lease holders in held.
 func (m *Machine) countFirstVotes(s int64, in *instance, c *config, owner *node, held members) {
 	own := m.readLeaseHolders(c)
 	if m.distance.distant && m.hasLowLoad() {

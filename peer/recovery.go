@@ -204,7 +204,7 @@ func (l *loop) giveUpIfOver() {
 		l.node.life.fail(errNeverBegan)
 	case founding && over:
 		l.node.life.fail(why)
-	case founding || !over && !l.survivor.isLonely():
+	case founding || !over && !l.survivor.hasLostQuorum():
 	default:
 		switch l.choose(over) {
 		case recovery.GiveUp:

@@ -18,16 +18,16 @@ import (
 // lost. Then nothing proves that a majority has ended. But the other nodes may need this one, and
 // its journal, to continue the cluster. recovery.Choose decides.
 const (
-	lonelyChecks = 20              // how many checks in a row have to find no majority, one each upkeepEvery
-	presentTime  = 3 * time.Second // how long a node without a link counts as present after a handshake
-	maxPresent   = 64
+	noQuorumChecks = 20              // how many checks in a row have to find no majority, one each upkeepEvery
+	presentTime    = 3 * time.Second // how long a node without a link counts as present after a handshake
+	maxPresent     = 64
 )
 
 // survivor decides whether a node that is linked to no majority gives up its cluster. Only the loop
 // uses it.
 type survivor struct {
-	lonely  int                // checks in a row that found no majority; a process that was stopped makes none
-	present map[string]present // nodes that are not members, by their journals
+	failedChecks int                // in a row, without a majority; a paused process makes none
+	present      map[string]present // nodes that are not members, by their journals
 	// the members for which this node waits, because one of them may have the only copy of a write;
 	// "": none
 	awaits string
@@ -51,16 +51,16 @@ func (s *survivor) notePresent(journal string, state recovery.State, now int64) 
 }
 
 // countCheck notes whether a check, one of those at regular times, has found no majority.
-func (s *survivor) countCheck(now int64, lonely bool) {
+func (s *survivor) countCheck(now int64, noQuorum bool) {
 	maps.DeleteFunc(s.present, func(_ string, p present) bool { return now-p.at > int64(presentTime) })
-	s.lonely++
-	if !lonely {
-		s.lonely = 0
+	s.failedChecks++
+	if !noQuorum {
+		s.failedChecks = 0
 	}
 }
 
-// isLonely reports whether this node has found no majority for long.
-func (s *survivor) isLonely() bool { return s.lonely >= lonelyChecks }
+// hasLostQuorum reports whether this node has found no majority for long.
+func (s *survivor) hasLostQuorum() bool { return s.failedChecks >= noQuorumChecks }
 
 // choose returns what this node does, if it has found no majority for long, or ended is true: a
 // majority of the members has certainly ended.

@@ -10,12 +10,12 @@ import (
 // nodes.
 func TestSurvivorWaits(t *testing.T) {
 	var s survivor
-	for range lonelyChecks - 1 {
+	for range noQuorumChecks - 1 {
 		s.countCheck(0, true)
-		assert.T(t, !s.isLonely())
+		assert.T(t, !s.hasLostQuorum())
 	}
 	s.countCheck(0, true)
-	assert.T(t, s.isLonely())
+	assert.T(t, s.hasLostQuorum())
 	s.countCheck(0, false)
-	assert.T(t, !s.isLonely())
+	assert.T(t, !s.hasLostQuorum())
 }

@@ -43,7 +43,7 @@ func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 			}
 			return
 		case err != nil:
-			s.strange.Warn("cannot accept connections, trying again", "err", err)
+			s.rateLimitedLog.Warn("cannot accept connections, trying again", "err", err)
 			time.Sleep(acceptPause)
 			continue
 		}
@@ -73,7 +73,7 @@ const refusalDelay = 2 * time.Second
 func (cfg *Config) refuseClientsOnWait(
 	ctx context.Context, me *handshake.Identity, l *proto.HandoffListener,
 ) (stop func()) {
-	s := &seeker{cfg: cfg, strange: handshake.LimitedLog{To: cfg.Log}}
+	s := &seeker{cfg: cfg, rateLimitedLog: handshake.LimitedLog{To: cfg.Log}}
 	s.me.Store(me)
 	s.journal.Store(new(""))
 
@@ -167,7 +167,7 @@ func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (said *proto.H
 		s.callers.note(said)
 		s.noteDecision(said.Decision)
 	case !me.IsExpected(said, err):
-		s.strange.Warn("refused a peer", "from", conn.RemoteAddr(), "err", err)
+		s.rateLimitedLog.Warn("refused a peer", "from", conn.RemoteAddr(), "err", err)
 	}
 	return said, err == nil && said.Snapshot && said.Offered
 }

@@ -74,6 +74,7 @@ func attachOnce(
 	return nil, failure
 }
 
+// attachTo fetches the tree of the node at addr, or only the changes since own if that suffices.
 func attachTo(
 	ctx context.Context,
 	cfg *Config,

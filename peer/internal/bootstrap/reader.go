@@ -153,8 +153,8 @@ func (r *offerReader) readAtOnce(ctx context.Context) {
 	}
 }
 
-// holdBack does not let this node begin to read its journal, because it is about to get a tree. The
-// next update does that, if it still has none.
+// holdBack cancels a read of the journal that has not begun, because the node is about to copy a
+// tree. If that fails, the next update starts the read again.
 func (r *offerReader) holdBack() {
 	if r.begun != nil && !r.begun.Swap(true) {
 		r.results, r.retry = nil, nil

@@ -37,13 +37,13 @@ const (
 // seeker is a node that has no tree yet. It asks the seeds, and answers other nodes that do the
 // same.
 type seeker struct {
-	cfg     *Config
-	seeds   []string
-	lone    bool                               // it has no seeds
-	me      atomic.Pointer[handshake.Identity] // its present hello is made from this
-	strange handshake.LimitedLog
-	callers *callers
-	answer  func() // lets this node answer others from now on
+	cfg            *Config
+	seeds          []string
+	lone           bool                               // it has no seeds
+	me             atomic.Pointer[handshake.Identity] // its present hello is made from this
+	rateLimitedLog handshake.LimitedLog
+	callers        *callers
+	answer         func() // lets this node answer others from now on
 
 	findings Findings // so far
 
@@ -75,7 +75,7 @@ func findCluster(
 	l *proto.HandoffListener,
 ) (Result, error) {
 	began := time.Now()
-	s := &seeker{cfg: cfg, seeds: cfg.seeds(), strange: handshake.LimitedLog{To: cfg.Log}, callers: newCallers(),
+	s := &seeker{cfg: cfg, seeds: cfg.seeds(), rateLimitedLog: handshake.LimitedLog{To: cfg.Log}, callers: newCallers(),
 		findings: cfg.Earlier, copies: snapshot.NewCopies(func() int64 { return int64(time.Since(began)) })}
 	if s.lone = len(s.seeds) == 0; s.lone {
 		s.seeds = []string{me.Addr}
@@ -299,6 +299,8 @@ func replyIn(h *proto.Hello, addr string) seedReply {
 	}
 }
 
+// askOne exchanges hellos with the node at addr, which may be this one. The reply has a Problem if
+// there is no answer, or if the settings of the two nodes allow no common founding.
 func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	me := s.me.Load()
 	if s.lone && addr == me.Addr {

@@ -72,7 +72,7 @@ func (s *seeker) syncSuperseder(ctx context.Context) error {
 	if saved.Declared() >= s.findings.SupersededBy.Declared() {
 		s.findings.SupersededBy = saved
 	} else if err := SaveSuperseder(ctx, s.cfg.Recover, s.findings.SupersededBy); err != nil {
-		s.strange.Warn("cannot save that this cluster is superseded; do not restart this node", "err", err)
+		s.rateLimitedLog.Warn("cannot save that this cluster is superseded; do not restart this node", "err", err)
 	}
 	return nil
 }

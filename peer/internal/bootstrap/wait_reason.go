@@ -140,6 +140,8 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 	return w
 }
 
+// describeShortage names the group that lacks a majority, and why each absent journal does not
+// count.
 func (r waitReason) describeShortage() string {
 	text := fmt.Sprintf("a majority of the journals %v; missing: %s",
 		r.Lacks.Group, cmp.Or(r.nameJournals(r.Lacks.Missing...), "none"))

@@ -330,6 +330,8 @@ func (s JournalGroup) String() string { return strings.Join(s, ", ") }
 // newGroup returns the group with these journals, in order.
 func newGroup(journals []string) JournalGroup { return slices.Sorted(slices.Values(journals)) }
 
+// hasTwins reports whether a journal is listed twice, as when a node runs on a copy of another
+// one's.
 func hasTwins(journals []string) bool {
 	return len(slices.Compact(newGroup(journals))) < len(journals)
 }

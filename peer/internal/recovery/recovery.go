@@ -90,6 +90,7 @@ func (s State) Compare(other State) int {
 		cmp.Compare(len(others), len(own)), slices.Compare(own, others))
 }
 
+// compareRevs orders two states by the first revisions of their clusters, and then by their own.
 func (s State) compareRevs(other State) int {
 	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev))
 }

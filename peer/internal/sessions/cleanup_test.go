@@ -294,7 +294,7 @@ func TestLateDeletions(t *testing.T) {
 
 	l.put(t, "/ctl/sess/s", "")  // it is renewed
 	l.put(t, "/ctl/link/e", "t") // and this file belongs to another session now
-	_, err = sessions.expireLot(t.Context(), membership.Turn{First: true}, sample{v, int64(time.Hour)})
+	_, err = sessions.expireBatch(t.Context(), membership.Turn{First: true}, sample{v, int64(time.Hour)})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, l.failed, "it has tried")
 	undone, err := c.writeLeftovers(t.Context(), left)

@@ -54,7 +54,7 @@ func TestRenewedAmongSilent(t *testing.T) {
 		all.noteRenewal(name, newLife(l.at, 0))
 	}
 	l.put(t, "/ctl/sess/s3", "")
-	_, err := all.expireLot(t.Context(), membership.Turn{First: true}, sample{l.st.View(), 1 << 40})
+	_, err := all.expireBatch(t.Context(), membership.Turn{First: true}, sample{l.st.View(), 1 << 40})
 	assert.Equal(t, nil, err)
 	left, _ := l.st.View().Stat("/ctl/sess")
 	_, rev := l.st.View().Get("/ctl/sess/s3")

@@ -23,9 +23,9 @@ type renewable interface {
 	// restoreLeases calls silence.noteOutage for each session, and with ttls for each other file.
 	restoreLeases(seen sample, ttls bool)
 
-	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and
+	// expireBatch deletes up to maxEnding sessions or files that were not renewed in time, and
 	// reports whether there may be more.
-	expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error)
+	expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error)
 
 	// pace returns the time between two checks, and how much of it the clock counts at most.
 	pace() (pause, most time.Duration)
@@ -167,7 +167,7 @@ func (e *expirer) expireAll(ctx context.Context) error {
 			return nil
 		}
 		e.grace.noteMembers(seen.now, at)
-		if more, err = e.all.expireLot(ctx, at, seen); err != nil {
+		if more, err = e.all.expireBatch(ctx, at, seen); err != nil {
 			return err
 		}
 	}

@@ -179,9 +179,9 @@ func hasOwnLease(v store.View, session string) bool {
 	return rev > 0
 }
 
-// expireLot ends sessions that were not renewed for their lease, and longer if this node stands by.
+// expireBatch ends sessions that were not renewed for their lease, and longer if this node stands by.
 // A session that was renewed after all is not deleted, because its file has another revision.
-func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
+func (s liveSessions) expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
 	standby := at.Delay(present)
 	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) + standby }

@@ -178,10 +178,10 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 	}
 }
 
-// expireLot looks at up to maxEnding files, and deletes those whose lifetime is over. A file that
+// expireBatch looks at up to maxEnding files, and deletes those whose lifetime is over. A file that
 // was written meanwhile stays, because it has another revision. It reports whether there may be
 // more.
-func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
+func (s limitedFiles) expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	v, now := seen.v, seen.now
 	standby := at.Delay(int64(api.Lease(v)))
 	s.served.count(seen)

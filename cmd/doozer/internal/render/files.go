@@ -90,7 +90,7 @@ func (l *Files) walkFiles(ctx context.Context, c *client.Client, glob string) (m
 		if err != nil {
 			return nil, err
 		}
-		if !l.leavesOut(f.Path) {
+		if !l.hidesCtl(f.Path) {
 			files[f.Path] = f
 		}
 	}
@@ -117,8 +117,8 @@ func (l *Files) MayLoadAgain(err error) bool {
 	return errors.Is(err, client.ErrFull) || l.glob == "" && l.needed != "/**" && errors.Is(err, client.ErrPermission)
 }
 
-// leavesOut reports whether a file that was read is none of the Files.
-func (l *Files) leavesOut(path string) bool { return l.glob == "" && ctl.Contains(path) }
+// hidesCtl reports whether path is below /ctl, and no glob asked for it.
+func (l *Files) hidesCtl(path string) bool { return l.glob == "" && ctl.Contains(path) }
 
 // errNotLoaded means that files are needed that were not read. After another Load the caller can
 // repeat what it did.
@@ -198,7 +198,7 @@ func (l *Files) TakeView(v *client.View) (differ bool) {
 		l.view, l.files = new(client.View), make(map[string]client.File, v.Len())
 	}
 	for _, ev := range v.ChangesSince(l.view) {
-		if l.leavesOut(ev.Path) {
+		if l.hidesCtl(ev.Path) {
 			continue
 		}
 		differ = true

@@ -82,7 +82,10 @@ func (w *simWorld) decideToContinue() {
 		}
 		lives := func(id string) bool { m := w.nodes[id]; return id != n.id && m != nil && !m.dead }
 		lost := func(id string) bool { return w.isLost(n, id) }
-		members := n.tree.now().about.members
+		var members []string // as in the node's missingMembers: of each config, and not only of the slots
+		for _, c := range n.tree.of.configsAfter(n.tree.view().Applied()) {
+			members = append(members, c.members...)
+		}
 		if !slices.ContainsFunc(members, lost) {
 			continue
 		}

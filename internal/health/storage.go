@@ -18,7 +18,7 @@ const cureJournal = "Check the journal's log and disk, and free space or repair 
 func (f Facts) nodes() []*proto.Status { return append([]*proto.Status{f.Status}, f.Others...) }
 
 // stalled is the age of an unsaved change from which writes in the durable mode count as stopped.
-// Journals report an idle cluster every ten seconds.
+// Journals report an idle cluster within ten seconds.
 const stalled = 20 * time.Second
 
 func (f Facts) notDurable() Finding {

@@ -14,7 +14,7 @@ import (
 // This file describes the state of recovery in a few lines, for the web page and "doozer status".
 
 // maxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster
-// every ten seconds.
+// within ten seconds.
 const maxBehind = time.Minute
 
 // The commands that print the manual's steps, for messages.

@@ -32,6 +32,12 @@ func (b *bench) runAgainst(ctx context.Context) (err error) {
 	if err == nil && slices.Contains(b.only, "sessions") {
 		err = c.compareSessions(ctx)
 	}
+	if err == nil && slices.Contains(b.only, restTable) {
+		err = b.compareRest(ctx)
+	}
+	if len(c.table.rows) == 0 {
+		return err
+	}
 	for _, at := range []level{busy, {many, 3}} {
 		c.table.goals = append(c.table.goals, goal{row: fmt.Sprintf("%ss, %v", writes, at), column: 2, least: 1})
 	}

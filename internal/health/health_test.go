@@ -196,6 +196,13 @@ func TestCureWithoutMajority(t *testing.T) {
 	}
 }
 
+func TestRotationLeadsToForgottenNodes(t *testing.T) {
+	f := healthy(3)
+	f.Status.Rotations = map[string]proto.Rotation{"a:1": {OldSecrets: true}}
+	said := Assess(f)[0].String()
+	assert.T(t, strings.Contains(said, `Repeat your latest "doozerd rotate"`), said)
+}
+
 func TestReadFacts(t *testing.T) {
 	tree, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)

@@ -29,5 +29,6 @@ func (f Facts) unfinishedRotation() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, causeRotation, "a rotation is unfinished: " + strings.Join(clauses, "; "),
-		"Take its remaining steps. After the last one, join and restart each of these nodes"}
+		`Other machines may be further behind. Repeat your latest "doozerd rotate" command: ` +
+			"it names those that need a join or a restart, or the next step"}
 }

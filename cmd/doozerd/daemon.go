@@ -163,12 +163,12 @@ func waitingAddr(cfg *peer.Config) string {
 // nodeStarted lets all parts use a node that has a tree.
 func (d *daemon) nodeStarted(s peer.Started) {
 	ctx := d.phase.beginNext()
+	d.journal.NoteStart()
 	if err := d.page.serveNode(s); err != nil {
 		d.end(err)
 		return
 	}
 	d.health.watchNode(s.Local)
-	d.journal.NoteStart()
 	if d.endsWhenSaved {
 		d.tasks.Go(func() { d.endWhenSaved(ctx, s.Local) })
 	}

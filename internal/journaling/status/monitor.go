@@ -29,7 +29,8 @@ type Monitor struct {
 type reading struct {
 	at         time.Time
 	state      proto.OwnJournal
-	noSnapshot bool // see Journal.NoSnapshot
+	noSnapshot bool   // see Journal.NoSnapshot
+	ownFault   string // the part of state.Problem that the start of a node does not explain
 }
 
 // NewMonitor returns a Monitor for the journal in a folder. The caller runs Follow.
@@ -49,7 +50,7 @@ var ErrNoSnapshot = errors.New(noSnapshotText)
 // WriteFailure returns why the journal cannot be written, or "". Waits and warnings do not count.
 func (m *Monitor) WriteFailure() string {
 	last := m.latest.Load()
-	if last != nil && last.noSnapshot {
+	if last != nil && last.noSnapshot && !m.isStarting() {
 		return m.State().Problem
 	}
 	return m.reason()
@@ -64,8 +65,8 @@ func (m *Monitor) ExplainWait(whom string) string {
 	return whom + "; the journal of this node fails: " + m.reason()
 }
 
-// reconnectTime is how long a journal's program may report errors from the time in which its node
-// did not serve.
+// reconnectTime is how long a journal's program may take to replace its report from the time in
+// which its node did not serve, or to write the first one.
 const reconnectTime = 10 * time.Second
 
 // NoteStart notes that the node has begun to serve. m is nil for a node without a journal.
@@ -75,14 +76,14 @@ func (m *Monitor) NoteStart() {
 	}
 }
 
+func (m *Monitor) isStarting() bool {
+	return time.Since(time.Unix(0, m.started.Load())) < reconnectTime
+}
+
 // Follow reads the state each second until ctx ends. It can hang longer than that.
 func (m *Monitor) Follow(ctx context.Context) {
 	for more := true; more; more = wait.Sleep(ctx, time.Second) {
-		var outdated []Component
-		if time.Since(time.Unix(0, m.started.Load())) < reconnectTime {
-			outdated = []Component{Cluster, Watch}
-		}
-		m.latest.Store(readOwnJournal(fsenv.Of(ctx), m.dir, outdated...))
+		m.latest.Store(readOwnJournal(fsenv.Of(ctx), m.dir))
 	}
 }
 
@@ -96,28 +97,28 @@ func (m *Monitor) State() *proto.OwnJournal {
 	s := last.state
 	if time.Since(last.at) >= staleForNode {
 		s.Problem = "its disk does not answer"
-	} else if s.Problem != "" { // the program may be unable to write the reason to the disk
-		s.Problem = cmp.Or(m.reason(), s.Problem)
+	} else if s.Problem != "" {
+		if m.isStarting() {
+			s.Problem = last.ownFault
+		}
+		s.Problem = cmp.Or(m.reason(), s.Problem) // the program may be unable to write the reason to the disk
 	}
 	return &s
 }
 
-// readOwnJournal reads the state of the journal in a folder, without the errors of some components.
-func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) *reading {
+// readOwnJournal reads the state of the journal in a folder.
+func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	at := time.Now()
 	s, err := Read(fsys, dir)
 	if err != nil {
 		s = new(Journal)
-	}
-	for _, c := range without {
-		delete(s.Errors, c)
 	}
 
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
 	j.Verification = s.Verification
 	switch {
 	case len(s.Errors) > 0:
-		j.Problem = strings.Join(slices.Sorted(maps.Values(s.Errors)), "; ")
+		j.Problem = joinErrors(s.Errors)
 	case s.Updated.IsZero():
 		j.Problem = "it has not begun"
 	case time.Since(s.Updated) >= staleForNode:
@@ -125,5 +126,12 @@ func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) *reading {
 	}
 
 	_, j.Free, _ = fsys.Space(dir) // 0 stands for unknown
-	return &reading{at, j, s.lacksSnapshot()}
+	own := maps.Clone(s.Errors)
+	delete(own, Cluster)
+	delete(own, Watch)
+	return &reading{at, j, s.lacksSnapshot(), joinErrors(own)}
+}
+
+func joinErrors(errs map[Component]string) string {
+	return strings.Join(slices.Sorted(maps.Values(errs)), "; ")
 }

@@ -98,3 +98,27 @@ func TestLacksSnapshot(t *testing.T) {
 		assert.Equal(t, want, j.lacksSnapshot(), j.Errors)
 	}
 }
+
+func TestReadingFromBeforeTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for j, want := range map[*Journal]string{
+			{}:                                    "",
+			{Updated: time.Now().Add(-time.Hour)}: "",
+			{Errors: map[Component]string{Watch: "lost"}}:                 "",
+			{Errors: map[Component]string{Watch: "lost", "disk": "full"}}: "full",
+		} {
+			m := NewMonitor(t.TempDir())
+			assert.Equal(t, nil, j.Save(fsenv.OS{}, m.dir))
+			m.latest.Store(readOwnJournal(fsenv.OS{}, m.dir))
+			m.NoteStart()
+			assert.Equal(t, want, m.State().Problem)
+			m.SetFailure("it has crashed")
+			assert.Equal(t, "it has crashed", m.State().Problem)
+			m.SetFailure("")
+
+			time.Sleep(reconnectTime)
+			m.latest.Store(readOwnJournal(fsenv.OS{}, m.dir))
+			assert.NotEqual(t, want, m.State().Problem)
+		}
+	})
+}

@@ -92,6 +92,7 @@ func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string)
 		}
 		switch err := change(ctx, args[1:]); {
 		case errors.Is(err, errNoMemberThere):
+			inv.report("the members are at %s", ch.listMemberAddrs())
 			return inv.printf("unchanged: no member is at %s\n", args[1])
 		case !errors.Is(err, errSlotsChanged):
 			return err

@@ -35,6 +35,17 @@ func (cl *cluster) nodesAt(word string) (members, others []*node) {
 	return members, others
 }
 
+// listMemberAddrs returns the members' addresses, so that a person can spot a typo.
+func (cl *cluster) listMemberAddrs() string {
+	var addrs []string
+	for _, n := range cl.nodes {
+		if n.Slot != "" && n.Addr != "" {
+			addrs = append(addrs, quotedWord(n.Addr))
+		}
+	}
+	return strings.Join(addrs, ", ")
+}
+
 // findSlotAt returns the slot of the only member at an address or host. It returns nil without an
 // error for an unknown word that can also be a mistyped slot or id.
 func (cl *cluster) findSlotAt(word string) (*slot, error) {

@@ -37,8 +37,12 @@ func (inv *invocation) printGlance(cl *cluster) {
 			[]string{name, n.Role, lag, c.Journal, c.Free, c.History, c.Verified, quotedWord(n.Version), answers})
 	}
 
+	optional := []string{"VERSION", "HISTORY", "LAG", "VERIFIED", "FREE"}
+	if cl.hasMixedVersions() {
+		optional = append(optional[1:], "JOURNAL", "ANSWERS", "ROLE") // the verdict and the notes have their faults
+	}
 	t := &table{inv: inv}
-	for _, row := range fitColumns(rows, "VERSION", "HISTORY", "LAG", "VERIFIED", "FREE") {
+	for _, row := range fitColumns(rows, optional...) {
 		t.rows = append(t.rows, strings.Join(row, "\t"))
 	}
 	t.print()
@@ -53,6 +57,17 @@ func (inv *invocation) printGlance(cl *cluster) {
 	}
 	inv.printf("\n%s\n", wrapLines(notes+cl.describeSlowMembers()+strings.Join(summary, "; ")))
 	inv.printf("%s", strings.Replace(cl.describeUnusedFormat(), " finish", "\n  finish", 1)) // the command stays whole
+}
+
+// hasMixedVersions reports whether the nodes run different releases, as during an upgrade.
+func (cl *cluster) hasMixedVersions() bool {
+	versions := make(map[string]bool)
+	for _, n := range cl.nodes {
+		if n.Version != "" {
+			versions[n.Version] = true
+		}
+	}
+	return len(versions) > 1
 }
 
 // fitColumns removes the columns without a value, and then optional ones, in their order, until the

@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-func glanceAt(domain string) string {
+func glanceAt(domain, firstVersion string) string {
 	now, cl := time.Now(), new(cluster)
 	for _, id := range []string{"A", "B", "C"} {
 		n := memberThatHears(id, 0, 0, 0)
@@ -26,6 +26,7 @@ func glanceAt(domain string) string {
 		}
 		cl.nodes = append(cl.nodes, n)
 	}
+	cl.nodes[0].Version = firstVersion
 	cl.computeLag()
 
 	var b strings.Builder
@@ -46,9 +47,12 @@ C:8046  member  0    ok       41 GB  24h      12m ago   v1.2.0   yes
 
 the store has 5.0 kB of 1.0 GB; 0 sessions; recovery is on, in the durable mode
 recovered 3d ago with all durable writes
-`, glanceAt(""))
+`, glanceAt("", "v1.2.0"))
 
-	for line := range strings.SplitSeq(glanceAt("-doozer.doozer.coordination.svc.cluster.local"), "\n") {
+	const domain, next = "-doozer.doozer.coordination.svc.cluster.local", "v1.2.1-0.20261228210000-0123456789ab"
+	mixed := glanceAt(domain, next)
+	assert.T(t, strings.Contains(mixed, next) && strings.Contains(mixed, "v1.2.0"), mixed)
+	for line := range strings.SplitSeq(glanceAt(domain, "v1.2.0")+mixed, "\n") {
 		assert.T(t, len(line) <= glanceWidth, line)
 	}
 }

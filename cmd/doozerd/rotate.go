@@ -96,7 +96,15 @@ func (v *rotateVerb) run(ctx context.Context, args []string, stdout, stderr io.W
 
 // reportProgress answers a step that the file has taken already.
 func (v *rotateVerb) reportProgress(ctx context.Context, step setup.Step) (err error) {
-	fmt.Fprintf(v.out, "%s has taken the step %s already: nothing has changed.\n", v.path, step)
+	when := ""
+	if at := v.cluster.FinishedAt(); step == setup.Finish {
+		if at == "" { // the machines still matter if the file was written again after that step
+			return errors.Join(fmt.Errorf("%s shows no rotation, so nothing was replaced. Start one with: doozerd rotate begin %s",
+				v.path, quoteForShell(v.path)), v.checkMachines(ctx))
+		}
+		when = ", at " + at
+	}
+	fmt.Fprintf(v.out, "%s has taken the step %s already%s: nothing has changed.\n", v.path, step, when)
 	switch behind, next := v.awaitMachines(ctx), v.cluster.NextStep(); {
 	case behind != nil:
 		v.warn(behind.Error())

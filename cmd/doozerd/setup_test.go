@@ -133,13 +133,17 @@ func TestJoinChecksBeforeItWrites(t *testing.T) {
 	expect(1, "join -dir n bad -http "+busy.Addr().String(), "pears", "-fill", "-hist", "-logformat", "doozer-etcd", "in use")
 	expect(1, "rotate begin good", "does not answer", "the current one")
 	expect(1, "rotate switch good", "the next step of this file is begin")
+	expect(1, "rotate -yes finish good", "shows no rotation", "rotate begin good")
 	expect(0, "rotate -force begin good")
 	expect(1, "rotate -force switch good", "-yes")
 	dry := expect(0, "join -dir n good -dry-run", "DOOZER_RWSECRET: replaced", "A restart is needed")
 	assert.Equal(t, before, read("n/*"))
 	assert.Equal(t, dry, expect(0, "join -dir n good"))
 	expect(0, "cluster-file -dir n again", "from the node's settings")
-	expect(0, "join -dir n again -exit-code", "nothing has changed")
+	expect(0, "join -dir n again -exit-code", "nothing has changed", "Start it")
+	expect(0, "rotate -force -yes switch good")
+	expect(0, "rotate -force -yes finish good")
+	expect(0, "rotate finish good", "finish already, at 2")
 }
 
 // A running node can restart while etcd's port is in use, but not without UDP for DNS.

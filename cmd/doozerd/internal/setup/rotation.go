@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
@@ -73,12 +74,26 @@ func (c *Cluster) rotatesAll() bool {
 	return c.tls != tlsIssued || len(c.cas) > 1
 }
 
+// finishedPrefix begins a comment that Finish leaves. Nothing else tells a rotated file from a new one.
+const finishedPrefix = "# The latest rotation took the step finish at "
+
+var finishedLine = regexp.MustCompile(finishedPrefix + `([0-9TZ:-]+)\s*`)
+
+// FinishedAt returns when the file last took the step Finish, or "" if it does not say.
+func (c *Cluster) FinishedAt() string {
+	if found := finishedLine.FindStringSubmatch(c.text); found != nil {
+		return found[1]
+	}
+	return ""
+}
+
 // pemBlock matches a certificate or a key, with its line end.
 var pemBlock = regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----[ \t\r]*\n?`)
 
 // Rotate returns the text of the file after its next step. Settings and comments stay.
 func (c *Cluster) Rotate() (string, error) {
 	set, next := values{}, c.authorities
+	text := strings.TrimSpace(finishedLine.ReplaceAllString(pemBlock.ReplaceAllString(c.text, ""), ""))
 	switch c.NextStep() {
 	case Begin:
 		for _, name := range []string{access.RWVariable, access.ROVariable} {
@@ -100,6 +115,7 @@ func (c *Cluster) Rotate() (string, error) {
 			return "", errors.New("the file lacks the key of its last CA: put it before the other key")
 		}
 	case Finish:
+		text += "\n" + finishedPrefix + time.Now().UTC().Format(time.RFC3339)
 		set[access.OldRWVariable], set[access.OldROVariable] = "", ""
 		if c.secrets[access.MetricsVariable] != "" { // nodes accept only one
 			set[access.MetricsVariable] = rand.Text()
@@ -110,7 +126,7 @@ func (c *Cluster) Rotate() (string, error) {
 	}
 
 	// The line "tls" stays after the secrets, so that a cut within one of them is noticed.
-	text := withValues(strings.TrimSpace(pemBlock.ReplaceAllString(c.text, "")), asSetting, values{tlsLine: ""})
+	text = withValues(text, asSetting, values{tlsLine: ""})
 	text = withValues(withValues(text, asSecret, set), asSetting, values{tlsLine: string(c.tls)})
 	return text + "\n" + next.blocks(), nil
 }

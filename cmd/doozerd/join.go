@@ -80,8 +80,12 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 		fmt.Fprintf(v.out, "The backup does not need %s, which has the CA's key: keep it on another machine.\n", args[0])
 	}
 
+	if plan.Effect != setup.Restart && v.runsWithOtherSecrets(ctx) {
+		fmt.Fprintln(v.out, "The node still runs with the secrets from before an earlier join. A restart is needed.")
+	}
+
 	if v.dir != "" {
-		err = v.printStart()
+		err = v.printStart(ctx)
 	} else if !v.dryRun {
 		err = v.runService(ctx, plan, changed)
 	}
@@ -104,6 +108,10 @@ func (v *joinVerb) makePlan(ctx context.Context, path string) (plan *setup.Plan,
 		plan, err = v.machine.PlanBackup(v.cluster, v.reportPath(), v.Force)
 	} else {
 		plan, err = v.machine.PlanNode(v.cluster, v.Request)
+		if err == nil && inFile == nil { // the peers of a refused file must not get this machine's secret
+			v.HTTPPorts = v.askNewPeers(ctx)
+			plan, err = v.machine.PlanNode(v.cluster, v.Request)
+		}
 	}
 	v.warn(plan.Warning)
 	if plan.Addr != "" {
@@ -153,7 +161,7 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string) {
 }
 
 // printStart prints the command that starts what was installed in a folder.
-func (v *joinVerb) printStart() error {
+func (v *joinVerb) printStart(ctx context.Context) error {
 	path := func(name string) string { return quoteForShell(v.machine.Path(name)) }
 	login := "-client-file " + path(setup.ClientFile)
 	if v.cluster.Secret(access.RWVariable) == "" { // a client file needs a secret
@@ -163,6 +171,10 @@ func (v *joinVerb) printStart() error {
 	if v.backup {
 		start = fmt.Sprintf("doozer-backup run %s -d %s -report %s", login, quoteForShell(v.machine.DataDir), v.reportPath())
 	}
-	_, err := fmt.Fprintf(v.out, "Start it, and look at the cluster, with:\n\n    %s\n    doozer %s status\n", start, login)
+	action := "Start it"
+	if v.isRunning(ctx) {
+		action = "It is running. If a join has asked for a restart since it started, stop it.\nThen start it"
+	}
+	_, err := fmt.Fprintf(v.out, "%s, and look at the cluster, with:\n\n    %s\n    doozer %s status\n", action, start, login)
 	return err
 }

@@ -90,7 +90,7 @@ func plannedOptions(path, text string) (*options, error) {
 func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
 	m := v.machine
 	var held []string
-	if m.MayHaveNode() && (journal.InUse(m.DataDir) || doozerdListens(ctx, m.Listens(), nodeTLS(m))) {
+	if v.isRunning(ctx) {
 		held = []string{m.Listens(), cmp.Or(m.Setting("http"), ":"+webPort), m.Setting("dns"), m.Setting("etcd")}
 		held = append(held, runningAddrs(ctx, m, opt.peer.Addr)...)
 	}
@@ -154,6 +154,37 @@ func askOwnNode(ctx context.Context, m *setup.Machine, addr string) *client.Stat
 		return nil
 	}
 	return st
+}
+
+// isRunning reports whether the machine's node or backup runs.
+func (v *joinVerb) isRunning(ctx context.Context) bool {
+	m := v.machine
+	return m.MayHaveNode() && (journal.InUse(m.DataDir) || !v.backup && doozerdListens(ctx, m.Listens(), nodeTLS(m)))
+}
+
+// runsWithOtherSecrets reports whether the machine's node answers, and lacks a step of a rotation.
+func (v *joinVerb) runsWithOtherSecrets(ctx context.Context) bool {
+	if v.backup || !v.isRunning(ctx) {
+		return false
+	}
+	st := askOwnNode(ctx, v.machine, v.machine.Listens())
+	return st != nil && errors.Is(v.cluster.CheckNode(st), setup.ErrOtherSecrets)
+}
+
+// askNewPeers returns the HTTP ports of the peers that are new to an installed node, if they answer.
+func (v *joinVerb) askNewPeers(ctx context.Context) map[string]int {
+	ports, known := make(map[string]int), v.machine.Peers()
+	for _, addr := range v.cluster.Peers {
+		if known == nil || slices.Contains(known, addr) {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, joinProbe)
+		if st, err := askStatus(ctx, nodeLogin(v.machine), addr); err == nil {
+			ports[addr] = st.HTTPPort
+		}
+		cancel()
+	}
+	return ports
 }
 
 // overlap is like sharePort, for addresses that may have host names or be invalid.

@@ -256,6 +256,7 @@ func (l *life) replaceMachines() {
 	l.run("rm -r n0 n1 n2")
 	l.await("doozerd cluster-file -dir n3 prod.cluster; ! grep localhost prod.cluster")
 	l.joinAll()
+	require.Contains(l.t, l.run("grep ^urls n3/client"), l.Machines[5].HTTP)
 }
 
 func (l *life) loseFile() {
@@ -278,6 +279,8 @@ func (l *life) rotate() {
 	l.run("cp n3/client root.client; cp app.client stale.client; %s; cp prod.cluster begun.cluster", steps[0])
 	l.joinAll()
 	l.restart(3, 4)
+	require.Contains(l.t, l.run("doozerd join -dir n5 prod.cluster"), "A restart is needed.\nIt is running.")
+	assert.T(l.t, !strings.Contains(l.run("doozerd join -dir n3 prod.cluster"), "A restart is needed"))
 	l.refuses(steps[1]+" -yes", "the node "+last+" runs with other secrets", "the backup /ctl/backup/b runs")
 	l.cutPower()
 	l.restartBackup()

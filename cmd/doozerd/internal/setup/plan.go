@@ -11,14 +11,17 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/text/redact"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto/access"
 )
 
-// Request has the flags of join that a plan depends on.
+// Request has the flags of join, and the answers, that a plan depends on.
 type Request struct {
 	Advertise, HTTP string
 	Follower        bool // the node never becomes a member
 	Force           bool // see checkCluster
+
+	HTTPPorts map[string]int // as peers have reported them, by their addresses
 }
 
 // Effect says what a running program needs for a change to count.
@@ -72,7 +75,7 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	if !req.Force {
 		err = errors.Join(err, m.checkAccess(next))
 	}
-	p := m.planClient(c, addr, next["http"])
+	p := m.planClient(c, addr, next["http"], m.knownHTTPPorts(c, req.HTTPPorts))
 	p.Warning = m.warnOfAddr(c, addr)
 	if c.tls == tlsIssued {
 		p.texts[keyFile] = c.keyFileText()
@@ -136,7 +139,7 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 			fmt.Errorf("%s is that of a node: a backup belongs on a machine that does not fail with the nodes", m.Dir))
 	}
 
-	p := m.planClient(c, "", "")
+	p := m.planClient(c, "", "", nil)
 	set := values{
 		"DOOZER_URI": strings.Join(c.Peers, ","), "DOOZER_TLSCA": "",
 		"BACKUP_FLAGS": cmp.Or(m.backup["BACKUP_FLAGS"], "-report "+report),
@@ -158,8 +161,8 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 
 // planClient returns the files that nodes and backups have in common. own is the address of the
 // machine's node, or "", and http is its setting of that name. It comes first in the client file,
-// where -local looks for its node.
-func (m *Machine) planClient(c *Cluster, own, http string) *Plan {
+// where -local looks for its node. ports override the HTTP ports that follow from c.
+func (m *Machine) planClient(c *Cluster, own, http string, ports map[string]int) *Plan {
 	secrets := values{}
 	for _, name := range secretNames() {
 		secrets[name], secrets[name+"_FILE"] = c.secrets[name], "" // a file would keep a removed secret valid
@@ -177,7 +180,7 @@ func (m *Machine) planClient(c *Cluster, own, http string) *Plan {
 		client.Nodes = []string{own}
 	}
 	for _, peer := range c.Peers {
-		port := httpPortOf(peer, c.Peers, c.httpPort)
+		port := cmp.Or(ports[peer], httpPortOf(peer, c.Peers, c.httpPort))
 		if peer != own {
 			client.Nodes = append(client.Nodes, peer)
 		} else if http != "" {
@@ -193,6 +196,27 @@ func (m *Machine) planClient(c *Cluster, own, http string) *Plan {
 		p.texts[ClientFile] = "" // nodes refuse a wrong secret, even open ones
 	}
 	return p
+}
+
+// knownHTTPPorts returns the peers' ports in the client file, and the reported ones. A node keeps
+// its port while others come and go, so only a new http-port outdates them.
+func (m *Machine) knownHTTPPorts(c *Cluster, reported map[string]int) map[string]int {
+	if r, _ := m.readRecord(); r.httpPort != c.httpPort {
+		return nil
+	}
+	ports, peers := make(map[string]int), m.Peers()
+	if portOf(m.httpAddr()) == 0 { // this node has no URL
+		peers = slices.DeleteFunc(peers, func(peer string) bool { return peer == m.Addr() })
+	}
+	if urls := textfile.List(valuesIn(m.texts[ClientFile])["urls"]); len(urls) == len(peers) {
+		for i, peer := range peers {
+			if _, addr, _ := strings.Cut(urls[i], "://"); hostOf(addr) == hostOf(peer) {
+				ports[peer] = portOf(addr)
+			}
+		}
+	}
+	maps.Copy(ports, reported)
+	return ports
 }
 
 func (p *Plan) note(effect Effect, change string) {

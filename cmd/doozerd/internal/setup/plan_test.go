@@ -419,3 +419,13 @@ func TestClustersSetUpByHand(t *testing.T) {
 		}
 	}
 }
+
+func TestURLOfReplacement(t *testing.T) {
+	m, text := newMachine(t, "db1"), newText(t)
+	install(t, m, text, Request{})
+	text = edit(text, "db3:8046", "db3:8047")
+	for _, reported := range []map[string]int{{"db3:8047": 9000}, nil} {
+		p := install(t, m, text, Request{HTTPPorts: reported})
+		assert.Equal(t, "https://db1:8080, https://db2:8080, https://db3:9000", valuesIn(p.Text(ClientFile))["urls"])
+	}
+}

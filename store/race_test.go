@@ -3,22 +3,21 @@ package store
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
-	"slices"
 	"sync"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // rounds returns how often a test repeats what several goroutines do at once. The race detector
 // makes that twenty times slower, and finds a race without an unlucky order of events.
 func rounds(n int) int {
-	info, _ := debug.ReadBuildInfo()
-	if info != nil && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		return n / 10
+	if testenv.RunsInThisBuild(true) { // the full length opts out of the detector
+		return n
 	}
-	return n
+	return n / 10
 }
 
 // TestConcurrent runs readers, watches and waiters concurrently with the writer. Each batch sets

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -26,7 +27,8 @@ type changeQueue struct {
 	room chan struct{}                         // cap 1: there is room again
 	wait func([]*journal.Record) time.Duration // how long records may wait before some has a signal; nil: not at all
 
-	resting func(droppedRevs) // is told the waiting revisions while all of them may wait for restWait
+	resting  func(droppedRevs) // is told the waiting revisions while all of them may wait for restWait
+	restless atomic.Bool       // no further records may wait that long
 
 	mu       sync.Mutex
 	recs     []*journal.Record

@@ -83,6 +83,7 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		}
 		w.setDurable(w.recs)
 		w.keepID(begun)
+		w.q.restless.Store(w.idLost) // only a further commit repairs it
 	}
 
 	pause := w.every

@@ -8,19 +8,23 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
 
 // An idle cluster changes only by pulses, and by reports that pulses are on disk. No promise needs
-// these on disk, so the journal of a member rests: it collects them for restWait. It still reports
+// these on disk, so the journal of a member rests: it collects them for restEvery. It still reports
 // only what it has synced, so a recovery sees a resting journal as a slow one. Any other change
 // ends the rest, and one commit saves it together with the collected ones.
 
 const (
-	// restWait is the time between two commits at rest. These commits find a failing disk, and keep
+	// restEvery is the time between two commits at rest. These commits find a failing disk, and keep
 	// the reported lag below 10 s.
-	restWait = 6 * time.Second
+	restEvery = 6 * time.Second
+
+	// restWait ends a rest if the times of the changes do not, as when the cluster's time goes back.
+	restWait = restEvery + time.Second
 
 	// maxRestRevs is how many revisions a resting journal may lack, such as those of renewals. A
 	// recovery with a wrong clock may skip as few as 50,000 revisions that it does not know.
@@ -42,11 +46,13 @@ type restRule struct {
 	lastWrite int64           // the revision of the latest change that is no pulse or report, or of the first one
 	confirmed map[string]bool // the paths of the reports that have reached lastWrite
 	unsaved   []int64         // the revisions of the pulses and reports that are not on disk, up to maxRestRecords
+	period    int64           // the latest time of a change, divided by restEvery
 }
 
 // admit reports whether the next records may wait, if the journal has revision saved on disk.
 func (r *restRule) admit(recs []*journal.Record, saved int64) bool {
 	last := recs[len(recs)-1].Rev
+	due := r.advancePeriod(recs)
 	if r.lastWrite == 0 || anyChange(recs, endsRest) {
 		r.lastWrite, r.confirmed = last, nil
 		return false
@@ -65,7 +71,22 @@ func (r *restRule) admit(recs []*journal.Record, saved int64) bool {
 			}
 		}
 	}
-	return !news && last-saved <= maxRestRevs && len(r.unsaved) < maxRestRecords
+	return !due && !news && last-saved <= maxRestRevs && len(r.unsaved) < maxRestRecords
+}
+
+// advancePeriod reports whether the times of the pulses and reports pass a multiple of restEvery.
+// All journals see the same times, so their rests end together. Otherwise a majority would report
+// pulses that one journal lacks for seconds, and a quorum forced there would seem to lose writes.
+func (r *restRule) advancePeriod(recs []*journal.Record) bool {
+	before := r.period
+	for _, rec := range recs {
+		for _, c := range rec.Changes {
+			if ctl.IsRoutinePath(c.Path) {
+				r.period = max(r.period, origin.TimeOf(c.Fields)/int64(restEvery))
+			}
+		}
+	}
+	return r.period > before
 }
 
 // noteReport notes whether the report of a journal has reached the last write.
@@ -92,7 +113,7 @@ func (f *follower) delayRoutine(q *changeQueue) {
 	q.wait = func(recs []*journal.Record) time.Duration {
 		saved, _, _ := f.saved.next()
 		usual := f.saved.mayWait(recs)
-		if rule.admit(recs, saved) && usual == routineWait && f.saved.allWake.Load() {
+		if rule.admit(recs, saved) && usual == routineWait && f.saved.allWake.Load() && !q.restless.Load() {
 			return restWait
 		}
 		return usual

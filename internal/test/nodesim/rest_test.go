@@ -3,6 +3,7 @@ package nodesim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -46,7 +47,8 @@ func runRests(t *testing.T, seed uint64) {
 
 		checks := []func(){
 			c.expectFewSyncs, c.expectQuickAnswers, c.expectReportsOnDisk, c.expectFewUnsavedRevs,
-			c.expectDiskFaults, c.expectNoRestWithOlderNode, c.expectRecovery,
+			c.expectDiskFaults, c.expectNoRestWithOlderNode, c.expectRecovery, c.expectRestsInStep,
+			c.expectRepairedID,
 		}
 		for _, i := range c.rand.Perm(len(checks)) {
 			time.Sleep(7*time.Second + time.Duration(c.rand.Int64N(int64(6*time.Second))))
@@ -84,6 +86,35 @@ func (c idleCluster) expectFewSyncs() {
 	time.Sleep(3 * time.Second) // a cluster that was recovered in the fast mode still writes after a lease
 	syncs := c.countSyncs(18)
 	c.expect(syncs <= 3, fmt.Sprint("too many syncs at rest: ", syncs))
+}
+
+// A journal that was held up returns to the rhythm of the others.
+func (c idleCluster) expectRestsInStep() {
+	c.doSteps(pauseJournal.on("a"), seconds(9), resume.on("a"), seconds(8))
+	apart := 0
+	for range 12 {
+		time.Sleep(time.Second)
+		var revs []int64
+		for report, err := range c.admin.Walk(c.t.Context(), ctl.Saved+"/*") {
+			c.must(err)
+			if !strings.HasSuffix(report.Path, ctl.LossSuffix) {
+				revs = append(revs, ctl.ParseSavedReport(string(report.Value)).Rev)
+			}
+		}
+		if slices.Max(revs)-slices.Min(revs) > 2 { // the other nodes' pulses can arrive just as the commits begin
+			apart++
+		}
+	}
+	c.expect(apart <= 2, fmt.Sprint("seconds with the rests out of step: ", apart)) // two rests end
+}
+
+func (c idleCluster) expectRepairedID() {
+	disk := c.hosts['a'].disk.Start()
+	defer disk.Kill()
+	c.must(disk.Remove(journalDir + "/id"))
+	time.Sleep(9 * time.Second)
+	_, err := disk.Stat(journalDir + "/id")
+	c.expect(err == nil, "a lost id waits for a second rest")
 }
 
 func (c idleCluster) expectNoRestWithOlderNode() {

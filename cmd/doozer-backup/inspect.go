@@ -168,6 +168,7 @@ func logVerb() verb {
 		setup: func(fs *flag.FlagSet) action {
 			var l changeLog
 			fs.BoolVar(&l.by, "by", false, "also print each change's request time and author")
+			fs.BoolVar(&l.filter.Clients, "clients", false, "leave out the cluster's own files, such as pulses and reports")
 			cli.AddLogFlags(fs, &l.filter)
 			return l.printLog
 		},
@@ -226,7 +227,7 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 	}
 	switch {
 	case found || damaged != nil:
-	case l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero(),
+	case l.filter.Clients || l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero(),
 		!strings.ContainsAny(e.pattern, "*?"): // a directory needs no wildcard here
 		e.warn("no change passes the filters")
 	default:

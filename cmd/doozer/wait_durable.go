@@ -33,6 +33,8 @@ report file, and the revision in it.
 
 - "doozer-backup run -report" writes these files. The glob selects among them,
   and defaults to ` + durableFiles + `.
+- Pass the revision of a write. "doozer rev" can print that of a node's pulse,
+  which even a lossless recovery can drop.
 - It also waits for a dead backup, up to -t.
 - Exit status 22: no backup has reported within 10 s, or -t. 4: a recovery or
   restore lost the revision, or no record reaches back that far.

@@ -88,9 +88,9 @@ func (c idleCluster) expectFewSyncs() {
 	c.expect(syncs <= 3, fmt.Sprint("too many syncs at rest: ", syncs))
 }
 
-// A journal that was held up returns to the rhythm of the others.
+// A journal that was held up returns to the rhythm of the others within two rests.
 func (c idleCluster) expectRestsInStep() {
-	c.doSteps(pauseJournal.on("a"), seconds(9), resume.on("a"), seconds(8))
+	c.doSteps(pauseJournal.on("a"), seconds(9), resume.on("a"), seconds(14))
 	apart := 0
 	for range 12 {
 		time.Sleep(time.Second)

@@ -88,7 +88,8 @@ func (c idleCluster) expectFewSyncs() {
 	c.expect(syncs <= 3, fmt.Sprint("too many syncs at rest: ", syncs))
 }
 
-// A journal that was held up returns to the rhythm of the others within two rests.
+// A journal that was held up returns to the rhythm of the others within two rests. In the first one
+// it may not rest, if the pause has hit its check of the nodes.
 func (c idleCluster) expectRestsInStep() {
 	c.doSteps(pauseJournal.on("a"), seconds(9), resume.on("a"), seconds(14))
 	apart := 0

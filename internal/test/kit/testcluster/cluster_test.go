@@ -33,6 +33,8 @@ func TestClusterSecurity(t *testing.T) {
 			if security != Open {
 				cfg, addr, err := client.Config{}.WithFile(c.User.File)
 				assert.Equal(t, nil, err)
+				assert.T(t, cfg.ClientFile != nil)
+				cfg.ClientFile = nil // a login does not follow its file
 				assert.Equal(t, c.User.Config(), cfg)
 				assert.Equal(t, c.User.Addr, addr)
 				assert.Equal(t, security == TLS, cfg.TLS.CA != "")

@@ -78,12 +78,19 @@ func (d *deadNodeDetector) wait(at Turn) int64 { return d.timeout + at.Delay(d.t
 // membersToRemove returns the members that this node has to remove now. A member is cut off while
 // it has links in both directions with less than a majority, itself included. So one broken link
 // does not make two healthy members remove each other.
+//
+// A check without quorum counts as missed. So a short lapse on a lossy link keeps the times, and a
+// long one lets them begin again, as a pause of this node does.
 func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID {
 	at, ok := TurnOf(d.self, info)
+	if !ok {
+		return nil
+	}
+
 	cutOff := make(map[consensus.ID]int64)
 	d.applied = make(map[consensus.ID]int64)
 	for _, m := range info.Members {
-		if ok && m.ID != d.self && m.Links < info.Quorum {
+		if m.ID != d.self && m.Links < info.Quorum {
 			cutOff[m.ID] = 0
 			d.applied[m.ID] = m.Applied
 		}

@@ -56,6 +56,19 @@ func TestMemberFailureDetector(t *testing.T) {
 	}))
 }
 
+func TestMemberFailureDetectorWithoutQuorum(t *testing.T) {
+	lapses := func(length int64) func(int64) []int {
+		return func(now int64) []int {
+			if now%40 >= 40-length {
+				return []int{1, 1, 1}
+			}
+			return []int{2, 2, 1}
+		}
+	}
+	assert.Equal(t, "c101 ", lookOn("a", 150, lapses(maxMissedChecks-1)))
+	assert.Equal(t, "", lookOn("a", 300, lapses(maxMissedChecks)))
+}
+
 // Between two checks, a member has returned only if it has its links and has applied more.
 func TestMemberReturnsBetweenChecks(t *testing.T) {
 	for _, c := range []struct {

@@ -139,7 +139,7 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		FastWrites:   cfg.FastWrites,
 		Keys:         cfg.Keys,
 		OldSecrets:   cfg.Secrets.HasOld(),
-		Returns:      cfg.usesSeeds(),
+		Returns:      cfg.meetsOthers(),
 	})
 }
 

@@ -84,6 +84,29 @@ func TestSpareScripts(t *testing.T) {
 	}
 }
 
+// Promise: A spare replaces a dead member after -timeout, even if the other two often lose each
+// other for a moment, as on a lossy link.
+func TestSpareTakesSlotDespiteLapses(t *testing.T) {
+	s := on(withSpares(3, 1), emptyDisk.on("a"))
+	for range 8 {
+		s = s.then(seconds(8), isolate.on("b"), sleep(1500*time.Millisecond), reconnect.on(""))
+	}
+	s = s.then(expectJournals.on("bcd"))
+	if o := runLogged(t, s, 0); o.failure != nil {
+		t.Fatal(describe(s, 0, o))
+	}
+}
+
+// Promise: A node with a new disk takes the slot of the member at its address, without a wait for
+// -timeout. That includes a first node, which has no -peers.
+func TestFirstNodeReturnsWithNewDisk(t *testing.T) {
+	s := on(layout{members: 3, founderAlone: true, ledger: true}, emptyDisk.on("a"), allowSplit.on("a"),
+		start.on("a"), expectDecision.on("a"), endWaivers.on(""), settleFor.on("b"), expectWhole.on(""))
+	if o := runLogged(t, s, 0); o.failure != nil {
+		t.Fatal(describe(s, 0, o))
+	}
+}
+
 // A power cut, or a stop of all nodes, at a random moment of the change needs no machine that was
 // terminated before. The change begins half a second after the stop. The next stop completes it.
 func TestOutageWhileSpareTakesSlot(t *testing.T) {

@@ -55,7 +55,9 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	if err := cmd.checkPush(ctx, push, g, &p); err != nil {
 		return 0, nothingWritten(err)
 	}
-	cmd.reportAuthors(ctx, "replaces", goals, filter(p.Changes, func(c undo.Change) bool { return c.Is.Exists() }))
+	if push.Since == nil { // otherwise it replaces only changes that its user knows, such as the last push
+		cmd.reportAuthors(ctx, "replaces", goals, filter(p.Changes, func(c undo.Change) bool { return c.Is.Exists() }))
+	}
 	if !a.whole {
 		cmd.report("this is not one transaction, but %d: clients see the states in between. Deletions come last, "+
 			"unless a file is in the way. After an interruption, repeat the command", len(parts))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/hostport"
 )
 
@@ -74,6 +75,23 @@ func (m *Machine) warnOfAddr(c *Cluster, addr string) string {
 		return "peers no longer lists " + addr + ", which this node keeps. If it has a new address, give that with -advertise"
 	}
 	return ""
+}
+
+// warnOfSharedPorts returns a line for each port in the cluster file that another node on the host
+// of addr would need, too.
+func (m *Machine) warnOfSharedPorts(c *Cluster, addr string) (lines []string) {
+	i := slices.IndexFunc(c.Peers, func(peer string) bool { return peer != addr && hostOf(peer) == hostOf(addr) })
+	if i < 0 {
+		return nil
+	}
+	for _, name := range settings.NodeNames(settings.Listens) {
+		if value := c.settings[name]; portOf(value) != 0 {
+			lines = append(lines, fmt.Sprintf("the node %s is on this host, too, and only one can listen at %s = %s. "+
+				"Remove that line from the cluster file, join again, and set a port of its own in %s",
+				c.Peers[i], name, value, m.Path(SettingsFile)))
+		}
+	}
+	return lines
 }
 
 // listenHost returns the host at which a node listens that is reached at addr. The host of addr may

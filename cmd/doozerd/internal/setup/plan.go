@@ -40,7 +40,7 @@ type Plan struct {
 	Changes []string // for people, and without secrets; none for a new machine
 	Effect  Effect
 	Kept    []string // settings that stay, although an earlier cluster file may have set them
-	Warning string   // "": none
+	Warning string   // a line for each; "": none
 
 	texts map[string]string // by the names of the files
 }
@@ -76,7 +76,7 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 		err = errors.Join(err, m.checkAccess(next))
 	}
 	p := m.planClient(c, addr, next["http"], m.knownHTTPPorts(c, req.HTTPPorts))
-	p.Warning = m.warnOfAddr(c, addr)
+	p.Warning = strings.TrimSpace(strings.Join(append(m.warnOfSharedPorts(c, addr), m.warnOfAddr(c, addr)), "\n"))
 	if c.tls == tlsIssued {
 		p.texts[keyFile] = c.keyFileText()
 	}

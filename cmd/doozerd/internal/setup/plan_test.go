@@ -209,6 +209,16 @@ func TestNodeFollowsFile(t *testing.T) {
 	}
 }
 
+func TestNodesOnOneHostCannotShareAPort(t *testing.T) {
+	const ports = "etcd = :2379\ndns = :5353\n"
+	apart, together := newText(t), edit(newText(t), "db2:8046", "db1:8047")
+	for text, lines := range map[string]int{apart + ports: 0, together: 0, together + ports: 2} {
+		p := install(t, newMachine(t, "db1"), text, Request{Advertise: "db1:8046"})
+		assert.Equal(t, lines, strings.Count(p.Warning, "db1:8047 is on this host"), p.Warning)
+		assert.Equal(t, lines > 0, strings.Contains(p.Warning, "etcd = :2379"), p.Warning)
+	}
+}
+
 func TestFollowerStaysOne(t *testing.T) {
 	m, text := newMachine(t, "db9"), newText(t)
 	for _, req := range []Request{{Advertise: "db9", Follower: true}, {}} {

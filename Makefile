@@ -27,8 +27,9 @@ unraced_in = -count=1 $$($(GO) run ./internal/test/longtests -norace $(1) || ech
 # Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
 TEST := test -vet=off -timeout 30m
 
-# The packages of the main module, without the simulators and the tests of whole systems, which have targets of their own.
-UNITS = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /nodesim -e /e2e -e /kubernetes)
+# The packages of the main module. UNITS leaves out the simulators and the tests of whole systems, which have targets of their own.
+PACKAGES = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|')
+UNITS    = $(filter-out ./consensus/sim% ./internal/test/nodesim% ./internal/test/e2e ./doc/kubernetes,$(PACKAGES))
 
 # Many tests wait for nodes, so more packages run at a time than there are cores.
 AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
@@ -255,7 +256,7 @@ etcd-robustness:
 race: THREADED := ./proto ./server ./store
 race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED) GORACE=atexit_sleep_ms=0'
 race:
-	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED),$(UNITS))
+	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED),$(PACKAGES))
 	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(THREADED)
 	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) ./...
 

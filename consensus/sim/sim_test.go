@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // The flags of `go test`. The tests of package consensus accept them too, so that
@@ -24,7 +26,7 @@ var (
 const fixedSeeds = 1000
 
 func TestMain(m *testing.M) {
-	flag.Parse()
+	testenv.SelectForRace("^Test(ScriptLostLearn|Checker|Watcher)$") // a schedule has one goroutine
 	debug.SetGCPercent(800) // there are many short-lived objects
 	os.Exit(m.Run())
 }

@@ -29,6 +29,7 @@ const patience = 4 * time.Minute
 
 // The tests that need a kube-apiserver share one, and each has a namespace.
 func TestWithAPIServer(t *testing.T) {
+	testenv.SkipIfRace(t)
 	testenv.NeedsTool(t, "helm", "kubectl", "kube-apiserver", "etcd") // first, so that make test names them
 	testenv.SkipIfShort(t)
 	trackChart(t)

@@ -16,6 +16,7 @@ import (
 
 // A bad value makes no object, and the error names it.
 func TestBadValues(t *testing.T) {
+	testenv.SkipIfRace(t)
 	k := newOfflineTools(t)
 	testenv.SkipIfShort(t)
 	k.helm("lint --strict chart")

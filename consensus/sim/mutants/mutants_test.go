@@ -25,6 +25,7 @@ import (
 // TestMutantsApply: the text that a planted bug replaces occurs once in the code, and the result
 // compiles.
 func TestMutantsApply(t *testing.T) {
+	testenv.SkipIfRace(t)
 	root, err := planted.ModuleRoot(t.Context())
 	assert.Equal(t, nil, err)
 	checkers := map[string]*checker{
@@ -162,6 +163,7 @@ func (c *checker) check(edited map[string]string) (failure error) {
 
 // TestCheckerFindsErrors: an edit can break its own file, or another one.
 func TestCheckerFindsErrors(t *testing.T) {
+	testenv.SkipIfRace(t)
 	root, err := planted.ModuleRoot(t.Context())
 	assert.Equal(t, nil, err)
 	c := newChecker(t, root, "consensus/sim/mutants")
@@ -184,6 +186,7 @@ func TestCheckerFindsErrors(t *testing.T) {
 // TestMutantsAreCaught runs schedules of the planted bugs that are found soon. `go run
 // ./consensus/sim/mutants` tries all.
 func TestMutantsAreCaught(t *testing.T) {
+	testenv.SkipIfRace(t)
 	if testing.Short() {
 		t.Skip("it compiles a copy of consensus for each")
 	}

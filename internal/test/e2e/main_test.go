@@ -14,11 +14,12 @@ import (
 const atOnce = "8"
 
 func TestMain(m *testing.M) {
-	flag.Parse()
+	testenv.SelectForRace("^Test(TrackPrograms|ThreeNodes|RollingRestart|KillAtFullLoad|SecurePrograms|" +
+		"PowerCutWithSecret|ClientsThroughRecovery|JournalIsRestarted|GuardedBackup|DNSWhileNodeLeaves|Page)$")
 	exitOnError(flag.Set("test.parallel", atOnce))
 	stopMeter, err := excuses.stalls.Start()
 	exitOnError(err)
-	status := testenv.Programs{Tests: m, Packages: programPackages()}.Run()
+	status := testenv.RacedPrograms{Tests: m, Packages: programPackages()}.Run()
 	exitOnError(stopMeter())
 	os.Exit(status)
 }

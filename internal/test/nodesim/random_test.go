@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 var showLog = flag.Bool("log", false, "print the log of each run")
 
 func TestMain(m *testing.M) {
+	testenv.SelectForRace("^Test(FixedSeeds|FirstNodeReturnsWithNewDisk|WitnessCorrectsReportOfRecovery)$/^(seed=0|c)$")
 	debug.SetGCPercent(400) // the heap is small, and changes quickly
 	os.Exit(m.Run())
 }

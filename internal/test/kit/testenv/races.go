@@ -2,10 +2,12 @@ package testenv
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +21,16 @@ func SkipIfRace(t testing.TB) {
 	t.Helper()
 	if hasDetector {
 		t.Skip("it runs without the race detector")
+	}
+}
+
+// SelectForRace is for the TestMain of a package in which most tests are too slow for the race
+// detector. With the detector, only the tests that match a pattern of -run are left, unless that
+// flag is given. The Makefile needs a target that runs the whole package without the detector.
+func SelectForRace(pattern string) {
+	flag.Parse()
+	if run := flag.Lookup("test.run").Value; hasDetector && run.String() == "" {
+		_ = run.Set(pattern) // a string flag takes any value
 	}
 }
 
@@ -58,6 +70,24 @@ func (w WithoutRaces) runTests(stderr io.Writer) int {
 		return 1
 	}
 	return status
+}
+
+// RacedPrograms are Programs that have the race detector if their tests have it. A race in one of
+// them fails the tests.
+type RacedPrograms Programs
+
+// Run builds the programs, runs the tests, and returns their exit status.
+func (p RacedPrograms) Run() int {
+	if !hasDetector {
+		return Programs(p).Run()
+	}
+	flags, err := runGo("env", "GOFLAGS")
+	err = errors.Join(err, os.Setenv("GOFLAGS", strings.TrimSpace(flags)+" -race"), os.Setenv("CGO_ENABLED", "1"))
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return WithoutRaces{Programs(p)}.Run()
 }
 
 // raceOptions makes a program write its races to files in dir, and end at once. By default it would

@@ -19,7 +19,7 @@ const (
 
 // The times of a round.
 const (
-	calmTime = 4 * time.Second  // until the journals have saved the reports of the last write
+	calmTime = 10 * time.Second // until new journals have found that all nodes allow rests, after up to 7 s
 	idleTime = 30 * time.Second // in which syncs are counted
 	restTail = 8 * time.Second  // after that, up to which the first requests come
 )

@@ -84,6 +84,7 @@ func (d *deadNodeDetector) wait(at Turn) int64 { return d.timeout + at.Delay(d.t
 func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID {
 	at, ok := TurnOf(d.self, info)
 	if !ok {
+		d.noteReturns(info)
 		return nil
 	}
 

@@ -67,6 +67,17 @@ func TestMemberFailureDetectorWithoutQuorum(t *testing.T) {
 	}
 	assert.Equal(t, "c101 ", lookOn("a", 150, lapses(maxMissedChecks-1)))
 	assert.Equal(t, "", lookOn("a", 300, lapses(maxMissedChecks)))
+
+	// Meanwhile this node hears only e, which works with the others.
+	d := newDeadNodeDetector("a", 100, 1)
+	for now := int64(1); now <= 140; now++ {
+		check := sight(now, 4, 4, 4, 4, 1)
+		if now == 50 {
+			check = sight(now, 2, 1, 1, 1, 5)
+			check.Members[4].Applied = 1
+		}
+		assert.Equal(t, 0, len(d.membersToRemove(check)), now)
+	}
 }
 
 // Between two checks, a member has returned only if it has its links and has applied more.

@@ -26,7 +26,7 @@ var (
 const fixedSeeds = 1000
 
 func TestMain(m *testing.M) {
-	testenv.SelectForRace("^Test(ScriptLostLearn|Checker|Watcher)$") // a schedule has one goroutine
+	testenv.SelectForRace("TestScriptLostLearn", "TestChecker", "TestWatcher") // a schedule has one goroutine
 	debug.SetGCPercent(800) // there are many short-lived objects
 	os.Exit(m.Run())
 }

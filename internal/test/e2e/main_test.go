@@ -14,8 +14,9 @@ import (
 const atOnce = "8"
 
 func TestMain(m *testing.M) {
-	testenv.SelectForRace("^Test(TrackPrograms|ThreeNodes|RollingRestart|KillAtFullLoad|SecurePrograms|" +
-		"PowerCutWithSecret|ClientsThroughRecovery|JournalIsRestarted|GuardedBackup|DNSWhileNodeLeaves|Page)$")
+	testenv.SelectForRace("TestTrackPrograms", "TestThreeNodes", "TestRollingRestart", "TestKillAtFullLoad",
+		"TestSecurePrograms", "TestPowerCutWithSecret", "TestClientsThroughRecovery", "TestJournalIsRestarted",
+		"TestGuardedBackup", "TestDNSWhileNodeLeaves", "TestPage")
 	exitOnError(flag.Set("test.parallel", atOnce))
 	stopMeter, err := excuses.stalls.Start()
 	exitOnError(err)

@@ -15,7 +15,7 @@ import (
 var showLog = flag.Bool("log", false, "print the log of each run")
 
 func TestMain(m *testing.M) {
-	testenv.SelectForRace("^Test(FixedSeeds|FirstNodeReturnsWithNewDisk|WitnessCorrectsReportOfRecovery)$/^(seed=0|c)$")
+	testenv.SelectForRace("TestFixedSeeds", "TestFirstNodeReturnsWithNewDisk", "TestWitnessCorrectsReportOfRecovery")
 	debug.SetGCPercent(400) // the heap is small, and changes quickly
 	os.Exit(m.Run())
 }
@@ -64,7 +64,12 @@ func TestRandomFaults(t *testing.T) {
 // The same, with the same faults each time.
 func TestFixedSeeds(t *testing.T) {
 	for seed := range uint64(4) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRandom(t, seed) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			if seed > 0 {
+				testenv.SkipIfRace(t)
+			}
+			runRandom(t, seed)
+		})
 	}
 }
 

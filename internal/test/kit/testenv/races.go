@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -25,13 +26,29 @@ func SkipIfRace(t testing.TB) {
 }
 
 // SelectForRace is for the TestMain of a package in which most tests are too slow for the race
-// detector. With the detector, only the tests that match a pattern of -run are left, unless that
-// flag is given. The Makefile needs a target that runs the whole package without the detector.
-func SelectForRace(pattern string) {
+// detector. With the detector, only the named tests run, unless -run is given. The Makefile needs a
+// target that runs the whole package without the detector.
+//
+// It panics if the package lacks one of the tests, which a new name would take out of that run.
+func SelectForRace(tests ...string) {
 	flag.Parse()
-	if run := flag.Lookup("test.run").Value; hasDetector && run.String() == "" {
-		_ = run.Set(pattern) // a string flag takes any value
+	run := flag.Lookup("test.run").Value
+	if !hasDetector || run.String() != "" {
+		return
 	}
+
+	var source []byte
+	paths, _ := filepath.Glob("*_test.go") // after an error here or below, a test is not found
+	for _, path := range paths {
+		text, _ := os.ReadFile(path)
+		source = append(source, text...)
+	}
+	for _, test := range tests {
+		if !bytes.Contains(source, []byte("\nfunc "+test+"(")) {
+			panic("SelectForRace: the package has no " + test)
+		}
+	}
+	_ = run.Set("^(" + strings.Join(tests, "|") + ")$") // a string flag takes any value
 }
 
 // RunsInThisBuild is for a test of which only some cases opt out of the race detector. It reports

@@ -55,7 +55,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	if err := cmd.checkPush(ctx, push, g, &p); err != nil {
 		return 0, nothingWritten(err)
 	}
-	if push.Since == nil { // otherwise it replaces only changes that its user knows, such as the last push
+	if push.Since == nil || push.DryRun { // otherwise it replaces only the last push, or the undo that it corrects
 		cmd.reportAuthors(ctx, "replaces", goals, filter(p.Changes, func(c undo.Change) bool { return c.Is.Exists() }))
 	}
 	if !a.whole {

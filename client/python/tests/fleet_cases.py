@@ -540,7 +540,8 @@ if os.fork():
     sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
 print("forked")
 for _ in sys.stdin:
-    print(type(mirror.problem).__name__, mirror.value)
+    problem = mirror.problem
+    print(type(problem).__name__, mirror.value, "from the copy" * ("files are a saved copy" in str(problem)))
 """
 
 
@@ -568,6 +569,10 @@ def check_forked_worker(node: Node, file: Path) -> None:
         node.change("/m/a", "broken")
         await_true(lambda: '"value":"3"' in file.read_text())
         assert ask(worker) == "Rejected 3"
+
+    node.go_down()
+    with fork(str(file), "0.05") as worker:
+        assert ask(worker) == "Unavailable 3 from the copy"
 
 
 def main() -> None:

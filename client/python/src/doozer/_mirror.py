@@ -135,6 +135,7 @@ class BaseMirror:
         self._latest = View(_Files({}), 0)  # the latest state from a node
         self._view = self._latest  # the latest state that has passed the check
         self._rejected: Rejected | None = None  # why these two differ
+        self._is_saved = False  # the mirror has begun with old files, and has not been live since
         self._catch_up_by = 0.0  # until when reads in a forked process wait for current files, by time.monotonic; 0: they do not
         self._first: View | None = None
         self._loops: set[_Loop] = set()
@@ -146,7 +147,6 @@ class BaseMirror:
         self._outage: DoozerError | None = None  # why there is no watch
         self._is_late = True  # no watch can continue from the present files, so all have to be read
         self._has_other_rights = False  # than when the latest state was read
-        self._is_saved = False  # the mirror has begun with old files, and has not been live since
         self._backoff = Backoff.of_watches()
         self._job: Job | None = None
         self._saver = None if self._saved_as is None else Saver(self._saved_as, self._client, self._glob, self._snapshot)

@@ -67,8 +67,12 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 
 // printWritten says what to do with a cluster file that has just been written.
 func printWritten(stdout io.Writer, path string, c *setup.Cluster) error {
+	join := "ssh <machine> sudo doozerd join - <"
+	if c.IsOnLoopback() {
+		join = "doozerd join -dir <directory> -advertise <address> "
+	}
 	_, err := fmt.Fprintf(stdout, "Wrote %s for the cluster %s at %s.\n"+
-		"Keep it private, and keep a copy. Now join each machine:\n\n"+
-		"    ssh <machine> sudo doozerd join - <%[1]s\n", quoteForShell(path), c.Name, strings.Join(c.Peers, ", "))
+		"Keep it private, and keep a copy. Now join each machine:\n\n    %s%[1]s\n",
+		quoteForShell(path), c.Name, strings.Join(c.Peers, ", "), join)
 	return err
 }

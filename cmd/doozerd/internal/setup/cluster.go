@@ -283,6 +283,9 @@ func (c *Cluster) Secret(variable string) string { return c.secrets[variable] }
 // HasTLS reports whether the nodes use TLS.
 func (c *Cluster) HasTLS() bool { return c.tls != tlsOff }
 
+// IsOnLoopback reports whether the nodes share one machine by their addresses.
+func (c *Cluster) IsOnLoopback() bool { return len(c.Peers) > 1 && isLoopback(c.Peers[0]) }
+
 // IssuesCertificates reports whether the nodes issue their own certificates.
 func (c *Cluster) IssuesCertificates() bool { return c.tls == tlsIssued }
 

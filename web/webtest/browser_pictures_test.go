@@ -126,7 +126,8 @@ func TestScreenshots(t *testing.T) {
 	b := browse(t, url+"/#cluster")
 	b.until(summary, wellWords)
 	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)
-	b.picture("cluster", "light", 920)
+	b.until(`document.querySelector(".recovery").textContent.includes("no report")`, false)
+	b.picture("cluster", "light", 1000)
 	stop()
 
 	b.visit("#/deploy/orders")

@@ -50,7 +50,7 @@ func TestDeploymentGuide(t *testing.T) {
 	asCaller := "DOOZER_CLIENT_FILE=" + callerFile
 
 	settings := "http {\nproxy_next_upstream off;\n"
-	template := strings.NewReplacer("listen 8000", "listen "+front, "http {", settings).Replace(block("listen 8000"))
+	template := strings.NewReplacer("listen 8001", "listen "+front, "http {", settings).Replace(block("listen 8001"))
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { stopNginx(t, dir) })
 	var servers []*process

@@ -153,12 +153,6 @@ func (b *bench) runPlan(ctx context.Context) (err error) {
 		return err
 	}
 
-	if b.out != "" && len(sections) == len(b.plan()) {
-		if err := replaceInPage(b.out, settingMarker, b.describeSetting()+"\n"); err != nil {
-			return err
-		}
-	}
-
 	var errs []error
 	for _, s := range sections {
 		if ctx.Err() != nil {

@@ -22,10 +22,7 @@ func (p published) between(name string) string {
 // setting returns the versions and the machine of a table.
 func (p published) setting(name string) string {
 	_, footer, _ := strings.Cut(p.between(name), "\nTable `")
-	if at := strings.Index(footer, "Doozer "); at >= 0 {
-		return footer[at:]
-	}
-	return p.between(settingMarker)
+	return footer[max(0, strings.Index(footer, "Doozer ")):]
 }
 
 // result is a row's figures for both systems.

@@ -186,12 +186,7 @@ func (b *bench) publishTable(name string, t *table) error {
 			b.withSnapshots, b.sustained)
 	}
 
-	text := fmt.Sprintf("%s\nTable `%s`. %s.", t, name, rounds)
-	page, _ := os.ReadFile(b.out) // without a page, each table names its setting
-	if !strings.Contains(string(page), "<!-- "+settingMarker+" -->\n\n"+b.describeSetting()) {
-		text += " " + b.describeSetting()
-	}
-	text += "\n"
+	text := fmt.Sprintf("%s\nTable `%s`. %s. %s\n", t, name, rounds, b.describeSetting())
 	b.printResult("%s\n%s", text, t.checkGoals())
 	if b.out == "" {
 		return nil
@@ -219,10 +214,6 @@ func pageWith(path, name, text string) (string, error) {
 	}
 	return before + begin + text + end + after, err
 }
-
-// settingMarker marks where a page names the versions and the machine. A table repeats them only if
-// its own differ.
-const settingMarker = "setting"
 
 // describeSetting names the versions and the machine.
 func (b *bench) describeSetting() string {

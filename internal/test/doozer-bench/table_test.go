@@ -92,18 +92,5 @@ func TestPage(t *testing.T) {
 	page, err := os.ReadFile(b.out)
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.HasPrefix(string(page), "before\n<!-- a -->\n\n| of | kB |\n"), string(page))
-	assert.T(t, strings.HasSuffix(string(page), "\n<!-- end of a -->\nafter\n"), string(page))
-}
-
-func TestSettingIsNamedOnce(t *testing.T) {
-	b := &bench{out: filepath.Join(t.TempDir(), "page"), stdout: new(strings.Builder), version: "v1"}
-	empty := "<!-- setting --><!-- end of setting --><!-- a --><!-- end of a -->"
-	assert.Equal(t, nil, os.WriteFile(b.out, []byte(empty), 0o644))
-	assert.Equal(t, nil, replaceInPage(b.out, settingMarker, b.describeSetting()))
-	for _, b.version = range []string{"v1", "v2"} {
-		assert.Equal(t, nil, b.publishTable("a", &table{columns: []string{"of", "kB"}}))
-		page, err := os.ReadFile(b.out)
-		assert.Equal(t, nil, err)
-		assert.Equal(t, 1, strings.Count(string(page), b.describeSetting()), string(page))
-	}
+	assert.T(t, strings.HasSuffix(string(page), b.describeSetting()+"\n\n<!-- end of a -->\nafter\n"), string(page))
 }

@@ -172,9 +172,9 @@ func (l *loop) noteReplaced(id consensus.ID, other *proto.Hello) {
 	l.giveUpIfOver()
 }
 
-// noteFree notes a node that has no tree, or that of another cluster. A journal belongs to one
-// process at a time. So a member that had the same journal has ended, also if the other node has
-// another address.
+// noteFree notes a node that has no tree or that of another cluster, or that asks for a newer one. A
+// journal belongs to one process at a time. So a member that had the same journal has ended, also if
+// the other node has another address.
 func (l *loop) noteFree(other *proto.Hello) {
 	l.survivor.notePresent(other.Journal, handshake.DecodeState(other.Offers), l.now)
 	if other.Journal == "" {

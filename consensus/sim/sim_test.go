@@ -27,7 +27,7 @@ const fixedSeeds = 1000
 
 func TestMain(m *testing.M) {
 	testenv.SelectForRace("TestScriptLostLearn", "TestChecker", "TestWatcher") // a schedule has one goroutine
-	debug.SetGCPercent(800) // there are many short-lived objects
+	debug.SetGCPercent(800)                                                    // there are many short-lived objects
 	os.Exit(m.Run())
 }
 

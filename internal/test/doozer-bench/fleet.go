@@ -168,5 +168,10 @@ func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 			}
 		}
 	}
+	for i, kind := range p.kinds {
+		if !kind.isDoozer && b.rounds > 1 { // Doozer's losses stay, however rare
+			t.dropSingleRounds(1 + i)
+		}
+	}
 	return nil
 }

@@ -73,6 +73,15 @@ func TestSelection(t *testing.T) {
 	assert.NotEqual(t, nil, err)
 }
 
+func TestDropSingleRounds(t *testing.T) {
+	tab := &table{columns: []string{"of", "a", "b"}}
+	tab.add("twice", 1, 1, 2)
+	tab.add("twice", 1, 1, 2)
+	tab.add("once", 1, 3, 4)
+	tab.dropSingleRounds(2)
+	assert.T(t, strings.HasSuffix(tab.String(), "| twice | 1 | 2 |\n| once | 3 | - |\n"), tab)
+}
+
 // The pages have a place for each table, and only a complete table replaces the old one.
 func TestPage(t *testing.T) {
 	b := &bench{out: "../../../doc/bench.md", readme: "../../../README.md"}

@@ -272,7 +272,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	case hello.Want != "" && hello.Want != n.me.ID:
 		// It wants the node that was here before. The answer shows that this is another one.
 	case hello.Snapshot:
-		n.inbox.call(func(l *loop) { l.noteFree(hello) })
+		n.inbox.call(func(l *loop) { l.noteCopying(hello) })
 		n.sendSnapshot(conn, hello)
 	default:
 		n.readLink(newLink(conn, hello, hello.Addr, false))

@@ -172,11 +172,22 @@ func (l *loop) noteReplaced(id consensus.ID, other *proto.Hello) {
 	l.giveUpIfOver()
 }
 
-// noteFree notes a node that has no tree or that of another cluster, or that asks for a newer one. A
-// journal belongs to one process at a time. So a member that had the same journal has ended, also if
-// the other node has another address.
+// noteFree notes a node that has no tree, or that of another cluster.
 func (l *loop) noteFree(other *proto.Hello) {
-	l.survivor.notePresent(other.Journal, handshake.DecodeState(other.Offers), l.now)
+	l.survivor.notePresent(other.Journal, present{at: l.now, state: handshake.DecodeState(other.Offers)})
+	l.notePredecessors(other)
+}
+
+// noteCopying notes a node that asks for this node's tree. It may be a living member, whose link is
+// about to return.
+func (l *loop) noteCopying(other *proto.Hello) {
+	l.survivor.notePresent(other.Journal, present{at: l.now, mayVote: true})
+	l.notePredecessors(other)
+}
+
+// notePredecessors notes that the nodes which had the journal of another node have ended, also if
+// that one has another address. A journal belongs to one process at a time.
+func (l *loop) notePredecessors(other *proto.Hello) {
 	if other.Journal == "" {
 		return
 	}

@@ -27,7 +27,7 @@ const (
 // uses it.
 type survivor struct {
 	failedChecks int                // in a row, without a majority; a paused process makes none
-	present      map[string]present // nodes that are not members, by their journals
+	present      map[string]present // nodes that had a handshake without a link, by their journals
 	// the members for which this node waits, because one of them may have the only copy of a write;
 	// "": none
 	awaits string
@@ -37,17 +37,19 @@ type survivor struct {
 type present struct {
 	at    int64
 	state recovery.State // that it offers
+	// It may be a member, and restore the quorum. So its journal counts only when a majority has ended.
+	mayVote bool
 }
 
-// notePresent notes the journal of a node that has no tree, or that of another cluster.
-func (s *survivor) notePresent(journal string, state recovery.State, now int64) {
+// notePresent notes the journal of a node without a link.
+func (s *survivor) notePresent(journal string, p present) {
 	if _, known := s.present[journal]; journal == "" || !known && len(s.present) >= maxPresent {
 		return
 	}
 	if s.present == nil {
 		s.present = make(map[string]present)
 	}
-	s.present[journal] = present{now, state}
+	s.present[journal] = p
 }
 
 // countCheck notes whether a check, one of those at regular times, has found no majority.
@@ -68,7 +70,9 @@ func (l *loop) choose(ended bool) recovery.Choice {
 	v := l.st.View()
 	var there []recovery.Witness
 	for journal, p := range l.survivor.present {
-		there = append(there, recovery.Witness{Journal: journal, State: p.state})
+		if ended || !p.mayVote {
+			there = append(there, recovery.Witness{Journal: journal, State: p.state})
+		}
 	}
 
 	info := l.machine.Info()

@@ -132,6 +132,41 @@ func TestRandomLapses(t *testing.T) {
 	})
 }
 
+// Promise: Members that have only lost each other continue without a recovery. When the network
+// returns, a member's request for a newer tree can arrive before its link.
+func TestRandomPartitionsEndNoMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it tries fresh seeds")
+	}
+	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+		draws := rand.New(rand.NewPCG(seed, 0))
+		withRivals(t, func(r *rivals) {
+			r.seed = seed
+			before := r.readSlots()
+			for range 5 {
+				length := 5*time.Second + time.Duration(draws.Int64N(int64(25*time.Second)))
+				r.lapse(length)
+				r.doSteps(seconds(3), expectWhole.on(""))
+				r.expect(r.readSlots() == before, fmt.Sprintf("a partition of %v has ended a member", length))
+			}
+		})
+	})
+}
+
+func (r *rivals) readSlots() (ids [3]string) {
+	r.must(r.administer(func(ctx context.Context, c *client.Client) error {
+		for i := range ids {
+			id, _, err := c.Get(ctx, fmt.Sprint("/ctl/cal/", i))
+			if err != nil {
+				return err
+			}
+			ids[i] = string(id)
+		}
+		return nil
+	}))
+	return ids
+}
+
 // The lease is so long that the grace period cannot stand in for it.
 func TestFirstOutageRestoresLease(t *testing.T) {
 	withRivals(t, func(r *rivals) {

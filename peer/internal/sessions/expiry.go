@@ -69,10 +69,12 @@ func (e *expirer) run(ctx context.Context) {
 	if !e.all.isEmpty() {
 		e.grace.noteOutage(e.clock.Now) // the node has just started
 	}
-	for e.awaitNextCheck(ctx) {
-		if err := e.expireAll(ctx); err != nil && ctx.Err() == nil {
+	for wasFailing := false; e.awaitNextCheck(ctx); {
+		err := e.expireAll(ctx)
+		if err != nil && !wasFailing && ctx.Err() == nil {
 			e.Log.Warn("cannot delete what has expired, trying again", "of", e.name, "err", err)
 		}
+		wasFailing = err != nil
 	}
 }
 

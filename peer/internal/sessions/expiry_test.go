@@ -33,15 +33,14 @@ func TestSessionsExpire(t *testing.T) {
 	s.noteRenewal("c", newLife(4, 7))
 	s.noteRenewal("d", newLife(5, 7))
 	s.remove("c")
-	assert.Equal(t, "", names(s.takeExpired(9, 10, 0, lease, 9)))
-	assert.Equal(t, "b2", names(s.takeExpired(15, 10, 0, lease, 9)))
-	assert.Equal(t, "a3", names(s.takeExpired(20, 10, 0, lease, 1)))
-	assert.Equal(t, "d5", names(s.takeExpired(20, 10, 0, lease, 9)))
+	assert.Equal(t, "", names(s.listExpired(9, 10, 0, lease, 9)))
+	assert.Equal(t, "b2", names(s.listExpired(15, 10, 0, lease, 9)))
+	assert.Equal(t, "b2 a3", names(s.listExpired(20, 10, 0, lease, 2)))
 	s.remove("a")
-	assert.Equal(t, "b2", names(s.takeExpired(25, 10, 0, lease, 9)), "again, since it is still there")
+	assert.Equal(t, "b2 d5", names(s.listExpired(20, 10, 0, lease, 9)), "a failed deletion is no renewal")
 	s.noteOutage(26, lease)
-	assert.Equal(t, "", names(s.takeExpired(35, 10, 0, lease, 9)))
-	assert.T(t, len(s.takeExpired(36, 10, 0, lease, 9)) == 2)
+	assert.Equal(t, "", names(s.listExpired(35, 10, 0, lease, 9)))
+	assert.T(t, len(s.listExpired(36, 10, 0, lease, 9)) == 2)
 }
 
 // A session with an earlier, longer lease lives on, and delays no other one.
@@ -51,14 +50,14 @@ func TestSessionsOfAnotherLease(t *testing.T) {
 	for rev, name := range []string{"a", "b", "c", "d"} {
 		s.noteRenewal(name, newLife(int64(rev+1), int64(5*rev)))
 	}
-	assert.Equal(t, "", names(s.takeExpired(14, 10, 0, lease, 9)))
-	assert.Equal(t, "b2", names(s.takeExpired(16, 10, 0, lease, 9)))
+	assert.Equal(t, "", names(s.listExpired(14, 10, 0, lease, 9)))
+	assert.Equal(t, "b2", names(s.listExpired(16, 10, 0, lease, 9)))
 	s.remove("b")
-	assert.Equal(t, "d4", names(s.takeExpired(50, 10, 0, lease, 1)))
+	assert.Equal(t, "d4", names(s.listExpired(50, 10, 0, lease, 1)))
 	s.remove("d")
-	assert.Equal(t, "a1", names(s.takeExpired(100, 10, 0, lease, 9)))
+	assert.Equal(t, "a1", names(s.listExpired(100, 10, 0, lease, 9)))
 	s.remove("a")
-	assert.Equal(t, "c3", names(s.takeExpired(110, 10, 0, lease, 9)))
+	assert.Equal(t, "c3", names(s.listExpired(110, 10, 0, lease, 9)))
 }
 
 // A member that begins after the lease was lowered knows the earlier one. It counts for a session
@@ -141,7 +140,7 @@ func TestSessionsRandom(t *testing.T) {
 			}
 		}
 
-		for _, o := range s.takeExpired(now, wait, 0, func(int64) int64 { return wait }, 1000) {
+		for _, o := range s.listExpired(now, wait, 0, func(int64) int64 { return wait }, 1000) {
 			expired++
 			assert.T(t, now-last[o.name] >= wait, o, now)
 			s.remove(o.name)
@@ -163,7 +162,7 @@ func TestRenewalsTakeNoRoom(t *testing.T) {
 	for now := range int64(1_000_000) {
 		s.noteRenewal("s", newLife(now+1, now))
 		if now%100 == 0 {
-			s.takeExpired(now, 3_600_000_000_000, 0, func(int64) int64 { return 3_600_000_000_000 }, maxEnding)
+			s.listExpired(now, 3_600_000_000_000, 0, func(int64) int64 { return 3_600_000_000_000 }, maxEnding)
 		}
 	}
 	assert.T(t, len(s.queue) < 10_000, len(s.queue))

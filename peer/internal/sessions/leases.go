@@ -82,11 +82,11 @@ func (s *table) noteOutage(now int64, leaseAt func(rev int64) int64) {
 	}
 }
 
-// takeExpired returns up to most sessions that were not renewed for their lease plus grace. leaseAt
+// listExpired returns up to most sessions that were not renewed for their lease plus grace. leaseAt
 // returns the lease of a session that was renewed at a revision, which is at least the present one.
-// The same sessions are returned again after the same time if they still exist.
-func (s *table) takeExpired(now, present, grace int64, leaseAt func(rev int64) int64, most int) (over []renewal) {
-	var live []renewal // with a longer lease than the present one, or a restored one
+// They stay expired until they are removed or renewed, since a deletion can be lost in a lapse.
+func (s *table) listExpired(now, present, grace int64, leaseAt func(rev int64) int64, most int) (over []renewal) {
+	var kept []renewal
 	n := 0
 	for ; n < len(s.queue) && len(over) < most; n++ {
 		at := s.queue[n]
@@ -96,18 +96,13 @@ func (s *table) takeExpired(now, present, grace int64, leaseAt func(rev int64) i
 		if now-at.seen < present+grace {
 			break
 		}
-		if at.timeLeft(now, leaseAt(at.rev), grace) > 0 {
-			live = append(live, at)
-		} else {
+		kept = append(kept, at)
+		if at.timeLeft(now, leaseAt(at.rev), grace) <= 0 { // its lease may be longer, or restored
 			over = append(over, at)
 		}
 	}
 
-	s.queue = s.queue[n-copy(s.queue[n-len(live):], live):]
-	for _, at := range over {
-		at.seen = now
-		s.noteRenewal(at.name, at.life)
-	}
+	s.queue = s.queue[n-copy(s.queue[n-len(kept):], kept):]
 	return over
 }
 
@@ -185,7 +180,7 @@ func (s liveSessions) expireBatch(ctx context.Context, at membership.Turn, seen 
 	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
 	standby := at.Delay(present)
 	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) + standby }
-	over := s.takeExpired(seen.now, present+standby, s.grace.extraTime(seen.now, present), leaseAt, maxEnding)
+	over := s.listExpired(seen.now, present+standby, s.grace.extraTime(seen.now, present), leaseAt, maxEnding)
 	var due []deletion
 	for _, o := range over {
 		due = append(due, deletion{{Kind: store.Del, Path: ctl.Sessions + "/" + o.name, Rev: o.rev}})
@@ -198,6 +193,7 @@ func (s liveSessions) expireBatch(ctx context.Context, at membership.Turn, seen 
 
 	for i, err := range results {
 		if err == nil {
+			s.remove(over[i].name)
 			s.Log.Info("a session expired", "session", over[i].name)
 		} else if !errors.Is(err, store.ErrRevMismatch) {
 			return false, err

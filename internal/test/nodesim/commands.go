@@ -167,6 +167,8 @@ func (h *host) forceQuorum(supersede bool, confirm func(plan string) (bool, erro
 
 // expectNoForce types "doozerd -force-quorum" on a host, and expects that it offers no plan.
 func (h *host) expectNoForce() (err error) {
+	h.interruptAfter = 0 // a power cut here could really cost the majority
+
 	_ = h.forceQuorum(false, func(plan string) (bool, error) { // any reason to refuse is right
 		err = fmt.Errorf("%c offers to force a quorum, although a majority answers: %q", h.name, plan)
 		return false, nil

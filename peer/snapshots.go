@@ -170,6 +170,8 @@ func (n *node) reattach(ctx context.Context) {
 				"to", addr, "applied", n.st.View().Applied(), "rev", s.Consensus.Applied)
 			n.inbox.call(func(l *loop) { l.continueFrom(s, nil) })
 			return
+		case errors.Is(err, errLinkSuffices):
+			return
 		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree),
 			errors.Is(err, handshake.ErrOtherCluster), errors.Is(err, snapshot.ErrMalformed):
 			n.remoteErrors.Warn("cannot rejoin the cluster", "to", addr, "err", err)
@@ -180,11 +182,23 @@ func (n *node) reattach(ctx context.Context) {
 	}
 }
 
-// fetchNewer returns a later state of this node's tree.
+var errLinkSuffices = errors.New("a member sends the missing entries by its link")
+
+// linkSuffices reports whether this node catches up without the tree of another node. It dials each
+// member, so the link to one that answers is about to return.
+func (l *loop) linkSuffices(other consensus.ID) bool {
+	return slices.Contains(l.otherMembers(), other) || l.hearsQuorum()
+}
+
+// fetchNewer returns a later state of this node's tree, or errLinkSuffices. A copy is the last
+// resort, because it costs this node its history and its watches.
 func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, error) {
 	return snapshot.Fetch(ctx, addr, n.me, n.st.View().Applied(), nil, func(t *snapshot.Tree) (*store.Store, error) {
 		if err := t.CheckContinues(n.st.View()); err != nil {
 			return nil, err
+		}
+		if suffices, _ := askLoop(ctx, n, func(l *loop) bool { return l.linkSuffices(t.Sender) }); suffices {
+			return nil, errLinkSuffices
 		}
 		return n.st.Successor(t.Applied, t.Rev, t.Files())
 	})

@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -56,6 +57,8 @@ func (r *rivals) abandon(orphans ...orphan) (ended *sync.Map) {
 			defer watch.Close()
 			if ev, err := watch.Next(); err == nil && ev.Del {
 				ended.Store(o, r.now())
+			} else if errors.Is(err, client.ErrTooLate) {
+				r.t.Errorf("seed %d: a lapse has ended a watch: %v", r.seed, err)
 			}
 		}()
 	}
@@ -132,8 +135,8 @@ func TestRandomLapses(t *testing.T) {
 	})
 }
 
-// Promise: Members that have only lost each other continue without a recovery. When the network
-// returns, a member's request for a newer tree can arrive before its link.
+// Members that have only lost each other continue with their votes and their history. When the
+// network returns, a member's request for a newer tree can arrive before its link.
 func TestRandomPartitionsEndNoMember(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it tries fresh seeds")
@@ -143,11 +146,20 @@ func TestRandomPartitionsEndNoMember(t *testing.T) {
 		withRivals(t, func(r *rivals) {
 			r.seed = seed
 			before := r.readSlots()
-			for range 5 {
-				length := 5*time.Second + time.Duration(draws.Int64N(int64(25*time.Second)))
+			rev, err := r.write("/sim/past", "")
+			r.must(err)
+			for range 3 {
+				length := 3*time.Second + time.Duration(draws.Int64N(int64(25*time.Second)))
 				r.lapse(length)
-				r.doSteps(seconds(3), expectWhole.on(""))
+				r.doSteps(seconds(3), isolate.on("a"), sleep(length), reconnect.on(""), expectWhole.on(""))
 				r.expect(r.readSlots() == before, fmt.Sprintf("a partition of %v has ended a member", length))
+			}
+			for _, name := range "abc" {
+				r.must(r.ask(r.hosts[name], func(ctx context.Context, c *client.Client) error {
+					_, _, err := c.Get(ctx, "/sim/past", client.At(rev))
+					r.expect(!errors.Is(err, client.ErrTooLate), "a partition has cost a node its history")
+					return err
+				}))
 			}
 		})
 	})

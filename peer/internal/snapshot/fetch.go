@@ -41,7 +41,10 @@ func Fetch(
 	mine.Snapshot, mine.Base = true, baseOf(base)
 	var s *State
 	err := fetchFrom(ctx, addr, me, mine, func(in *fetch, hello *proto.Hello) error {
-		st, err := in.receive(above, hasDeltas(handshake.Version(hello)), build)
+		st, err := in.receive(above, hasDeltas(handshake.Version(hello)), func(t *Tree) (*store.Store, error) {
+			t.Sender = hello.Id
+			return build(t)
+		})
 		if err == nil {
 			// checks that a machine could begin there
 			_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: me.Alpha}, in.delta.state)

@@ -50,6 +50,7 @@ type State struct {
 
 // Tree is a tree at a revision that another node sends. Its files are received while they are used.
 type Tree struct {
+	Sender  consensus.ID // set by Fetch
 	Applied int64
 	Rev     int64                  // the highest revision that holds a mutation
 	chunks  iter.Seq[[]store.File] // the files

@@ -224,7 +224,8 @@ func TestNodeComesBack(t *testing.T) {
 		assert.Equal(t, nil, <-set)
 		poll.Until(t, "the impatient one is connected", func() bool {
 			v, _, err := c.Get(shortContext(t), "/a")
-			return err == nil && string(v) == "x"
+			assert.T(t, err != nil || string(v) == "x", string(v))
+			return err == nil
 		})
 	})
 }

@@ -146,5 +146,6 @@ func TestSetupUnderSystemd(t *testing.T) {
 			h.at[addr].mustRun("systemctl", "kill", "--kill-who=main", "--signal="+signal, "doozerd")
 		}
 	}
-	h.await("doozer get /web/greeting", "hello")
+	h.await("doozer put /web/back 1 && echo exit=0", "exit=0")
+	h.expect(true, "doozer get /web/greeting", "hello")
 }

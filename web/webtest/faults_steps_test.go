@@ -188,10 +188,17 @@ func unless(holds bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// call lets the client do something, and compares the result.
+// errWrongResult marks a failure that no stall of the machine explains.
+var errWrongResult = errors.New("wrong result")
+
+// call lets the client do something, and compares the result. A stall can cause an error, or cost a
+// session with its locks.
 func call(name, want string) faultStep {
 	return func(tr *trial) error {
 		got, err := tr.driver(name)
+		if err == nil && !slices.Contains([]string{want, "false", "none", "in doubt"}, got) {
+			return fmt.Errorf("%w: %s returned %q, not %q", errWrongResult, name, got, want)
+		}
 		return unless(err == nil && got == want, "%s returned %q and the error %v, not %q", name, got, err, want)
 	}
 }
@@ -289,7 +296,10 @@ func renewsForLease(tr *trial) (err error) {
 
 func expiresWithoutRenewal(tr *trial) error {
 	change, err := tr.nextSessionChange()
-	return errors.Join(err, unless(change.Del, "the session has got a lease that its client does not know"))
+	if err != nil {
+		return err
+	}
+	return unless(change.Del, "%w: the session has got a lease that its client does not know", errWrongResult)
 }
 
 func setLease(lease time.Duration) faultStep {
@@ -350,7 +360,7 @@ func startClock(tr *trial) error {
 // round their timers, and load only adds time.
 func leaseHasPassed(tr *trial) error {
 	took := time.Since(tr.clock)
-	return unless(took >= tr.lease*99/100, "the lock was passed on after %v", took)
+	return unless(took >= tr.lease*99/100, "%w: the lock was passed on after %v", errWrongResult, took)
 }
 
 func pauseNode(tr *trial) error {

@@ -1,6 +1,7 @@
 package webtest
 
 import (
+	"errors"
 	"net/http"
 	"sync"
 	"testing"
@@ -160,7 +161,7 @@ func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faul
 					if err == nil {
 						return
 					}
-					if runs == maxRuns || !detector.StalledSince(begun) {
+					if runs == maxRuns || errors.Is(err, errWrongResult) || !detector.StalledSince(begun) {
 						t.Fatal(err)
 					}
 					t.Logf("after a stall: %v", err)

@@ -44,9 +44,9 @@ func TestJoinedCluster(t *testing.T) {
 	j.ask("doozer -client-file n1/client user add web write '/web/**' -save .doozer-client")
 	j.ask("doozer lock /web/nested doozer put /web/shell 1")
 	j.ask(`rm -f second
-		doozer -client-file n1/client user add web -save second && exit 1
-		doozer -client-file n1/client user add other -save .doozer-client && exit 1
-		doozer -client-file n1/client user list other && exit 1
+		doozer -client-file n1/client user add web -save second && echo WRONG
+		doozer -client-file n1/client user add other -save .doozer-client && echo WRONG
+		doozer -client-file n1/client user list other && echo WRONG
 		test ! -e second
 		doozerd join -backup -dir backup - <prod.cluster
 		doozer-backup snapshot -client-file backup/client -o saved`)
@@ -102,12 +102,14 @@ func (j *joinedCluster) shell(script string) string {
 	return string(out)
 }
 
-// ask is like shell, for a script that needs the cluster and can be repeated.
+// ask is like shell, for a script that needs the cluster and can be repeated. A script that
+// prints WRONG fails at once.
 func (j *joinedCluster) ask(script string) string {
 	j.t.Helper()
 	var out []byte
 	err := j.meter.Repeat(j.t, func() (err error) {
 		out, err = j.command("sh", "-ec", script).CombinedOutput()
+		assert.T(j.t, !strings.Contains(string(out), "WRONG"), script, string(out))
 		return err
 	})
 	assert.Equal(j.t, nil, err, script, string(out))
@@ -161,8 +163,9 @@ func (j *joinedCluster) expectWrite(language, path, pattern string) {
 	j.t.Helper()
 	assert.Equal(j.t, nil, j.meter.Repeat(j.t, func() error {
 		said := j.writers[language](path)
-		assert.T(j.t, said != "ok" || pattern == "ok", language, "accepts the file, in place of", pattern)
-		return unless(regexp.MustCompile("^"+pattern+"$").MatchString(said), "%s says %q, not %q", language, said, pattern)
+		err := unless(regexp.MustCompile("^"+pattern+"$").MatchString(said), "%s says %q, not %q", language, said, pattern)
+		assert.T(j.t, err == nil || pattern == "ok", err) // the refusal of a file needs no node
+		return err
 	}))
 }
 

@@ -37,7 +37,7 @@ func replaceAll(t *testing.T, sleeper *node, others []*node, addr string) (all [
 		}
 		spare := startNode(t, string(rune('D'+i)), "-timeout", shortTimeout, "-l", listen, "-a", all[len(all)-1].addr)
 		joined(t, spare.c, spare)
-		expect(t, spare.c, "/ctl/node/"+gone.id+"/addr", "")
+		awaitValue(t, spare.c, "/ctl/node/"+gone.id+"/addr", "")
 		all = append(all, spare)
 	}
 	return all
@@ -74,7 +74,7 @@ func TestAllOthersReplacedWhileAsleep(t *testing.T) {
 			last := set(t, live[0].c, "/while/it/slept", client.Missing, "")
 			woke := time.Now()
 			sleeper.Signal(syscall.SIGCONT)
-			expect(t, live[0].c, "/ctl/node/"+sleeper.id+"/addr", sleeper.addr)
+			awaitValue(t, live[0].c, "/ctl/node/"+sleeper.id+"/addr", sleeper.addr)
 			_, at := get(t, sleeper.c, "/while/it/slept")
 			assert.Equal(t, last, at)
 			t.Logf("it was back %v after it woke", ms(time.Since(woke)))

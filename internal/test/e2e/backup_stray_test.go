@@ -48,7 +48,7 @@ func TestStrayTakesNoBackupAndNoDamagedJournal(t *testing.T) {
 	serving(t, h.procs[0])
 	h.c = dial(t, h.addrs[0])
 	h.continues(t, id)
-	expect(t, h.c, "/later", "paid")
+	assert.Equal(t, "paid", getAfterOutage(t, h.c, "/later"))
 	h.writeToDisks(t, "/repaired", "")
 	durable(t, h.c, set(t, h.c, "/mark", client.Clobber, ""))
 }

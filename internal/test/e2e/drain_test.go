@@ -135,7 +135,7 @@ func members(t *testing.T, c *client.Client) int {
 	}
 
 	for id := range ids {
-		expect(t, c, "/ctl/node/"+id+"/writable", "true")
+		awaitValue(t, c, "/ctl/node/"+id+"/writable", "true")
 	}
 	return len(ids)
 }

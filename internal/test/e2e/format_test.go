@@ -45,7 +45,7 @@ func TestNewNamesAfterUpgrade(t *testing.T) {
 		sameTrees(t, u.members)
 	}
 	follower := startNodeOf(t, old, nil, "follower", "-a", u.members[0].addr)
-	expect(t, u.members[1].c, "/ctl/node/"+follower.id+"/addr", follower.addr) // before that it would be refused
+	awaitValue(t, u.members[1].c, "/ctl/node/"+follower.id+"/addr", follower.addr) // or it would be refused
 	refusesName(t, u.members[1], name, follower.addr)
 	sameTrees(t, append(u.members, follower))
 	follower.Signal(syscall.SIGTERM)

@@ -110,7 +110,7 @@ func TestKilledNodeLosesNothing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := startLone(t, dir, "-fast-writes")
-	expect(t, n.c, ctl.Durable, ctl.DurableOff)
+	awaitValue(t, n.c, ctl.Durable, ctl.DurableOff)
 	first := set(t, n.c, "/first", client.Missing, "1")
 	id, err := journal.ReadID(dir)
 	assert.Equal(t, nil, err)

@@ -24,12 +24,12 @@ func TestMistakes(t *testing.T) {
 		for i, n := range nodes {
 			slot := slotOf(t, c, n.id)
 			set(t, c, slot, client.Clobber, "")
-			expect(t, c, slot, n.id)
+			awaitValue(t, c, slot, n.id)
 			assert.Equal(t, nil, c.Del(timed(t), "/ctl/node/"+n.id+"/addr", client.Clobber))
-			expect(t, c, "/ctl/node/"+n.id+"/addr", n.addr)
+			awaitValue(t, c, "/ctl/node/"+n.id+"/addr", n.addr)
 			assert.Equal(t, nil, c.Del(timed(t), slot, client.Clobber))
 			set(t, c, fmt.Sprint("/ctl/cal/new-", i), client.Missing, "")
-			expect(t, c, fmt.Sprint("/ctl/cal/new-", i), n.id)
+			awaitValue(t, c, fmt.Sprint("/ctl/cal/new-", i), n.id)
 		}
 
 		for i, n := range nodes {

@@ -84,7 +84,7 @@ func startClusterOf(t *testing.T, program string, env []string, n int, args ...s
 // joined waits until a node is a member that takes writes, and returns its slot.
 func joined(t *testing.T, c *client.Client, n *node) (slot string) {
 	t.Helper()
-	expect(t, c, "/ctl/node/"+n.id+"/writable", "true")
+	awaitValue(t, c, "/ctl/node/"+n.id+"/writable", "true")
 	slot = slotOf(t, c, n.id)
 	assert.T(t, slot != "", n.Name+" takes writes and has no slot")
 	return slot

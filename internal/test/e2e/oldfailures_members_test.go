@@ -30,10 +30,10 @@ func TestRemovedWhileAsleepJoinsAgain(t *testing.T) {
 	sleeper.Signal(syscall.SIGSTOP)
 	spare := startNode(t, "D", "-timeout", shortTimeout, "-a", nodes[1].addr)
 	assert.Equal(t, slot, joined(t, nodes[0].c, spare))
-	expect(t, nodes[0].c, "/ctl/node/"+sleeper.id+"/addr", "")
+	awaitValue(t, nodes[0].c, "/ctl/node/"+sleeper.id+"/addr", "")
 	sleeper.Signal(syscall.SIGCONT)
-	expect(t, nodes[0].c, "/ctl/node/"+sleeper.id+"/addr", sleeper.addr)
-	expect(t, nodes[0].c, "/ctl/node/"+sleeper.id+"/writable", "")
+	awaitValue(t, nodes[0].c, "/ctl/node/"+sleeper.id+"/addr", sleeper.addr)
+	awaitValue(t, nodes[0].c, "/ctl/node/"+sleeper.id+"/writable", "")
 	follows(t, nodes[0], sleeper)
 	l.through(sleeper.addr, 4)
 	l.readThrough(sleeper.addr)
@@ -81,7 +81,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 	}
 
 	l.restBefore(killed.Add(timeout))
-	expect(t, again.c, slot, again.id)
+	awaitValue(t, again.c, slot, again.id)
 	assert.Equal(t, slot, joined(t, nodes[1].c, again))
 	l.through(again.addr, 4)
 	l.readThrough(again.addr)
@@ -112,7 +112,7 @@ func TestLastMemberIsNotRemoved(t *testing.T) {
 	assert.Equal(t, a.id, got)
 	b.Kill() // it would take the slot
 	set(t, a.c, "/ctl/cal/0", client.Clobber, "")
-	expect(t, a.c, "/ctl/cal/0", a.id)
+	awaitValue(t, a.c, "/ctl/cal/0", a.id)
 	assert.Equal(t, nil, a.c.Del(timed(t), "/ctl/cal/0", client.Clobber))
 	rev = set(t, a.c, "/last", client.Missing, "")
 	_, at = get(t, a.c, "/last")

@@ -247,7 +247,7 @@ func TestSurvivorWaitsForHost(t *testing.T) {
 	assert.Equal(t, 0, h.procs[2].status(t, patience))
 	h.start(2)
 	h.continues(t, id)
-	expect(t, h.c, "/last", "2")
+	assert.Equal(t, "2", getAfterOutage(t, h.c, "/last"))
 	h.start(1)
 	joined(t, h.c, serving(t, h.procs[1]))
 }
@@ -275,7 +275,7 @@ func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	h.procs[0].logged(t, "waiting for a member that may have the only copy of the latest writes")
 
 	h.procs[1].Signal(syscall.SIGCONT)
-	expect(t, h.c, "/last", "2")
+	assert.Equal(t, "2", getAfterOutage(t, h.c, "/last"))
 	assert.Equal(t, id, h.clusterID(t))
 	joined(t, h.c, serving(t, h.procs[2]))
 }

@@ -80,7 +80,7 @@ func TestRestoredDiskWaitsForOperator(t *testing.T) {
 	assert.T(t, status == 1 && strings.Contains(errs, "the secrets differ"), status, errs)
 
 	h.expectRun(t, 0, "/kept", "doozer-backup", "show", h.followAsLogged(t, 2))
-	expect(t, dial(t, h.addrs[2]), "/later", "paid")
+	assert.Equal(t, "paid", getAfterOutage(t, dial(t, h.addrs[2]), "/later"))
 	assert.Equal(t, id, h.clusterID(t))
 }
 

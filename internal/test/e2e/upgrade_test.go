@@ -157,7 +157,7 @@ func upgradeWithJournals(t *testing.T, old string) {
 			var same string
 			same, nodes = m.together()
 			assert.Equal(t, id, same)
-			expect(t, nodes[i].c, "/ctl/recovery/journals", journals)
+			awaitValue(t, nodes[i].c, "/ctl/recovery/journals", journals)
 		}
 	}
 }

@@ -110,8 +110,15 @@ func getAfterOutage(t *testing.T, c *client.Client, path string) string {
 	return string(value)
 }
 
-// expect waits until a file has a value.
+// expect checks that a file has the value of an acknowledged write.
 func expect(t *testing.T, c *client.Client, path, want string) {
+	t.Helper()
+	got, _ := get(t, c, path)
+	assert.Equal(t, want, got, path)
+}
+
+// awaitValue waits until a file has a value that the nodes write by themselves.
+func awaitValue(t *testing.T, c *client.Client, path, want string) {
 	t.Helper()
 	poll.UntilNil(t, fmt.Sprintf("%s is %q", path, want), func() error {
 		got, _, err := c.Get(timed(t), path)

@@ -23,6 +23,11 @@ const (
 
 // slowLink forwards connections to a node. It calls meanwhile before each step of the answer.
 func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
+	return listenSlowly(t, to, meanwhile).Addr().String()
+}
+
+// listenSlowly returns the listener of a slowLink.
+func listenSlowly(t *testing.T, to string, meanwhile func()) net.Listener {
 	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
@@ -41,7 +46,7 @@ func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
 			go join(&slow{Conn: down, meanwhile: meanwhile}, up)
 		}
 	}()
-	return l.Addr().String()
+	return l
 }
 
 // join copies until either end closes.

@@ -184,21 +184,29 @@ func (n *node) reattach(ctx context.Context) {
 
 var errLinkSuffices = errors.New("a member sends the missing entries by its link")
 
-// linkSuffices reports whether this node catches up without the tree of another node. It dials each
-// member, so the link to one that answers is about to return.
-func (l *loop) linkSuffices(other consensus.ID) bool {
-	return slices.Contains(l.otherMembers(), other) || l.hearsQuorum()
+// relyOnLink decides whether this node catches up without the tree of another node. It dials each
+// member, so the link to one that answers is about to return. It expects that only once, since the
+// member may answer at a seed, and not at its registered address.
+func (l *loop) relyOnLink(other consensus.ID) bool {
+	if !slices.Contains(l.otherMembers(), other) {
+		return l.hearsQuorum()
+	}
+
+	r := l.remoteOf(other)
+	inVain := r.awaited
+	r.awaited = r.link == nil
+	return !inVain
 }
 
 // fetchNewer returns a later state of this node's tree, or errLinkSuffices. A copy is the last
 // resort, because it costs this node its history and its watches.
 func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, error) {
 	return snapshot.Fetch(ctx, addr, n.me, n.st.View().Applied(), nil, func(t *snapshot.Tree) (*store.Store, error) {
+		if suffices, _ := askLoop(ctx, n, func(l *loop) bool { return l.relyOnLink(t.Sender) }); suffices {
+			return nil, errLinkSuffices
+		}
 		if err := t.CheckContinues(n.st.View()); err != nil {
 			return nil, err
-		}
-		if suffices, _ := askLoop(ctx, n, func(l *loop) bool { return l.linkSuffices(t.Sender) }); suffices {
-			return nil, errLinkSuffices
 		}
 		return n.st.Successor(t.Applied, t.Rev, t.Files())
 	})

@@ -105,6 +105,25 @@ func loopGoesOnWhileBehind(t *testing.T) {
 	assert.Tf(t, turns.Load() > 0, "the loop ran no turn while the tree was built, want some")
 }
 
+// A follower still gets a newer tree from a member that answers only at a seed.
+func TestReattachWithoutLink(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Addr = freeAddrs(t, 1)[0]
+		proxy := listenSlowly(t, cfg.Addr, func() {})
+		cfg.Advertise = proxy.Addr().String()
+		member, follower := start(t, cfg), start(t, testConfig(cfg.Addr))
+
+		time.Sleep(time.Second) // until the follower has linked and registered
+		proxy.Close()
+		follower.node.inbox.call(func(l *loop) { l.closeLink(l.remoteOf(member.node.me.ID)) })
+		time.Sleep(2 * time.Second)
+		missed := member.node.st.View().Rev()
+		assert.T(t, follower.node.st.View().Rev() < missed)
+		poll.Until(t, "the follower to catch up", func() bool { return follower.node.st.View().Rev() >= missed })
+	})
+}
+
 // isBuildingTree reports whether a goroutine is building the tree that replaces a node's own.
 func isBuildingTree() bool {
 	stacks := make([]byte, 1<<20)

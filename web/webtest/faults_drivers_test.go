@@ -196,6 +196,7 @@ func (d *goDriver) callElection(call string) (result string, err error) {
 			go d.observe()
 		}
 		result = <-d.leaders
+		err = unless(result != "", "the observer has ended")
 	default:
 		return d.callRegistration(call)
 	}

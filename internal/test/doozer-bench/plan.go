@@ -91,7 +91,7 @@ func (b *bench) plan() []section {
 		{"failover", nil, false, 3, "with TLS and a user, the clients' node", b.measureFailover, nil},
 		{"memory", nil, false, 3, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, 3, "operation", b.measureGrowth, nil},
-		{restTable, nil, false, 5, restTitle, b.measureRest, nil},
+		{restTable, nil, false, 3, restTitle, b.measureRest, nil},
 		{"regions", regionParts(), true, 3, "", b.measureRegions, nil},
 		{"near", nil, false, 3, "Go clients, without TLS", b.measureNearNodes, nil},
 	})

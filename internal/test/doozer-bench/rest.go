@@ -21,8 +21,12 @@ const (
 const (
 	calmTime = 10 * time.Second // until new journals have found that all nodes allow rests, after up to 7 s
 	idleTime = 30 * time.Second // in which syncs are counted
-	restTail = 8 * time.Second  // after that, up to which the first requests come
+	wakeTime = 2 * time.Second  // for which a write keeps the journals from resting
+	maxPause = 3 * time.Second  // after that, before a read and again before a write
 )
+
+// restsPerRound is how often a round times the first requests. A single one varies by half.
+const restsPerRound = 9
 
 // measureRest measures an idle cluster. With -against, one of the older build rests next to it.
 func (b *bench) measureRest(ctx context.Context, t *table) error {
@@ -66,16 +70,16 @@ func (b *bench) measureRestOnce(ctx context.Context, t *table, starters []starte
 	for i, r := range got {
 		add, nodeTime := t.column(1+i), idleTime*time.Duration(len(all[i].journals))
 		add(restSyncsRow, float64(r.syncs)/nodeTime.Minutes())
-		add("the first read after a rest, µs", float64(r.read.Microseconds()))
-		add("the first write after a rest, µs", float64(r.write.Microseconds()))
+		add("the first read after a rest, µs", median(r.reads))
+		add("the first write after a rest, µs", median(r.writes))
 	}
 	return nil
 }
 
 // restSample has the syncs of all nodes in idleTime, and the times of the next requests.
 type restSample struct {
-	syncs       int
-	read, write time.Duration
+	syncs         int
+	reads, writes []float64 // in µs
 }
 
 // measure lets a cluster rest, and then reads and writes a file.
@@ -94,26 +98,29 @@ func (r *restSample) measure(ctx context.Context, s *system) error {
 		return err
 	}
 
-	r.read, err = timeAfterPause(ctx, func() error { _, err := c.get(ctx, filePath(0)); return err })
-	if err != nil {
-		return err
-	}
-	r.write, err = timeAfterPause(ctx, func() error { return c.set(ctx, filePath(0), fileValue(0)) })
-	if err != nil {
-		return err
+	for range restsPerRound {
+		read, err := timeAfterPause(ctx, wakeTime, func() error { _, err := c.get(ctx, filePath(0)); return err })
+		if err != nil {
+			return err
+		}
+		write, err := timeAfterPause(ctx, 0, func() error { return c.set(ctx, filePath(0), fileValue(0)) })
+		if err != nil {
+			return err
+		}
+		r.reads, r.writes = append(r.reads, read), append(r.writes, write)
 	}
 	r.syncs, err = countCommits(s.journals, begun, begun.Add(idleTime))
 	return err
 }
 
 // timeAfterPause times a request at a random moment, so that it meets each phase of a rest.
-func timeAfterPause(ctx context.Context, request func() error) (time.Duration, error) {
-	if err := pauseFor(ctx, rand.N(restTail/2)); err != nil {
+func timeAfterPause(ctx context.Context, least time.Duration, request func() error) (micros float64, err error) {
+	if err := pauseFor(ctx, least+rand.N(maxPause)); err != nil {
 		return 0, err
 	}
 	begun := time.Now()
-	err := request()
-	return time.Since(begun), err
+	err = request()
+	return float64(time.Since(begun).Microseconds()), err
 }
 
 // countCommits counts the batches in some journals whose first record has arrived between two

@@ -159,6 +159,18 @@ func (j *Journal) Commit() error {
 	if len(j.pending) == 0 {
 		return nil
 	}
+	if err := j.Sync(); err != nil {
+		return err
+	}
+	j.SaveMark()
+	return nil
+}
+
+// Sync is Commit without SaveMark, for a caller that first reports the records as durable.
+func (j *Journal) Sync() error {
+	if len(j.pending) == 0 {
+		return nil
+	}
 	version := versionOf(j.pending)
 	if slices.ContainsFunc(j.pending, func(r *Record) bool { return r.Id != "" }) {
 		j.rotateNext = true // such a segment has this batch alone
@@ -193,7 +205,6 @@ func (j *Journal) Commit() error {
 		}
 	}
 	j.clearPending()
-	j.saveMark()
 	return nil
 }
 
@@ -212,8 +223,8 @@ func (j *Journal) clearPending() {
 	}
 }
 
-// saveMark saves the last durable revision from time to time. It is only used to explain damage.
-func (j *Journal) saveMark() {
+// SaveMark saves the last durable revision from time to time. It is only used to explain damage.
+func (j *Journal) SaveMark() {
 	if j.provisional {
 		return // Withdraw may still remove it
 	}

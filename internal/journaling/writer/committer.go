@@ -77,13 +77,10 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 	if err := w.commitRetrying(ctx); err != nil {
 		return err
 	}
-	if w.base == nil { // else all of it is worth nothing yet
-		if err := w.checkFiles(); err != nil {
-			return err
-		}
-		w.setDurable(w.recs)
-		w.keepID(begun)
-		w.q.restless.Store(w.idLost) // only a further commit repairs it
+	err = w.reportBatch(begun)
+	w.j.SaveMark() // after the report, since it can take as long as the sync
+	if err != nil {
+		return err
 	}
 
 	pause := w.every
@@ -95,6 +92,20 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 	if left := pause - time.Since(begun); !more && left > 0 { // if there is more, that is enough for one more
 		wait.Sleep(ctx, left)
 	}
+	return nil
+}
+
+// reportBatch reports the synced records as durable, if the journal has the files before them.
+func (w *committer) reportBatch(now time.Time) error {
+	if w.base != nil {
+		return nil // their snapshot is not saved yet
+	}
+	if err := w.checkFiles(); err != nil {
+		return err
+	}
+	w.setDurable(w.recs)
+	w.keepID(now)
+	w.q.restless.Store(w.idLost) // only a further commit repairs it
 	return nil
 }
 
@@ -136,7 +147,7 @@ func (w *committer) keepID(now time.Time) {
 }
 
 // commitRetrying commits the appended records. It retries while the disk is full or fails, so that
-// no record is lost.
+// no record is lost. The caller saves the mark.
 func (w *committer) commitRetrying(ctx context.Context) error {
 	if w.rotate.Swap(false) {
 		w.j.Rotate()
@@ -147,7 +158,7 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 		err := w.checkRoom(bytes)
 		refused := err != nil
 		if err == nil {
-			err = w.j.Commit()
+			err = w.j.Sync()
 		}
 		if err == nil {
 			w.state.markWorking(status.Disk)

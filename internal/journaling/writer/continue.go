@@ -182,6 +182,7 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) er
 		err = f.j.Commit()
 	} else {
 		err = (&committer{follower: f, recs: []*journal.Record{rec}}).commitRetrying(ctx)
+		f.j.SaveMark()
 	}
 	if errors.Is(err, errFresh) {
 		return fmt.Errorf("%w: %v", errNewSnapshot, err)

@@ -46,6 +46,7 @@ func TestMain(m *testing.M) {
 func loadModules() {
 	_ = exec.Command("go",
 		append([]string{"-C", repository, "list", "-deps", "-test", "./web"}, programPackages()...)...).Run()
+	_ = exec.Command("go", "list", "-deps", "tool").Run() // the generator of TestGeneratedClient
 }
 
 // startLoopback switches on the loopback interface of a new namespace.

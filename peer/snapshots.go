@@ -185,7 +185,7 @@ func (n *node) reattach(ctx context.Context) {
 var errLinkSuffices = errors.New("a member sends the missing entries by its link")
 
 // relyOnLink decides whether this node catches up without the tree of another node. It dials each
-// member, so the link to one that answers is about to return. It expects that only once, since the
+// member, so the link to one that answers is about to return. It waits only for a while, since the
 // member may answer at a seed, and not at its registered address.
 func (l *loop) relyOnLink(other consensus.ID) bool {
 	if !slices.Contains(l.otherMembers(), other) {
@@ -193,9 +193,10 @@ func (l *loop) relyOnLink(other consensus.ID) bool {
 	}
 
 	r := l.remoteOf(other)
-	inVain := r.awaited
-	r.awaited = r.link == nil
-	return !inVain
+	if r.link == nil && r.linkDue == 0 {
+		r.linkDue = l.now + int64(maxSilence(l.cfg))
+	}
+	return r.link != nil || l.now < r.linkDue || l.hearsQuorum()
 }
 
 // fetchNewer returns a later state of this node's tree, or errLinkSuffices. A copy is the last

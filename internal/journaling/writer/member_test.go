@@ -211,7 +211,7 @@ func TestMemberWithoutFiles(t *testing.T) {
 	defer n.End()
 	stop := runMember(t, dir, n.Addr)
 	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "1"))
-	assert.Equal(t, nil, os.RemoveAll(dir))
+	assert.Equal(t, nil, os.Rename(dir, dir+"-gone")) // RemoveAll fails if the writer adds a file meanwhile
 	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "2"))
 	same, err := journal.ReadID(dir)
 	assert.Equal(t, nil, err)

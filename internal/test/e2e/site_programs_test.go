@@ -132,7 +132,7 @@ func startNginx(t *testing.T, settings string) {
 func (s *site) startTemplatedNginx(t *testing.T) (front string) {
 	t.Helper()
 	dir, front := t.TempDir(), freeAddr(t)
-	template := printed.Block(t, "guide-deployment.md", "listen 8000", "8000", front)
+	template := printed.Block(t, "guide-deployment.md", "listen 8001", "8001", front)
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { stopNginx(t, dir) })
 	cmd := exec.Command("sh", "-ec", printed.Block(t, "guide-deployment.md", "doozer template"))

@@ -17,8 +17,8 @@ import (
 // some journal has the history.
 func (s scenario) keepsWatches() bool {
 	return !s.layout.fast && !s.layout.smallRetention &&
-		!has(s.steps, failReads, failSnapshots, fillDisk, growTree, skipSyncs, outrunHistory, damageJournal,
-			useFastMode)
+		!has(s.steps, failReads, failSnapshots, fillDisk, growTree, expectQuota, skipSyncs, outrunHistory,
+			damageJournal, useFastMode)
 }
 
 // checkWatchEnds finds watches that have ended without a reason, and those that have crossed a

@@ -17,3 +17,15 @@ func TestWitnessCorrectsReportOfRecovery(t *testing.T) {
 		})
 	}
 }
+
+// A quorum is forced on a journal that was down. The status admits a loss without any witness, and
+// the lost majority does not continue the old cluster when it returns.
+func TestForcedQuorumWithoutWitness(t *testing.T) {
+	s := on(layout{members: 3, ledger: true}, allowLoss.on("abc"), cutPower.on("a"), sleep(reportTime),
+		cutPower.on("bc"+backupHost), endWaivers.on(""), start.on("a"), forceQuorum.on("a"), expectServing.on("a"),
+		expectHonesty.on("a"), start.on("bc"), sleep(reportTime), expectNoService.on("bc"),
+		heal.on(backupHost), settleFor.on("a"))
+	if o := runLogged(t, s, 0); o.failure != nil {
+		t.Fatal(describe(s, 0, o))
+	}
+}

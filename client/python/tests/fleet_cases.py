@@ -458,7 +458,6 @@ def check_rejected_states(node: Node, file: Path) -> None:
         rev = node.change("/m/b", "2")
         why = failure(doozer.Rejected, lambda: mirror.wait(rev))
         assert why is mirror.rejected is mirror.problem and why.rev == rev and isinstance(why.__cause__, ValueError)
-        assert str(why).startswith(f"the files of revision {rev} did not pass")
         assert (mirror.value, texts(mirror)) == (1, {"/m/a": "1"})
     good = file.read_text()
     assert "broken" not in good

@@ -9,7 +9,7 @@ export class DoozerError extends Error {
     readonly status = 0,
     readonly reason = "",
   ) {
-    super(messageOf(detail, code, status));
+    super(detail ? `${code}: ${detail}` : code);
     this.name = new.target.name;
   }
 }
@@ -87,10 +87,4 @@ export function errorOf(status: number, code: string, detail: string, reason?: s
   reason ??= reasonsByText.find(([text]) => detail.startsWith(text))?.[1];
   const kind = code === "UNKNOWN_VERB" ? DoozerError : byStatus.get(status); // not a missing file, but a missing endpoint
   return new (kind ?? DoozerError)(detail, code, status, reason);
-}
-
-/** Returns an error's message. The code says nothing about an error that no node has sent. */
-function messageOf(detail: string, code: string, status: number): string {
-  if (code === "OTHER" && !status) return detail || code;
-  return detail ? `${code}: ${detail}` : code;
 }

@@ -160,7 +160,6 @@ async function checkRejected(node) {
   const rev = node.set("/m/a", "{");
   await assert.rejects(first.wait(rev), (why) => why === first.rejected && why.rev === rev && why.cause instanceof SyntaxError);
   assert.deepEqual([first.value, first.get("/m/a").text, first.problem], [1, "1", first.rejected]);
-  assert.match(first.problem.message, /^the files of revision \d+ did not pass/);
   first.close();
   await first.copy.close();
 

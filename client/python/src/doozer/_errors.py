@@ -14,8 +14,6 @@ class DoozerError(Exception):
         self.reason = ""  # a stable name for some errors, such as NODE_FULL; nodes of older releases send none
 
     def __str__(self) -> str:
-        if self.code == "OTHER" and not self.status:  # no node has sent it, so the code says nothing
-            return self.detail or self.code
         return f"{self.code}: {self.detail}" if self.detail else self.code
 
 

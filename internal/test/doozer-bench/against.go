@@ -16,8 +16,22 @@ type comparison struct {
 	table *table
 }
 
-// runAgainst compares the selected parts. Long parts run only when they are named.
-func (b *bench) runAgainst(ctx context.Context) (err error) {
+// runAgainst compares the selected parts and tables. Long ones run only when they are named.
+func (b *bench) runAgainst(ctx context.Context) error {
+	tables := *b
+	tables.out, tables.readme = "", "" // the pages have no place for an older build
+	tables.only = slices.DeleteFunc(slices.Clone(b.only), func(name string) bool {
+		return slices.Contains([]string{"set", "get", "slow", "durable", "mixed", "sessions", restTable}, name)
+	})
+	if err := b.compareLoads(ctx); err != nil || len(tables.only) == 0 {
+		return err
+	}
+	return tables.runPlan(ctx)
+}
+
+// compareLoads compares the parts that have loads of their own for two builds. against_tables.go
+// has all others.
+func (b *bench) compareLoads(ctx context.Context) (err error) {
 	b.round, b.rounds = cmp.Or(b.round, 400*time.Millisecond), cmp.Or(b.rounds, 5)
 	c := comparison{b, &table{columns: []string{"new to old", "per second", "rate", "p50", "p99", "CPU"}, spread: true}}
 	if len(b.only.selected("set", "get", "slow")) > 0 {

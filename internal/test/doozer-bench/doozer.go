@@ -17,9 +17,10 @@ import (
 
 // build is a version of Doozer.
 type build struct {
-	name    string
-	doozerd string
-	backup  string // writes the journals by itself; empty: the nodes start theirs
+	name       string
+	doozerd    string
+	doozerEtcd string
+	backup     string // writes the journals by itself; empty: the nodes start theirs
 }
 
 // readVersion asks doozerd for its version.
@@ -169,7 +170,8 @@ func setMode(ctx context.Context, addr string, durable bool) error {
 
 // compareEtcdAPI compares both systems by etcd's client. Doozer should be ahead in each row.
 func (b *bench) compareEtcdAPI(ctx context.Context, t *table) error {
-	err := b.compare(b.disk, []string{"set", "get", "watch"}, b.startEtcdAPI, startSecureEtcd)(ctx, t)
+	other := rival(b, startSecureEtcd, b.old.startEtcdAPI)
+	err := b.compare(b.disk, []string{"set", "get", "watch"}, b.startEtcdAPI, other)(ctx, t)
 	t.goals = t.aheadInEachRow()
 	return err
 }

@@ -54,7 +54,7 @@ func (b build) shippedWith(base testcluster.Config) starter {
 
 // startEtcdAPI starts the shipped cluster, whose nodes each run a doozer-etcd. Loads use etcd's
 // client, and log in as the restricted user.
-func (b *bench) startEtcdAPI(ctx context.Context, s *system) error {
+func (b build) startEtcdAPI(ctx context.Context, s *system) error {
 	var gateways []string
 	cfg := testcluster.Config{Launch: func(name string, cmd *exec.Cmd) (*testcluster.Process, error) {
 		addr, err := testcluster.FreeAddr()

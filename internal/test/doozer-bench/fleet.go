@@ -73,7 +73,7 @@ func (b *bench) fleetSections() []section {
 	own := slices.DeleteFunc(slices.Clone(kinds), func(k fleetKind) bool { return !k.isDoozer })
 	faults := slices.DeleteFunc(fleetFaults(), func(f fleetFault) bool { return !b.faults.selects(f.name) })
 	return []section{
-		b.fleetSection("fleet", fleetPlan{b.programs, kinds, faults, true}),
+		b.fleetSection("fleet", fleetPlan{b.programs, rival(b, kinds, own), faults, true}),
 		b.fleetSection("fleet5000", fleetPlan{5000, own, faults, false}),
 	}
 }
@@ -81,7 +81,7 @@ func (b *bench) fleetSections() []section {
 func (b *bench) fleetSection(name string, p fleetPlan) section {
 	measure := func(ctx context.Context, t *table) error { return b.measureFleet(ctx, p, t) }
 	title := humanize.Comma(int64(p.programs)) + " programs, with TLS and a user"
-	return section{name, nil, p.compares, leastRounds, title, measure, p.goals()}
+	return section{name, nil, p.compares && !b.hasOld(), leastRounds, title, measure, p.goals()}
 }
 
 // addFleetFlags defines the flags that choose a part of a fleet's table.

@@ -24,8 +24,8 @@ func TestGrowth(t *testing.T) {
 		assert.Equal(t, nil, testenv.BuildProgramsIn(folder, dir, packages...))
 	}
 
-	b := &bench{doozerEtcd: filepath.Join(dir, "doozer-etcd"), rounds: 2, progress: io.Discard}
-	b.doozerd = filepath.Join(dir, "doozerd")
+	b := &bench{rounds: 2, progress: io.Discard}
+	b.doozerd, b.doozerEtcd = filepath.Join(dir, "doozerd"), filepath.Join(dir, "doozer-etcd")
 	for _, g := range growths() {
 		g.usual, g.times = 10, min(g.times, 3)
 		prepare := g.prepare

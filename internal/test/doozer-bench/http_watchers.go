@@ -51,23 +51,25 @@ func (b *bench) jsonWatches() []jsonWatch {
 	inBase64 := base64.StdEncoding.EncodeToString
 	create := fmt.Sprintf(`{"create_request":{"key":%q,"range_end":%q}}`,
 		inBase64([]byte(watchDir+"/")), inBase64([]byte(watchDir+"0"))) // '0' follows '/'
-	return []jsonWatch{
-		{
-			start:   withHTTP(b.journaled(true)),
-			request: httpRequest{method: "GET", target: "/v1/watch?glob=" + watchDir + "/**"},
-			encode:  func(value []byte) string { return string(value) },
-		},
-		{
-			start:   startEtcd(false),
-			request: httpRequest{method: "POST", target: "/v3/watch", body: create},
-			encode:  inBase64,
-		},
+	etcd := jsonWatch{
+		start:   startEtcd(false),
+		request: httpRequest{method: "POST", target: "/v3/watch", body: create},
+		encode:  inBase64,
+	}
+	return []jsonWatch{b.watchByHTTP(), rival(b, etcd, b.old.watchByHTTP())}
+}
+
+func (b build) watchByHTTP() jsonWatch {
+	return jsonWatch{
+		start:   withHTTP(b.journaled(true)),
+		request: httpRequest{method: "GET", target: "/v1/watch?glob=" + watchDir + "/**"},
+		encode:  func(value []byte) string { return string(value) },
 	}
 }
 
 // compareHTTPWatchers measures the systems by turns, with b.watchers watchers and a tenth of them.
 func (b *bench) compareHTTPWatchers(ctx context.Context, t *table) error {
-	t.columns, t.counted = append(t.columns, b.name, "etcd"), true
+	t.columns, t.counted = append(t.columns, b.name, rival(b, "etcd", b.old.name)), true
 	if err := checkOpenFiles(b.watchers + 100); err != nil {
 		return err
 	}

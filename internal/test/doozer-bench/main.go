@@ -22,6 +22,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -31,25 +32,24 @@ import (
 
 // bench is a run of the benchmark.
 type bench struct {
-	build             // that is measured
-	old        build  // to compare it with; without a doozerd: none
-	doozerEtcd string // the program
-	out        string // the page whose tables are replaced; empty: none
-	readme     string // the page that gets the main figures; empty: none
-	clients    string // the folder with the clients for Python and TypeScript
-	profile    string // the file for a profile of the nodes; empty: none
-	only       only
-	without    only
-	systems    only // of a fleet
-	faults     only // of a fleet
-	peers      bool
-	temp       string // a folder for data that need no disk
-	disk       string // a folder for data that do
-	round      time.Duration
-	rounds     int    // 0: as many as each section has
-	programs   int    // of a fleet
-	watchers   int    // over HTTP
-	version    string // of doozerd
+	build           // that is measured
+	old      build  // to compare it with; without a doozerd: none
+	out      string // the page whose tables are replaced; empty: none
+	readme   string // the page that gets the main figures; empty: none
+	clients  string // the folder with the clients for Python and TypeScript
+	profile  string // the file for a profile of the nodes; empty: none
+	only     only
+	without  only
+	systems  only // of a fleet
+	faults   only // of a fleet
+	peers    bool
+	temp     string // a folder for data that need no disk
+	disk     string // a folder for data that do
+	round    time.Duration
+	rounds   int    // 0: as many as each section has
+	programs int    // of a fleet
+	watchers int    // over HTTP
+	version  string // of doozerd
 
 	stdout, progress io.Writer
 	fastest          map[use]int // the numbers of connections with which systems are fastest
@@ -95,17 +95,18 @@ func main() {
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
 	flag.BoolVar(&b.peers, "peers", false, "measure only the tables, or their parts, that have etcd")
 	flag.StringVar(&b.old.doozerd, "against", "",
-		"compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable, mixed, sessions and rest")
+		"compare doozerd with an older `binary`, in the tables or parts of -only (default set, get)")
 	flag.StringVar(&b.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
 	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` in memory, for the data where disks must not count")
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 0,
-		"how long to count answers at least, for each figure of a round (default 2s; with -against 400ms)")
-	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3 to 5; with -against 5)")
+		"how long to count answers at least, for each figure of a round (default 2s; for the ratios of -against 400ms)")
+	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3 to 5)")
 	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
 	b.addFleetFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()
+	b.old.name, b.old.doozerEtcd = "old", filepath.Join(filepath.Dir(b.old.doozerd), "doozer-etcd")
 	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || b.programs < 10 || b.watchers < 10 {
 		fmt.Fprintln(os.Stderr,
 			"doozer-bench: takes no arguments, no negative -round or -rounds, and at least 10 -programs and -watchers")
@@ -123,7 +124,7 @@ func main() {
 	}
 	measure := b.runPlan
 	switch {
-	case b.old.doozerd != "":
+	case b.hasOld():
 		measure = b.runAgainst
 	case b.profile != "":
 		measure = b.writeProfile
@@ -168,6 +169,9 @@ func (b *bench) runPlan(ctx context.Context) (err error) {
 
 // run measures a section, and publishes its table.
 func (s selection) run(ctx context.Context) error {
+	if s.bench.hasOld() {
+		return s.compareBuilds(ctx)
+	}
 	begun, t := time.Now(), &table{columns: []string{s.title}, goals: s.goals}
 	if err := s.measure(ctx, t); err != nil {
 		return err

@@ -45,13 +45,14 @@ type restarter interface {
 func (b *bench) compareRestarts(files int) measurement {
 	return func(ctx context.Context, t *table) error {
 		t.counted = true
-		all, err := startSystems(ctx, b.disk, b.journaled(true), startEtcd(false))
+		all, err := startSystems(ctx, b.disk, b.journaled(true), rival(b, startEtcd(false), b.old.journaled(true)))
 		if err != nil {
 			return err
 		}
 		defer all.kill()
 
-		clusters := []restarter{doozerRestarter{all[0]}, etcdRestarter{all[1]}}
+		other := rival[restarter](b, etcdRestarter{all[1]}, doozerRestarter{all[1]})
+		clusters := []restarter{doozerRestarter{all[0]}, other}
 		filling := newGroup(ctx)
 		for i, s := range all {
 			t.columns = append(t.columns, s.name)

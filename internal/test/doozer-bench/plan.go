@@ -39,11 +39,12 @@ const (
 func (b *bench) plan() []section {
 	requests, all := []string{"set", "get"}, []string{"set", "get", "watch", "kill"}
 	headline := []string{"set", "get", "kill"}
-	doozer, etcd := b.settled(3), startEtcd(false)
+	doozer, etcd := b.settled(3), rival(b, startEtcd(false), b.old.settled(3))
+	secureEtcd := rival(b, startSecureEtcd, afterSettling(b.old.shipped()))
 	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
 	return slices.Concat([]section{
 		{headlineTable, headline, true, 3, "three nodes, on disk, with TLS and a user",
-			b.compare(b.disk, b.only.selected(headline...), afterSettling(b.shipped()), startSecureEtcd), []goal{
+			b.compare(b.disk, b.only.selected(headline...), afterSettling(b.shipped()), secureEtcd), []goal{
 				{row: someWritesRow, to: 2, least: 4},
 				{row: someReadsRow, to: 2, least: 20},
 				{row: writePause, most: killPauseGoal},
@@ -66,7 +67,7 @@ func (b *bench) plan() []section {
 			b.compare(b.disk, b.only.selected(mixPart, burstPart), doozer, etcd), mixedGoals()},
 		{"slow", nil, true, 3, "three nodes, on disk", b.compare(b.disk, []string{"slow"}, doozer, etcd), nil},
 		{"inmemory", nil, true, 3, "three nodes, in memory",
-			b.compare(b.temp, []string{"set"}, b.inMemory(3), startEtcd(true)), []goal{
+			b.compare(b.temp, []string{"set"}, b.inMemory(3), rival(b, startEtcd(true), b.old.inMemory(3))), []goal{
 				{row: someWritesRow, to: 2, least: 10},
 				{row: manyWritesRow, to: 2, least: 10},
 				{row: loneWriteMicrosRow, to: 2, most: 0.25},

@@ -48,13 +48,14 @@ func (b *bench) measureRegions(ctx context.Context, t *table) error {
 		return err
 	}
 
+	other := rival[spreadSystem](b, spreadEtcd{}, spreadDoozer{b.old})
 	for _, stage := range regionStages() {
 		stage = slices.DeleteFunc(stage, func(places *topology) bool { return !b.only.selects(places.part) })
 		rounds := make([][]regionRound, len(stage))
 		for range b.rounds {
 			running := newGroup(ctx)
 			for i, places := range stage {
-				pair := regionRound{b.newSpread(spreadDoozer{b.build}, places), b.newSpread(spreadEtcd{}, places)}
+				pair := regionRound{b.newSpread(spreadDoozer{b.build}, places), b.newSpread(other, places)}
 				for _, s := range pair {
 					s.scripts = scripts
 					running.start(s.measure)

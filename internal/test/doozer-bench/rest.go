@@ -32,8 +32,8 @@ const restsPerRound = 9
 func (b *bench) measureRest(ctx context.Context, t *table) error {
 	starters := []starter{b.journaled(true)}
 	t.columns, t.counted = append(t.columns, b.name), true
-	if b.old.doozerd != "" {
-		starters, t.columns = append(starters, b.old.journaled(true)), append(t.columns, "old")
+	if b.hasOld() {
+		starters, t.columns = append(starters, b.old.journaled(true)), append(t.columns, b.old.name)
 	}
 	for range b.rounds { // with new nodes, since the syncs depend on how their pulses are spread
 		if err := b.measureRestOnce(ctx, t, starters); err != nil {

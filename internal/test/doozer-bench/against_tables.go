@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// With -against, the older build takes etcd's column in the tables of the page. Tables without etcd
+// are measured whole for each build, one round at a time.
+
+// hasOld reports whether the run compares two builds.
+func (b *bench) hasOld() bool { return b.old.doozerd != "" }
+
+// rival chooses what stands next to the measured build in a table: etcd, or the older build.
+func rival[T any](b *bench, etcd, old T) T {
+	if b.hasOld() {
+		return old
+	}
+	return etcd
+}
+
+// compareBuilds prints a section's figures for both builds, with the spread of the rounds.
+func (s selection) compareBuilds(ctx context.Context) error {
+	t, measure := &table{columns: []string{s.title}}, s.measure
+	if !s.peers {
+		measure = s.measureByTurns
+	}
+	err := measure(ctx, t)
+	for _, part := range append([]*table{t}, t.parts...) {
+		part.spread = true
+	}
+	s.bench.printResult("%s\nTable `%s`, %d rounds.\n", t, s.name, s.bench.rounds)
+	return err
+}
+
+// measureByTurns gives each build a column. They take turns in being first.
+func (s selection) measureByTurns(ctx context.Context, t *table) error {
+	builds := []build{s.bench.build, s.bench.old}
+	t.columns = append(t.columns, builds[0].name, builds[1].name)
+	for round := range s.bench.rounds {
+		for _, side := range []int{round % 2, 1 - round%2} {
+			turn := *s.bench
+			turn.build, turn.rounds = builds[side], 1
+			plan, got := turn.plan(), &table{columns: []string{s.title}}
+			same := plan[slices.IndexFunc(plan, func(other section) bool { return other.name == s.name })]
+			if err := same.measure(ctx, got); err != nil {
+				return fmt.Errorf("%s: %w", turn.doozerd, err)
+			}
+			got.recordCells(t.column(1 + side))
+		}
+	}
+	return nil
+}
+
+// recordCells passes on each cell that has values, as a row of its own.
+func (t *table) recordCells(add record) {
+	for _, row := range t.rows {
+		for column := 1; column < len(t.columns); column++ {
+			name := t.columns[column]
+			if slices.Index(t.columns, name) < column {
+				name += fmt.Sprintf(" (column %d)", column)
+			}
+			if values := t.cells[cell{row, column}]; len(values) > 0 {
+				add(row+": "+name, summarize(row, values))
+			}
+		}
+	}
+}

@@ -121,7 +121,7 @@ test-rest: export REST = 1
 test-rest:
 	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(REST_PARTS)
 
-# The tests of both targets, each once.
+# The tests of both targets. A unit test runs once: with the race detector, unless it opts out.
 test-all: export SHORT =
 test-all: export REST =
 test-all: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))

@@ -20,6 +20,9 @@ type comparison struct {
 func (b *bench) runAgainst(ctx context.Context) error {
 	tables := *b
 	tables.out, tables.readme = "", "" // the pages have no place for an older build
+	if b.peers {
+		return tables.runPlan(ctx)
+	}
 	tables.only = slices.DeleteFunc(slices.Clone(b.only), func(name string) bool {
 		return slices.Contains([]string{"set", "get", "slow", "durable", "mixed", "sessions", restTable}, name)
 	})

@@ -30,7 +30,11 @@ func (s selection) compareBuilds(ctx context.Context) error {
 	for _, part := range append([]*table{t}, t.parts...) {
 		part.spread = true
 	}
-	s.bench.printResult("%s\nTable `%s`, %d rounds.\n", t, s.name, s.bench.rounds)
+	rounds := fmt.Sprint("Rounds: ", s.bench.rounds)
+	if err != nil {
+		rounds = "Incomplete"
+	}
+	s.bench.printResult("%s\nTable `%s`. %s.\n", t, s.name, rounds)
 	return err
 }
 
@@ -42,6 +46,7 @@ func (s selection) measureByTurns(ctx context.Context, t *table) error {
 		for _, side := range []int{round % 2, 1 - round%2} {
 			turn := *s.bench
 			turn.build, turn.rounds = builds[side], 1
+			turn.printProgress("%s: round %d of %d, %s", s.name, round+1, s.bench.rounds, turn.doozerd)
 			plan, got := turn.plan(), &table{columns: []string{s.title}}
 			same := plan[slices.IndexFunc(plan, func(other section) bool { return other.name == s.name })]
 			if err := same.measure(ctx, got); err != nil {

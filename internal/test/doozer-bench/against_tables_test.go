@@ -27,8 +27,8 @@ func TestAgainstStartsOlderBuild(t *testing.T) {
 	testenv.TrackSourcesIn(t, "../../..", packages...)
 	assert.Equal(t, nil, testenv.BuildProgramsIn("../../..", dir, packages...))
 
-	for _, name := range []string{"restart100mb", "memory"} {
-		b := &bench{only: only{name}, rounds: 1, disk: dir, stdout: io.Discard, progress: io.Discard}
+	for name, peers := range map[string]bool{"restart100mb": true, "memory": false} {
+		b := &bench{only: only{name}, peers: peers, rounds: 1, disk: dir, stdout: io.Discard, progress: io.Discard}
 		b.doozerd, b.old.doozerd = filepath.Join(dir, "doozerd"), filepath.Join(dir, "missing")
 		err := b.runAgainst(t.Context())
 		assert.T(t, err != nil && strings.Contains(err.Error(), b.old.doozerd), name, err)

@@ -95,7 +95,7 @@ func main() {
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
 	flag.BoolVar(&b.peers, "peers", false, "measure only the tables, or their parts, that have etcd")
 	flag.StringVar(&b.old.doozerd, "against", "",
-		"compare doozerd with an older `binary`, in the tables or parts of -only (default set, get)")
+		"compare doozerd with an older `binary`, in the tables or parts of -only (default set,get)")
 	flag.StringVar(&b.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
 	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` in memory, for the data where disks must not count")
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")

@@ -74,7 +74,7 @@ func (t *table) String() string {
 			switch values := t.cells[cell{row, column}]; {
 			case len(values) == 0:
 				text += " | -"
-			case t.spread:
+			case t.spread && len(values) > 1:
 				text += " | " + formatSpread(values)
 			default:
 				text += " | " + formatFigure(summarize(row, values))

@@ -93,6 +93,8 @@ type Config struct {
 	// tool that writes it. Such a node also serves the tool while it refuses all other clients,
 	// because its cluster recovers. If a node has another journal, or none, the errors of Dial and
 	// of calls match [ErrOtherJournal] and ErrUnreachable. Default: none.
+	//
+	// Only the writer of a node's journal needs it.
 	Journal string
 
 	// SessionLabel describes the owner of the client's sessions to people who look at locks and

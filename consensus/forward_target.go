@@ -29,8 +29,9 @@ func (m *Machine) reviewForwardTarget() {
 	}
 }
 
-// bestTarget returns the best member for forwarded mutations, or nil. Of equal ones it returns the
-// first from a place on. A follower measures no RTTs, so the followers spread over the members.
+// bestTarget returns the best member for forwarded mutations, or nil. The search begins at the
+// index first, and the earliest of equal members wins. A follower measures no RTTs, so different
+// indexes spread the followers over the members.
 func (m *Machine) bestTarget(first int) (best *node) {
 	c := &m.configs[len(m.configs)-1]
 	for i := range c.nodes {

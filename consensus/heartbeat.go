@@ -70,10 +70,10 @@ func (m *Machine) beatInterval() int64 {
 	return m.busyBeatInterval()
 }
 
-// grantsAreFast reports whether grants arrive soon enough for half as many heartbeats. While this
-// node reads, each heartbeat requests a read lease, which counts for 0.675 fill from then on. The
-// next one comes fill/2 later, and its grant must arrive before the read lease ends. A distant
-// member has longer read leases.
+// grantsAreFast reports whether the nearest members usually answer within Fill/16, which allows
+// half as many heartbeats. While this node reads, each heartbeat requests a read lease that lasts
+// 0.675*Fill. The next request follows after Fill/2, and its grant must arrive before that lease
+// ends. A distant member has longer read leases.
 func (m *Machine) grantsAreFast() bool {
 	return m.health.nearest.usual <= int64(m.cfg.Fill)/16
 }

@@ -92,9 +92,9 @@ func (m *Machine) onValue(x *node, msg *Message) {
 // because nobody told its coordinator alone about skips. So one LEARN announces all slots that were
 // filled together.
 //
-// With Flag, send merges only adjacent ranges, so while all members write, each write has a message
-// of its own. Without Flag there would be fewer, but the simulator finds schedules in which a
-// cluster does not come to rest after the load has ended.
+// Flag marks a LEARN that covers nops. send merges those only if their ranges are adjacent, so while
+// all members write, each write has a message of its own. Plain LEARNs would be fewer, but the
+// simulator finds schedules in which a cluster then does not come to rest after the load has ended.
 func (m *Machine) announceChosen() {
 	for _, s := range m.chosen {
 		in, c := m.win.at(s), m.configs.at(s)

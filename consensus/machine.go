@@ -333,10 +333,10 @@ func (m *Machine) lastToApply() int64 {
 	return min(m.learnedIndex, use)
 }
 
-// Entries returns what is learned and not applied, up to the highest use: the mutations in order.
-// All other seqns up to to are nops. If ok, the driver must apply them and call Applied before any
-// other method. Then it calls Entries again, since there may be more. entries is valid until
-// Applied.
+// Entries returns the mutations that are learned and not applied, in order. The result to is the
+// last seqn to apply, and all seqns through it without an entry are nops. If ok, the driver must
+// apply the entries and call Applied before any other method. Then it calls Entries again, since
+// there may be more. entries is valid until Applied.
 func (m *Machine) Entries() (entries []Entry, to int64, ok bool) {
 	m.nominateQueued()
 	m.skipUnused()

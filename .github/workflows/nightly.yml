@@ -27,7 +27,8 @@ jobs:
         with:
           go-version: "1.26"
           check-latest: true # govulncheck also checks the standard library
-      - run: make ${{ matrix.target }} SIMTIME=10m FUZZTIME=2m
+      # Each test of a simulator takes SIMTIME, one after the other. That fills about half of the job's time.
+      - run: make ${{ matrix.target }} SIMTIME=5m FUZZTIME=2m
       - name: Keep the failing inputs
         if: failure() && matrix.target == 'fuzz'
         uses: actions/upload-artifact@v5

@@ -96,3 +96,37 @@ func TestFollowersSpread(t *testing.T) {
 	}
 	assert.Equal(t, 3, len(sources))
 }
+
+// TestReturningMemberGetsNoDistantNops: a member returns far behind, and its heartbeats show no
+// progress for a while. The others must not answer each with all nops that it has missed.
+func TestReturningMemberGetsNoDistantNops(t *testing.T) {
+	const alpha, writes = 64, 1000
+	c := newCluster(t, alpha, "a", "b", "c")
+	c.kill("c")
+	for key := range uint64(writes) {
+		c.propose("a", key)
+		c.pass(2 * time.Millisecond)
+	}
+	c.pass(2 * DefaultFill)
+	assert.Equal(t, writes, len(c.logs["a"]))
+
+	behind, distant, isBusy := c.ms["c"], 0, true
+	c.drop = func(_, to ID, msg *Message) bool {
+		if to != "c" || msg.Kind != Value {
+			return false
+		}
+		if msg.Flag && msg.Lo > behind.win.hi+alpha {
+			distant++
+		}
+		return isBusy
+	}
+	c.dead["c"] = false
+	c.ms["a"].LinkUp(c.now, "c")
+	c.ms["b"].LinkUp(c.now, "c")
+	c.pass(2 * DefaultFill)
+	assert.Equal(t, 0, distant)
+
+	isBusy = false
+	c.pass(2 * time.Second)
+	assert.Equal(t, c.logs["a"], c.logs["c"])
+}

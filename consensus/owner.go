@@ -168,8 +168,13 @@ func (m *Machine) sendsToAll(c *config) bool {
 
 // tellSkipsTo sends x the skipped slots in the window. The ranges name no slot that was nominated.
 // For seqns that are already applied, and have left the window, it sends which ones are nops.
+//
+// Those end with x's window, since x gets later ones by its subscription. Each heartbeat without
+// progress repeats them, so the whole backlog of a returning member would overload all nodes
+// (TestReturningMemberGetsNoDistantNops).
 func (m *Machine) tellSkipsTo(x *node) {
-	if from, to := max(x.told, x.applied+1, m.log.floor+1), min(m.win.lo, m.next); m.mayHaveOwned(from, to) {
+	from, to := max(x.told, x.applied+1, m.log.floor+1), min(m.win.lo, m.next, x.applied+1+m.cfg.Alpha)
+	if m.mayHaveOwned(from, to) {
 		for i := m.log.firstFrom(from); i < m.log.next; i++ {
 			e := m.log.at(i)
 			if e.Seqn >= to {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -97,15 +96,23 @@ func (w *world) expectJournals(hosts string) error {
 		}
 		want = append(want, id)
 	}
-	slices.Sort(want)
 
 	return w.administer(func(ctx context.Context, c *client.Client) error {
 		groups, _, err := c.Get(ctx, ctl.Journals)
-		if err == nil && !slices.Equal(slices.Sorted(strings.FieldsSeq(string(groups))), want) {
-			return fmt.Errorf("the journals that count are %q; want %q", groups, want)
+		if err != nil {
+			return err
 		}
-		return err
+		return checkSoleGroup(string(groups), want)
 	})
+}
+
+// checkSoleGroup returns an error unless the text of ctl.Journals has one group, of these journals.
+func checkSoleGroup(text string, journals []string) error {
+	groups, want := ctl.ParseGroups(text), slices.Sorted(slices.Values(journals))
+	if len(groups) != 1 || !slices.Equal(slices.Sorted(slices.Values(groups[0])), want) {
+		return fmt.Errorf("the journals that count are %q; want one group, %q", text, want)
+	}
+	return nil
 }
 
 // expectWhole waits until all nodes serve, the slots that the operator wants have living members,
@@ -159,13 +166,7 @@ func (w *world) checkMembers(m membership) error {
 		}
 		journals = append(journals, m.entry(id, ctl.Journal))
 	}
-	groups := m.files[ctl.Journals].Value
-	slices.Sort(journals)
-	if !slices.Equal(slices.Sorted(strings.FieldsSeq(groups)), journals) {
-		return fmt.Errorf("the journals that count are %q; want one group with those of the members, %q",
-			groups, journals)
-	}
-	return nil
+	return checkSoleGroup(m.files[ctl.Journals].Value, journals)
 }
 
 // checkJournals returns an error unless the journals and the backup have a revision on disk.

@@ -158,6 +158,9 @@ func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 				b.printProgress("%d %s, round %d: %s: %s", p.programs, kind.name, round+1, row, formatFigure(value))
 				t.add(row, 1+i, value)
 			}}
+			if kind.isDoozer && !b.hasOld() { // the nodes of 1.2.0 do not count handshakes
+				d.handshakes = make(counters)
+			}
 			err := d.run(ctx, b.disk, p.faults, p.compares)
 			isOverloaded := d.nodes != nil && errors.Is(err, context.DeadlineExceeded) // unfinishedRow shows it
 			if ctx.Err() == nil && (isOverloaded || err != nil && !kind.isDoozer) {

@@ -40,7 +40,7 @@ type drill struct {
 	nodes      *system
 	cluster    fleetCluster
 	fleet      *system // the processes of the programs
-	handshakes counters
+	handshakes counters // nil: the table has no rows for them
 
 	step     string    // the title of the present one
 	version  int       // the latest one
@@ -55,7 +55,7 @@ func (d *drill) run(ctx context.Context, folder string, faults []fleetFault, res
 	if err != nil {
 		return err
 	}
-	d.nodes, d.fleet, d.handshakes = all[0], new(system), make(counters)
+	d.nodes, d.fleet = all[0], new(system)
 	defer systems{d.fleet, d.nodes}.kill()
 	defer func() { d.add(unfinishedRow, float64(len(faults))) }()
 	if d.cluster, err = d.kind.dial(ctx, d.nodes); err != nil {
@@ -129,7 +129,7 @@ func (d *drill) addCounts(ctx context.Context, dials int) error {
 	if d.step != startStep {
 		d.add(dialsRow(d.step), float64(dials))
 	}
-	if !d.kind.isDoozer {
+	if d.handshakes == nil {
 		return nil
 	}
 

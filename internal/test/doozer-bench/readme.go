@@ -25,7 +25,8 @@ func (p published) headline() string {
 		text += fmt.Sprintf("| %s | %s | %s | %s | %s |\n",
 			row, formatFigure(own.doozer), formatFigure(own.etcd), formatRatio(own.lead), byEtcdClient)
 	}
-	return text + "\nEach system serves its own Go client. The last column is the lead when both serve etcd's, " +
+	return text + "\nEach system serves its own Go client. " +
+		"The last column is the lead in another run, in which both serve etcd's, " +
 		"Doozer through `doozer-etcd`. The kill hits etcd's leader, and each of Doozer's nodes in turn. " +
 		p.setting(headlineTable) + "\n"
 }

@@ -39,7 +39,7 @@ type drill struct {
 
 	nodes      *system
 	cluster    fleetCluster
-	fleet      *system // the processes of the programs
+	fleet      *system  // the processes of the programs
 	handshakes counters // nil: the table has no rows for them
 
 	step     string    // the title of the present one

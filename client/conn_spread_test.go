@@ -71,10 +71,10 @@ func TestLossIsSpreadAsTheNodeAsks(t *testing.T) {
 		millis int32
 		want   time.Duration
 	}{
-		"as asked":          {Config{}, 1500, 1500 * time.Millisecond},
-		"up to MaxBackoff":  {Config{}, 3000, DefaultMaxBackoff},
+		"a third":           {Config{}, 4500, 1500 * time.Millisecond},
+		"up to MaxBackoff":  {Config{MaxBackoff: time.Second}, 6000, time.Second},
 		"within GiveUp":     {Config{GiveUp: 2 * time.Second}, 3000, time.Second / 2},
-		"a huge number":     {Config{MaxBackoff: time.Hour}, math.MaxInt32, maxSpread},
+		"a huge number":     {Config{MaxBackoff: time.Hour}, math.MaxInt32, maxSpread / 3},
 		"a negative number": {Config{}, -1000, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestLeavingIsSpreadAsTheNodeAsks(t *testing.T) {
 func TestCallEndsThePause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
-		clients := w.crowd(w.config(), 2000)
+		clients := w.crowd(w.config(), 6000)
 		w.cut("a:1")
 		begun := time.Now()
 		results := make(chan error)

@@ -267,7 +267,11 @@ func (m *Machine) loseCurrent(why Reason) {
 		return
 	}
 	m.book.noteFailure(m.now, m.current)
-	spread := min(m.pace.spread, m.cfg.MaxBackoff)
+	spread := m.pace.spread
+	if why == Lost {
+		spread /= lossHaste
+	}
+	spread = min(spread, m.cfg.MaxBackoff)
 	if m.cfg.GiveUp > 0 {
 		m.giveUpAt = min(m.giveUpAt, m.after(m.cfg.GiveUp))
 		spread = min(spread, m.cfg.GiveUp/4) // watches must not give up for this pause

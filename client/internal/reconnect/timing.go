@@ -37,6 +37,11 @@ const (
 	// the round trip between zones, and below that between regions.
 	NearMargin = 6 * time.Millisecond
 
+	// lossHaste is how many times sooner than its node's hint a crowd moves when that node has ended.
+	// The hint leaves the other nodes time for their own clients. It suits a node that still serves,
+	// or that may answer again, but without a node the crowd's watches fall behind.
+	lossHaste = 3
+
 	// The limits of what a node's hint adds: see paceFor.
 	MaxSpread    = 6 * time.Second
 	maxPatience  = 8 * time.Second

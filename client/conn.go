@@ -65,6 +65,7 @@ type conn struct {
 	heard       atomic.Bool                    // an answer has arrived since suspend
 	cutOff      atomic.Bool                    // the node did not reach a majority when it was asked last
 	quorumAsked atomic.Bool                    // a quorumCheck is open
+	progressDue atomic.Bool                    // the next renewal takes a progressQuery along
 	renewed     atomic.Bool                    // the node has renewed a session since the last tick
 
 	mu            sync.Mutex
@@ -423,6 +424,11 @@ func (c *conn) resume() {
 func (c *conn) postRequest(q *request, s sink) {
 	c.mu.Lock()
 	defer c.unlockAndFlush()
+	c.queueRequest(q, s)
+}
+
+// queueRequest is postRequest for a request that leaves with the next one. mu is held.
+func (c *conn) queueRequest(q *request, s sink) {
 	if c.err != nil {
 		return
 	}

@@ -140,24 +140,30 @@ func TestSilentNodeAmidLargeValue(t *testing.T) {
 }
 
 // At a node with many clients, renewals replace the signs of life and the checks of the majority.
+// They take the questions for the progress along, so nothing else wakes the node.
 func TestRenewalsReplaceChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1")
 		w.do("a:1", namesSpread(500))
 		c := w.client(w.config(), "a:1")
 		defer c.Close()
-		s := &Session{client: c, name: "s", renewedAt: now(), lease: proto.DefaultLease}
+		s := bareSession(t, c, proto.DefaultLease)
+		alone := 0
 		renewFor := func(d time.Duration) (checks, queries int) {
 			checks, queries = w.got("a:1", proto.Request_REV), w.got("a:1", proto.Request_PROGRESS)
 			for range d / renewAfter(proto.DefaultLease) {
 				assert.Equal(t, nil, s.renew(t.Context(), c.conns.current.Load().askRenewal))
+				asked := w.got("a:1", proto.Request_PROGRESS)
 				time.Sleep(renewAfter(proto.DefaultLease))
+				alone += w.got("a:1", proto.Request_PROGRESS) - asked
 			}
 			return w.got("a:1", proto.Request_REV) - checks, w.got("a:1", proto.Request_PROGRESS) - queries
 		}
 		time.Sleep(DefaultKeepalive / 4) // between two ticks
 		renewFor(10 * time.Second)
+		alone = 0
 		checks, queries := renewFor(time.Minute)
+		assert.Equal(t, 0, alone)
 		assert.Equal(t, 0, checks)
 		assert.Equal(t, 60/checkEvery, queries)
 

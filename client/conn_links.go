@@ -21,13 +21,14 @@ import (
 // one of its own. Whatever can block runs in the background, and returns by connManager.post.
 type linkLoop struct {
 	*connManager
-	machine *reconnect.Machine
+	machine reconnect.Machine
 	epoch   time.Time // the machine's time 0
 	timer   *time.Timer
+	due     <-chan time.Time // the timer's channel; nil without a deadline, which makes each tick cheaper
 	ticks   <-chan time.Time
 
-	dialing  context.Context // for new links: that of Dial, and then that of the client
-	links    map[reconnect.LinkID]*link
+	dialing  context.Context  // for new links: that of Dial, and then that of the client
+	links    []*link          // dropLink replaces the slice, so a loop over it may drop links
 	failures map[string]error // by address: the latest one of this search
 	startErr error            // why Dial fails
 	move     *move            // the latest one that the machine has got
@@ -50,12 +51,13 @@ func newLinkLoop(cm *connManager) *linkLoop {
 		Keepalive: cm.cfg.Keepalive, MaxBackoff: cm.cfg.MaxBackoff, GiveUp: cm.cfg.GiveUp,
 		Pinned: cm.cfg.Pinned, Patient: cm.cfg.Patient, AnyDistance: cm.cfg.Journal != "",
 	}
+	timer := time.NewTimer(0)
 	return &linkLoop{
 		connManager: cm,
-		machine:     reconnect.New(cfg, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))),
+		machine:     *reconnect.New(cfg, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))),
 		epoch:       time.Now(),
-		timer:       time.NewTimer(0),
-		links:       make(map[reconnect.LinkID]*link),
+		timer:       timer,
+		due:         timer.C,
 		failures:    make(map[string]error),
 		move:        new(move),
 	}
@@ -100,7 +102,7 @@ func (lp *linkLoop) handleNext(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-lp.timer.C:
+	case <-lp.due:
 		lp.step(reconnect.Timer{})
 	case <-lp.ticks:
 		lp.sampleLinks()
@@ -125,10 +127,10 @@ func (lp *linkLoop) step(e reconnect.Event) {
 		}
 	}
 	lp.apply(e)
-	if at := lp.machine.Deadline(); at == reconnect.Never {
-		lp.timer.Stop()
-	} else {
+	lp.due = nil
+	if at := lp.machine.Deadline(); at != reconnect.Never {
 		lp.timer.Reset(at - time.Since(lp.epoch))
+		lp.due = lp.timer.C
 	}
 }
 
@@ -139,21 +141,25 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 		case reconnect.Connect:
 			lp.connectLink(a.Link, a.Addr)
 		case reconnect.Handshake:
-			lp.beginHandshake(lp.links[a.Link], a.Limit)
+			lp.beginHandshake(lp.findLink(a.Link), a.Limit)
 		case reconnect.Use:
 			lp.useLink(a)
 		case reconnect.Drop:
-			lp.dropLink(lp.links[a.Link], errMoved)
+			lp.dropLink(lp.findLink(a.Link), errMoved)
 		case reconnect.Suspend:
-			lp.suspendConn(lp.links[a.Link].conn, a.Silence)
+			lp.suspendConn(lp.findLink(a.Link).conn, a.Silence)
 		case reconnect.Resume:
 			lp.resumeCurrent()
 		case reconnect.Ping:
-			lp.links[a.Link].conn.postRequest(&localCall(proto.Request_REV).request, nil)
+			lp.findLink(a.Link).conn.postRequest(&localCall(proto.Request_REV).request, nil)
 		case reconnect.CheckQuorum:
 			lp.checkQuorum(lp.current.Load())
 		case reconnect.AskProgress:
-			lp.current.Load().askProgress()
+			if cn := lp.current.Load(); a.WithRenewal {
+				cn.progressDue.Store(true)
+			} else {
+				cn.askProgress()
+			}
 		case reconnect.Measure:
 			lp.measureDistance(lp.current.Load())
 		case reconnect.Stay:
@@ -168,10 +174,10 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 
 // sampleLinks gives the machine a tick for each connection.
 func (lp *linkLoop) sampleLinks() {
-	for id, l := range lp.links {
+	for _, l := range lp.links {
 		if cn := l.conn; cn != nil {
 			lp.step(reconnect.Tick{
-				Link: id, Progress: cn.frames.Progress(), ValueBytes: cn.bytesInTransit(),
+				Link: l.id, Progress: cn.frames.Progress(), ValueBytes: cn.bytesInTransit(),
 				Renewed: cn.renewed.Swap(false), NeedsProgress: lp.needsProgress.Load(),
 			})
 		}
@@ -182,13 +188,13 @@ func (lp *linkLoop) sampleLinks() {
 // so they only put a token into wake.
 func (lp *linkLoop) readSignals() {
 	callWaits := lp.callWaits.Swap(false) // first, so that the loss which the call has seen is seen below
-	for id, l := range lp.links {
+	for _, l := range lp.links {
 		switch {
 		case l.conn == nil:
 		case l.conn.endReason() != nil:
 			lp.failLink(l, l.conn.wrapError(l.conn.endReason()))
 		case l.conn.heard.Swap(false):
-			lp.step(reconnect.Heard{Link: id})
+			lp.step(reconnect.Heard{Link: l.id})
 		}
 	}
 	if m := lp.requestedMove(); m != nil && m != lp.move {
@@ -216,7 +222,7 @@ func (lp *linkLoop) postResult(l *link, handle func()) bool {
 func (lp *linkLoop) connectLink(id reconnect.LinkID, addr string) {
 	l := &link{id: id, addr: addr}
 	l.ctx, l.cancel = context.WithCancel(lp.dialing)
-	lp.links[id] = l
+	lp.links = append(lp.links, l)
 	lp.running.Go(func() {
 		nc, distance, err := lp.dialer.connect(l.ctx, addr)
 		if err != nil {
@@ -290,7 +296,7 @@ func (lp *linkLoop) failLink(l *link, why error) {
 
 // useLink makes a link the current connection, and drains the one before.
 func (lp *linkLoop) useLink(use reconnect.Use) {
-	l := lp.links[use.Link]
+	l := lp.findLink(use.Link)
 	l.cancel()
 	clear(lp.failures)
 	lp.move = new(move)
@@ -305,8 +311,13 @@ func (lp *linkLoop) useLink(use reconnect.Use) {
 	}
 }
 
+// findLink returns a link that has not been dropped.
+func (lp *linkLoop) findLink(id reconnect.LinkID) *link {
+	return lp.links[slices.IndexFunc(lp.links, func(l *link) bool { return l.id == id })]
+}
+
 func (lp *linkLoop) dropLink(l *link, why error) {
-	delete(lp.links, l.id)
+	lp.links = slices.DeleteFunc(slices.Clone(lp.links), func(other *link) bool { return other == l })
 	l.cancel()
 	if nc := l.nc; nc != nil {
 		lp.running.Go(func() { nc.Close() })

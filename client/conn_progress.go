@@ -29,6 +29,18 @@ func (c *conn) askProgress() {
 	}
 }
 
+// queueDueProgress queues the progressQuery that waits for a renewal.
+func (c *conn) queueDueProgress() {
+	if !c.progressDue.Swap(false) {
+		return
+	}
+	if p := c.newProgressQuery(); p != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.queueRequest(&newCall(proto.Request_PROGRESS).request, p)
+	}
+}
+
 // newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if
 // another query is open.
 func (c *conn) newProgressQuery() *progressQuery {

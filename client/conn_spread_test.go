@@ -281,6 +281,41 @@ func TestCrowdHedgesInTime(t *testing.T) {
 	}
 }
 
+// A session counts its pause from the answer, so sessions that were answered together renew
+// together. That must not shorten the outage which a lock survives.
+func TestRenewalFollowsTheAnswer(t *testing.T) {
+	const lease, ms = proto.DefaultLease, time.Millisecond
+	for name, c := range map[string]struct {
+		persistent, locks bool
+		took, lag         time.Duration
+	}{
+		"a quick answer":    {persistent: true, took: 40 * ms, lag: 40 * ms},
+		"a slow answer":     {persistent: true, took: 500 * ms, lag: lease / 60},
+		"a lock after that": {persistent: true, locks: true, took: 40 * ms},
+		"not persistent":    {took: 40 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, s, delay := sessionInCrowd(t, c.persistent)
+				defer s.client.Close()
+				time.Sleep(renewAfter(lease) - ms)
+				delay.Store(int64(c.took))
+				time.Sleep(2 * ms)
+				delay.Store(0)
+				sent := w.got("a:1", proto.Request_TXN)
+				time.Sleep(time.Second)
+				if c.locks {
+					s.grantLock(new(queueEntry))
+				}
+				time.Sleep(renewAfter(lease) + c.lag - time.Second - 2*ms)
+				assert.Equal(t, sent, w.got("a:1", proto.Request_TXN))
+				time.Sleep(2 * ms)
+				assert.Equal(t, sent+1, w.got("a:1", proto.Request_TXN))
+			})
+		})
+	}
+}
+
 // A late renewal stays open after the client has moved, and its answer counts. Neither node gets a
 // second one meanwhile.
 func TestLateRenewalStillCounts(t *testing.T) {

@@ -64,8 +64,8 @@ type Session struct {
 	running sync.WaitGroup
 
 	persistent bool          // see Config.Persistent
-	shortened  chan struct{} // cap 1: the lease has become shorter; for guardAge
-	replan     chan struct{} // the same for keepRenewing
+	guard      *time.Timer   // calls guardAge
+	replan     chan struct{} // cap 1: the lease has become shorter, or a lock has begun; for keepRenewing
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
@@ -100,7 +100,6 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		label:     cfg.SessionLabel,
 		own:       cfg.SessionLease,
 		replan:    make(chan struct{}, 1),
-		shortened: make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),
 
@@ -123,9 +122,10 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 	}
 
 	s.ctx, s.stop = context.WithCancelCause(c.conns.ctx)
-	for _, f := range []func(){s.guardAge, s.keepRenewing, s.watchSessionFile} {
-		s.startBackground(f)
-	}
+	s.guard = time.AfterFunc(reconnect.Never, s.guardAge)
+	s.guardAge()
+	s.startBackground(s.keepRenewing)
+	s.startBackground(s.watchSessionFile)
 	return s, nil
 }
 

@@ -59,24 +59,30 @@ func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 // sooner than it has planned.
 func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64) {
 	if lease < s.lease {
-		notify(s.shortened)
 		notify(s.replan)
 	}
 	s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
+	s.guardAgeLocked()
 }
 
-// guardAge notices when the session is too old. It waits for nothing but the clock, so no trouble
-// with the connection can delay the end of a lock. It checks several times in a lease, to notice
-// that the machine slept.
+// guardAge notices when the session is too old, until it has ended. It has a timer of its own, so no
+// trouble with the connection can delay the end of a lock. It checks several times in a lease, to
+// notice that the machine slept.
 func (s *Session) guardAge() {
-	for s.awaitAlive(s.ctx) == nil {
-		a := s.age()
-		select {
-		case <-time.After(max(time.Millisecond, min(a.until(reconnect.LostAfter), a.lease/6, time.Second))):
-		case <-s.shortened:
-		case <-s.ctx.Done():
-		}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.guardAgeLocked()
+}
+
+func (s *Session) guardAgeLocked() {
+	pause := min(s.lease/6, time.Second)
+	switch s.updateStateLocked() {
+	case SessionEnded:
+		return
+	case SessionAlive:
+		pause = min(pause, reconnect.LostAfter(s.lease)-s.renewedAt.age())
 	}
+	s.guard.Reset(max(pause, time.Millisecond))
 }
 
 // askFunc sends a call to a node and returns the answer.

@@ -14,7 +14,8 @@ import (
 // renewal is an unanswered renewal. It stays on its connection, also when the client moves.
 type renewal struct {
 	conn   *conn
-	sent   moment
+	sent   time.Time
+	ctx    context.Context
 	cancel context.CancelFunc
 	err    error // set before it is passed to renewer.results
 }
@@ -23,40 +24,47 @@ type renewal struct {
 type renewer struct {
 	*Session
 	sending sync.WaitGroup
+	next    chan *renewal // for a sender that is idle; closed when the session has ended
 	results chan *renewal
 	open    []*renewal // the oldest first; at most one for each connection
 
-	failures int       // in a row
-	failedOn *conn     // the connection of the latest one
-	retryAt  time.Time // the end of the backoff after it
-	isLate   bool      // the client's search has been asked for another node
+	lag      time.Duration // of the latest answer
+	failures int           // in a row
+	failedOn *conn         // the connection of the latest one
+	retryAt  time.Time     // the end of the backoff after it
+	isLate   bool          // the client's search has been asked for another node
 }
 
 // keepRenewing renews the session until it ends.
 func (s *Session) keepRenewing() {
-	r := &renewer{Session: s, results: make(chan *renewal)}
+	r := &renewer{Session: s, next: make(chan *renewal), results: make(chan *renewal)}
 	defer r.sending.Wait()
+	defer close(r.next)
 	defer r.endLateness()
+	timer := time.NewTimer(reconnect.Never)
 	for state := s.State(); state != SessionEnded; state = s.State() {
 		cn, changed, failure := s.client.conns.latestConn()
 		s.endIfShutOut(failure)
 		var open []time.Duration
 		for _, o := range r.open {
-			open = append(open, o.sent.age())
+			open = append(open, time.Since(o.sent))
 		}
 
 		a := s.age()
 		step, pause := reconnect.NextRenewalStep(a.Duration, a.lease, open, state == SessionInDoubt)
 		if step == reconnect.Send || step == reconnect.Hedge {
 			pause = r.trySending(cn, a)
+		} else if step == reconnect.Wait && len(open) == 0 && s.survivesDoubt() {
+			pause += min(r.lag, reconnect.MaxLag(a.lease))
 		}
 		if pause == 0 { // also for GiveUpLocks, which State carries out
 			continue
 		}
+		timer.Reset(pause)
 		select {
 		case done := <-r.results:
 			r.noteResult(done)
-		case <-time.After(pause):
+		case <-timer.C:
 		case <-changed:
 		case <-s.replan:
 		case <-s.ctx.Done():
@@ -98,19 +106,29 @@ func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
 	return pause
 }
 
-// sendRenewal sends a renewal in the background.
+// sendRenewal sends a renewal in the background. It prefers an idle sender, because a new goroutine
+// would have to grow its stack.
 func (r *renewer) sendRenewal(cn *conn) {
-	ctx, cancel := context.WithCancel(r.ctx)
-	o := &renewal{conn: cn, sent: now(), cancel: cancel}
+	o := &renewal{conn: cn, sent: time.Now()}
+	o.ctx, o.cancel = context.WithCancel(r.ctx)
 	r.open = append(r.open, o)
-	r.sending.Go(func() {
-		defer cancel()
-		o.err = r.renew(ctx, cn.askRenewal)
+	select {
+	case r.next <- o:
+	default:
+		r.sending.Go(func() { r.runSender(o) })
+	}
+}
+
+// runSender carries out a renewal, and then further ones until the session ends.
+func (r *renewer) runSender(first *renewal) {
+	for o := first; o != nil; o = <-r.next {
+		o.err = r.renew(o.ctx, o.conn.askRenewal)
 		select {
 		case r.results <- o:
-		case <-ctx.Done():
+		case <-o.ctx.Done():
 		}
-	})
+		o.cancel()
+	}
 }
 
 // noteResult handles the end of a renewal. After a success, the older ones can no longer count.
@@ -124,6 +142,7 @@ func (r *renewer) noteResult(done *renewal) {
 			older.cancel()
 		}
 		r.open, r.failures, r.retryAt = slices.Delete(r.open, 0, at+1), 0, time.Time{}
+		r.lag = time.Since(done.sent)
 		r.endLateness()
 		return
 	}
@@ -152,6 +171,7 @@ func (c *conn) askRenewal(ctx context.Context, cl *call) reply {
 		return reply{err: err}
 	}
 	cl.stays = cl.verb == proto.Request_TXN
+	c.queueDueProgress()
 	r := c.roundTrip(ctx, cl)
 	if r.err == nil && cl.stays {
 		c.renewed.Store(true)

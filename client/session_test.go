@@ -295,7 +295,7 @@ func TestSessionWithoutStreams(t *testing.T) {
 // from the request on.
 func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 	for text, want := range map[string]time.Duration{"1s": time.Second, "1m": 6 * time.Second} {
-		s := &Session{name: "s", renewedAt: now(), lease: 6 * time.Second, leaseRev: 1}
+		s := bareSession(t, nil, 6*time.Second)
 		txns := 0
 		err := s.renew(t.Context(), func(_ context.Context, cl *call) reply {
 			if cl.verb == proto.Request_GET {
@@ -316,7 +316,7 @@ func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 // with a shorter lease.
 func TestLateAnswerKeepsShorterLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Session{name: "s", renewedAt: now(), lease: 10 * time.Minute, leaseRev: 1}
+		s := bareSession(t, nil, 10*time.Minute)
 		time.Sleep(4 * time.Minute)
 		first := now()
 		s.noteAttempt(first, 10*time.Minute, 1)
@@ -351,7 +351,7 @@ func TestShorterLeaseEndsSessionInTime(t *testing.T) {
 // Of two renewals, the one with the newer lease counts, although its first request was sent
 // earlier.
 func TestNewerLeaseCounts(t *testing.T) {
-	s := &Session{name: "s", renewedAt: now(), lease: 6 * time.Second, leaseRev: 1}
+	s := bareSession(t, nil, 6*time.Second)
 	txns := 0
 	err := s.renew(t.Context(), func(_ context.Context, cl *call) reply {
 		if cl.verb == proto.Request_GET {
@@ -409,4 +409,25 @@ func TestSessionLooksAtTheClock(t *testing.T) {
 		_, err := s.Set(shortContext(t), "/e", Missing, nil)
 		assert.T(t, errors.Is(err, ErrSessionLost), err)
 	})
+}
+
+// The guard alone ends a session at its limit, also when that comes before the guard's next check.
+func TestGuardNeedsNoRenewer(t *testing.T) {
+	for _, lease := range []time.Duration{time.Second / 2, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			s, begun := bareSession(t, nil, time.Hour), time.Now()
+			s.guardAge()
+			s.noteAttempt(now(), lease, 2)
+			<-s.Done()
+			assert.Equal(t, lostAfter(lease), time.Since(begun))
+		})
+	}
+}
+
+// bareSession returns a session that only the test renews.
+func bareSession(t *testing.T, c *Client, lease time.Duration) *Session {
+	s := &Session{client: c, name: "s", renewedAt: now(), lease: lease, leaseRev: 1}
+	s.ctx, s.stop = context.WithCancelCause(t.Context())
+	s.guard = time.AfterFunc(time.Hour, s.guardAge)
+	return s
 }

@@ -138,7 +138,9 @@ type (
 	CheckQuorum struct{}
 
 	// AskProgress asks the current node how far the watches have come, and for its Hint.
-	AskProgress struct{}
+	AskProgress struct {
+		WithRenewal bool // the question waits for the next renewal, so that both take one packet
+	}
 
 	// Measure asks for the round trip of the current link.
 	Measure struct{}

@@ -53,17 +53,17 @@ func (e Tick) applyTo(m *Machine) {
 
 // askRegularly checks the node's quorum, since a watch could otherwise wait there without limit. In
 // the periods between, it asks how far the watches have come. The questions of a crowd would be
-// most of a node's work, so a crowd asks both together.
+// most of a node's work, so a crowd asks that only together with the check, or with the renewal that
+// replaces it.
 func (m *Machine) askRegularly(h *health, needsProgress bool) {
-	checks := h.ticks%checkTicks == 0
-	if checks && h.ticks > h.provenUntil {
+	checks, proven := h.ticks%checkTicks == 0, h.ticks <= h.provenUntil
+	if checks && !proven {
 		m.emit(CheckQuorum{})
 	}
-	asks := checks
-	if m.pace.spread == 0 || needsProgress {
-		asks = !checks && h.ticks%TicksPerKeepalive == 0
-	}
-	if asks {
+	switch crowded := m.pace.spread > 0 && !needsProgress; {
+	case crowded && checks:
+		m.emit(AskProgress{WithRenewal: proven})
+	case !crowded && !checks && h.ticks%TicksPerKeepalive == 0:
 		m.emit(AskProgress{})
 	}
 }

@@ -162,7 +162,9 @@ type modelLink struct {
 	closed   bool
 	progress uint64
 	renewed  bool
-	renewal  Time // when the open one was sent, or 0
+
+	progressDue bool
+	renewal     Time // when the open one was sent, or 0
 }
 
 func (l *modelLink) ask(then func()) {
@@ -254,13 +256,21 @@ func (c *modelClient) carryOut(action Action) {
 	case CheckQuorum:
 		c.current.ask(func() {})
 	case AskProgress:
-		l := c.current
-		l.ask(func() { c.step(Hint{l.node.hint()}) })
+		if a.WithRenewal {
+			c.current.progressDue = true
+		} else {
+			c.askProgress(c.current)
+		}
 	case Enter:
 		if a.To == Ready && c.renewed > 0 {
 			c.wakeAt(&c.renewAt, c.now, c.renew)
 		}
 	}
+}
+
+func (c *modelClient) askProgress(l *modelLink) {
+	l.progressDue = false
+	l.ask(func() { c.step(Hint{l.node.hint()}) })
 }
 
 func (c *modelClient) beginHandshake(l *modelLink, limit time.Duration) {
@@ -305,6 +315,9 @@ func (c *modelClient) renew() {
 	case step == Wait:
 	case c.machine.State().Serves() && l.renewal <= c.renewed:
 		l.renewal, pause = c.now, hedgeGap(lease)
+		if l.progressDue {
+			c.askProgress(l)
+		}
 		l.ask(func() {
 			c.renewed, l.renewed = max(c.renewed, l.renewal), true
 			c.step(RenewalDone{})

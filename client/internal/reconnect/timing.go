@@ -68,6 +68,11 @@ const (
 // RenewAfter is the age at which a session is renewed.
 func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 
+// MaxLag limits how much a session postpones a renewal: by the time that the answer to the last one
+// took. Sessions that a node has answered in one batch then return as one batch, so the nodes of a
+// fleet wake up about half as often. A session that a doubt would harm postpones nothing.
+func MaxLag(lease time.Duration) time.Duration { return lease / 60 }
+
 // HedgeAfter is the age from which a session's renewal is late.
 func HedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }
 

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"syscall"
@@ -70,7 +73,7 @@ func (b *bench) compareRestarts(files int) measurement {
 		for range b.rounds {
 			for _, step := range restartSteps(files) {
 				for i, s := range all {
-					if err := pauseFor(ctx, restTime); err != nil {
+					if err := errors.Join(cacheFiles(s.dir), pauseFor(ctx, restTime)); err != nil {
 						return err
 					}
 					took, err := step.measure(ctx, s, clusters[i], files, t.column(1+i))
@@ -83,6 +86,24 @@ func (b *bench) compareRestarts(files int) measurement {
 		}
 		return nil
 	}
+}
+
+// cacheFiles reads the files below a folder into the page cache. Some machines evict idle pages, and
+// a start would then measure the disk in some rounds.
+func cacheFiles(dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			var f *os.File
+			if f, err = os.Open(path); err == nil {
+				defer f.Close()
+				_, err = io.Copy(io.Discard, f)
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a running node has deleted it
+			return nil
+		}
+		return err
+	})
 }
 
 // restartStep stops the first nodes of a cluster, and starts them again.

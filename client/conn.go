@@ -427,7 +427,7 @@ func (c *conn) postRequest(q *request, s sink) {
 	c.queueRequest(q, s)
 }
 
-// queueRequest is postRequest for a request that leaves with the next one. mu is held.
+// queueRequest is postRequest without the flush. mu is held.
 func (c *conn) queueRequest(q *request, s sink) {
 	if c.err != nil {
 		return

@@ -24,6 +24,7 @@ type progressQuery struct {
 
 // askProgress sends a progressQuery for all open watches and waits, if there are any.
 func (c *conn) askProgress() {
+	c.progressDue.Store(false)
 	if p := c.newProgressQuery(); p != nil {
 		c.postRequest(&newCall(proto.Request_PROGRESS).request, p)
 	}

@@ -69,12 +69,13 @@
 // The client uses a near node, and a random one of those that are equally near. While its node is
 // far, it looks for a nearer one at least every 30 s. doc/clients.md has the rule.
 //
-// When the connection is lost, the client connects to another node within 25 ms. If the node had
+// When the connection closes, the client connects to another node within 25 ms. If the node had
 // many clients, they spread that over a longer time: 1 s for 1,000 clients with TLS, less without,
-// and at most 2 s or Config.MaxBackoff. Only watches and Wait notice this, since any other call ends
-// the pause. While no node answers, the client tries all of them in rounds, with growing, random
-// pauses of up to Config.MaxBackoff. The clients of a large fleet add up to 3.5 s, so that they do
-// not overload the nodes that return. A node that failed is tried last for the next 10 s.
+// and three times as long if the node is only silent. Config.MaxBackoff limits that pause. Only
+// watches and Wait notice it, since any other call ends it. While no node answers, the client tries
+// all of them in rounds, with growing, random pauses of up to Config.MaxBackoff. The clients of a
+// large fleet add up to 3.5 s, so that they do not overload the nodes that return. A node that failed
+// is tried last for the next 10 s.
 //
 // A node that stops without closing its connections counts as lost after three times
 // Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).

@@ -28,7 +28,7 @@ type renewer struct {
 	results chan *renewal
 	open    []*renewal // the oldest first; at most one for each connection
 
-	lag      time.Duration // of the latest answer
+	latency  time.Duration // of the latest answered renewal
 	failures int           // in a row
 	failedOn *conn         // the connection of the latest one
 	retryAt  time.Time     // the end of the backoff after it
@@ -55,7 +55,7 @@ func (s *Session) keepRenewing() {
 		if step == reconnect.Send || step == reconnect.Hedge {
 			pause = r.trySending(cn, a)
 		} else if step == reconnect.Wait && len(open) == 0 && s.survivesDoubt() {
-			pause += min(r.lag, reconnect.MaxLag(a.lease))
+			pause += min(r.latency, reconnect.MaxRenewalDelay(a.lease))
 		}
 		if pause == 0 { // also for GiveUpLocks, which State carries out
 			continue
@@ -142,7 +142,7 @@ func (r *renewer) noteResult(done *renewal) {
 			older.cancel()
 		}
 		r.open, r.failures, r.retryAt = slices.Delete(r.open, 0, at+1), 0, time.Time{}
-		r.lag = time.Since(done.sent)
+		r.latency = time.Since(done.sent)
 		r.endLateness()
 		return
 	}
@@ -173,7 +173,9 @@ func (c *conn) askRenewal(ctx context.Context, cl *call) reply {
 	cl.stays = cl.verb == proto.Request_TXN
 	c.queueDueProgress()
 	r := c.roundTrip(ctx, cl)
-	if r.err == nil && cl.stays {
+	if r.err != nil {
+		c.frames.Flush() // the query may be queued alone
+	} else if cl.stays {
 		c.renewed.Store(true)
 		c.cutOff.Store(false)
 	}

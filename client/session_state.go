@@ -95,6 +95,7 @@ func (s *Session) grantLock(p *queueEntry) *Lock {
 	l := &Lock{entry: p}
 	l.ctx, l.stop = context.WithCancelCause(s.ctx)
 	s.held[l] = struct{}{}
+	s.guardAgeLocked() // in a doubt it had no limit to wake up for
 	notify(s.replan)
 	return l
 }

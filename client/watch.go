@@ -65,7 +65,7 @@ type Watch struct {
 // A watch survives lost connections. On the next node it continues after the last change that it
 // returned. If that node lags behind, the watch waits. While there are no changes, the client asks
 // the node every Config.Keepalive how far the watch has come, and later continues from there. It
-// asks a node with many clients up to five times less often.
+// asks a node with many clients five to ten times less often.
 //
 // It also survives a recovery of the cluster that can have lost no acknowledged write, unless glob
 // matches files by which the cluster describes itself, as "/**" does: see doc/guarantees.md.

@@ -2,9 +2,10 @@ package server
 
 import "time"
 
-// When a node ends, all its clients connect to the other nodes. If thousands do so at the same
+// When a node stops, all its clients connect to the other nodes. If thousands do so at the same
 // moment, their handshakes delay the renewals of all sessions there. A few clients should not wait
 // at all. Only the node knows how many they are, so it tells them in each response to PROGRESS.
+// A Go client whose connection has already ended uses a third of that time.
 const (
 	spreadPerHundred = 100 * time.Millisecond // so 1,000 clients move in a second
 	tlsCost          = 3                      // a connection with TLS takes as long as so many without

@@ -53,8 +53,8 @@ func (e Tick) applyTo(m *Machine) {
 
 // askRegularly checks the node's quorum, since a watch could otherwise wait there without limit. In
 // the periods between, it asks how far the watches have come. The questions of a crowd would be
-// most of a node's work, so a crowd asks that only together with the check, or with the renewal that
-// replaces it.
+// most of a node's work, so a crowd asks for the progress only with the check, or with the renewal
+// that replaces the check.
 func (m *Machine) askRegularly(h *health, needsProgress bool) {
 	checks, proven := h.ticks%checkTicks == 0, h.ticks <= h.provenUntil
 	if checks && !proven {

@@ -269,7 +269,7 @@ func (m *Machine) loseCurrent(why Reason) {
 	m.book.noteFailure(m.now, m.current)
 	spread := m.pace.spread
 	if why == Lost {
-		spread /= lossHaste
+		spread /= lossSpreadDivisor
 	}
 	spread = min(spread, m.cfg.MaxBackoff)
 	if m.cfg.GiveUp > 0 {

@@ -18,7 +18,7 @@ type Reason uint8
 //	Late     within the spread            until RenewalDone     a node without an open renewal
 //	Leaving  within the spread            one                   another node
 //	Silent   within it, or at a call      until Heard           any node
-//	Lost     within it, or at a call      any number            any node
+//	Lost     in a third, or at a call     any number            any node
 //	Start    at once                      one, unless Patient   any node
 const (
 	Far Reason = 1 << iota

@@ -37,10 +37,10 @@ const (
 	// the round trip between zones, and below that between regions.
 	NearMargin = 6 * time.Millisecond
 
-	// lossHaste is how many times sooner than its node's hint a crowd moves when that node has ended.
-	// The hint leaves the other nodes time for their own clients. It suits a node that still serves,
-	// or that may answer again, but without a node the crowd's watches fall behind.
-	lossHaste = 3
+	// lossSpreadDivisor divides a node's hint when the connection has ended. The whole hint leaves the
+	// other nodes time for their own clients. That suits a node that still serves, or that may answer
+	// again. But without a connection, watches fall behind.
+	lossSpreadDivisor = 3
 
 	// The limits of what a node's hint adds: see paceFor.
 	MaxSpread    = 6 * time.Second
@@ -68,10 +68,10 @@ const (
 // RenewAfter is the age at which a session is renewed.
 func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 
-// MaxLag limits how much a session postpones a renewal: by the time that the answer to the last one
-// took. Sessions that a node has answered in one batch then return as one batch, so the nodes of a
-// fleet wake up about half as often. A session that a doubt would harm postpones nothing.
-func MaxLag(lease time.Duration) time.Duration { return lease / 60 }
+// MaxRenewalDelay limits the postponement of a renewal. A persistent session without locks postpones
+// each one by the latency of the last one. Sessions that a node has answered in one batch then renew
+// as one batch, so the nodes of a fleet wake up about half as often.
+func MaxRenewalDelay(lease time.Duration) time.Duration { return lease / 60 }
 
 // HedgeAfter is the age from which a session's renewal is late.
 func HedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }

@@ -39,7 +39,7 @@ func growths() []growth {
 		{"`CompareRange`, %s directories", 10_000, 10, everything, compareDirs},
 		{"etcd's `Delete` of %s keys", 10_000, 1, everything, deletePrefix},
 		{"`doozer-backup show` of one of %s files", 10_000, 2, everything, showSaved},
-		{"slowest `Get` while %s files are deleted", 100_000, 1, everything, deleteRange},
+		{"longest `Get` while %s files are deleted", 100_000, 1, everything, deleteRange},
 	}
 }
 

@@ -53,7 +53,7 @@ var (
 // when a renewal is answered in time, and gets no lock before that. It is lost when the cluster has
 // ended it or refuses the client, or when a pinned client has no connection.
 //
-// While it holds no lock, it may postpone a renewal by up to 1/60 of a lease.
+// A persistent session without locks may postpone a renewal by up to 1/60 of a lease.
 //
 // The sessions of [Client.Register] and [Election.Run] are always persistent.
 type Session struct {

@@ -95,7 +95,7 @@ func (s *Session) grantLock(p *queueEntry) *Lock {
 	l := &Lock{entry: p}
 	l.ctx, l.stop = context.WithCancelCause(s.ctx)
 	s.held[l] = struct{}{}
-	s.guardAgeLocked() // in a doubt it had no limit to wake up for
+	s.guardAgeLocked() // during a doubt, its timer was not set for the end of locks
 	notify(s.replan)
 	return l
 }

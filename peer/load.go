@@ -22,9 +22,9 @@ import (
 
 var errNoLoad = errors.New("it waits for its cluster, or its release does not count clients")
 
-// clusterLoad returns the busiest clients of all nodes that answer within handshake.Timeout.
+// clusterLoad returns the busiest clients of all nodes that answer.
 func (n *node) clusterLoad(request context.Context) *proto.Load {
-	ctx, cancel := context.WithTimeout(n.life.ctx, handshake.Timeout) // which has the node's network
+	ctx, cancel := context.WithCancel(n.life.ctx) // which has the node's network
 	defer cancel()
 	defer context.AfterFunc(request, cancel)()
 
@@ -75,6 +75,8 @@ func (n *node) ownLoad() (r load.Report) {
 
 // askLoad returns the report of the node at addr.
 func (n *node) askLoad(ctx context.Context, addr string) (r load.Report, err error) {
+	ctx, cancel := handshake.WithTimeout(ctx)
+	defer cancel()
 	hello := n.me.Hello()
 	hello.Want, hello.Clients = handshake.NoLink, true
 	conn, _, err := handshake.Dial(ctx, addr, n.me, hello)
@@ -90,7 +92,7 @@ func (n *node) askLoad(ctx context.Context, addr string) (r load.Report, err err
 	case err == nil:
 		err = json.Unmarshal(answer.Value, &r)
 	case ctx.Err() != nil:
-		err = errors.New("no answer within " + handshake.Timeout.String())
+		err = handshake.ErrNoAnswer
 	case errors.Is(err, io.EOF):
 		err = errNoLoad
 	}

@@ -43,13 +43,11 @@ func (l *Local) Journals() map[string]*proto.OwnJournal {
 }
 
 func (n *node) refreshJournals() {
-	ctx, cancel := context.WithTimeout(n.life.ctx, handshake.Timeout)
-	defer cancel()
 	byNode := make(map[string]*proto.OwnJournal)
 	var asking sync.WaitGroup
 	for _, addr := range n.otherNodeAddrs() {
 		asking.Go(func() {
-			id, journal, err := n.askJournal(ctx, addr)
+			id, journal, err := n.askJournal(n.life.ctx, addr)
 			if err != nil {
 				n.cfg.Log.Debug("cannot get the state of a journal", "addr", addr, "err", err)
 				return
@@ -68,6 +66,8 @@ func (n *node) refreshJournals() {
 
 // askJournal returns the id of the node at addr, and the state of its journal, or nil.
 func (n *node) askJournal(ctx context.Context, addr string) (id string, journal *proto.OwnJournal, err error) {
+	ctx, cancel := handshake.WithTimeout(ctx)
+	defer cancel()
 	mine := n.me.Hello()
 	mine.Want = handshake.NoLink
 	conn, hello, err := handshake.Dial(ctx, addr, n.me, mine)

@@ -114,7 +114,7 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 // deniesReads reports whether reads at the node at addr take a secret. The path is invalid, so the
 // answer needs no quorum.
 func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshake.Timeout)
+	ctx, cancel := handshake.WithTimeout(ctx)
 	defer cancel()
 	nc, err := me.Connect(ctx, addr)
 	if err != nil {

@@ -47,13 +47,24 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
 
-// Timeout limits the time until a dialed node has answered.
+// Timeout limits the wait for each answer of a node. A handshake has up to four: of TCP, of TLS, the
+// challenge and the hello.
 const Timeout = 2 * time.Second
+
+// ErrNoAnswer reports that a node was silent for the time Timeout.
+var ErrNoAnswer = fmt.Errorf("no answer within %v", Timeout)
+
+// WithTimeout returns a context for an exchange with one node. It ends when Timeout has passed since
+// the latest step of Connect or Dial.
+func WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return wait.WithStepLimit(ctx, Timeout, ErrNoAnswer)
+}
 
 // NoLink in the field Want of a hello asks for an answer alone, and not for a link.
 const NoLink = "nobody"
@@ -65,7 +76,7 @@ var ErrRefused = errors.New("refused")
 // Dial connects to the node at addr, sends it a hello, and returns its hello. The error wraps
 // ErrRefused if one of the two nodes refuses the other.
 func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*proto.Conn, *proto.Hello, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := WithTimeout(ctx)
 	defer cancel()
 	nc, err := me.Connect(ctx, addr)
 	if err != nil {
@@ -74,14 +85,15 @@ func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*p
 
 	conn := proto.NewConn(nc, proto.ConnConfig{})
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	hello, err := Greet(conn, me, mine)
+	hello, err := greet(conn, me, mine, func() { wait.NextStep(ctx) })
 	if err != nil {
 		if ctx.Err() != nil {
-			err = fmt.Errorf("no answer within %v", Timeout)
+			err = ErrNoAnswer
 		}
 		conn.Close()
 		return nil, nil, fmt.Errorf("%s: %w", addr, err)
 	}
+	wait.NextStep(ctx)
 	return conn, hello, nil
 }
 
@@ -103,10 +115,12 @@ func (me *Identity) Ask(ctx context.Context, addr string) (*proto.Hello, error) 
 // because it stays so until an operator replaces it.
 func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) {
 	nc, err := netenv.Dial(ctx, "tcp", addr)
+	wait.NextStep(ctx)
 	if err != nil || me.Keys == nil {
 		return nc, err
 	}
 	if nc, err = me.Keys.Call(ctx, nc, addr); err == nil {
+		wait.NextStep(ctx)
 		return nc, nil
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
@@ -117,6 +131,11 @@ func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) 
 
 // Greet sends the first hello.
 func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, error) {
+	return greet(conn, me, mine, func() {})
+}
+
+// greet is Greet, and calls challenged before a second round trip.
+func greet(conn *proto.Conn, me *Identity, mine *proto.Hello, challenged func()) (*proto.Hello, error) {
 	switch {
 	case !me.Secrets.Guarded():
 	case me.acceptsUnproven():
@@ -131,6 +150,7 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 		return nil, err
 	}
 	if me.Secrets.Guarded() && (len(hello.Nonce) > 0 || !me.acceptsUnproven()) {
+		challenged()
 		hello, err = proveSecret(conn, me, said, hello, challenge)
 	} else {
 		err = asRefusal(me.checkHello(hello))

@@ -314,6 +314,9 @@ func TestBackupReportsLostWrites(t *testing.T) {
 		s.serve(5000, servingFiles("S", "A 1000", 5000), 1, 2)
 		loss := s.expect("S", "").Loss
 		assert.Equal(t, int64(1001), loss.Rev)
+		saved, err := s.disk.Start().ReadFile(filepath.Join(memoryDir, "losses.json"))
+		assert.Equal(t, nil, err)
+		assert.Equal(t, `[{"cluster":"A","rev":1001}]`, string(saved), "the format of release 1.3.0")
 
 		assert.Equal(t, nil, s.stop())
 		s.cfg.Report = ctl.Backups + "/b"

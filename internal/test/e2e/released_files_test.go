@@ -14,12 +14,15 @@ import (
 
 // A machine joins with the cluster file of a release, and that release's client file fits the node.
 // The secrets and the CA in testdata were made for this test, by
-// "doozerd init -http-port 7181 released 127.0.0.1:7180".
+// "doozerd init -http-port 7181 released 127.0.0.1:7180". A subfolder has the files after that step
+// of "doozerd rotate".
 func TestFilesOfReleases(t *testing.T) {
 	t.Parallel()
 	clusters, err := filepath.Glob("testdata/*/released.cluster")
 	assert.T(t, err == nil && len(clusters) > 0, err)
-	for _, cluster := range clusters {
+	rotated, err := filepath.Glob("testdata/*/*/released.cluster")
+	assert.T(t, err == nil && len(rotated) > 0, err)
+	for _, cluster := range append(clusters, rotated...) {
 		dir := t.TempDir()
 		free := append(newMachines(t, 1).addrs, newMachines(t, 1).addrs...) // join tries the ports
 		_, httpPort, _ := strings.Cut(free[1], ":")
@@ -36,7 +39,11 @@ func TestFilesOfReleases(t *testing.T) {
 
 		old, err := clientfile.Read(private("released.client"))
 		assert.Equal(t, nil, err)
-		assert.T(t, old.Secret != "" && len(old.CAs) == 1 && len(old.URLs) == 1, old)
+		cas := 1
+		if step := filepath.Base(filepath.Dir(cluster)); step == "begin" || step == "switch" {
+			cas = 2
+		}
+		assert.T(t, old.Secret != "" && len(old.CAs) == cas && len(old.URLs) == 1, old)
 		now, err := clientfile.Read(filepath.Join(node, "client"))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, old.Text(), now.Text())

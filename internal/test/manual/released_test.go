@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.2.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.3.0 name these pages and sections,
 // and stay in use. Add those of each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 	for name, sections := range map[string]string{
@@ -23,7 +23,8 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"guide-election":      "",
 		"hacking":             "",
 		"http":                "",
-		"kubernetes":          "",
+		"kubernetes":          "change-the-number-of-nodes",
+		"maintenance":         "replace-all-machines",
 		"mirrors":             "a-saved-copy",
 		"moving":              "",
 		"operations":          "prometheus-and-grafana",
@@ -33,9 +34,11 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 			a-node-has-no-journal a-node-is-slow a-node-is-stuck a-node-refuses-clients after-a-recovery
 			begin-a-new-cluster-with-saved-data find-your-case no-majority no-node-answers nodes-wait
 			the-backup-is-behind the-port-for-etcd-fails the-store-is-full writes-are-not-saved
-			a-certificate-expires force-a-new-quorum quorum-is-lost restore-from-a-backup two-clusters-have-met`,
+			a-certificate-expires force-a-new-quorum quorum-is-lost restore-from-a-backup two-clusters-have-met
+			a-member-keeps-restarting a-rotation-is-unfinished acknowledged-writes-are-missing
+			the-addresses-lead-to-different-clusters`,
 		"regions":         "",
-		"security":        "client-files replace-certificates rotate-a-secret rotate-certificates",
+		"security":        "client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates",
 		"services":        "",
 		"sessions":        "lock-delay",
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",

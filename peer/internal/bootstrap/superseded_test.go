@@ -1,6 +1,8 @@
 package bootstrap
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -26,4 +28,22 @@ func TestReversalReplacesSuperseder(t *testing.T) {
 	expect(10, RefreshSuperseder(ctx, dir, line("E", 5)))
 	expect(20, RefreshSuperseder(ctx, dir, line("G", 20)))
 	expect(20, SaveSuperseder(ctx, dir, line("F", 10)))
+}
+
+// A node that cannot read this file after an upgrade or a downgrade would serve a superseded cluster.
+func TestSupersederKeepsItsReleasedFormat(t *testing.T) {
+	const released = "J 70 60 K recovered\nK 900 800 L forced 5000\n"
+	line := lineage.Line{
+		{From: "J", Last: 70, Durable: 60, To: "K", Kind: ctl.ForkRecovered},
+		{From: "K", Last: 900, Durable: 800, To: "L", Kind: ctl.ForkForced, Declared: 5000},
+	}
+	dir := t.TempDir()
+	assert.Equal(t, nil, SaveSuperseder(t.Context(), dir, line))
+	text, err := os.ReadFile(filepath.Join(dir, "superseded-by"))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, released, string(text))
+
+	read, err := readSuperseder(t.Context(), dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, line, read)
 }

@@ -71,9 +71,34 @@ func (w *world) setRoutes(loss float64) {
 		for _, to := range l.servers() {
 			if from != to {
 				route := memnet.Route{Way: l.roundTrip(from, to) / 2, Jitter: l.jitter, Loss: loss}
-				w.net.SetRoute(w.hosts[from].net, w.hosts[to].net, route)
+				a, b := w.hosts[from], w.hosts[to]
+				w.net.SetRoute(a.net, b.net, congested(route, a.congestion, b.congestion))
 			}
 		}
+	}
+}
+
+// congestion is what the links of a server add to the time of each packet.
+type congestion struct{ delay, jitter time.Duration }
+
+// setupTrips is how many round trips a connection between real nodes takes that the simulation would
+// otherwise leave out: those of TCP, of TLS, and of the proof of the secret.
+const setupTrips = 3
+
+// congested returns a route with the congestion at its two ends.
+func congested(r memnet.Route, from, to congestion) memnet.Route {
+	worst := congestion{max(from.delay, to.delay), max(from.jitter, to.jitter)}
+	if worst != (congestion{}) {
+		r.Way, r.Jitter, r.DialTrips = r.Way+worst.delay, r.Jitter+worst.jitter, setupTrips
+	}
+	return r
+}
+
+// setCongestion changes the routes between the host and all other servers.
+func (h *host) setCongestion(c congestion) {
+	if c != h.congestion {
+		h.congestion = c
+		h.world.setRoutes(h.world.layout.loss)
 	}
 }
 

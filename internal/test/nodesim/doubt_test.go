@@ -85,10 +85,13 @@ func (r *rivals) awaitGrant() *client.Lock {
 }
 
 // withRivals runs a test in a cluster of three.
-func withRivals(t *testing.T, test func(*rivals)) {
+func withRivals(t *testing.T, test func(*rivals)) { withRivalsIn(t, three, test) }
+
+// withRivalsIn runs a test in a cluster with a layout.
+func withRivalsIn(t *testing.T, l layout, test func(*rivals)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
-		r := &rivals{world: newWorld(on(three), 0), t: t, granted: make(chan grantSeen, 1)}
+		r := &rivals{world: newWorld(on(l), 0), t: t, granted: make(chan grantSeen, 1)}
 		defer r.close()
 		r.must(r.begin())
 		r.load.close()

@@ -28,6 +28,7 @@ type host struct {
 	saved          memdisk.Image // see saveDisk
 	held           []string      // see noteHeldFiles
 	interruptAfter time.Duration // see interruptCommand; 0: never
+	congestion     congestion
 
 	readsFailed atomic.Bool // the disk has had read errors
 
@@ -182,6 +183,7 @@ func (h *host) heal() {
 	h.repairDisk()
 	h.net.SetClock(0)
 	h.net.SetDelay(0)
+	h.setCongestion(congestion{})
 	h.setPaused(false)
 	h.setWritersPaused(false)
 	h.start()

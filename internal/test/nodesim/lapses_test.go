@@ -67,7 +67,10 @@ func (r *rivals) abandon(orphans ...orphan) (ended *sync.Map) {
 
 // lapse lets no member hear another one for a time.
 func (r *rivals) lapse(d time.Duration) {
-	r.doSteps(isolate.on("a"), isolate.on("b"), sleep(d), reconnect.on(""))
+	for _, name := range r.layout.withJournals()[1:] {
+		r.doSteps(isolate.on(string(name)))
+	}
+	r.doSteps(sleep(d), reconnect.on(""))
 }
 
 // expectLiving expects that the cluster still has the sessions of both programs.
@@ -128,7 +131,7 @@ func TestRandomLapses(t *testing.T) {
 		// Short lapses, outages, or both.
 		shortest := []time.Duration{0, 2 * time.Second, 0}[seed%3]
 		spread := []time.Duration{time.Second, 2 * time.Second, 6 * time.Second}[seed%3]
-		withRivals(t, func(r *rivals) {
+		withRivalsIn(t, layout{members: drawMembers(draws)}, func(r *rivals) {
 			r.seed = seed
 			r.expectBound(func() (up, down time.Duration) { return lapseError + upTo(longestUp), shortest + upTo(spread) })
 		})
@@ -143,7 +146,7 @@ func TestRandomPartitionsEndNoMember(t *testing.T) {
 	}
 	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
 		draws := rand.New(rand.NewPCG(seed, 0))
-		withRivals(t, func(r *rivals) {
+		withRivalsIn(t, withSpares(drawMembers(draws), draws.IntN(2)), func(r *rivals) {
 			r.seed = seed
 			before := r.readSlots()
 			rev, err := r.write("/sim/past", "")
@@ -154,7 +157,7 @@ func TestRandomPartitionsEndNoMember(t *testing.T) {
 				r.doSteps(seconds(3), isolate.on("a"), sleep(length), reconnect.on(""), expectWhole.on(""))
 				r.expect(r.readSlots() == before, fmt.Sprintf("a partition of %v has ended a member", length))
 			}
-			for _, name := range "abc" {
+			for _, name := range r.layout.withJournals() {
 				r.must(r.ask(r.hosts[name], func(ctx context.Context, c *client.Client) error {
 					_, _, err := c.Get(ctx, "/sim/past", client.At(rev))
 					r.expect(!errors.Is(err, client.ErrTooLate), "a partition has cost a node its history")
@@ -165,9 +168,9 @@ func TestRandomPartitionsEndNoMember(t *testing.T) {
 	})
 }
 
-func (r *rivals) readSlots() (ids [3]string) {
+func (r *rivals) readSlots() (ids [len(journalHosts)]string) {
 	r.must(r.administer(func(ctx context.Context, c *client.Client) error {
-		for i := range ids {
+		for i := range r.layout.members {
 			id, _, err := c.Get(ctx, fmt.Sprint("/ctl/cal/", i))
 			if err != nil {
 				return err

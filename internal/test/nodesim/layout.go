@@ -13,7 +13,7 @@ import (
 
 // The hosts are named by letters. Those of nodes with journals are the first ones of the alphabet.
 const (
-	journalHosts = "abcdefg"
+	journalHosts = "abcdefgh"
 	otherHost    = "p"  // of a practice restore or a copied machine; it is in no -a
 	clientHosts  = "uv" // of clients that faults can cut off; the other clients reach every host
 	followerHost = "y"  // of a node without a journal

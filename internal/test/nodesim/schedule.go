@@ -35,16 +35,26 @@ func draw(seed uint64) scenario {
 	return d.scenario
 }
 
+// drawMembers returns a number of members from three to seven. Small clusters are the most frequent,
+// because their runs are the quickest.
+func drawMembers(r *rand.Rand) int {
+	sizes := []int{3, 3, 3, 3, 3, 3, 4, 5, 6, 7}
+	return sizes[r.IntN(len(sizes))]
+}
+
 func (d *draft) drawLayout() {
 	d.layout = layout{
-		members:        oneOf(d, 1, 3, 3, 3, 3, 3, 5),
+		members:        drawMembers(d.rand),
 		spares:         oneOf(d, 0, 0, 1),
 		follower:       d.oneIn(3),
 		fast:           d.oneIn(4),
 		shortTimeout:   d.oneIn(2),
 		smallRetention: d.oneIn(3),
 	}
-	if d.oneIn(8) {
+	if d.oneIn(7) {
+		d.layout.members = 1
+	}
+	if d.oneIn(8) && d.layout.members < 5 {
 		d.layout.spares = 5 - d.layout.members
 	}
 	d.layout.followerAlone = d.layout.follower && d.oneIn(2)

@@ -47,7 +47,7 @@ func drawIncident(seed uint64) scenario {
 	d := &draft{rand: rand.New(rand.NewPCG(seed, 2))}
 	d.patience = 100 * time.Second
 	d.layout = layout{
-		members: oneOf(d, 3, 3, 3, 5), follower: d.oneIn(4), fast: d.oneIn(5), shortTimeout: !d.oneIn(4), ledger: true,
+		members: drawMembers(d.rand), follower: d.oneIn(4), fast: d.oneIn(5), shortTimeout: !d.oneIn(4), ledger: true,
 	}
 	d.slots, d.fast = d.layout.members, d.layout.fast
 	d.add(sleep(time.Second))
@@ -160,7 +160,7 @@ func (d *draft) drawRestoreOfMinority() {
 // drawRestoreOfAll loses all disks, and restores the backup on one, some or all machines. That gives
 // one cluster without a further decision, also with a partition or a power cut.
 func (d *draft) drawRestoreOfAll() {
-	d.layout.members = oneOf(d, 1, 3, 3, 3, 3, 5)
+	d.layout.members = oneOf(d, 1, 3, d.slots, d.slots, d.slots, d.slots)
 	all := d.layout.withJournals()
 	d.saveBackup()
 	d.drawPast()
@@ -212,7 +212,7 @@ func (d *draft) drawReturnAfterRestore() {
 // drawForce cuts the power of a majority, and forces a quorum on the survivors. These may lag, and
 // may have restarted. The cluster has to continue the newest state among them.
 func (d *draft) drawForce() (left, lost string) {
-	d.layout.members = oneOf(d, 3, 5, 5)
+	d.layout.members = oneOf(d, 5, d.slots)
 	left, lost = d.drawMinority()
 	if d.oneIn(2) { // too early
 		d.add(cutPower.on(lost), start.on(lost), awaitFounding.on("").by(reportTime), expectNoForce.on(left[:1]))

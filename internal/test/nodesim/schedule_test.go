@@ -13,6 +13,20 @@ func TestDrawIsPure(t *testing.T) {
 		assert.Equal(t, draw(seed), draw(seed), seed)
 		assert.NotEqual(t, draw(seed), draw(seed+1), seed)
 		assert.Equal(t, drawIncident(seed), drawIncident(seed), seed)
+		assert.Equal(t, drawLasting(seed), drawLasting(seed), seed)
+	}
+}
+
+// Each kind of random scenario begins with each number of members from three to seven.
+func TestDrawHasAllSizes(t *testing.T) {
+	for kind, drawKind := range []func(uint64) scenario{draw, drawIncident, drawLasting} {
+		seen := make(map[int]bool)
+		for seed := range uint64(200) {
+			seen[drawKind(seed).layout.members] = true
+		}
+		for members := 3; members <= 7; members++ {
+			assert.Tf(t, seen[members], "kind %d never has %d members", kind, members)
+		}
 	}
 }
 

@@ -80,12 +80,16 @@ const (
 
 // Faults of the network.
 const (
-	isolate     action = "isolate"               // these hosts reach each other, and no other server
-	mute        action = "mute"                  // the same, but they still receive
-	cutLink     action = "cut between"           // two hosts
-	slowNetwork action = "delay"                 // each packet, by a time
-	moveHost    action = "give a new address to" // with a power cut
-	reconnect   action = "reconnect"             // ends all cuts
+	isolate     action = "isolate"                    // these hosts reach each other, and no other server
+	mute        action = "mute"                       // the same, but they still receive
+	deafen      action = "deafen"                     // the same, but they still send
+	cutOneWay   action = "cut one way between"        // from the first host to the second
+	delayLinks  action = "delay the links of"         // to and from all other servers, by a time
+	jitterLinks action = "add jitter to the links of" // the same, by up to a time
+	cutLink     action = "cut between"                // two hosts
+	slowNetwork action = "delay"                      // each packet, by a time
+	moveHost    action = "give a new address to"      // with a power cut
+	reconnect   action = "reconnect"                  // ends all cuts
 )
 
 // Faults of disks.
@@ -190,6 +194,9 @@ const (
 	expectExpired       action = "expect the end of the lifetime"
 	expectHistory       action = "expect all marks in the history of"
 
+	expectProgress action = "expect a write and a read at each of" // within a time
+	expectSteady   action = "expect steady progress at"            // for a time: see steadyTime
+
 	holdSessions   action = "hold sessions"
 	expectSessions action = "expect the sessions"
 
@@ -208,8 +215,10 @@ func (w *world) do(s step) error {
 		time.Sleep(s.time)
 	case isolate, mute:
 		w.cut(s.hosts, without(w.layout.servers(), s.hosts), s.action == isolate)
-	case cutLink:
-		w.cut(s.hosts[:1], s.hosts[1:], true)
+	case deafen:
+		w.cut(without(w.layout.servers(), s.hosts), s.hosts, false)
+	case cutLink, cutOneWay:
+		w.cut(s.hosts[:1], s.hosts[1:], s.action == cutLink)
 	case reconnect:
 		w.net.Reconnect()
 	case exchangeDisks:
@@ -266,6 +275,10 @@ func (w *world) doAsClient(s step) error {
 	switch s.action {
 	case expectWhole:
 		return w.expectWhole()
+	case expectProgress:
+		return w.expectProgress(s.hosts, s.time)
+	case expectSteady:
+		return w.expectSteadyProgress(s.hosts, s.time)
 	case expectNoAlarm:
 		return w.expectNoAlarm()
 	case expectFresh:
@@ -339,6 +352,10 @@ func (w *world) doOn(h *host, s step) error {
 		w.setClock(h, s.time)
 	case slowNetwork:
 		h.net.SetDelay(s.time)
+	case delayLinks:
+		h.setCongestion(congestion{s.time, h.congestion.jitter})
+	case jitterLinks:
+		h.setCongestion(congestion{h.congestion.delay, s.time})
 	case moveHost:
 		w.moveHost(h)
 	case heal:

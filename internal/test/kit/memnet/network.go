@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // Network connects hosts. The zero value is ready to use.
@@ -131,7 +133,7 @@ func (p *Process) Listen(addr string) (net.Listener, error) {
 
 // Dial implements netenv.Env. It waits while the other host cannot be reached, or cannot answer.
 func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	for {
+	for p.host.network.awaitDialTrips(ctx, p.host, addr) {
 		c, retry, err := p.tryDial(addr)
 		switch {
 		case err != nil:
@@ -139,12 +141,11 @@ func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		case c != nil:
 			return c, nil
 		}
-		select {
-		case <-retry:
-		case <-ctx.Done():
-			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("%s: %w", addr, ctx.Err())}
+		if !wait.ForChange(ctx, retry, 0) {
+			break
 		}
 	}
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("%s: %w", addr, ctx.Err())}
 }
 
 // tryDial returns a connection, an error, or a channel that is closed when another attempt may end

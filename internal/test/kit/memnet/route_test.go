@@ -1,6 +1,8 @@
 package memnet
 
 import (
+	"context"
+	"errors"
 	"io"
 	"testing"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // A route delays packets in one direction. A packet that is lost delays those behind it, too.
@@ -31,6 +34,21 @@ func TestRoute(t *testing.T) {
 		assert.Equal(t, way, took(p.toClient, "c").Truncate(time.Millisecond))
 		send(t, p.toClient, "d")
 		assert.Equal(t, time.Duration(0), took(p.toServer, "d"))
+	})
+}
+
+// Dial takes the round trips of its route, and a step limit applies to each of them.
+func TestDialTrips(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.SetRoute(p.near, p.far, Route{Way: 400 * time.Millisecond, DialTrips: 3})
+		assert.T(t, errors.Is(p.dial(), context.DeadlineExceeded))
+
+		ctx, cancel := wait.WithStepLimit(t.Context(), time.Second, io.ErrNoProgress)
+		defer cancel()
+		begun := time.Now()
+		_, err := p.client.Dial(ctx, serverAddr)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 1200*time.Millisecond, time.Since(begun))
 	})
 }
 

@@ -196,7 +196,6 @@ type remote struct {
 	link     *link  // nil: none
 	dialing  bool
 	replaced bool          // another node answers at its address
-	linkDue  int64         // until then reattach waits for its next link; 0: it has not begun to
 	nextDial int64         // not before
 	delay    time.Duration // from the next attempt to the following one
 }
@@ -230,7 +229,7 @@ func (l *loop) linkUp(k *link) {
 		l.node.links.Info("linked", "node", k.id, "addr", k.addr, "version", k.version)
 	}
 
-	r.link, r.addr, r.delay, r.replaced, r.linkDue = k, k.addr, minRedial, false, 0
+	r.link, r.addr, r.delay, r.replaced = k, k.addr, minRedial, false
 	k.lastHeard, k.lastSent = l.now, l.now
 	k.sendNews(l.now, wire.News{Saved: l.saved}) // the node has missed it, and there may be no other news soon
 	l.machine.LinkUp(l.now, k.id)

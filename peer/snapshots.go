@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -182,35 +183,47 @@ func (n *node) reattach(ctx context.Context) {
 	}
 }
 
-var errLinkSuffices = errors.New("a member sends the missing entries by its link")
-
-// relyOnLink decides whether this node catches up without the tree of another node. It dials each
-// member, so the link to one that answers is about to return. It waits only for a while, since the
-// member may answer at a seed, and not at its registered address.
-func (l *loop) relyOnLink(other consensus.ID) bool {
-	if !slices.Contains(l.otherMembers(), other) {
-		return l.hearsQuorum()
-	}
-
-	r := l.remoteOf(other)
-	if r.link == nil && r.linkDue == 0 {
-		r.linkDue = l.now + int64(maxSilence(l.cfg))
-	}
-	return r.link != nil || l.now < r.linkDue || l.hearsQuorum()
-}
+var (
+	errLinkSuffices = errors.New("a link brings the missing entries")
+	errIsAhead      = errors.New("that node is ahead")
+)
 
 // fetchNewer returns a later state of this node's tree, or errLinkSuffices. A copy is the last
-// resort, because it costs this node its history and its watches.
+// resort, because it costs this node its history and its watches. When any node answers again, the
+// links to the members are probably about to return, so they get the time for that first.
 func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, error) {
-	return snapshot.Fetch(ctx, addr, n.me, n.st.View().Applied(), nil, func(t *snapshot.Tree) (*store.Store, error) {
-		if suffices, _ := askLoop(ctx, n, func(l *loop) bool { return l.relyOnLink(t.Sender) }); suffices {
+	applied, begun := n.st.View().Applied(), time.Now()
+	var sender consensus.ID
+	_, err := snapshot.Fetch(ctx, addr, n.me, applied, nil, func(t *snapshot.Tree) (*store.Store, error) {
+		sender = t.Sender
+		return nil, errIsAhead
+	})
+	if !errors.Is(err, errIsAhead) {
+		return nil, err
+	}
+
+	// A link needs the end of a failed dial, a pause, and a handshake like the one above.
+	relinkTime := handshake.Timeout + maxRedial + time.Since(begun)
+	for end := time.Now().Add(relinkTime); time.Now().Before(end) && wait.Sleep(ctx, upkeepEvery); {
+		if suffices, _ := askLoop(ctx, n, func(l *loop) bool { return l.catchesUpByLink(sender, applied) }); suffices {
 			return nil, errLinkSuffices
 		}
+	}
+
+	return snapshot.Fetch(ctx, addr, n.me, n.st.View().Applied(), nil, func(t *snapshot.Tree) (*store.Store, error) {
 		if err := t.CheckContinues(n.st.View()); err != nil {
 			return nil, err
 		}
 		return n.st.Successor(t.Applied, t.Rev, t.Files())
 	})
+}
+
+// catchesUpByLink reports whether this node receives the entries after a seqn, which the node ahead
+// has. If the linked nodes no longer keep them, consensus calls wantSnapshot.
+func (l *loop) catchesUpByLink(ahead consensus.ID, after int64) bool {
+	v := l.st.View()
+	isSource := l.isLinked(ahead) && registry.Addr(v, ahead) != ""
+	return isSource || v.Applied() > after || l.hearsQuorum()
 }
 
 // knownAddresses returns the addresses at which this node may attach again: those in its

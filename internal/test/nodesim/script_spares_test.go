@@ -127,3 +127,20 @@ func TestOutageWhileSpareTakesSlot(t *testing.T) {
 		}
 	}
 }
+
+// After a partition, a member can reach a spare before its links to the members return. It still
+// catches up by entries, also if the spare has restarted and is not in the member's tree.
+func TestSpareCostsMemberNoHistory(t *testing.T) {
+	// The member asks b, c and d in turn, each for 2 s, from 3.3 s after the cut.
+	const whileItAsksSpare = 8300 * time.Millisecond
+	for name, restarts := range map[string]string{"known spare": "", "new spare": "d"} {
+		t.Run(name, func(t *testing.T) {
+			s := on(withSpares(3, 1), mark.on(""), isolate.on("a"), kill.on(restarts), start.on(restarts),
+				sleep(whileItAsksSpare), delayLinks.on("bc").by(20*time.Millisecond), reconnect.on(""),
+				expectServing.on("a"), expectHistory.on("a"))
+			if o := runLogged(t, s, 0); o.failure != nil {
+				t.Fatal(describe(s, 0, o))
+			}
+		})
+	}
+}

@@ -64,7 +64,7 @@ func (m *Machine) requestStream() {
 func (m *Machine) sourceServes(x *node) bool {
 	fill := int64(m.cfg.Fill)
 	silent := m.now-m.progressAt > fill && m.now-m.catchUp.sourceAt > fill && m.isBehind()
-	return m.hearsFrom(x) && m.trustsValuesOf(x) && !silent
+	return x.IsHeard() && m.trustsValuesOf(x) && !silent
 }
 
 // trustsValuesOf reports whether this node accepts values that x says it learned. It never accepts
@@ -75,7 +75,7 @@ func (m *Machine) trustsValuesOf(x *node) bool { return m.isMember(x) || x.vouch
 // that this node has not learned.
 func (m *Machine) isBehind() bool {
 	for _, x := range m.nodes {
-		if x != m.self && x.applied > m.learnedIndex && m.hearsFrom(x) && m.trustsValuesOf(x) {
+		if x != m.self && x.applied > m.learnedIndex && x.IsHeard() && m.trustsValuesOf(x) {
 			return true
 		}
 	}
@@ -90,7 +90,7 @@ func (m *Machine) nextSource() *node {
 	rank := 0
 	for i := range m.nodes {
 		x := m.nodes[(m.catchUp.sourceTurn+i)%len(m.nodes)]
-		if x == m.self || !m.hearsFrom(x) || !m.trustsValuesOf(x) {
+		if x == m.self || !x.IsHeard() || !m.trustsValuesOf(x) {
 			continue
 		}
 		r := 0
@@ -136,7 +136,7 @@ const maxAhead = 4 << 20
 func (m *Machine) streamApplied() {
 	for _, x := range m.nodes {
 		sub := &x.sub
-		if sub.until < m.now || sub.pos > m.applied || !x.linked {
+		if sub.until < m.now || sub.pos > m.applied || !x.IsLinked() {
 			continue
 		}
 		if sub.pos <= m.log.floor {

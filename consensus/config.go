@@ -1,10 +1,14 @@
 package consensus
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ha/doozer/consensus/internal/detector"
+)
 
 // MaxMembers is the largest number of members. A membership with more of them, or with none, has no
 // effect.
-const MaxMembers = 16
+const MaxMembers = detector.MaxMembers
 
 // The members are files in the tree. A change at s is an ordinary write, and takes effect at s +
 // alpha. That entry counts as in use, so all members skip to it at once. A snapshot at a contains
@@ -22,8 +26,14 @@ type config struct {
 	nodes []*node // sorted by id, without duplicates; never empty
 	self  int     // this node's place, or -1
 
-	suspects members // as computed by updateLiveness
+	group *detector.Group // the same nodes
 }
+
+// suspects returns the suspect members.
+func (c *config) suspects() members { return members(c.group.Suspects()) }
+
+// quorum returns the size of the smallest majority of c.
+func quorum(c *config) int { return len(c.nodes)/2 + 1 }
 
 // place returns x's place in the config, or -1.
 func (c *config) place(x *node) int { return slices.Index(c.nodes, x) }
@@ -72,7 +82,12 @@ func (m *Machine) setConfigs(old configs, added []Membership) {
 		m.addConfig(ms)
 	}
 	m.pruneConfigs()
-	m.updateLiveness()
+
+	groups := make([]*detector.Group, len(m.configs))
+	for i := range m.configs {
+		groups[i] = m.configs[i].group
+	}
+	m.detector.SetGroups(groups)
 }
 
 // addConfig puts a membership in force. One without members, with too many, or
@@ -86,13 +101,15 @@ func (m *Machine) addConfig(ms Membership) {
 	}
 
 	c := config{from: ms.From, self: slices.Index(ids, m.cfg.Self)}
+	var peers []*detector.Peer
 	for _, id := range ids {
 		x := m.nodeByID(id)
 		if !m.isMember(x) {
-			x.since = m.now // the others' heartbeats do not mention it yet
+			x.NoteJoined()
 		}
-		c.nodes = append(c.nodes, x)
+		c.nodes, peers = append(c.nodes, x), append(peers, x.Peer)
 	}
+	c.group = detector.NewGroup(peers)
 
 	if n := len(m.configs); n > 0 {
 		last := &m.configs[n-1]

@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/ha/doozer/consensus/internal/detector"
+
 // A member is distant if the base RTT to its nearest majority is more than 9 ms. Then a
 // round trip costs far more than a few messages, so a distant member sends more of them (see
 // shared_votes.go), and forwards its writes if it is outside the majority of the others (see
@@ -13,14 +15,8 @@ package consensus
 //
 // Safety does not depend on this file. It only selects among messages that are always correct.
 
-// distantRTT is the RTT above which a member is distant, as a part of the fill time: 9 ms of 70.
-const distantRTT = 8
-
-// distance is the part of a Machine that says whether this node is distant, and who writes.
+// distance is the part of a Machine that says which members write.
 type distance struct {
-	distant bool
-	nearAt  int64 // when the nearest majority was last near; 0: never
-
 	relayTo []*node // the distant members that forward their mutations to this node
 
 	// The mutations that were applied in about the last second, in units of 1/weightOfWrite: all,
@@ -34,43 +30,28 @@ const (
 	fadingBeats   = 32 // the counts of mutations lose this part with each heartbeat
 )
 
-// judgeDistance decides whether this node is distant, given the base RTT to its nearest majority. A
-// busy machine can make that RTT look high for a moment, so a member that was near becomes distant
-// only after lastingTime. It runs with each heartbeat.
-func (m *Machine) judgeDistance(baseRTT int64) {
-	d := &m.distance
-	if !m.isHighRTT(baseRTT) {
-		d.nearAt = m.now
-	}
-	d.distant = d.nearAt == 0 || m.now-d.nearAt > m.lastingTime()
-}
-
-// isHighRTT reports whether a base RTT is that of a link between regions: by default, above 9 ms.
-func (m *Machine) isHighRTT(baseRTT int64) bool {
-	return baseRTT > int64(min(m.cfg.Fill, DefaultFill))/distantRTT
-}
-
 // WaitsForNews reports whether the driver should send its own news, such as the revision that its
 // journal has saved, to the node id at once, and not with the next message. For most nodes that
 // depends on whether they have asked for it. The request of a member with a high RTT would come too
 // late for the first write after a pause. So it gets news at once, unless it has a nearer majority.
 func (m *Machine) WaitsForNews(id ID, asked bool) bool {
-	if x := m.byID[id]; x != nil && m.isHighRTT(x.answers.baseRTT) {
+	if x := m.byID[id]; x != nil && x.HasHighRTT() {
 		return m.isNeededBy(x)
 	}
 	return asked
 }
 
 // isNeededBy reports whether x may wait for this node, because it has no majority with quicker ones.
-func (m *Machine) isNeededBy(x *node) bool { return m.paceBy(x, m.self) == quick }
+func (m *Machine) isNeededBy(x *node) bool { return x.PaceOf(m.self.Peer) == detector.Quick }
 
 // mayOmitBeat reports whether a message that was just sent to x can stand in for a heartbeat. It
 // shows that this node lives, but it renews no read lease. So one of the two must judge the other
 // one as awaited, which then gets no read lease, and is not needed for one.
 func (m *Machine) mayOmitBeat(x *node) bool {
-	withoutLeases := x.judged == awaited || m.paceBy(x, m.self) == awaited
-	return withoutLeases && m.isHighRTT(x.answers.baseRTT) &&
-		m.now-x.sentAt < m.busyBeatInterval() && m.now-x.beatAt < omittedBeats*m.busyBeatInterval()
+	withoutLeases := m.self.PaceOf(x.Peer) == detector.Awaited || x.PaceOf(m.self.Peer) == detector.Awaited
+	interval := m.detector.BusyBeatInterval()
+	return withoutLeases && x.HasHighRTT() &&
+		m.now-x.sentAt < interval && m.now-x.beatAt < omittedBeats*interval
 }
 
 // omittedBeats is the time, in busy intervals, for which heartbeats may be omitted. So a distant
@@ -83,8 +64,8 @@ func (m *Machine) chooseRelays() {
 	d := &m.distance
 	d.relayTo = d.relayTo[:0]
 	for _, x := range m.currentConfig().nodes {
-		forwards := x.forwardedAt > 0 && m.now-x.forwardedAt < m.lastingTime()
-		if forwards && m.isHighRTT(x.answers.baseRTT) && m.hasLowLoad() {
+		forwards := x.forwardedAt > 0 && m.now-x.forwardedAt < m.detector.LastingTime()
+		if forwards && x.HasHighRTT() && m.hasLowLoad() {
 			d.relayTo = append(d.relayTo, x)
 		}
 	}
@@ -102,14 +83,6 @@ func (m *Machine) relayToForwarders(s int64, v []byte, src *node) {
 		}
 	}
 }
-
-// lowLoad is the number of mutations between two heartbeats up to which members spend messages to
-// save time: about 3,600 a second at a distant member. Shared votes grow with the square of the
-// number of members, and under a higher load they would take processor time that the writes need.
-const lowLoad = 128
-
-// hasLowLoad reports whether the recent heartbeat intervals had at most lowLoad mutations each.
-func (m *Machine) hasLowLoad() bool { return max(m.writes[0], m.writes[1]) <= lowLoad }
 
 // judgeWriters decides whether this node is the main writer, and lets the counts of mutations fade.
 // It runs with each heartbeat. This node becomes the main writer with three quarters of the
@@ -130,5 +103,5 @@ func (d *distance) judgeWriters() {
 // entries. If it is the main writer, the few writes of the others lose less by waiting than its own
 // would by being forwarded.
 func (m *Machine) isRemote() bool {
-	return m.distance.distant && m.self.outlying && !m.distance.mainWriter && !m.cfg.PreferReads
+	return m.detector.IsRemote() && !m.distance.mainWriter
 }

@@ -11,13 +11,15 @@ import (
 // newRegions returns a cluster whose members know that c is far from a and b, and nearer to b. Its
 // function lets time pass.
 func newRegions(t *testing.T) (*cluster, func(time.Duration)) {
-	trips := map[ID]int64{"ab": 20, "ac": 80, "bc": 70}
 	c := newCluster(t, 4096, "a", "b", "c")
-	pass := func(d time.Duration) {
-		c.passApart(d, func(from, to ID) int64 { return c.now + trips[min(from, to)+max(from, to)]*ms/2 }, func() {})
-	}
+	pass := func(d time.Duration) { c.passApart(d, c.acrossRegions, func() {}) }
 	pass(3 * time.Second)
 	return c, pass
+}
+
+func (c *cluster) acrossRegions(from, to ID) int64 {
+	trips := map[ID]int64{"ab": 20, "ac": 80, "bc": 70}
+	return c.now + trips[min(from, to)+max(from, to)]*ms/2
 }
 
 // TestBriefHighRTTIsNoDistance: a member that was near is distant only if its RTTs stay high.
@@ -31,9 +33,9 @@ func TestBriefHighRTTIsNoDistance(t *testing.T) {
 		return c.now + 10*ms
 	}
 	c.passApart(time.Second, apart, func() {})
-	assert.T(t, c.ms["a"].health.nearest.baseRTT >= 20*ms && !c.ms["a"].distance.distant)
+	assert.T(t, c.ms["a"].detector.QuorumRTT().Base >= 20*ms && !c.ms["a"].detector.IsDistant())
 	c.passApart(2*time.Second, apart, func() {})
-	assert.T(t, c.ms["a"].distance.distant)
+	assert.T(t, c.ms["a"].detector.IsDistant())
 }
 
 // TestRemoteMemberForwardsToTheNearest: it also stays away from a member that refuses, as one does
@@ -63,9 +65,13 @@ func TestRemoteMemberOutlastsASilence(t *testing.T) {
 	m := c.ms["c"]
 	b := m.byID["b"]
 	assert.T(t, m.chooseNominator() == b)
-	b.heard -= 2 * int64(DefaultFill)
-	m.sendDueBeats()
-	assert.T(t, !m.hearsFrom(b) && m.chooseNominator() == b)
+	c.passApart(2*DefaultFill, func(from, to ID) int64 {
+		if from == "b" && to == "c" {
+			return c.now + int64(time.Second)
+		}
+		return c.acrossRegions(from, to)
+	}, func() {})
+	assert.T(t, !b.IsHeard() && m.chooseNominator() == b)
 }
 
 // TestFollowersAvoidOutlyingMembers: otherwise all writes would wait for the entries of that member.
@@ -162,7 +168,9 @@ func TestOmittedBeats(t *testing.T) {
 func TestMembersThatForwardToEachOther(t *testing.T) {
 	c, pass := newRegions(t)
 	b, far := c.ms["b"], c.ms["c"]
-	b.self.slowSince, b.forwards.via = 1, b.byID["c"]
+	c.calledSlow = "b"
+	pass(3 * time.Second)
+	b.forwards.via = b.byID["c"]
 	c.propose("b", 1)
 	c.propose("c", 2)
 	pass(time.Millisecond)

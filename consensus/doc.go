@@ -42,28 +42,10 @@
 //     reader waits.
 //   - seen: the highest seqn at which a node nominated, voted for or learned a mutation.
 //
-// # Slow and distant members
+// # Silent, slow and distant members
 //
-// A member's base RTT is the minimum of its last 16 heartbeat round trips. Its nearest quorum is
-// the one that answers first. These states affect only latency, never safety. The times are those
-// for the default fill; pace.go and distance.go have the rules.
-//
-//	x is      condition                                effect
-//
-//	far       at another member, its base RTT exceeds  x skips its slots ahead of use
-//	          the median RTT of the nearest quorum
-//	          by an eighth plus 2 ms
-//	awaited   it is far from a member that writes      also, x gets no read lease
-//	slow      its median RTT exceeds that limit, and   also, x forwards its writes if
-//	          its base RTT does not explain it         that lasts
-//	outlying  a majority reports it as far, awaited    nodes prefer to forward their writes
-//	          or slow                                  to other members
-//	distant   the base RTT to its own nearest quorum   x shares its votes, and sends fewer
-//	          exceeds 9 ms                             heartbeats; read leases are longer
-//	remote    it is distant and outlying, and is not   x forwards its writes
-//	          the main writer
-//
-// With Config.PreferReads no member is far, awaited or remote.
+// Package internal/detector decides how long to wait for a member, and how to treat it. Its comment
+// has a table of the states. They affect only latency, never safety.
 //
 // # One log entry
 //
@@ -142,7 +124,7 @@
 //   - future_messages.go: messages about entries beyond the window
 //   - propose.go: how a mutation gets into the log
 //   - owner.go: how unused entries are skipped
-//   - pace.go, distance.go: slow and distant members
+//   - distance.go, load.go: what members do differently between regions, and under load
 //   - forward.go, forward_target.go: how a node has its writes nominated by a member, and by which
 //   - heartbeat.go, fill.go: silent members, and how their entries are filled
 //   - retire.go: how a member ends without a change of the members

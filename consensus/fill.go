@@ -2,7 +2,7 @@ package consensus
 
 // The log is applied in order, so a silent member stops all writes until the others fill its slots.
 // A node suspects a member that was silent for fill, lost its connection, does not hear this node,
-// or is behind its window: see updateLiveness.
+// or is behind its window: see package detector.
 //
 //   - A stuck entry: after fill the members fill it, and the slots of all suspects. They start one
 //     after the other, and back off at random, so that they do not block each other
@@ -21,7 +21,6 @@ package consensus
 type filling struct {
 	active      bool  // a round that fills a slot may lack answers
 	coordinated int64 // the highest seqn at which this node opened a round
-	slotFiller  *node // the node that fills the slots of partitioned members
 	next        int64 // stalled slots are not filled before
 	delay       int64 // the last delay of backOff; it doubles until entries are applied
 }
@@ -30,12 +29,15 @@ type filling struct {
 // do not wait for them. It fills up to half a window above the highest use, and continues as use
 // advances. Only the lowest member that hears a majority does this.
 func (m *Machine) fillAhead() {
-	if m.filling.slotFiller != m.self {
+	if !m.self.IsFiller() {
 		return
 	}
 	to := min(m.highestInUse+m.cfg.Alpha/2, m.win.hi)
 	for _, x := range m.currentConfig().nodes {
-		if !x.partitioned || x.filledTo >= to || x.filledTo > m.highestInUse+m.cfg.Alpha/4 {
+		if x.filledIn != x.Partitions() {
+			x.filledTo, x.filledIn = 0, x.Partitions()
+		}
+		if !x.IsPartitioned() || x.filledTo >= to || x.filledTo > m.highestInUse+m.cfg.Alpha/4 {
 			continue
 		}
 		from := max(x.filledTo+1, m.win.lo)
@@ -88,31 +90,21 @@ func (m *Machine) fillStalled() {
 	c, to := m.configs.at(s), min(m.highestInUse, m.win.hi)
 	owner := c.owner(s)
 	for _, x := range c.nodes {
-		if x == owner || m.isSuspect(x) {
+		if x == owner || x.IsSuspect() {
 			m.fillSlots(x, s, to)
 		}
 	}
 }
 
-// fillTimeout returns how long s may stay unlearned before this node fills it: Config.Fill for the
-// first healthy member, and half of that more for each one after it. While the owner is healthy, it
-// may be far away. A suspect one gets a round trip more, which is what a lost packet costs: a round
-// that begins too early takes two.
+// fillTimeout returns how long s may stay unlearned before this node fills it. The first healthy
+// member waits for the owner, and each further one also for a round of those before it.
 func (m *Machine) fillTimeout(s int64) int64 {
-	c := m.configs.at(s)
-	fill, turn := int64(m.cfg.Fill), int64(0)
-	if x := c.owner(s); x.linked && m.isHighRTT(x.answers.baseRTT) {
-		fill += min(x.answers.baseRTT, maxBaseRTT*fill)
-	}
-	if !m.isSuspect(c.owner(s)) {
-		fill = m.answerWait()
-	}
-
+	c, turn := m.configs.at(s), int64(0)
 	for _, x := range c.nodes {
 		if x == m.self {
 			break
 		}
-		if x != c.owner(s) && !m.isSuspect(x) {
+		if x != c.owner(s) && !x.IsSuspect() {
 			turn++
 		}
 	}
@@ -120,13 +112,13 @@ func (m *Machine) fillTimeout(s int64) int64 {
 	if m.isAppliedElsewhere(s) {
 		turn += 4 // another node has it, and requestStream asks for it
 	}
-	return fill + turn*max(int64(m.cfg.Fill)/2, m.health.farthest/2*5)
+	return c.owner(s).OwnerWait() + turn*m.detector.RoundWait()
 }
 
 // isAppliedElsewhere reports whether a member that this node hears has applied s.
 func (m *Machine) isAppliedElsewhere(s int64) bool {
 	for _, x := range m.nodes {
-		if x.applied >= s && x != m.self && m.hearsFrom(x) && m.isMember(x) {
+		if x.applied >= s && x != m.self && x.IsHeard() && m.isMember(x) {
 			return true
 		}
 	}
@@ -161,7 +153,7 @@ func (m *Machine) repeatUnanswered() {
 		if in.roundLost(in.coord.round, c) {
 			continue
 		}
-		if s > m.highestInUse && !c.owner(s).partitioned {
+		if s > m.highestInUse && !c.owner(s).IsPartitioned() {
 			continue // its owner is healthy again, and the slot is not in use
 		}
 		m.filling.active = true
@@ -183,7 +175,7 @@ const slowest = 100
 
 // repeatAfter returns how long an answer may take after so many repetitions.
 func (m *Machine) repeatAfter(times uint8, v []byte) int64 {
-	return max(int64(m.cfg.Fill)/4, m.health.farthest/4*5)<<times + int64(len(v))*slowest
+	return m.detector.RepeatWait()<<times + int64(len(v))*slowest
 }
 
 // resetRepeatCounts shortens the time to the next repetitions. It is called for a new link, because

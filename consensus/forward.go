@@ -36,8 +36,9 @@ func (m *Machine) isFollower() bool {
 }
 
 // delaysOthers reports whether the writes of all others would wait for entries of this member,
-// because it is slow or remote.
-func (m *Machine) delaysOthers() bool { return m.isLastinglySlow(m.self) || m.isRemote() }
+// because it is slow or remote. Forwarding has a price: if the other member ends, the outcome is
+// unknown. So a moment of slowness does not count.
+func (m *Machine) delaysOthers() bool { return m.self.IsLastinglySlow() || m.isRemote() }
 
 // chooseNominator returns the node that is to nominate the mutations of this node's clients: this
 // node itself, or a member to which they are forwarded. A follower forwards them, and so does a
@@ -60,7 +61,7 @@ func (m *Machine) chooseNominator() *node {
 	if m.forwards.waitsSince == 0 {
 		m.forwards.waitsSince = m.now
 	}
-	if m.now-m.forwards.waitsSince < 2*m.answerWait() {
+	if m.now-m.forwards.waitsSince < 2*m.detector.AnswerWait() {
 		return nil
 	}
 	m.forwards.writesTo, m.forwards.waitsSince = to, 0

@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/ha/doozer/consensus/internal/detector"
+
 // fitness says how well a member is suited to nominate forwarded mutations. Lower is better.
 type fitness uint8
 
@@ -51,46 +53,37 @@ func (m *Machine) isBetterTarget(x, y *node) bool {
 	if fx, fy := m.fitnessOf(x), m.fitnessOf(y); fx != fy {
 		return fx < fy
 	}
-	return m.distance.distant && x.times.enough() && x.answers.baseRTT+x.answers.baseRTT/16 < y.answers.baseRTT
+	return m.detector.IsDistant() && x.IsNearerThan(y.Peer)
 }
 
 // fitnessOf returns the fitness of x. After a refusal x is unfit for a moment, since an immediate
 // second attempt would only keep both busy.
 func (m *Machine) fitnessOf(x *node) fitness {
+	isReachable := x.IsHeard() || (x == m.forwards.via && x.IsHeldUp())
+	refusedLately := x.refusesUntil > 0 && m.now-x.refusesUntil < m.detector.LastingTime()
 	switch {
-	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !m.hearsFrom(x) && !m.isHeldUp(x):
+	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !isReachable:
 		return unfit
-	case x.pace == slow && (!m.distance.distant || m.isLastinglySlow(x)):
+	case x.Pace() == detector.Slow && (!m.detector.IsDistant() || x.IsLastinglySlow()):
 		return sluggish
-	case x.outlying || m.distance.distant && x.refusesUntil > 0 && m.now-x.refusesUntil < m.lastingTime():
+	case x.IsOutlying() || (m.detector.IsDistant() && refusedLately):
 		return peripheral
 	}
 	return central
 }
 
-// isHeldUp reports whether x is the member to which this distant node forwards mutations, and its
-// silence is still so short that one lost packet can explain it.
-func (m *Machine) isHeldUp(x *node) bool {
-	return m.distance.distant && x == m.forwards.via && x.linked && !x.partitioned && m.now-x.heard <= m.answerWait()
-}
-
-// deadFills is the silence, in fill times, after which a distant member gives up the mutations that
-// it forwarded to a partitioned one.
-const deadFills = 5
-
 // abandonDeadTargets ends the mutations that wait for a member which has probably died. Their
 // outcome is unknown. Otherwise their clients would wait for seconds, until the link is closed, and
 // so would later writes, which must not overtake them.
 //
-// A silence is not enough, since lost packets cause long ones on a long link. The other members
-// must not hear that member either. A node that is not distant waits for the end of the link: there
-// a silence is more often a pause of the process, after which the mutations succeed.
+// A node that is not distant waits for the end of the link: there a silence is more often a pause of
+// the process, after which the mutations succeed.
 func (m *Machine) abandonDeadTargets() {
-	if !m.distance.distant || len(m.forwards.open) == 0 || m.self.partitioned {
+	if !m.detector.IsDistant() || len(m.forwards.open) == 0 {
 		return
 	}
 	for _, x := range m.currentConfig().nodes {
-		if x != m.self && x.partitioned && m.now-x.heard > deadFills*int64(m.cfg.Fill) {
+		if x.SeemsDead() {
 			m.endForwardsTo(x)
 		}
 	}

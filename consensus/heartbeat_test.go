@@ -18,8 +18,8 @@ func TestSleeperSuspectsNobody(t *testing.T) {
 	c.now += int64(10 * DefaultFill)
 	m.Tick(c.now)
 	for _, x := range m.nodes {
-		assert.T(t, !m.isSuspect(x) && !x.partitioned, x.id)
-		assert.T(t, x.heard <= c.now)
+		assert.T(t, !x.IsSuspect() && !x.IsPartitioned(), x.id)
+		assert.T(t, x.HeardAt() <= c.now)
 	}
 	assert.T(t, m.progressAt <= c.now)
 }
@@ -151,7 +151,7 @@ func TestIdleClusterSeesWhoIsSilent(t *testing.T) {
 		c.dead["z"] = true // its links remain
 		c.idle(DefaultFill*3/2, 0, func() {})
 		for _, id := range ids[:len(ids)-1] {
-			assert.T(t, !c.ms[id].hearsFrom(c.ms[id].nodeByID("z")), ids, id)
+			assert.T(t, !c.ms[id].nodeByID("z").IsHeard(), ids, id)
 		}
 		if len(ids) > 2 {
 			c.propose("a", 1)

@@ -35,8 +35,8 @@ func (m *Machine) Info() Info {
 	}
 
 	for _, x := range c.nodes {
-		mi := MemberInfo{ID: x.id, Heard: x.heard, Links: m.countLinks(c, x), Suspect: m.isSuspect(x),
-			Slow: m.isLastinglySlow(x), Answer: x.answers.usual, Applied: x.applied}
+		mi := MemberInfo{ID: x.id, Heard: x.HeardAt(), Links: x.CountLinks(), Suspect: x.IsSuspect(),
+			Slow: x.IsLastinglySlow(), Answer: x.RTT().Usual, Applied: x.applied}
 		if x == m.self {
 			mi.Heard, mi.Applied = m.now, m.applied
 		}
@@ -44,12 +44,12 @@ func (m *Machine) Info() Info {
 	}
 
 	for _, x := range m.nodes {
-		if x == m.self || !x.linked || !x.vouched || m.isMember(x) {
+		if x == m.self || !x.IsLinked() || !x.vouched || m.isMember(x) {
 			continue
 		}
-		f := MemberInfo{ID: x.id, Heard: x.heard, Suspect: m.isSuspect(x), Applied: x.applied}
+		f := MemberInfo{ID: x.id, Heard: x.HeardAt(), Suspect: x.IsSuspect(), Applied: x.applied}
 		for _, y := range c.nodes {
-			if x.hearsNode(y) {
+			if x.Hears(y.Peer) {
 				f.Links++
 			}
 		}
@@ -67,12 +67,12 @@ func (m *Machine) InFlight() int64 { return max(0, m.highestInUse-m.applied) }
 func (m *Machine) Hearing() map[ID][]ID {
 	members, hears := m.currentConfig().nodes, make(map[ID][]ID)
 	for _, x := range members {
-		if !m.hearsFrom(x) {
+		if !x.IsHeard() {
 			continue
 		}
 		hears[x.id] = []ID{}
 		for _, y := range members {
-			if y != x && m.reportsHearing(x, y) {
+			if y != x && x.Hears(y.Peer) {
 				hears[x.id] = append(hears[x.id], y.id)
 			}
 		}

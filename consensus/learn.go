@@ -22,7 +22,7 @@ func (m *Machine) learnValue(s int64, v []byte, src *node) {
 	if in := m.win.peek(s); in != nil && in.prop != nil {
 		m.settleProposal(in)
 	}
-	if src != m.self && m.health.disconnected {
+	if src != m.self && m.detector.HasBrokenLink() {
 		m.relayValue(s, v, src)
 	}
 	m.relayToForwarders(s, v, src)
@@ -42,7 +42,7 @@ func (m *Machine) raiseLearned() {
 // link does not delay them.
 func (m *Machine) relayValue(s int64, v []byte, src *node) {
 	for _, y := range m.configs.at(s).nodes {
-		if y != src && !y.hearsNode(src) {
+		if y != src && !y.Hears(src.Peer) {
 			m.send(y, Message{Kind: Value, Lo: s, Hi: s + 1, Value: v})
 		}
 	}

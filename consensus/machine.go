@@ -7,12 +7,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/ha/doozer/consensus/internal/detector"
 )
 
 // Defaults of Config.
 const (
 	DefaultAlpha       = 16384
-	DefaultFill        = 70 * time.Millisecond
+	DefaultFill        = detector.DefaultFill    // 70 ms
 	DefaultTimeout     = 4500 * time.Millisecond // clients get an answer within 5 s
 	DefaultTick        = 5 * time.Millisecond
 	DefaultMaxInflight = 8 << 20  // further proposals wait
@@ -110,6 +112,8 @@ type Machine struct {
 	byID  map[ID]*node
 	nodes []*node // in the order in which they became known
 
+	detector *detector.Detector
+
 	// The log. applied <= yielded <= learnedIndex <= win.hi, and win.lo = applied+1.
 	// Everything up to learnedIndex is learned. The driver is applying (applied, yielded].
 	configs      configs
@@ -130,6 +134,7 @@ type Machine struct {
 	wroteAt       [2]int64 // when this node nominated its last two mutations
 	// how many mutations were applied since the last heartbeat, and usually are between two of them
 	writes      [2]int64
+	quietBeats  int     // see countQuietBeat
 	votedNow    int64   // mutations of others for which this node voted since it last skipped slots
 	votedSince  int64   // the same since it last nominated one itself
 	announcedTo int64   // the highest seqn that this node announced as a coordinator
@@ -139,7 +144,6 @@ type Machine struct {
 	forwards  forwards
 	reading   reading
 	leases    leases
-	health    health
 	distance  distance
 	beats     beats
 	filling   filling
@@ -169,12 +173,13 @@ func New(cfg Config, st State) (*Machine, error) {
 		cfg:      cfg,
 		rand:     rand.New(rand.NewPCG(cfg.Seed, cfg.Seed^0x9e3779b97f4a7c15)),
 		byID:     make(map[ID]*node),
+		detector: detector.New(detector.Config{Self: cfg.Self, Fill: cfg.Fill, PreferReads: cfg.PreferReads}),
 		forwards: forwards{open: make(map[int64]*proposal)},
 		log:      appliedLog{maxBytes: cfg.LogBytes, maxSeqns: cfg.LogSeqns},
 		win:      newWindow(st.Applied, cfg.Alpha),
 	}
 
-	m.self = m.nodeByID(cfg.Self)
+	m.self = m.addNode(cfg.Self, m.detector.Self())
 	m.startAt(st)
 	if others := len(m.nodes) - 1; others > 0 {
 		m.catchUp.sourceTurn = 1 + m.rand.IntN(others) // so that not all followers choose the same member
@@ -199,7 +204,7 @@ func (cfg Config) withDefaults() Config {
 		def((*int64)(&cfg.LeaseIdle), math.MaxInt64)
 	}
 
-	def((*int64)(&cfg.LeaseIdle), calmFills*int64(cfg.Fill))
+	def((*int64)(&cfg.LeaseIdle), detector.CalmFills*int64(cfg.Fill))
 	def((*int64)(&cfg.Tick), int64(DefaultTick))
 	def(&cfg.MaxInflight, DefaultMaxInflight)
 	def(&cfg.LogBytes, DefaultLogBytes)
@@ -236,16 +241,13 @@ func (m *Machine) startAt(st State) {
 // advanceClock sets the time to that of an input. If the input is late, after a gap or after a tick
 // was due, this node itself was paused, and does not blame the others for their silence.
 func (m *Machine) advanceClock(now int64) {
+	paused := max(0, now-max(m.now, m.beats.tickDue)-int64(m.cfg.Tick))
 	if m.now == 0 { // the first input
-		m.progressAt = now
-		for _, x := range m.nodes {
-			x.since = now
-		}
+		m.progressAt, paused = now, 0
 	}
-	if m.now > 0 {
-		m.excuseSilence(now - max(m.now, m.beats.tickDue) - int64(m.cfg.Tick))
-	}
+	m.progressAt += paused
 	m.now = max(m.now, now)
+	m.detector.SetTime(m.now, paused)
 }
 
 // LinkUp says that there is an authenticated connection to id.
@@ -255,9 +257,9 @@ func (m *Machine) LinkUp(now int64, id ID) {
 	if x == m.self {
 		return
 	}
-	x.vouched, x.learnsByVote, x.heard, x.told, x.sub = false, false, m.now, 0, subscription{}
+	x.vouched, x.learnsByVote, x.told, x.sub = false, false, 0, subscription{}
 	x.retired = false
-	m.setLinked(x, true)
+	x.SetLinked(true)
 	m.resetRepeatCounts()
 	m.sendDueBeats()
 	m.sendBeat(x)
@@ -269,10 +271,10 @@ func (m *Machine) LinkUp(now int64, id ID) {
 func (m *Machine) LinkDown(now int64, id ID) {
 	m.advanceClock(now)
 	x := m.byID[id]
-	if x == nil || !x.linked {
+	if x == nil || !x.IsLinked() {
 		return
 	}
-	m.setLinked(x, false)
+	x.SetLinked(false)
 	clear(x.out)
 	x.out, x.urgent, x.sub = x.out[:0], false, subscription{}
 	m.endForwardsTo(x)

@@ -29,6 +29,8 @@ type cluster struct {
 	drop    func(from, to ID, msg *Message) bool
 	coming  []letter // messages on their way, in passApart
 
+	calledSlow ID // all heartbeats to this member report it as slow
+
 	// Reused, so that a benchmark measures only the machines' allocations.
 	out   Output
 	codes []int32
@@ -53,6 +55,10 @@ func (c *cluster) join(id ID, alpha int64, st State) {
 }
 
 func newCluster(t testing.TB, alpha int64, ids ...ID) *cluster {
+	return newClusterWith(t, Config{Alpha: alpha, LeaseIdle: always}, ids...)
+}
+
+func newClusterWith(t testing.TB, cfg Config, ids ...ID) *cluster {
 	c := &cluster{
 		t:    t,
 		now:  ms,
@@ -64,7 +70,8 @@ func newCluster(t testing.TB, alpha int64, ids ...ID) *cluster {
 	}
 
 	for _, id := range ids {
-		m, err := New(Config{Self: id, Alpha: alpha, LeaseIdle: always}, State{
+		cfg.Self = id
+		m, err := New(cfg, State{
 			Configs: []Membership{{From: 1, Members: ids}},
 		})
 		if err != nil {
@@ -142,6 +149,12 @@ func (c *cluster) drive(id ID) bool {
 func (c *cluster) delivered(from ID, o Outbound) []Message {
 	c.sent += len(o.Msgs)
 	c.msgs = append(c.msgs[:0], o.Msgs...)
+	for i := 0; o.To == c.calledSlow && i < len(c.msgs); i++ {
+		if place := slices.Index(c.msgs[i].IDs, o.To); place >= 0 {
+			c.msgs[i].VRound |= 1 << place
+			c.msgs[i].Round |= 1 << place
+		}
+	}
 	if c.drop == nil {
 		return c.msgs
 	}

@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/ha/doozer/consensus/internal/detector"
+
 // ID identifies a doozerd process. Each start draws a new one, so a process that lost its memory
 // never acts as the earlier one.
 type ID = string
@@ -80,7 +82,7 @@ const (
 )
 
 // maxIDs limits the ids in a message.
-const maxIDs = 64
+const maxIDs = detector.MaxReported
 
 // maxRound limits the rounds of an instance. It is far above what backOff allows, and far below an
 // overflow.

@@ -1,15 +1,18 @@
 package consensus
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ha/doozer/consensus/internal/detector"
+)
 
 // node is what this machine knows about a process: itself, a member of a known config, or a node
 // with a link. Others are forgotten.
 type node struct {
+	*detector.Peer // its links and its speed
+
 	id      ID
-	linked  bool
 	vouched bool  // the tree has its address
-	since   int64 // when it became a member; until the others report on it, it is not considered partitioned
-	heard   int64 // when its last message arrived
 	sentAt  int64 // when this node last sent it a message
 	beatAt  int64 // when this node last sent it a heartbeat
 	out     []Message
@@ -18,25 +21,10 @@ type node struct {
 
 	learnsByVote bool // see LearnsByVote
 
-	// From its last heartbeat.
-	applied       int64
-	hears         []ID
-	paces         paceSet // of the members in hears
-	outsideWindow bool    // it knows of use beyond its window, because it was paused
+	applied int64 // by its last heartbeat
 
-	times          responseTimes
-	answers        answerTime // follows from times
-	judged         pace       // as this node judges it
-	judgedAt       int64      // when it was last judged like that
-	lateJudgements int        // since then, of a higher pace
-	retests        int        // since it became slow: see hasRecovered
-	awaitedBy      int        // how many healthy members say that it is not quick
-	outlying       bool       // a majority of the members says that it is not quick
-	pace           pace       // the highest that any healthy member says
-	slowSince      int64      // since when it has been slow; 0: it is not
-
-	partitioned bool  // it is a member with two-way links to less than a majority
-	filledTo    int64 // while it is partitioned: this node filled its slots up to there
+	filledTo int64 // this node filled its slots ahead of use up to there,
+	filledIn int   // when Partitions returned this
 
 	held    readHold  // the read lease that this node granted it
 	granted readGrant // the read lease that it granted this node
@@ -62,7 +50,11 @@ func (m *Machine) nodeByID(id ID) *node {
 	if x := m.byID[id]; x != nil {
 		return x
 	}
-	x := &node{id: id}
+	return m.addNode(id, m.detector.AddPeer(id))
+}
+
+func (m *Machine) addNode(id ID, peer *detector.Peer) *node {
+	x := &node{Peer: peer, id: id}
 	m.byID[id] = x
 	m.nodes = append(m.nodes, x)
 	return x
@@ -78,9 +70,10 @@ func (m *Machine) forgetNodes() {
 		return
 	}
 	m.nodes = slices.DeleteFunc(m.nodes, func(x *node) bool {
-		gone := x != m.self && !x.linked && !m.isMember(x) && m.now >= x.held.until
+		gone := x != m.self && !x.IsLinked() && !m.isMember(x) && m.now >= x.held.until
 		if gone {
 			delete(m.byID, x.id)
+			m.detector.RemovePeer(x.Peer)
 		}
 		return gone
 	})

@@ -49,7 +49,7 @@ func (m *Machine) nextSlot() int64 {
 // a read lease, and a mutation is not chosen without its vote before that ends. Many slots can be
 // contested: another member begins to fill them ahead of use, and the others do not answer, because
 // their owner is back.
-func (in *instance) isContested(c *config) bool { return in.coord.rejects&^c.suspects != 0 }
+func (in *instance) isContested(c *config) bool { return in.coord.rejects&^c.suspects() != 0 }
 
 // raiseNext gives up this node's unused slots below s: it will never nominate there.
 func (m *Machine) raiseNext(s int64) {
@@ -90,7 +90,7 @@ func (m *Machine) slotsAhead() int64 {
 	switch {
 	case m.isRemote() && m.writesMuch():
 		return 0 // it nominates what others forward, and each such write would leap over the skips
-	case m.self.awaitedBy == 0:
+	case m.self.AwaitedBy() == 0:
 		if n <= 2 || m.proposals.queue.len() > 0 || m.votedSince <= n+1 {
 			return 0
 		}
@@ -98,8 +98,8 @@ func (m *Machine) slotsAhead() int64 {
 	case m.forwards.writesTo == m.self && (m.writesMuch() || m.proposals.queue.len() > 0):
 		return 0
 	}
-	beats := 1 + m.health.nearest.baseRTT/m.busyBeatInterval()
-	return max(minAhead, 2*n*beats*max(m.writes[0], m.writes[1])) * int64(m.self.awaitedBy)
+	beats := 1 + m.detector.QuorumRTT().Base/m.detector.BusyBeatInterval()
+	return max(minAhead, 2*n*beats*max(m.writes[0], m.writes[1])) * int64(m.self.AwaitedBy())
 }
 
 // skipUnused skips this node's unused slots up to skipTarget. Only this node could add
@@ -253,9 +253,9 @@ func (m *Machine) noteUse(s int64, src *node) {
 		m.progressAt = m.now
 	}
 	m.highestInUse = s
-	if src != m.self && m.health.disconnected {
+	if src != m.self && m.detector.HasBrokenLink() {
 		for _, y := range m.nodes {
-			y.wantBeat = y.wantBeat || y != src && y.linked && !y.hearsNode(src)
+			y.wantBeat = y.wantBeat || y != src && y.IsLinked() && !y.Hears(src.Peer)
 		}
 	}
 }

@@ -7,42 +7,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/consensus/internal/detector"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
-
-func TestJudgePace(t *testing.T) {
-	const margin = 2
-	near, zone := answerTime{usual: 3, baseRTT: 1}, answerTime{usual: 30, baseRTT: 30}
-	for _, tt := range []struct {
-		x, nearest answerTime
-		exp        pace
-	}{
-		{answerTime{3, 1}, near, quick},
-		{answerTime{5, 1}, near, quick},
-		{answerTime{6, 1}, near, slow},
-		{answerTime{30, 30}, near, far},
-		{answerTime{38, 30}, near, far},
-		{answerTime{39, 30}, near, slow},
-		{answerTime{35, 35}, zone, quick},
-		{answerTime{36, 35}, zone, slow},
-		{answerTime{70, 70}, zone, far},
-		{answerTime{75, 70}, zone, slow},
-	} {
-		assert.Equal(t, tt.exp, judgePace(tt.x, tt.nearest, margin), tt.x, tt.nearest)
-	}
-}
-
-func TestOnePauseChangesNoResponseTime(t *testing.T) {
-	var times responseTimes
-	for i := range 40 {
-		times.add(int64(10 + i%3))
-		if i == 20 {
-			times.add(5000)
-		}
-		usual := times.usualAndBaseRTT()
-		assert.T(t, i < 3 || usual == answerTime{usual: 11, baseRTT: 10}, i, usual)
-	}
-}
 
 // letter is a message on its way.
 type letter struct {
@@ -131,7 +98,7 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 		}
 		slowly := c.stutter(member)
 		c.measureWrites(at, time.Second, slowly)
-		assert.Equal(t, slow, c.ms[at].byID[member].pace)
+		assert.Equal(t, detector.Slow, c.ms[at].byID[member].Pace())
 		median, longest := c.measureWrites(at, 3*time.Second, slowly)
 		assert.T(t, median <= ms && longest <= 2*ms, member, median, longest)
 		c.passApart(5*time.Millisecond, slowly, func() {}) // for the last write
@@ -145,7 +112,7 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 
 		c.pass(3 * time.Second)
 		assert.T(t, c.mayRead(member), member)
-		assert.Equal(t, quick, c.ms[at].byID[member].pace)
+		assert.Equal(t, detector.Quick, c.ms[at].byID[member].Pace())
 		c.propose(member, 2)
 		c.run()
 		c.mustEnd(member, 2, OK)
@@ -158,10 +125,7 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 func TestDistantMembers(t *testing.T) {
 	trips := map[ID]int64{"ab": 30, "ac": 70, "bc": 90}
 	for _, preferReads := range []bool{false, true} {
-		c := newCluster(t, 4096, "a", "b", "c")
-		for _, m := range c.ms {
-			m.cfg.PreferReads = preferReads
-		}
+		c := newClusterWith(t, Config{Alpha: 4096, LeaseIdle: always, PreferReads: preferReads}, "a", "b", "c")
 
 		apart := func(from, to ID) int64 { return c.now + trips[min(from, to)+max(from, to)]*ms/2 }
 		c.passApart(2*time.Second, apart, func() {})
@@ -208,39 +172,24 @@ func TestWritesOfOneClientStayInOrder(t *testing.T) {
 	}
 }
 
-// TestWhatSlowMembersSay: a slow member takes the others for slow, because of its own stops. That
-// has no effect. If two members say it of each other, the way between them is slow, and both count
-// as slow.
-func TestWhatSlowMembersSay(t *testing.T) {
-	c := newCluster(t, 64, "a", "b", "c")
-	m := c.ms["a"]
-	all := func(p pace) paceSet { return paceSet{}.with(0, p).with(1, p) }
-	m.byID["b"].judged = slow
-	m.setReport(m.byID["b"], []ID{"a", "c"}, all(slow), false)
-	m.setReport(m.byID["c"], []ID{"a", "b"}, paceSet{}.with(1, slow), false)
-	assert.Equal(t, []pace{quick, slow, quick}, []pace{m.self.pace, m.byID["b"].pace, m.byID["c"].pace})
-
-	m.setReport(m.byID["b"], []ID{"a", "c"}, paceSet{}.with(0, slow), false)
-	m.setReport(m.byID["c"], []ID{"a", "b"}, all(quick), false)
-	assert.Equal(t, []pace{slow, slow, quick}, []pace{m.self.pace, m.byID["b"].pace, m.byID["c"].pace})
-}
-
 // TestPassesOnAfterTheEarlierWrites: a member that became slow passes a write on only when
 // everything up to its last own slot is learned. Before that, the other member could nominate it
 // below an earlier write.
 func TestPassesOnAfterTheEarlierWrites(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
-	c.pass(3 * time.Second)
+	c.calledSlow = "c"
 	m := c.ms["c"]
+	c.pass(time.Second / 10)
+	c.pass(time.Duration(m.detector.LastingTime()))
+	m.byID["a"].refusesUntil, m.byID["b"].refusesUntil = c.now+1, c.now+1 // so c nominates the first write
 	c.drop = func(from, _ ID, msg *Message) bool { return from == "b" && msg.Kind != Vote }
 	c.propose("c", 1)
 	c.run()
 	assert.T(t, m.proposals.inflight == 0 && m.learnedIndex < m.lastNominated, m.proposals.inflight, m.learnedIndex)
-	m.self.slowSince = 1
+	m.byID["a"].refusesUntil = 0
 	assert.T(t, m.chooseNominator() == nil)
 	c.drop = nil
 	c.pass(DefaultFill)
-	m.self.slowSince = 1
 	assert.T(t, m.learnedIndex >= m.lastNominated)
 	to := m.chooseNominator()
 	assert.T(t, to != nil && to != m.self)
@@ -323,7 +272,7 @@ func (c *cluster) overload(t *testing.T, arrival func(from, to ID) int64) {
 			c.propose("a", key)
 		}
 	})
-	assert.Equal(t, slow, c.ms["a"].byID["b"].pace)
+	assert.Equal(t, detector.Slow, c.ms["a"].byID["b"].Pace())
 	assert.T(t, !c.mayRead("b"), "a slow member has a read lease")
 }
 
@@ -331,7 +280,7 @@ func (c *cluster) overload(t *testing.T, arrival func(from, to ID) int64) {
 func TestReadLeaseReturnsAfterLoad(t *testing.T) {
 	c := newCluster(t, 4096, "a", "b", "c")
 	atOnce := func(_, _ ID) int64 { return c.now }
-	for range maxRetests + 1 {
+	for range 9 { // more often than the detector retests a member that stays slow
 		c.overload(t, c.stutter("b"))
 		c.passApart(200*time.Millisecond, atOnce, func() {})
 		c.passApart(time.Second, atOnce, func() { assert.T(t, c.mayRead("b"), "no read lease at", c.now) })
@@ -348,7 +297,7 @@ func TestSlowMemberStaysSlowAfterLoad(t *testing.T) {
 		}
 		return c.now
 	}
-	staysSlow := func() { assert.Equal(t, slow, c.ms["a"].byID["b"].judged) }
+	staysSlow := func() { assert.Equal(t, detector.Slow, c.ms["a"].self.PaceOf(c.ms["a"].byID["b"].Peer)) }
 	c.overload(t, c.stutter("b"))
 	c.passApart(time.Second/5, atOnce, func() {
 		c.propose("a", uint64(c.now))

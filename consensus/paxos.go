@@ -177,7 +177,7 @@ func (in *instance) roundLost(r int64, c *config) bool {
 	if in.promise() > r {
 		rejects = rejects.with(c.self)
 	}
-	return rejects != 0 && (rejects | c.suspects).leavesNoMajority(len(c.nodes))
+	return rejects != 0 && (rejects | c.suspects()).leavesNoMajority(len(c.nodes))
 }
 
 // onInvite promises the round, if x coordinates it.
@@ -188,7 +188,7 @@ func (m *Machine) onInvite(x *node, msg *Message) {
 		switch c := m.configs.at(s); {
 		case m.win.isLearned(s):
 			m.send(x, Message{Kind: Value, Lo: s, Hi: s + 1, Value: in.value})
-		case c.self < 0, s > m.highestInUse && !c.owner(s).partitioned:
+		case c.self < 0, s > m.highestInUse && !c.owner(s).IsPartitioned():
 			// This node is no member, or x fills the slots of a healthy member ahead of use.
 		case in.voted() == msg.Round:
 			m.sendVote(x, s, in, c) // x asks for the present read lease holders

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/ha/doozer/consensus/internal/detector"
 )
 
 // ClockError is the largest error of a clock's rate: a clock shows between 1-ClockError and
@@ -152,14 +154,14 @@ const (
 // readLeaseLength returns the length of the read leases between this node and x. Between regions, a
 // read lease has to arrive, and then to count until the next one arrives.
 func (m *Machine) readLeaseLength(x *node) time.Duration {
-	if !m.distance.distant && !m.isHighRTT(x.answers.baseRTT) {
+	if !m.detector.IsDistant() && !x.HasHighRTT() {
 		return m.cfg.ReadLease
 	}
 	limit := MaxDefaultLease
 	if m.cfg.PreferReads {
 		limit = MaxDistantLease
 	}
-	return max(m.cfg.ReadLease, min(limit, m.cfg.ReadLease+time.Duration(x.answers.baseRTT)/2*3))
+	return max(m.cfg.ReadLease, min(limit, m.cfg.ReadLease+time.Duration(x.RTT().Base)/2*3))
 }
 
 // isInReach reports whether x is near enough for a read lease, which has to arrive before it ends.
@@ -168,10 +170,10 @@ func (m *Machine) readLeaseLength(x *node) time.Duration {
 // its return, while its pace is not known.
 func (m *Machine) isInReach(x *node) bool {
 	length := m.readLeaseLength(x)
-	if x.judged > quick || x.outlying || x.times.count < len(x.times.last) && !m.cfg.PreferReads {
+	if x.MayBeFar() {
 		length = m.cfg.ReadLease
 	}
-	return x.answers.baseRTT < scaleDuration(length, 1-ClockError)
+	return x.RTT().Base < scaleDuration(length, 1-ClockError)
 }
 
 func scaleDuration(d time.Duration, by float64) int64 { return int64(float64(d) * by) }
@@ -181,24 +183,19 @@ func scaleDuration(d time.Duration, by float64) int64 { return int64(float64(d) 
 // that this node knows, and be well connected to all members that are not suspect. While a mutation
 // is stuck, and for a while after, there are no read leases.
 func (m *Machine) mayHoldReadLease(x *node) bool {
-	if m.now < m.leases.grantAfter || m.mutationStuck() || !m.inAllConfigs(x) || !m.isMember(m.self) || m.isSuspect(x) {
+	if m.now < m.leases.grantAfter || m.mutationStuck() || !m.inAllConfigs(x) || !m.isMember(m.self) {
 		return false
 	}
-	if x.pace >= awaited || !m.isInReach(x) {
+	if x.Pace() >= detector.Awaited || !m.isInReach(x) {
 		return false // writes would wait for x, or the grant would arrive too late
 	}
-	for _, y := range m.nodes {
-		if y != x && m.isMember(y) && !m.isSuspect(y) && !(m.reportsHearing(x, y) && m.reportsHearing(y, x)) {
-			return false
-		}
-	}
-	return true
+	return x.IsWellConnected()
 }
 
 // mutationStuck reports whether a mutation that this node knows has not been learned for longer
 // than Config.Fill.
 func (m *Machine) mutationStuck() bool {
-	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.answerWait()
+	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.detector.AnswerWait()
 }
 
 // onGrant records how soon x answered, and its grant, if there is one. The grant counts from the
@@ -207,10 +204,7 @@ func (m *Machine) onGrant(x *node, msg *Message) {
 	if msg.Num <= 0 || msg.Num > m.now {
 		return
 	}
-	if m.now != m.health.pausedAt {
-		x.times.add(m.now - msg.Num)
-		x.answers = x.times.usualAndBaseRTT()
-	}
+	x.NoteAnswer(msg.Num)
 	until := msg.Num + scaleDuration(min(time.Duration(msg.Round), m.readLeaseLength(x)), 1-ClockError)
 	if until <= max(msg.Num, x.granted.until) {
 		return

@@ -129,7 +129,7 @@ func TestReadLeaseOutlastsAShorterOne(t *testing.T) {
 	long := b.held.until
 	assert.T(t, long-a.now > int64(DefaultFill), long-a.now)
 
-	b.answers.baseRTT = 0
+	b.NoteAnswer(a.now)
 	a.onReadLeaseRequest(b, 2)
 	assert.Equal(t, long, b.held.until)
 }
@@ -142,8 +142,10 @@ func TestReadLeasesEndBeforeARecovery(t *testing.T) {
 		a := c.ms["a"]
 		a.cfg.PreferReads = preferReads
 		b := a.byID["b"]
-		b.answers.baseRTT = int64(time.Minute)
-		a.health.pausedAt = a.now // the next answer does not change the RTT
+		for range 16 {
+			b.NoteAnswer(a.now - int64(time.Minute))
+		}
+		a.advanceClock(a.now + int64(time.Second)) // the first answer after a pause does not change the RTT
 		a.onGrant(b, &Message{Kind: Grant, Num: a.now, Round: int64(time.Hour)})
 
 		longest := scaleDuration(time.Duration(b.granted.until-a.now), 1/(1-ClockError))
@@ -254,7 +256,7 @@ func TestReadLeasesOnDemand(t *testing.T) {
 	for range 3 {
 		c.pass(6 * DefaultFill)
 		assert.Equal(t, []ID(nil), holders())
-		assert.T(t, c.ms["a"].byID["b"].times.enough(), "a still measures how soon b answers")
+		assert.T(t, !c.ms["a"].byID["b"].MayBeFar(), "a still measures how soon b answers")
 
 		now := c.now
 		assert.T(t, !c.readsAtOnce("b", 1))

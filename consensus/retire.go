@@ -34,17 +34,17 @@ func (m *Machine) Retire() time.Duration {
 	}
 	length := m.cfg.ReadLease
 	for _, x := range m.nodes {
-		if m.hearsFrom(x) && m.isMember(x) {
+		if x.IsHeard() && m.isMember(x) {
 			length = max(length, m.readLeaseLength(x))
 		}
 	}
-	return time.Duration(scaleDuration(length, 1+ClockError) + m.health.farthest)
+	return time.Duration(scaleDuration(length, 1+ClockError) + m.detector.FarthestRTT())
 }
 
 // announceRetirement tells x to forward nothing to this node, if it has retired. Nodes of version
 // 1.0 and before ignore that, since no mutation has the number 0.
 func (m *Machine) announceRetirement(x *node) {
-	if m.retirement.begun && x != m.self && x.linked {
+	if m.retirement.begun && x != m.self && x.IsLinked() {
 		m.send(x, Message{Kind: ForwardRefused})
 	}
 }

@@ -21,7 +21,7 @@ package consensus
 // owner's NOMINATE, whose vote named the read lease holders in held.
 func (m *Machine) countFirstVotes(s int64, in *instance, c *config, owner *node, held members) {
 	own := m.readLeaseHolders(c)
-	if m.distance.distant && m.hasLowLoad() {
+	if m.detector.IsDistant() && m.hasLowLoad() {
 		for _, x := range c.nodes {
 			if x != owner && x != m.self && m.isNeededBy(x) {
 				m.send(x, Message{Kind: Vote, Lo: s, Hi: s + 1, Round: 1, Num: int64(own), Flag: true})

@@ -5,11 +5,11 @@ package consensus
 func (m *Machine) Step(now int64, from ID, msgs []Message) {
 	m.advanceClock(now)
 	x := m.byID[from]
-	if x == nil || x == m.self || !x.linked {
+	if x == nil || x == m.self || !x.IsLinked() {
 		return
 	}
 
-	x.heard = m.now
+	x.NoteMessage()
 	for i := range msgs {
 		msg := &msgs[i]
 		if len(msg.Value) == 0 {

@@ -30,6 +30,7 @@ func TestMutantsApply(t *testing.T) {
 	assert.Equal(t, nil, err)
 	checkers := map[string]*checker{
 		"consensus": newChecker(t, root, "consensus"),
+		"detector":  newChecker(t, root, "consensus/internal/detector"),
 		"sim":       newChecker(t, root, "consensus/sim"),
 		"store":     newChecker(t, root, "store"),
 	}

@@ -77,8 +77,8 @@ func (b *bench) tryMutant(ctx context.Context, m *planted.Bug) (*outcome, error)
 
 // runScript reports whether m's script fails. Any other failure is an error.
 func (b *bench) runScript(ctx context.Context, overlay string, m *planted.Bug) (bool, error) {
-	out, err := b.runCommand(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.Script+"$", "./consensus",
-		"./consensus/sim")
+	out, err := b.runCommand(ctx, "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+m.Script+"$", "./consensus",
+		"./consensus/internal/detector", "./consensus/sim")
 	failed := strings.Contains(string(out), "--- FAIL: "+m.Script)
 	if err != nil && !failed {
 		return false, fmt.Errorf("%w\n%s", err, out)

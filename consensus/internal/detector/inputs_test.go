@@ -1,4 +1,4 @@
-package consensus
+package detector
 
 import (
 	"go/ast"
@@ -15,7 +15,7 @@ import (
 
 // timeInputs are the inputs of updateLiveness that change as time passes. They need no setter,
 // because every heartbeat calls updateLiveness.
-var timeInputs = []string{"now", "heard", "since", "idle"}
+var timeInputs = []string{"now", "heardAt", "since", "idle"}
 
 // TestLivenessIsUpdated: updateLiveness reads fields, itself and through the functions that it
 // calls. Each function that assigns one of them also calls updateLiveness, or all its callers do.
@@ -23,7 +23,7 @@ func TestLivenessIsUpdated(t *testing.T) {
 	p := parsePackage(t)
 	update := p.function(t, "updateLiveness")
 	inputs := p.fieldsReadBy(update, map[*types.Func]bool{})
-	for _, name := range []string{"linked", "hears", "outsideWindow", "configs", "nodes"} {
+	for _, name := range []string{"linked", "report", "OutsideWindow", "groups", "members"} {
 		assert.T(t, slices.ContainsFunc(inputs, func(f *types.Var) bool { return f.Name() == name }), name)
 	}
 
@@ -78,7 +78,7 @@ func parsePackage(t *testing.T) *source {
 	}
 
 	config := types.Config{Importer: noPackages{}, Error: func(error) {}}
-	_, _ = config.Check("consensus", fset, files, &p.info) // values from other packages have no type
+	_, _ = config.Check("detector", fset, files, &p.info) // values from other packages have no type
 	for _, file := range files {
 		for _, d := range file.Decls {
 			if d, ok := d.(*ast.FuncDecl); ok {

@@ -1,0 +1,211 @@
+package detector
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// MaxMembers is the largest size of a Group.
+	MaxMembers = 16
+
+	// MaxReported limits the members in a Report.
+	MaxReported = 64
+
+	// DefaultFill is the default of Config.Fill. A longer one does not change which RTTs are high.
+	DefaultFill = 70 * time.Millisecond
+)
+
+// Config configures a Detector.
+type Config struct {
+	Self        string        // this node's id
+	Fill        time.Duration // how long a member may be silent on a quiet network
+	PreferReads bool          // far members count as quick
+}
+
+// Detector is one node's view of the other nodes, and of the links between them. All times are
+// nanoseconds of the node's monotonic clock.
+type Detector struct {
+	fill        int64
+	preferReads bool
+
+	now      int64
+	pausedAt int64 // when this node's last pause ended
+	idle     bool  // this node has no work, so its heartbeats are rarer
+
+	self   *Peer
+	peers  []*Peer  // with self, in the order in which they became known
+	groups []*Group // the first one is in force
+
+	// This node's own report.
+	heard    []*Peer
+	heardIDs []string // never modified: messages refer to it
+	paces    Paces
+
+	// Computed by updateLiveness.
+	filler     *Peer
+	brokenLink bool
+
+	// Computed by Judge.
+	farthest int64 // the highest base RTT to a member that this node hears
+	nearest  RTT   // of the last member that this node needs for a quorum
+	distant  bool
+	nearAt   int64 // when the nearest quorum was last near; 0: never
+}
+
+// Peer is what a Detector knows about a node, which may be its own one.
+type Peer struct {
+	d  *Detector
+	id string
+
+	linked  bool
+	since   int64  // when it became a member
+	heardAt int64  // when its last message arrived; 0: never
+	report  Report // from its last heartbeat
+
+	trips  roundTrips
+	rating rating // by this node's measurements
+
+	// Computed by updateLiveness.
+	partitioned bool
+	partitions  int
+	pace        Pace
+	awaitedBy   int
+	outlying    bool
+
+	slowSince int64 // 0: its pace is not slow
+}
+
+// Group is a set of members.
+type Group struct {
+	members  []*Peer
+	suspects uint64 // computed by updateLiveness
+}
+
+// NewGroup returns the group of these members.
+func NewGroup(members []*Peer) *Group { return &Group{members: members} }
+
+// Suspects returns the suspect members, as a bit for each place in the group.
+func (g *Group) Suspects() uint64 { return g.suspects }
+
+func (g *Group) quorum() int { return len(g.members)/2 + 1 }
+
+// Report is what a heartbeat says about its sender's view.
+type Report struct {
+	Hears         []string // the other members that the sender hears
+	Paces         Paces    // of those members
+	OutsideWindow bool     // the sender knows of use beyond its window, because it was paused
+}
+
+// New returns a detector that knows only its own node. The caller has to call SetGroups next.
+func New(cfg Config) *Detector {
+	d := &Detector{fill: int64(cfg.Fill), preferReads: cfg.PreferReads}
+	d.self = d.AddPeer(cfg.Self)
+	return d
+}
+
+// Self returns the detector's own node.
+func (d *Detector) Self() *Peer { return d.self }
+
+// AddPeer adds a node, which has no link yet.
+func (d *Detector) AddPeer(id string) *Peer {
+	p := &Peer{d: d, id: id}
+	d.peers = append(d.peers, p)
+	return p
+}
+
+// RemovePeer removes a node that is neither linked nor a member.
+func (d *Detector) RemovePeer(gone *Peer) {
+	d.peers = slices.DeleteFunc(d.peers, func(p *Peer) bool { return p == gone })
+}
+
+// SetGroups sets the members: first those in force, then those of each change that is under way.
+func (d *Detector) SetGroups(groups []*Group) {
+	d.groups = groups
+	d.updateLiveness()
+}
+
+// SetTime advances the time. If this node did not run for the last paused nanoseconds, it does not
+// blame the others for their silence during that time.
+func (d *Detector) SetTime(now, paused int64) {
+	if d.now == 0 {
+		for _, p := range d.peers {
+			p.since = now
+		}
+	}
+	d.now = now
+	if paused <= 0 {
+		return
+	}
+
+	d.pausedAt = now
+	for _, p := range d.peers {
+		if p.heardAt > 0 {
+			p.heardAt += paused
+		}
+	}
+}
+
+// SetIdle says whether this node has no work, and may send fewer heartbeats.
+func (d *Detector) SetIdle(idle bool) { d.idle = idle }
+
+// NoteJoined says that p becomes a member. It is not partitioned until the others have had the time
+// to report on it.
+func (p *Peer) NoteJoined() { p.since = p.d.now }
+
+// SetLinked says that a connection to p has begun or ended.
+func (p *Peer) SetLinked(linked bool) {
+	p.linked = linked
+	if linked {
+		p.heardAt = p.d.now
+	}
+	p.d.updateLiveness()
+}
+
+// NoteMessage says that a message from p has arrived.
+func (p *Peer) NoteMessage() { p.heardAt = p.d.now }
+
+// NoteAnswer says that p has answered the heartbeat that this node sent at sentAt.
+func (p *Peer) NoteAnswer(sentAt int64) {
+	if p.d.now != p.d.pausedAt {
+		p.trips.add(p.d.now - sentAt)
+	}
+}
+
+// SetReport takes the report in a heartbeat of p.
+func (p *Peer) SetReport(r Report) {
+	old := &p.report
+	if old.OutsideWindow == r.OutsideWindow && old.Paces == r.Paces && slices.Equal(old.Hears, r.Hears) {
+		return
+	}
+	p.report = Report{slices.Clone(r.Hears), r.Paces, r.OutsideWindow}
+	p.d.updateLiveness()
+}
+
+// ReviewHearing lists the members that this node hears, and reports whether they have changed. Then
+// the caller has to call Judge, and send heartbeats.
+func (d *Detector) ReviewHearing() (changed bool) {
+	d.heard = d.heard[:0]
+	for _, p := range d.peers {
+		if len(d.heard) < MaxReported && p != d.self && p.IsHeard() && p.isMember() {
+			d.heard = append(d.heard, p)
+		}
+	}
+	if slices.EqualFunc(d.heard, d.heardIDs, func(p *Peer, id string) bool { return p.id == id }) {
+		return false
+	}
+
+	d.heardIDs = nil
+	for _, p := range d.heard {
+		d.heardIDs = append(d.heardIDs, p.id)
+	}
+	return true
+}
+
+// OwnReport returns the members that this node hears and their paces, for its heartbeats.
+func (d *Detector) OwnReport() (hears []string, paces Paces) { return d.heardIDs, d.paces }
+
+// isMember reports whether p is in any group.
+func (p *Peer) isMember() bool {
+	return slices.ContainsFunc(p.d.groups, func(g *Group) bool { return slices.Contains(g.members, p) })
+}

@@ -1,0 +1,39 @@
+// Package detector is the failure detector of package consensus. It takes heartbeats, link events
+// and the time. It answers two questions: how long to wait for a member, and how to treat it. It has
+// no clock, network or random source. A wrong answer costs time, and never safety.
+//
+// # States
+//
+// A member's base RTT is the minimum of its last 16 heartbeat round trips. A node's nearest quorum
+// is the one that answers first. The times are those for the default fill.
+//
+//	x is         condition                                effect
+//
+//	silent       no link, or no message within the        heartbeats do not list x; no writes are
+//	             silence limit                            forwarded to it
+//	suspect      it is silent, does not hear this node,   its slots in use are filled sooner; x
+//	             or is behind its window                  gets no read lease
+//	partitioned  it has two-way links with less than a    its slots are filled ahead of use
+//	             quorum
+//	far          at another member, its base RTT exceeds  x skips its slots ahead of use
+//	             the median RTT of the nearest quorum
+//	             by an eighth plus 2 ms
+//	awaited      it is far from a member that writes      also, x gets no read lease
+//	slow         its median RTT exceeds that limit, and   also, x forwards its writes if that
+//	             its base RTT does not explain it         lasts for 2.2 s
+//	outlying     a majority reports it as far, awaited    nodes prefer to forward their writes
+//	             or slow                                  to other members
+//	distant      the base RTT to its own nearest quorum   x shares its votes, and sends fewer
+//	             exceeds 9 ms                             heartbeats; read leases are longer
+//	remote       it is distant and outlying               x forwards its writes, unless it is the
+//	                                                      main writer
+//
+// With Config.PreferReads no member is far, awaited or remote.
+//
+// # Files
+//
+//   - detector.go: the inputs
+//   - liveness.go: silent, suspect and partitioned members
+//   - round_trips.go, pace.go: the measurements, and far and slow members
+//   - timeouts.go: how long to wait
+package detector

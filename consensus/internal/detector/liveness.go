@@ -1,0 +1,115 @@
+package detector
+
+import "slices"
+
+// Liveness means here: which members are suspect or partitioned, which one fills their slots, and
+// whether two members do not hear each other. A write needs it several times. So updateLiveness
+// computes it in advance, and a write only reads fields.
+//
+// It depends on the links, the reports, the groups, and the time. Each of the first three has one
+// setter, which ends with updateLiveness (TestLivenessIsUpdated). Judge calls it with every
+// heartbeat of this node, so a silence is noticed at most one heartbeat late.
+
+// IsLinked reports whether there is a connection to p.
+func (p *Peer) IsLinked() bool { return p.linked }
+
+// HeardAt returns when p's last message arrived, or 0.
+func (p *Peer) HeardAt() int64 { return p.heardAt }
+
+// IsHeard reports whether p is this node, or is not silent.
+func (p *Peer) IsHeard() bool {
+	return p == p.d.self || (p.linked && p.silence() <= p.d.SilenceLimit())
+}
+
+func (p *Peer) silence() int64 { return p.d.now - p.heardAt }
+
+// Hears reports whether p hears q: by p's last heartbeat, or directly if p is this node.
+func (p *Peer) Hears(q *Peer) bool {
+	if p == p.d.self {
+		return q.IsHeard()
+	}
+	return p == q || slices.Contains(p.report.Hears, q.id)
+}
+
+// IsSuspect reports whether p is considered failed: it is silent, is behind its window, or does not
+// hear this node. The last one applies only if this node is a member, since heartbeats list members
+// only.
+func (p *Peer) IsSuspect() bool {
+	self := p.d.self
+	deaf := !p.Hears(self) && self.isMember()
+	return p != self && (!p.IsHeard() || deaf || p.report.OutsideWindow)
+}
+
+// CountLinks counts the members in force that have a two-way link to p, and p itself.
+func (p *Peer) CountLinks() (n int) {
+	for _, q := range p.d.groups[0].members {
+		isKnown := p.IsHeard() || q.IsHeard()
+		if q == p || (isKnown && p.Hears(q) && q.Hears(p)) {
+			n++
+		}
+	}
+	return n
+}
+
+// IsPartitioned reports whether p is a member with two-way links to less than a quorum.
+func (p *Peer) IsPartitioned() bool { return p.partitioned }
+
+// Partitions returns how often p has become partitioned.
+func (p *Peer) Partitions() int { return p.partitions }
+
+// IsWellConnected reports whether p is not suspect, and has two-way links to all members that are
+// not suspect either.
+func (p *Peer) IsWellConnected() bool {
+	for _, q := range p.d.peers {
+		if q != p && q.isMember() && !q.IsSuspect() && !(p.Hears(q) && q.Hears(p)) {
+			return false
+		}
+	}
+	return !p.IsSuspect()
+}
+
+// IsFiller reports whether p is the lowest healthy member, which fills the slots of partitioned ones.
+func (p *Peer) IsFiller() bool { return p == p.d.filler }
+
+// HasBrokenLink reports whether this node hears two members, one of which does not hear the other.
+func (d *Detector) HasBrokenLink() bool { return d.brokenLink }
+
+// updateLiveness computes the liveness of the members.
+func (d *Detector) updateLiveness() {
+	current := d.groups[0]
+	d.filler, d.brokenLink = nil, false
+	for _, g := range d.groups {
+		g.suspects = 0
+		for place, p := range g.members {
+			if p.IsSuspect() {
+				g.suspects |= 1 << place
+			}
+			p.setPartitioned(d.now-p.since > d.fill && p.CountLinks() < current.quorum())
+			d.brokenLink = d.brokenLink || p.missesAnyOf(g)
+		}
+	}
+
+	for _, g := range d.groups {
+		g.updatePaces()
+	}
+	for _, p := range current.members {
+		isBetter := d.filler == nil || (d.filler.pace == Slow && p.pace < Slow)
+		if isBetter && !p.partitioned && !p.IsSuspect() {
+			d.filler = p
+		}
+	}
+}
+
+func (p *Peer) setPartitioned(partitioned bool) {
+	if partitioned && !p.partitioned {
+		p.partitions++
+	}
+	p.partitioned = partitioned
+}
+
+// missesAnyOf reports whether this node hears p, and a third member of g that p does not hear.
+func (p *Peer) missesAnyOf(g *Group) bool {
+	return p.IsHeard() && slices.ContainsFunc(g.members, func(q *Peer) bool {
+		return q != p.d.self && q.IsHeard() && !p.Hears(q)
+	})
+}

@@ -1,0 +1,235 @@
+package detector
+
+import "slices"
+
+// A write needs the skips of the owners below it, and the votes of members with a read lease. So
+// one slow or distant member could delay all writes. Therefore each member compares the RTTs of the
+// others with that of its nearest quorum, and reports the paces in its heartbeats. The highest pace
+// counts.
+//
+// A member is slow after four measurements in a row, and quick again after 16 times fill without
+// any. A full load of writes can make a healthy member slow. That ends with the load, so then three
+// prompt answers in a row make it quick again: see hasRecovered.
+
+// Pace says how soon a member answers. Each value has the effects of the ones before it.
+type Pace uint8
+
+// The paces. Heartbeats carry these numbers.
+const (
+	Quick   Pace = iota // its answers arrive about as soon as those of the nearest quorum
+	Far                 // its base RTT is higher: it skips its slots ahead of use
+	Awaited             // it is far, and a member that writes would wait for its vote: it gets no read lease
+	Slow                // it answers later than its RTT explains: it forwards its writes
+)
+
+// Paces has the paces of a list of members, as two bits for each.
+type Paces struct{ Low, High int64 }
+
+func (s Paces) of(i int) Pace {
+	if i < 0 {
+		return Quick
+	}
+	return Pace(s.Low>>i&1 | s.High>>i&1<<1)
+}
+
+func (s Paces) with(i int, p Pace) Paces {
+	return Paces{Low: s.Low | int64(p&1)<<i, High: s.High | int64(p>>1)<<i}
+}
+
+// Pace returns the highest pace that a healthy member reports for p.
+func (p *Peer) Pace() Pace { return p.pace }
+
+// PaceOf returns how p rates q, by p's last heartbeat or this node's own measurements. It returns
+// Quick if p is silent.
+func (p *Peer) PaceOf(q *Peer) Pace {
+	switch {
+	case p == q || !p.IsHeard():
+		return Quick
+	case p == p.d.self:
+		return q.rating.pace
+	}
+	return p.report.Paces.of(slices.Index(p.report.Hears, q.id))
+}
+
+// AwaitedBy returns how many members report that p is not quick.
+func (p *Peer) AwaitedBy() int { return p.awaitedBy }
+
+// IsOutlying reports whether a majority of the members reports that p is not quick.
+func (p *Peer) IsOutlying() bool { return p.outlying }
+
+// MayBeFar reports whether p is not quick, or has answered too few heartbeats to know.
+func (p *Peer) MayBeFar() bool {
+	isNew := p.trips.count < len(p.trips.last) && !p.d.preferReads
+	return isNew || p.rating.pace > Quick || p.outlying
+}
+
+// IsLastinglySlow reports whether p has been slow for so long that its slowness was measured more
+// than once. A busy machine can make a healthy member look slow for a moment.
+func (p *Peer) IsLastinglySlow() bool {
+	return p.slowSince > 0 && p.d.now-p.slowSince > p.d.LastingTime()
+}
+
+// IsRemote reports whether this node is so far from the others that they should not wait for its
+// entries.
+func (d *Detector) IsRemote() bool { return d.distant && d.self.outlying && !d.preferReads }
+
+// Load describes the recent writes.
+type Load struct {
+	Writing    bool // this node writes more than the pulse of an idle one
+	QuietBeats int  // heartbeats in a row with far fewer writes than there were lately
+}
+
+// paceMargin is how much later an answer may come, as a part of the fill time: 2 ms of 70.
+const paceMargin = 32
+
+// Judge updates all states from the measurements. The caller calls it after ReviewHearing, each
+// time before it sends its heartbeats.
+func (d *Detector) Judge(load Load) {
+	measured := d.judgeDistances()
+	for _, p := range d.peers {
+		if p != d.self {
+			d.ratePeer(p, measured, load)
+		}
+	}
+
+	d.paces = Paces{}
+	for i, p := range d.heard {
+		d.paces = d.paces.with(i, p.rating.pace)
+	}
+
+	d.updateLiveness()
+	for _, p := range d.peers {
+		if p.pace < Slow {
+			p.slowSince = 0
+		} else if p.slowSince == 0 {
+			p.slowSince = d.now
+		}
+	}
+}
+
+// ratePeer compares p with the nearest quorum, if that has been measured.
+func (d *Detector) ratePeer(p *Peer, measured bool, load Load) {
+	margin := min(d.fill, int64(DefaultFill)) / paceMargin
+	pace := Quick
+	if measured && p.trips.enough() && p.isMember() {
+		pace = compareRTTs(p.trips.RTT, d.nearest, margin)
+	}
+
+	switch {
+	case pace == Far && d.preferReads:
+		pace = Quick
+	case pace == Far && load.Writing:
+		pace = Awaited
+	}
+	if p.hasRecovered(load, d.nearest.Base+margin) {
+		pace, p.rating.pace = Quick, Quick
+	}
+	p.rating.update(pace, d.now, CalmFills*d.fill)
+}
+
+// compareRTTs returns the pace of a member with the RTT x. nearest is that of the nearest quorum,
+// and margin is a difference that does not count.
+func compareRTTs(x, nearest RTT, margin int64) Pace {
+	limit := nearest.Usual + nearest.Usual/8 + margin
+	switch {
+	case x.Usual <= limit:
+		return Quick
+	case x.Base <= limit, x.Usual-x.Base > 2*(nearest.Usual-nearest.Base)+2*margin:
+		return Slow
+	}
+	return Far
+}
+
+const (
+	promptInRow = 3
+	maxRetests  = 8 // of a slow member: if it is slow by itself, it also answers promptly at times
+)
+
+// hasRecovered reports whether a load has just ended, and p's latest answers took at most limit.
+// The median of its answers then still describes the load. It is called once for each judgement.
+func (p *Peer) hasRecovered(load Load, limit int64) bool {
+	r := &p.rating
+	if r.pace != Slow {
+		r.retests = 0
+	}
+	if load.QuietBeats < promptInRow || r.retests >= maxRetests || !p.trips.enough() {
+		return false
+	}
+	r.retests++
+	return p.trips.longestOfLast(promptInRow) <= limit
+}
+
+// rating is a member's pace by this node's measurements.
+type rating struct {
+	pace    Pace
+	at      int64 // when a measurement last confirmed it
+	late    int   // measurements of a higher pace since then
+	retests int   // since it became slow: see hasRecovered
+}
+
+// lateInRow is how many measurements in a row make a member slower. The first ones may compare times
+// from before and after a change of the network.
+const lateInRow = 4
+
+// update sets the pace: after a few measurements in a row if it is slower than before, and after
+// calm without such a one if it is quicker.
+func (r *rating) update(pace Pace, now, calm int64) {
+	if pace > r.pace {
+		r.late++
+	} else {
+		r.late = 0
+	}
+	switch {
+	case pace > r.pace && r.late < lateInRow:
+	case pace < r.pace && now-r.at <= calm:
+	default:
+		r.pace, r.at, r.late = pace, now, 0
+	}
+}
+
+// updatePaces sets the pace of each member to the highest that this node or a member that it hears
+// reports. A slow member cannot measure the others: its own stops make them look slow. So its report
+// counts only if no fewer members say that of the other one.
+func (g *Group) updatePaces() {
+	var slowFor [MaxMembers]int
+	for i, q := range g.members {
+		q.awaitedBy = 0
+		for _, p := range g.members {
+			switch p.PaceOf(q) {
+			case Slow:
+				slowFor[i]++
+				fallthrough
+			case Far, Awaited:
+				q.awaitedBy++
+			}
+		}
+		q.outlying = (q.awaitedBy > 0 || q.outlying) && g.callsOutlying(q)
+	}
+
+	for i, q := range g.members {
+		q.pace = Quick
+		for k, p := range g.members {
+			if pace := p.PaceOf(q); pace < Slow || slowFor[k] <= slowFor[i] {
+				q.pace = max(q.pace, pace)
+			}
+		}
+	}
+}
+
+// callsOutlying reports whether a majority of g says that q is not quick. One lost packet can silence
+// a distant member for longer than fill, and that changes nothing: the last report of a member counts
+// until it is partitioned, and one that does not hear q agrees with the previous result.
+func (g *Group) callsOutlying(q *Peer) bool {
+	votes := 0
+	for _, p := range g.members {
+		says := q.rating.pace > Quick
+		if p != p.d.self {
+			i := slices.Index(p.report.Hears, q.id)
+			says = p.linked && (p.report.Paces.of(i) > Quick || (i < 0 && q.outlying))
+		}
+		if says && p != q && !p.partitioned {
+			votes++
+		}
+	}
+	return votes >= g.quorum()
+}

@@ -1,0 +1,115 @@
+package detector
+
+import (
+	"cmp"
+	"slices"
+)
+
+// RTT is how long a member takes to answer a heartbeat. It is zero before the first answer.
+type RTT struct {
+	Usual int64 // the median, which one long pause does not change
+	Base  int64 // the minimum
+}
+
+// roundTrips are the latest times from a heartbeat to its answer.
+type roundTrips struct {
+	last  [16]int64 // a ring
+	count int       // of all so far
+	RTT             // of last
+}
+
+func (t *roundTrips) add(took int64) {
+	t.last[t.count%len(t.last)] = took
+	t.count++
+
+	sorted := t.last
+	n := min(t.count, len(sorted))
+	slices.Sort(sorted[:n])
+	t.RTT = RTT{Usual: sorted[n/2], Base: sorted[0]}
+}
+
+// enough reports whether there are enough times to judge by.
+func (t *roundTrips) enough() bool { return t.count >= len(t.last)/2 }
+
+// longestOfLast returns the longest of the last n times. There must be so many.
+func (t *roundTrips) longestOfLast(n int) (longest int64) {
+	for i := t.count - n; i < t.count; i++ {
+		longest = max(longest, t.last[i%len(t.last)])
+	}
+	return longest
+}
+
+// RTT returns how long p takes to answer.
+func (p *Peer) RTT() RTT { return p.trips.RTT }
+
+// HasHighRTT reports whether the link to p is one between regions.
+func (p *Peer) HasHighRTT() bool { return p.d.isHighRTT(p.trips.Base) }
+
+// IsNearerThan reports whether p's base RTT is known, and clearly lower than q's.
+func (p *Peer) IsNearerThan(q *Peer) bool {
+	return p.trips.enough() && p.trips.Base+p.trips.Base/16 < q.trips.Base
+}
+
+// highRTT is the base RTT of a link between regions, as a part of the fill time: 9 ms of 70.
+const highRTT = 8
+
+func (d *Detector) isHighRTT(base int64) bool { return base > min(d.fill, int64(DefaultFill))/highRTT }
+
+// QuorumRTT returns the RTT of the last member that this node needs for a quorum, or zero.
+func (d *Detector) QuorumRTT() RTT { return d.nearest }
+
+// FarthestRTT returns the highest base RTT to a member that this node hears, up to maxBaseRTT.
+func (d *Detector) FarthestRTT() int64 { return d.farthest }
+
+// IsDistant reports whether this node's nearest quorum is in another region.
+func (d *Detector) IsDistant() bool { return d.distant }
+
+// maxBaseRTT limits the RTT of a single member with which timeouts grow, in fill times.
+const maxBaseRTT = 8
+
+func (p *Peer) cappedBaseRTT() int64 { return min(p.trips.Base, maxBaseRTT*p.d.fill) }
+
+// judgeDistances finds the nearest quorum and the farthest member, and reports whether a quorum has
+// been measured. A busy machine can make an RTT look high for a moment, so a member that was near
+// becomes distant only after LastingTime.
+func (d *Detector) judgeDistances() (measured bool) {
+	d.nearest, measured = d.findNearestQuorum()
+	if measured {
+		if !d.isHighRTT(d.nearest.Base) {
+			d.nearAt = d.now
+		}
+		d.distant = d.nearAt == 0 || d.now-d.nearAt > d.LastingTime()
+	}
+
+	d.farthest = 0
+	for _, p := range d.peers {
+		if p.isMember() && p.IsHeard() {
+			d.farthest = max(d.farthest, p.cappedBaseRTT())
+		}
+	}
+	return measured
+}
+
+// findNearestQuorum returns the RTT of the last member that this node needs for a quorum, if the
+// members answer as soon as usual.
+func (d *Detector) findNearestQuorum() (RTT, bool) {
+	g := d.groups[0]
+	others := g.quorum() - 1
+	if !slices.Contains(g.members, d.self) || others == 0 {
+		return RTT{}, false
+	}
+
+	var buf [MaxMembers]RTT
+	times := buf[:0]
+	for _, p := range g.members {
+		if p.trips.enough() && p.IsHeard() {
+			times = append(times, p.trips.RTT)
+		}
+	}
+
+	if len(times) < others {
+		return RTT{}, false
+	}
+	slices.SortFunc(times, func(a, b RTT) int { return cmp.Compare(a.Usual, b.Usual) })
+	return times[others-1], true
+}

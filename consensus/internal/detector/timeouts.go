@@ -1,0 +1,61 @@
+package detector
+
+// CalmFills is the time, in fill times, after which a member that answers more quickly gets a
+// better pace.
+const CalmFills = 16
+
+// LastingTime returns how long a state such as slow or distant has to last before this node acts on
+// it: by default 2.2 s. A single wrong measurement expires in half of that time.
+func (d *Detector) LastingTime() int64 { return 2 * CalmFills * d.fill }
+
+// BusyBeatInterval returns the time between two heartbeats while there is work.
+func (d *Detector) BusyBeatInterval() int64 { return d.fill / 4 }
+
+// BeatInterval returns the time between two heartbeats.
+func (d *Detector) BeatInterval() int64 {
+	if d.idle || d.distant {
+		return 2 * d.BusyBeatInterval()
+	}
+	return d.BusyBeatInterval()
+}
+
+// SilenceLimit returns the time without a message after which a node is silent. It is higher while
+// heartbeats are rarer.
+func (d *Detector) SilenceLimit() int64 { return d.fill + d.BeatInterval() - d.BusyBeatInterval() }
+
+// RepeatWait returns the time after which an unanswered message may be lost.
+func (d *Detector) RepeatWait() int64 { return max(d.fill/4, d.farthest/4*5) }
+
+// RoundWait returns the time that another member gets for a round of Paxos.
+func (d *Detector) RoundWait() int64 { return max(d.fill/2, d.farthest/2*5) }
+
+// AnswerWait returns how long this node waits for healthy members before it does something else.
+func (d *Detector) AnswerWait() int64 { return max(d.fill, d.RoundWait()) }
+
+// OwnerWait returns how long the log waits for an entry of p. A suspect member in another region
+// gets a round trip more than fill, which is what a lost packet costs: a round that begins too early
+// takes two.
+func (p *Peer) OwnerWait() int64 {
+	if !p.IsSuspect() {
+		return p.d.AnswerWait()
+	}
+	wait := p.d.fill
+	if p.linked && p.HasHighRTT() {
+		wait += p.cappedBaseRTT()
+	}
+	return wait
+}
+
+// IsHeldUp reports whether this node is distant, and one lost packet can explain p's silence.
+func (p *Peer) IsHeldUp() bool {
+	return p.d.distant && p.linked && !p.partitioned && p.silence() <= p.d.AnswerWait()
+}
+
+// deadFills is the silence, in fill times, after which a partitioned member has probably died.
+const deadFills = 5
+
+// SeemsDead reports whether p has probably died. A silence is not enough, since lost packets cause
+// long ones on a long link. The other members must not hear p either.
+func (p *Peer) SeemsDead() bool {
+	return p.partitioned && !p.d.self.partitioned && p.silence() > deadFills*p.d.fill
+}

@@ -1,0 +1,35 @@
+package consensus
+
+import "github.com/ha/doozer/consensus/internal/detector"
+
+// hasLoad reports whether there were writes lately.
+func (m *Machine) hasLoad() bool { return m.writes != [2]int64{} }
+
+// lowLoad is the number of mutations between two heartbeats up to which members spend messages to
+// save time: about 3,600 a second at a distant member. Shared votes grow with the square of the
+// number of members, and under a higher load they would take processor time that the writes need.
+const lowLoad = 128
+
+// hasLowLoad reports whether the recent heartbeat intervals had at most lowLoad mutations each.
+func (m *Machine) hasLowLoad() bool { return max(m.writes[0], m.writes[1]) <= lowLoad }
+
+// quietPart says when a load has ended: the writes fall below this part of it.
+const quietPart = 8
+
+// countQuietBeat counts the heartbeats in a row whose interval had less than 1/quietPart of the
+// recent writes, which shows that a load has ended. It runs before the count of writes is reset.
+func (m *Machine) countQuietBeat() {
+	m.quietBeats++
+	if m.writes[0] >= m.writes[1]/quietPart {
+		m.quietBeats = 0
+	}
+}
+
+// writesMuch reports whether this node writes more than the pulse of an idle one.
+func (m *Machine) writesMuch() bool { return m.wroteTwiceWithin(detector.CalmFills / 2) }
+
+// wroteTwiceWithin reports whether this node nominated two mutations within the last fills fill
+// times.
+func (m *Machine) wroteTwiceWithin(fills int64) bool {
+	return m.wroteAt[0] > 0 && m.now-m.wroteAt[0] < fills*int64(m.cfg.Fill)
+}

@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/consistency"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // campaign is one cluster under faults and load. After each outage it must continue by itself, with
@@ -26,6 +26,7 @@ type campaign struct {
 	*options
 	dir     string // for logs, disks and histories
 	net     network
+	cluster *testcluster.Cluster
 	hosts   []*host
 	members int     // the other hosts are spares
 	can     ability // to cause faults
@@ -69,16 +70,11 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 	if w.canCut() {
 		c.can = canCut
 	}
-	secrets, err := setSecrets(opt.seed)
-	if err != nil {
-		return errors.Join(err, w.close())
-	}
 	mode := "durable"
 	if c.fast {
 		mode = "fast"
 	}
-	fmt.Printf("seed %d: %d members and %d spare in the %s mode, %s; %v\n",
-		opt.seed, members, hosts-members, mode, secrets, w)
+	fmt.Printf("seed %d: %d members and %d spare in the %s mode; %v\n", opt.seed, members, hosts-members, mode, w)
 
 	err = c.run(ctx, hosts)
 	for _, h := range c.hosts {
@@ -88,6 +84,7 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 		keepAs := ""
 		if err != nil {
 			keepAs = filepath.Join(dir, "journal-"+h.String())
+			err = errors.Join(err, h.saveLogs(dir))
 		}
 		err = errors.Join(err, h.disk.close(keepAs))
 	}
@@ -100,20 +97,17 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 	return err
 }
 
-// setSecrets gives this process and those that it starts the secrets of a cluster: none, one for
-// writes, or two.
-func setSecrets(seed uint64) (name string, err error) {
-	if seed%3 == 0 {
-		return "without secrets", nil
+func (c *campaign) run(ctx context.Context, hosts int) (err error) {
+	c.cluster, err = testcluster.NewCluster(ctx, testcluster.Config{
+		Dir: c.dir, Members: c.members, Spares: hosts - c.members, Hosts: c.net.hosts(), Doozerd: c.bin,
+		Settings: []string{fmt.Sprint("timeout = ", c.timeout), fmt.Sprint("fast-writes = ", c.fast)},
+	})
+	if err != nil {
+		return err
 	}
-	if err := os.Setenv(access.RWVariable, "write"); seed%3 == 1 || err != nil {
-		return "with a secret for writes", err
-	}
-	return "with secrets for reads and for writes", os.Setenv(access.ROVariable, "read")
-}
+	defer c.cluster.Close()
 
-func (c *campaign) run(ctx context.Context, hosts int) error {
-	if err := c.boot(ctx, hosts); err != nil {
+	if err := c.boot(ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -151,9 +145,9 @@ func (c *campaign) run(ctx context.Context, hosts int) error {
 	return nil
 }
 
-// boot starts all hosts, which found a cluster.
-func (c *campaign) boot(ctx context.Context, hosts int) error {
-	for i := range hosts {
+// boot starts all hosts, which found a cluster, and adds the user.
+func (c *campaign) boot(ctx context.Context) error {
+	for i, m := range c.cluster.Machines {
 		d := &disk{dir: filepath.Join(c.dir, "disk-"+hostName(i))}
 		if err := os.Mkdir(d.dir, 0o700); err != nil {
 			return err
@@ -164,11 +158,9 @@ func (c *campaign) boot(ctx context.Context, hosts int) error {
 			fmt.Println("no disks of their own:", err)
 		}
 
-		h := &host{index: i, disk: d}
+		h := &host{cluster: c.cluster, index: i, disk: d}
+		h.addr.Store(new(m.Addr))
 		c.hosts = append(c.hosts, h)
-		if err := h.changeAddress(c.net); err != nil {
-			return err
-		}
 	}
 
 	for _, h := range c.hosts {
@@ -180,9 +172,23 @@ func (c *campaign) boot(ctx context.Context, hosts int) error {
 	if err := c.awaitWhole(ctx); err != nil {
 		return fmt.Errorf("at the start: %w", err)
 	}
+	if err := c.addUser(ctx); err != nil {
+		return err
+	}
 	return c.hosts[0].ask(ctx, 10*patience, func(ctx context.Context, one *client.Client) error {
 		return fillTree(ctx, one, int(c.tree))
 	})
+}
+
+// addUser adds the user of the load. A durable write follows, so that no outage in the fast mode
+// loses the user.
+func (c *campaign) addUser(ctx context.Context) (err error) {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if c.cluster.User, err = c.cluster.AddUser(limited, "app", "write /chaos/**"); err != nil {
+		return err
+	}
+	return c.awaitWhole(ctx)
 }
 
 // The lease of the lock's holders. Most outages outlast the short one, and few the long one. Then a
@@ -225,7 +231,7 @@ func fillTree(ctx context.Context, one *client.Client, size int) error {
 // startClients starts everything that uses the cluster during the outages.
 func (c *campaign) startClients(ctx context.Context) error {
 	for i, h := range c.hosts {
-		one, err := c.startClient(ctx, i)
+		one, err := c.startClient(ctx, c.cluster.User, i)
 		if err != nil {
 			return err
 		}
@@ -242,7 +248,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 	}
 
 	for i := range 3 {
-		one, err := c.startClient(ctx, i)
+		one, err := c.startClient(ctx, c.cluster.User, i)
 		if err != nil {
 			return err
 		}
@@ -250,7 +256,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 	}
 
 	for range 2 {
-		one, err := c.startClient(ctx, 0)
+		one, err := c.startClient(ctx, c.cluster.User, 0)
 		if err != nil {
 			return err
 		}
@@ -267,7 +273,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		c.mirrors = append(c.mirrors, m)
 	}
 
-	one, err := c.startClient(ctx, 0)
+	one, err := c.startClient(ctx, c.cluster.Admin, 0)
 	if err != nil {
 		return err
 	}
@@ -282,12 +288,12 @@ func (c *campaign) startClients(ctx context.Context) error {
 
 // startClient returns a client that finds its nodes itself, beginning with the host first. It is
 // closed with the context.
-func (c *campaign) startClient(ctx context.Context, first int) (*client.Client, error) {
+func (c *campaign) startClient(ctx context.Context, login testcluster.Login, first int) (*client.Client, error) {
 	short, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	all := c.addresses()
 	nodes := url.Values{"ca": slices.Concat(all[first:], all[:first])}
-	one, err := client.Config{Secret: access.Presented(os.Getenv)}.Dial(short, "doozer:?"+nodes.Encode())
+	one, err := login.Config().Dial(short, "doozer:?"+nodes.Encode())
 	if err == nil {
 		c.background.Go(func() {
 			<-ctx.Done()

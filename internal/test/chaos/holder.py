@@ -6,8 +6,8 @@ import time
 
 import doozer
 
-urls, secret, path = sys.argv[1:]
-db = doozer.Client(urls, secret=secret or None)
+client_file, path = sys.argv[1:]
+db = doozer.Client.from_file(client_file)
 while True:
     time.sleep(random.random() / 10)
     try:

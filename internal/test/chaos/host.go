@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,8 +20,9 @@ import (
 
 // host runs a node with a journal next to it, as a machine with both services does.
 type host struct {
-	index         int
-	addr          atomic.Pointer[string]
+	cluster       *testcluster.Cluster
+	index         int                    // of its machine
+	addr          atomic.Pointer[string] // differs from that of the machine after a move
 	node, journal service
 	disk          *disk
 	moves         int          // how many times a new host took its place
@@ -55,6 +55,8 @@ func hostName(host int) string { return string(rune('A' + host)) }
 func (h *host) String() string  { return hostName(h.index) }
 func (h *host) address() string { return *h.addr.Load() }
 
+func (h *host) machine() *testcluster.Machine { return h.cluster.Machines[h.index] }
+
 // processes returns all processes that ran on the host.
 func (h *host) processes() service { return slices.Concat(h.node, h.journal) }
 
@@ -69,45 +71,60 @@ func (c *campaign) addresses() (all []string) {
 	return all
 }
 
-// startNode starts a node with the command line that all hosts share, except for its own address.
-func (c *campaign) startNode(h *host) error {
-	return c.start(h, &h.node, c.bin, "-l", h.address(), "-w", c.net.webOf(h.index),
-		"-a", strings.Join(c.addresses(), ","), "-members", fmt.Sprint(c.members), "-recover", h.folder(),
-		"-timeout", fmt.Sprint(c.timeout.Seconds()), fmt.Sprintf("-fast-writes=%t", c.fast))
+// environment returns the variables of a host's services: the socket between them, and the settings
+// that faults change. Another join would wait for hosts with faults, and so delay the next step.
+func (c *campaign) environment(h *host) []string {
+	return []string{
+		"DOOZERD_JOURNAL_SOCKET=" + filepath.Join(h.machine().Dir, "socket"),
+		"DOOZERD_DATA_DIR=" + h.folder(),
+		"DOOZERD_LISTEN=" + h.address(),
+		"DOOZERD_ADVERTISE=" + h.address(),
+		"DOOZERD_PEERS=" + strings.Join(c.addresses()[:c.members], ","),
+	}
 }
 
+// startNode starts a host's node, after the last one has ended.
+func (c *campaign) startNode(h *host) error {
+	if err := h.node.awaitEnd(); err != nil {
+		return err
+	}
+	m := h.machine()
+	m.Env = c.environment(h)
+	if err := c.cluster.Start(h.index); err != nil {
+		return err
+	}
+	m.Name = fmt.Sprintf("%v-doozerd-%d", h, len(h.node))
+	h.node = append(h.node, m.Process)
+	return nil
+}
+
+// startJournal starts the writer of a host's journal, after the last one has ended.
 func (c *campaign) startJournal(h *host) error {
-	args := []string{"run", "-member", "-d", h.folder(), "-a", h.address()}
+	if err := h.journal.awaitEnd(); err != nil {
+		return err
+	}
+	m := h.machine()
+	m.Env = c.environment(h)
+	args := []string{"run", "-node", m.SettingsFile()}
 	if c.tree == 0 { // all files of a journal are replaced during the campaign
 		args = append(args, "-segment", "1MB", "-snapshot-size", "4MB", "-keep-age", "1s")
 	}
-	return c.start(h, &h.journal, filepath.Join(filepath.Dir(c.bin), "doozer-backup"), args...)
+
+	cmd := m.Command(filepath.Join(filepath.Dir(c.bin), "doozer-backup"), args...)
+	p, err := testcluster.Start(fmt.Sprintf("%v-doozer-backup-%d", h, len(h.journal)), cmd)
+	if err != nil {
+		return err
+	}
+	h.journal = append(h.journal, p)
+	return nil
 }
 
-// start starts a program as the latest process of a service, after the last one has ended.
-func (c *campaign) start(h *host, s *service, program string, args ...string) error {
-	if err := s.awaitEnd(); err != nil {
-		return err
+// saveLogs writes the log of each process to a folder.
+func (h *host) saveLogs(dir string) (err error) {
+	for _, p := range h.processes() {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, p.Name+".log"), []byte(p.Stderr.String()), 0o644))
 	}
-	name := fmt.Sprintf("%v-%s-%d", h, filepath.Base(program), len(*s))
-	log, err := os.Create(filepath.Join(c.dir, name+".log"))
-	if err != nil {
-		return err
-	}
-
-	cmd := c.net.commandAt(h.index, program, args...)
-	cmd.Stderr = &testcluster.Output{Copy: log}
-	p, err := testcluster.Start(name, cmd)
-	if err != nil {
-		return errors.Join(err, log.Close())
-	}
-
-	go func() {
-		<-p.Ended()
-		log.Close()
-	}()
-	*s = append(*s, p)
-	return nil
+	return err
 }
 
 // signal sends a signal to both processes.
@@ -116,14 +133,12 @@ func (h *host) signal(sig syscall.Signal) {
 	h.journal.latest().Signal(sig)
 }
 
-// changeAddress gives the host an address on a network at which nothing listens.
-func (h *host) changeAddress(w network) error {
-	free, err := testcluster.FreeAddr()
+// changeAddress gives the host an address at which nothing listens.
+func (h *host) changeAddress() error {
+	addr, err := h.machine().FreeAddr()
 	if err != nil {
 		return err
 	}
-	_, port, _ := net.SplitHostPort(free)
-	addr := net.JoinHostPort(w.hostOf(h.index), port)
 	h.addr.Store(&addr)
 	return nil
 }

@@ -18,28 +18,19 @@ import (
 
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/consistency"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
-// startWebHolders lets two more programs take the lock, over HTTP and in Python, if the nodes
-// answer HTTP.
+// startWebHolders lets two more programs take the lock, over HTTP and in Python.
 func (c *campaign) startWebHolders(ctx context.Context) {
-	if !c.net.canCut() {
-		return
-	}
-	var urls []string
-	for i := range c.hosts {
-		urls = append(urls, "http://"+c.net.webOf(i))
-	}
-
-	c.background.Go(func() { (&httpHolder{history: &c.history, holder: 3, urls: urls}).run(ctx) })
+	c.background.Go(func() { (&httpHolder{history: &c.history, holder: 3, cluster: c.cluster}).run(ctx) })
 	if _, err := os.Stat(pythonClient); err != nil {
 		fmt.Printf("no client in Python takes the lock: %v\n", err)
 		return
 	}
 
 	c.background.Go(func() {
-		if err := c.runPython(ctx, 4, strings.Join(urls, ",")); err != nil {
+		if err := c.runPython(ctx, 4, c.cluster.User.File); err != nil {
 			c.ended.Add(err.Error())
 		}
 	})
@@ -48,8 +39,8 @@ func (c *campaign) startWebHolders(ctx context.Context) {
 // httpHolder takes the lock over HTTP, as a script with curl does.
 type httpHolder struct {
 	*history
-	holder int
-	urls   []string
+	holder  int
+	cluster *testcluster.Cluster
 
 	session string
 	lease   time.Duration
@@ -133,15 +124,15 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 
 	short, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	req, err := http.NewRequestWithContext(short, method, h.urls[rand.IntN(len(h.urls))]+path, nil)
+	urls := h.cluster.URLs()
+	req, err := http.NewRequestWithContext(short, method, urls[rand.IntN(len(urls))]+path, nil)
 	if err != nil {
 		return err
 	}
-	if secret := os.Getenv(access.RWVariable); secret != "" {
-		req.SetBasicAuth("", secret)
-	}
+	name, secret, _ := strings.Cut(h.cluster.User.Secret, ":")
+	req.SetBasicAuth(name, secret)
 
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := h.cluster.HTTPClient().Do(req)
 	if err != nil {
 		return err
 	}
@@ -165,8 +156,8 @@ var pythonHolder string
 const pythonClient = "client/python/src"
 
 // runPython lets a program in Python take the lock until the context ends.
-func (h *history) runPython(ctx context.Context, holder int, urls string) error {
-	cmd := exec.CommandContext(ctx, "python3", "-c", pythonHolder, urls, os.Getenv(access.RWVariable), lockPath)
+func (h *history) runPython(ctx context.Context, holder int, clientFile string) error {
+	cmd := exec.CommandContext(ctx, "python3", "-c", pythonHolder, clientFile, lockPath)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+pythonClient)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -4,22 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // opTime limits the time of an operation, and of a connection attempt.
 const opTime = time.Second
 
-// ask calls try with a client of this host and no other, for a limited time.
+// ask is askAs for the administrator, who can also check the cluster's own files.
 func (h *host) ask(ctx context.Context, most time.Duration, try func(context.Context, *client.Client) error) error {
+	return h.askAs(ctx, h.cluster.Admin, most, try)
+}
+
+// askAs calls try with a client of this host and no other, for a limited time.
+func (h *host) askAs(
+	ctx context.Context, login testcluster.Login, most time.Duration, try func(context.Context, *client.Client) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	one, err := client.Config{Pinned: true, Secret: access.Presented(os.Getenv)}.Dial(ctx, h.address())
+	cfg := login.Config()
+	cfg.Pinned = true
+	one, err := cfg.Dial(ctx, h.address())
 	if err == nil {
 		defer one.Close()
 		err = try(ctx, one)
@@ -30,11 +38,12 @@ func (h *host) ask(ctx context.Context, most time.Duration, try func(context.Con
 	return nil
 }
 
-// repeat calls try with a client of this host, after a pause each time, until the context ends. It
-// connects again after an error other than a refusal.
+// repeat calls try with the user's client of this host, after a pause each time, until the context
+// ends. It connects again after an error other than a refusal.
 func (h *host) repeat(ctx context.Context, pause, dialTime time.Duration, try func(*client.Client) error) {
 	for wait.Sleep(ctx, 20*time.Millisecond) {
-		_ = h.ask(ctx, dialTime, func(_ context.Context, one *client.Client) error { // hosts are down at times
+		// Hosts are down at times, so an error is no failure.
+		_ = h.askAs(ctx, h.cluster.User, dialTime, func(_ context.Context, one *client.Client) error {
 			for {
 				err := try(one)
 				if err != nil && !errors.Is(err, client.ErrRevMismatch) || !wait.Sleep(ctx, pause) {

@@ -12,7 +12,10 @@
 // always keeps its memory. The second form causes outages one after the other (outage_plan.go),
 // most of which cost a majority its memory, so that the cluster has to recover from its journals.
 //
-// The seed also chooses the mode of the cluster and its secrets. Namespaces need root and the
+// The cluster comes from "doozerd init" and "doozerd join", so it has TLS and secrets. Each journal
+// is a service of its own, as in the packages. The load runs as a restricted user.
+//
+// The seed also chooses between the durable and the fast mode. Namespaces need root and the
 // command ip. Without them chaos says so, runs all hosts on loopback, and cuts no links. The exit
 // status is 1 if a promise was broken, or if nothing could be tested. Then the logs of the
 // processes, the journals and the histories are kept.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // tester stands for this process where a link names two places.
@@ -76,27 +78,15 @@ func (w network) String() string {
 
 // hostOf returns the address of a place, without a port. That of the tester ends with 1.
 func (w network) hostOf(place int) string {
-	if !w.canCut() {
-		return "127.0.0.1"
-	}
 	return fmt.Sprintf("%s.%d", w.subnet, place-tester+1)
 }
 
-// webOf returns the address for HTTP of the node at a place; "false" means none.
-func (w network) webOf(place int) string {
-	if !w.canCut() {
-		return "false"
+// hosts returns the places for a cluster's machines, or nil for the loopback.
+func (w network) hosts() (all []testcluster.Host) {
+	for i := range w.places {
+		all = append(all, testcluster.Host{IP: w.hostOf(i), Enter: []string{"ip", "netns", "exec", w.namespaceOf(i)}})
 	}
-	return w.hostOf(place) + ":8080"
-}
-
-// commandAt returns a program that will run at a place. ip replaces itself with the program, so
-// the process id stays the same.
-func (w network) commandAt(place int, program string, args ...string) *exec.Cmd {
-	if !w.canCut() {
-		return exec.Command(program, args...)
-	}
-	return exec.Command("ip", append([]string{"netns", "exec", w.namespaceOf(place), program}, args...)...)
+	return all
 }
 
 // setCut drops all packets of some links, which are pairs of sender and receiver, or undoes that.

@@ -86,7 +86,7 @@ func (r *outageRun) act(ctx context.Context, h *host, s step) (err error) {
 		err = r.startJournal(h)
 		ready.journal = max(ready.journal, r.now())
 	case move:
-		return h.changeAddress(r.net)
+		return h.changeAddress()
 	case replaceHost:
 		ready.node, ready.journal = consistency.Never, consistency.Never
 		return h.replace()

@@ -42,6 +42,8 @@ type Machine struct {
 	Env     []string // further variables for the next start
 
 	Ports map[string]string // the address for each of Config.Ports
+
+	host Host
 }
 
 // StartCluster sets up a cluster, starts it, waits until it is well, and adds its user. The context
@@ -147,10 +149,8 @@ func (c *Cluster) Start(machines ...int) error {
 		if !m.isOff() {
 			return fmt.Errorf("%s runs already", m.Name)
 		}
-		args := append([]string{"-config", m.settingsFile()}, m.Flags...)
-		cmd := c.command(context.Background(), args...)
-		cmd.Env = append(cmd.Env, m.Env...)
-		p, err := c.cfg.Launch("node "+m.Addr, cmd)
+		args := append([]string{"-config", m.SettingsFile()}, m.Flags...)
+		p, err := c.cfg.Launch("node "+m.Addr, m.Command(c.cfg.Doozerd, args...))
 		if err != nil {
 			return err
 		}
@@ -279,6 +279,9 @@ func (c *Cluster) awaitAnswers(ctx context.Context, machines []int, condition, r
 	}
 	return nil
 }
+
+// HTTPClient returns a client that trusts the cluster's CA. It adds no login.
+func (c *Cluster) HTTPClient() *http.Client { return c.http }
 
 // Get requests a route of a node, such as "/metrics", as the administrator. For a status other than
 // 200 it returns the body and an error.

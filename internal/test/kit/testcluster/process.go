@@ -8,7 +8,8 @@
 //	defer c.Close()
 //	db, err := c.User.Dial(ctx)
 //
-// Start starts a single program, and StartMembers attaches such nodes to each other:
+// Start starts a single program, and StartMembers attaches such nodes to each other. That is for
+// diskless clusters, and for releases without init and join:
 //
 //	p, err := testcluster.Start("A", exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "false"))
 //	...

@@ -44,9 +44,16 @@ type Config struct {
 	Flags    []string // for all nodes
 	Ports    []string // flags such as "-dns", for which each machine gets an address of its own
 	Env      []string // further variables for all nodes, which inherit none of Doozer's
+	Hosts    []Host   // one for each machine; by default all share the loopback address
 
 	// Launch starts the process of a node. By default it is the function Start.
 	Launch func(name string, cmd *exec.Cmd) (*Process, error)
+}
+
+// Host is a place with an address of its own, such as a network namespace.
+type Host struct {
+	IP    string
+	Enter []string // a command that replaces itself with its further arguments, and runs them there
 }
 
 // NewCluster writes the files of a cluster, and starts no node. The caller must close the cluster.
@@ -77,10 +84,14 @@ func NewCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// placeMachines chooses the addresses and directories. The ports for HTTP are consecutive, as join
-// assigns them on one host. Spares get the lowest addresses, with which a peer would bootstrap.
+// placeMachines chooses the addresses and directories. The ports for HTTP are those that join
+// assigns: consecutive on one host, and equal on several. On one host, spares get the lowest
+// addresses, with which a peer would bootstrap.
 func (c *Cluster) placeMachines() error {
 	n := c.cfg.Members + c.cfg.Spares
+	if c.cfg.Hosts != nil && len(c.cfg.Hosts) != n {
+		return fmt.Errorf("%d hosts for %d machines", len(c.cfg.Hosts), n)
+	}
 	addrs, err := freeaddr.ReserveRange("127.0.0.1", 2*n)
 	if err != nil {
 		return err
@@ -91,22 +102,43 @@ func (c *Cluster) placeMachines() error {
 	}
 	for i, web := range addrs[n:] {
 		dir := filepath.Join(c.cfg.Dir, fmt.Sprint("n", i))
+		host := Host{IP: "127.0.0.1"}
+		if c.cfg.Hosts != nil {
+			host = c.cfg.Hosts[i]
+			web = host.withPortOf(addrs[n])
+		}
 		c.Machines = append(c.Machines, &Machine{
-			Addr: addrs[(i+c.cfg.Spares)%n], HTTP: web, URL: scheme + web, Dir: dir, DataDir: filepath.Join(dir, "data"),
-			Flags: slices.Clone(c.cfg.Flags), Env: slices.Clone(c.cfg.Env),
+			Addr: host.withPortOf(addrs[(i+c.cfg.Spares)%n]), HTTP: web, URL: scheme + web,
+			Dir: dir, DataDir: filepath.Join(dir, "data"),
+			Flags: slices.Clone(c.cfg.Flags), Env: slices.Clone(c.cfg.Env), host: host,
 		})
 	}
 
 	for _, m := range c.Machines {
 		m.Ports = make(map[string]string)
 		for _, flag := range c.cfg.Ports {
-			if m.Ports[flag], err = FreeAddr(); err != nil {
+			if m.Ports[flag], err = m.FreeAddr(); err != nil {
 				return err
 			}
 			m.Flags = append(m.Flags, flag, m.Ports[flag])
 		}
 	}
 	return nil
+}
+
+// withPortOf returns the host's address with the port of another valid address.
+func (h Host) withPortOf(addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return net.JoinHostPort(h.IP, port)
+}
+
+// FreeAddr returns an address of the machine at which no program listens.
+func (m *Machine) FreeAddr() (string, error) {
+	addr, err := FreeAddr()
+	if err != nil {
+		return "", err
+	}
+	return m.host.withPortOf(addr), nil
 }
 
 // peers returns the addresses of the members.
@@ -121,7 +153,8 @@ func (c *Cluster) appendSettings(path string) error {
 	return os.WriteFile(path, fmt.Appendln(text, strings.Join(c.cfg.Settings, "\n")), 0o600)
 }
 
-func (m *Machine) settingsFile() string { return filepath.Join(m.Dir, "doozerd.conf") }
+// SettingsFile returns the path of the node's settings.
+func (m *Machine) SettingsFile() string { return filepath.Join(m.Dir, "doozerd.conf") }
 
 // initAndJoin installs all machines as the manual does, and returns the secret for writes.
 func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
@@ -129,7 +162,7 @@ func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
 	c.File = filepath.Join(c.cfg.Dir, c.cfg.Name+".cluster")
 	c.CA, c.CAKey = filepath.Join(first.Dir, "ca.pem"), filepath.Join(first.Dir, "ca.key")
 	_, port, _ := net.SplitHostPort(first.HTTP) // it is valid
-	err = c.run(ctx, append([]string{"init", "-o", c.File, "-http-port", port, c.cfg.Name}, c.peers()...)...)
+	err = c.run(ctx, first, append([]string{"init", "-o", c.File, "-http-port", port, c.cfg.Name}, c.peers()...)...)
 	if err == nil {
 		err = c.appendSettings(c.File)
 	}
@@ -159,7 +192,7 @@ func (c *Cluster) Join(ctx context.Context) error {
 		if i >= c.cfg.Members {
 			args = append(args, "-http", m.HTTP)
 		}
-		if err := c.run(ctx, args...); err != nil {
+		if err := c.run(ctx, m, args...); err != nil {
 			return err
 		}
 	}
@@ -178,23 +211,32 @@ func (c *Cluster) installWithoutTLS() (secret string, err error) {
 		m.Env = slices.Concat(secrets, m.Env)
 		settings := fmt.Appendf(nil, "cluster-name = %s\npeers = %s\nmembers = %d\nlisten = %s\nhttp = %s\ndata-dir = %s\n",
 			c.cfg.Name, strings.Join(c.peers(), ","), c.cfg.Members, m.Addr, m.HTTP, m.DataDir)
-		err = errors.Join(err, os.MkdirAll(m.DataDir, 0o700), os.WriteFile(m.settingsFile(), settings, 0o600),
-			c.appendSettings(m.settingsFile()))
+		err = errors.Join(err, os.MkdirAll(m.DataDir, 0o700), os.WriteFile(m.SettingsFile(), settings, 0o600),
+			c.appendSettings(m.SettingsFile()))
 	}
 	return secret, err
 }
 
-// command returns a call of doozerd. Variables of the caller would override the cluster's files.
-func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, c.cfg.Doozerd, args...)
+// command returns a call of a program on the host. Variables of the caller would override the
+// cluster's files.
+func (h Host) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	line := slices.Concat(h.Enter, []string{program}, args)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	isDoozers := func(variable string) bool { return strings.HasPrefix(variable, "DOOZER") }
 	cmd.Env = slices.DeleteFunc(os.Environ(), isDoozers)
 	return cmd
 }
 
-// run runs a subcommand of doozerd.
-func (c *Cluster) run(ctx context.Context, args ...string) error {
-	cmd := c.command(ctx, args...)
+// Command returns a call of a program on the machine, with the variables of its node.
+func (m *Machine) Command(program string, args ...string) *exec.Cmd {
+	cmd := m.host.command(context.Background(), program, args...)
+	cmd.Env = append(cmd.Env, m.Env...)
+	return cmd
+}
+
+// run runs a subcommand of doozerd on a machine.
+func (c *Cluster) run(ctx context.Context, m *Machine, args ...string) error {
+	cmd := m.host.command(ctx, c.cfg.Doozerd, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w: %s", cmd, err, out)
 	}

@@ -31,7 +31,7 @@ type writeLoad struct {
 	wg   sync.WaitGroup // writers and readers
 
 	isCalm  atomic.Bool // see calmly
-	machine *stalls.Detector
+	machine *stalls.Meter
 
 	watches context.Context // theirs
 	leave   context.CancelFunc
@@ -68,7 +68,7 @@ func startFireCluster(t *testing.T) []*testNode {
 // newFire returns a load whose watches begin after the current revision, which it reads through c.
 func newFire(t *testing.T, c *Client) *writeLoad {
 	f := &writeLoad{
-		t: t, machine: stalls.Detect(t), latest: make(map[string]int64), seen: make(map[string][]Event),
+		t: t, machine: stalls.Measure(t), latest: make(map[string]int64), seen: make(map[string][]Event),
 		mark: make(chan struct{}),
 	}
 	f.ctx, f.stop = context.WithCancel(t.Context())

@@ -11,12 +11,12 @@ import (
 const stallEffect = 5 * time.Second
 
 // followsStall reports whether a stall that has just ended can be the cause of an error.
-func followsStall(machine *stalls.Detector, err error) bool {
+func followsStall(machine *stalls.Meter, err error) bool {
 	return isAny(err, ErrNoQuorum, ErrReadonly, ErrOutcomeUnknown) && machine.StalledSince(time.Now().Add(-stallEffect))
 }
 
 // outlastStall calls request until it returns nil, or an error that follows no stall.
-func outlastStall(machine *stalls.Detector, request func() error) error {
+func outlastStall(machine *stalls.Meter, request func() error) error {
 	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		if err := request(); !followsStall(machine, err) || time.Now().After(end) {
 			return err

@@ -145,7 +145,7 @@ func TestClientsUnderFaults(t *testing.T) {
 
 func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faultCluster) {
 	const maxRuns = 4
-	connect, detector := startDriver(t, language), stalls.Detect(t)
+	connect, meter := startDriver(t, language), stalls.Measure(t)
 	var cases sync.WaitGroup
 	defer cases.Wait()
 	for _, c := range faultCases() {
@@ -161,7 +161,7 @@ func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faul
 					if err == nil {
 						return
 					}
-					if runs == maxRuns || errors.Is(err, errWrongResult) || !detector.StalledSince(begun) {
+					if runs == maxRuns || errors.Is(err, errWrongResult) || !meter.StalledSince(begun) {
 						t.Fatal(err)
 					}
 					t.Logf("after a stall: %v", err)

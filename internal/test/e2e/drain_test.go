@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -26,8 +25,6 @@ type waits struct {
 	ctx  context.Context
 	wg   sync.WaitGroup
 
-	machine *stalls.Detector
-
 	mu      sync.Mutex
 	longest map[string]time.Duration // by kind of request
 }
@@ -36,7 +33,7 @@ type waits struct {
 // it expires in a stall of the machine.
 func askOften(t *testing.T, name string, c *client.Client) *waits {
 	t.Helper()
-	w := &waits{t: t, machine: stalls.Detect(t), longest: make(map[string]time.Duration)}
+	w := &waits{t: t, longest: make(map[string]time.Duration)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.end)
 	path := "/waits/" + name
@@ -60,7 +57,7 @@ func (w *waits) keep(what string, call func() error) {
 			if w.ctx.Err() != nil {
 				return
 			}
-			if err != nil && !expiredInStall(w.machine, begun, err) {
+			if err != nil && !expiredInStall(begun, err) {
 				w.t.Errorf("%s: %v", what, err)
 				return
 			}

@@ -17,7 +17,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/poll"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -161,12 +160,11 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 				return nil
 			})
 			checkLivez(t, node.Web)
-			machine := stalls.Detect(t)
 			assert.Equal(t, nil, repeatExpired(t, time.Second, func() (bool, error) { // the limit of -alive
 				began := time.Now()
 				out, errs, status := shell(t, addr, "doozerd -alive -l "+addr)
 				if status != 0 || out != "ok\n" || errs != "" {
-					return machine.StalledSince(began), fmt.Errorf("doozerd -alive: status %d: %s%s", status, out, errs)
+					return excuses.stalls.StalledSince(began), fmt.Errorf("doozerd -alive: status %d: %s%s", status, out, errs)
 				}
 				return false, nil
 			}))

@@ -16,7 +16,6 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/poll"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 )
 
 // write is a write that was sent. Its value is unique.
@@ -40,7 +39,6 @@ type load struct {
 	ctx  context.Context
 	wg   sync.WaitGroup
 
-	machine   *stalls.Detector
 	restUntil atomic.Int64 // in nanoseconds since 1970: see restBefore
 
 	mu      sync.Mutex
@@ -59,7 +57,6 @@ func newLoad(t *testing.T, pace time.Duration) *load {
 		pace:    pace,
 		ctx:     ctx,
 		stop:    stop,
-		machine: stalls.Detect(t),
 		unknown: make(map[string][]write),
 		latest:  make(map[string]int64),
 	}
@@ -154,7 +151,7 @@ func (w *writer) write(i int) bool {
 		w.load.t.Errorf("writing to %s: %v", w.addr, err)
 		return false
 	default:
-		sent.inStall = w.load.machine.StalledSince(sent.sent.Add(-time.Second))
+		sent.inStall = excuses.stalls.StalledSince(sent.sent.Add(-time.Second))
 		w.rev = max(w.rev, 1<<62) // the next write succeeds, whether or not this one took effect
 	}
 	w.load.note(w.addr, sent, err)

@@ -14,7 +14,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -57,10 +56,26 @@ func (c *cable) forward(from, to net.Conn) {
 }
 
 // A leader that ignores SIGTERM is cut off. Its command is dead before the next one begins, also
-// with the oldest nodes that can delay a lock.
+// with the oldest nodes that can delay a lock. The lock-delay does not cover a holder that is
+// paused, so an overlap during a stall of the machine proves nothing, and that run is repeated.
 func TestLockDelay(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
+	const maxRuns = 3
+	for range maxRuns {
+		writes, stalled := replaceCutOffLeader(t)
+		if strings.HasSuffix(writes, "old\nnew\n") {
+			return
+		}
+		assert.T(t, stalled, "the leaders have overlapped:", writes)
+		t.Log("the leaders have overlapped during a stall")
+	}
+	t.Fatalf("none of %d runs was conclusive: the leaders have overlapped in each, during a stall", maxRuns)
+}
+
+// replaceCutOffLeader returns the lines that the commands of both leaders have written, and whether
+// the machine has stalled since the cut.
+func replaceCutOffLeader(t *testing.T) (lines string, stalled bool) {
 	var link cable
 	addr := freeAddr(t)
 	far := link.to(t, addr)
@@ -69,7 +84,7 @@ func TestLockDelay(t *testing.T) {
 	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "20", "-grace", "8", "/e", "a",
 		"sh", "-c", `trap "" TERM; while echo old >>"$0"; do echo wrote >&2; sleep 0.1; done`, writes)
 	old.logged(t, "wrote")
-	detector, cutAt := stalls.Detect(t), time.Now()
+	cutAt := time.Now()
 	link.cut.Store(true)
 	next := startProgram(t, "doozer", nil, "new", "-a", addr, "elect", "-lease", "1m", "/e", "b",
 		"sh", "-c", `echo new >>"$0"`, writes)
@@ -79,8 +94,7 @@ func TestLockDelay(t *testing.T) {
 	old.logged(t, "the session is in doubt")
 	text, err := os.ReadFile(writes)
 	assert.Equal(t, nil, err)
-	// The lock-delay does not cover a holder that is paused.
-	assert.T(t, strings.HasSuffix(string(text), "old\nnew\n") || detector.StalledSince(cutAt), string(text))
+	return string(text), excuses.stalls.StalledSince(cutAt)
 }
 
 // Nodes of the first release cannot delay a lock. It works as before, with a warning.

@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -37,7 +36,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	nodes[0].Kill()
 	nodes[1].Kill()
 	unleased(t, nodes[2])
-	c, machine := nodes[2].c, stalls.Detect(t)
+	c := nodes[2].c
 	began := time.Now()
 	var wg sync.WaitGroup
 
@@ -70,7 +69,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 
 	select {
 	case <-answered:
-		if !machine.StalledSince(began) {
+		if !excuses.stalls.StalledSince(began) {
 			t.Error("local reads took as long as requests that need a majority:", time.Since(began))
 		}
 	default:

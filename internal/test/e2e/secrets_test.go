@@ -15,7 +15,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/require"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -60,13 +59,13 @@ type steadyWriter struct {
 	running sync.WaitGroup
 }
 
-func startWriter(ctx context.Context, c *client.Client, machine *stalls.Detector) *steadyWriter {
+func startWriter(ctx context.Context, c *client.Client) *steadyWriter {
 	w := new(steadyWriter)
 	w.running.Go(func() {
 		for ctx.Err() == nil {
 			began := time.Now()
 			_, err := c.Set(context.WithoutCancel(ctx), "/steady", client.Clobber, []byte(fmt.Sprint(w.writes)))
-			if err != nil && !expiredInStall(machine, began, err) {
+			if err != nil && !expiredInStall(began, err) {
 				w.errs = append(w.errs, err)
 			}
 			w.writes++
@@ -105,7 +104,7 @@ func TestChangeSecret(t *testing.T) {
 	assert.Equal(t, nil, err)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	w := startWriter(ctx, h.c, stalls.Detect(t))
+	w := startWriter(ctx, h.c)
 	for i := range h.procs {
 		h.restart(i, steps[0])
 		h.awaitMember(i)

@@ -1,3 +1,6 @@
+// Package stalls tells a stall of the machine from a node that does not answer, for tests that need
+// real time. After a stall, nodes rightly refuse the requests that have expired. Without one, the
+// same errors remain failures.
 package stalls
 
 import (
@@ -5,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +19,9 @@ const (
 	// minDelay is how late a probe has to be to count. Shorter delays are usual.
 	minDelay = 100 * time.Millisecond
 
+	// standstill is how long a single wait for a processor has to be for StalledSince.
+	standstill = time.Second
+
 	// maxDelays is how many delays a probe keeps. It forgets the oldest, which is minutes old.
 	maxDelays = 2000
 
@@ -23,8 +30,7 @@ const (
 )
 
 // Meter adds up how long the machine lets programs wait for a processor or for the disk. A request
-// that passes through several processes can expire by many short stalls, or by one slow fsync. A
-// Detector notices neither.
+// that passes through several processes can expire by many short stalls, or by one slow fsync.
 type Meter struct{ processor, disk probe }
 
 // Start lets the meter run until stop is called. It watches the disk with the temporary files.
@@ -53,6 +59,12 @@ func (m *Meter) Start() (stop func() error, err error) {
 // LostSince returns the total length of the stalls that ended after a time, or still last.
 func (m *Meter) LostSince(began time.Time) time.Duration {
 	return max(m.processor.lostSince(began), m.disk.lostSince(began))
+}
+
+// StalledSince reports whether the process has stood still for a second on end, up to a moment
+// after a time. It is for strict tests, which neither short delays nor a slow disk excuse.
+func (m *Meter) StalledSince(began time.Time) bool {
+	return slices.Max(m.processor.delaysSince(began)) >= standstill
 }
 
 // probe repeats an action, and records when that completes late.
@@ -94,14 +106,22 @@ func (p *probe) overdue(now time.Time) time.Duration {
 	return now.Sub(p.due)
 }
 
-func (p *probe) lostSince(began time.Time) time.Duration {
+// delaysSince returns the present delay, which may be 0, and those that ended after a time.
+func (p *probe) delaysSince(began time.Time) []time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	lost := p.overdue(time.Now())
+	lengths := []time.Duration{p.overdue(time.Now())}
 	for _, d := range p.delays {
 		if d.end.After(began) {
-			lost += d.length
+			lengths = append(lengths, d.length)
 		}
+	}
+	return lengths
+}
+
+func (p *probe) lostSince(began time.Time) (lost time.Duration) {
+	for _, length := range p.delaysSince(began) {
+		lost += length
 	}
 	return lost
 }

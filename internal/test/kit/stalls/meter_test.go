@@ -10,20 +10,37 @@ import (
 
 func TestRunningProcessHasNoStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began, d := time.Now(), Detect(t)
-		time.Sleep(time.Minute)
-		assert.Equal(t, false, d.StalledSince(began))
+		began, m := time.Now(), Measure(t)
+		time.Sleep(3 * standstill)
+		assert.Equal(t, false, m.StalledSince(began))
 	})
 }
 
 func TestStallCountsForEarlierTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var m Meter
 		began := time.Now()
-		d := &Detector{ran: began} // without its goroutine, as if the process stood still
-		time.Sleep(shortest)
-		assert.Equal(t, true, d.StalledSince(began))
-		time.Sleep(shortest / 2)
-		assert.Equal(t, false, d.StalledSince(time.Now().Add(-shortest/4)))
+		m.processor.schedule(0) // without its goroutine, as if the process stood still
+		time.Sleep(standstill)
+		assert.Equal(t, true, m.StalledSince(began))
+
+		m.processor.schedule(time.Hour)
+		time.Sleep(standstill / 2)
+		assert.Equal(t, true, m.StalledSince(began))
+		assert.Equal(t, false, m.StalledSince(time.Now().Add(-standstill/4)))
+	})
+}
+
+func TestShortDelaysAndDiskAreNoStandstill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Meter
+		began := time.Now()
+		m.disk.schedule(0)
+		for range 3 {
+			m.processor.schedule(0)
+			time.Sleep(standstill - 1)
+		}
+		assert.Equal(t, false, m.StalledSince(began))
 	})
 }
 

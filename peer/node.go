@@ -123,7 +123,6 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		Node:         n,
 		Me:           n.me,
 		Store:        n.st,
-		Durable:      n.durable,
 		Log:          cfg.Log,
 		Now:          n.now,
 		Wall:         n.wall,

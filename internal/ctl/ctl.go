@@ -164,7 +164,6 @@ const (
 	Knows    = "format"    // the highest format of mutations that it knows
 	Locks    = "locks"     // DurableLocks, if it is next to a journal, and grants and releases locks only on disk
 	Reads    = "reads"     // NewestReads, if its reads in the durable mode wait for the disks, and show no older state
-	Wakes    = "wakes"     // "true" if it wakes resting journals when a request waits for them
 )
 
 // Certificates is the entry in which a node with TLS says when its certificate and its CAs expire,

@@ -30,17 +30,6 @@ func IsStatusPath(path string) bool {
 	return slices.Contains(StatusFiles(), top)
 }
 
-// IsRoutinePath reports whether a file is a pulse, a report or a mark of deletions. Journals delay
-// the changes of these status files, and save all other changes at once.
-func IsRoutinePath(path string) bool {
-	top, _ := CutTop(path)
-	if top == Nodes {
-		_, entry := CutNodeFile(path)
-		return entry == Applied
-	}
-	return top == Backups || top == Deletions || strings.HasPrefix(path, Saved+"/")
-}
-
 // IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a
 // setting of the cluster, or a slot. The other files are renewals, reports and links, which change
 // all the time. web/static/log.js has the same rule.

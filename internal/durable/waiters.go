@@ -4,8 +4,6 @@ import (
 	"container/heap"
 	"sync"
 	"sync/atomic"
-
-	"github.com/ha/doozer/internal/ctl"
 )
 
 // Waiter waits until a revision is durable, or until all writes cease to be durable by default.
@@ -45,28 +43,6 @@ func (t *Tracker) Remove(w *Waiter) {
 	t.waiters.mu.Lock()
 	defer t.waiters.mu.Unlock()
 	t.waiters.removeLocked(w)
-}
-
-// AwaitsRoutine reports whether the first waiter needs a revision from which on there are only
-// routine changes. Resting journals take seconds to save those.
-func (t *Tracker) AwaitsRoutine() bool {
-	if !t.IsOn() {
-		return false
-	}
-	awaited := t.waiters.lowest.Load()
-	if awaited <= t.Rev() {
-		return false
-	}
-	changes, _ := t.store.View().ChangedPaths()
-	for rev, path := range changes {
-		if rev < awaited {
-			break
-		}
-		if !ctl.IsRoutinePath(path) {
-			return false
-		}
-	}
-	return true
 }
 
 // waiters is a priority queue, the lowest revision first.

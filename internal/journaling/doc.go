@@ -46,12 +46,6 @@
 // store.RenewalsFormat. The node does not send them (server/journal_feed.go: sendToJournal), and a
 // backup drops them (writer/renewals.go: dropRenewals).
 //
-// # An idle cluster
-//
-// While only pulses and reports arrive, the journal of a member rests: it commits and reports every
-// 6 s (writer/rest.go: admit). A write ends the rest at once. So does a node at which a request
-// waits for a delayed change (peer/internal/membership/journal_probe.go: keepWakingJournals).
-//
 // # A slow disk
 //
 // While a majority of the journals keeps up, writes do not wait for the slow one.

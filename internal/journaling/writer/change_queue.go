@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -27,15 +26,10 @@ type changeQueue struct {
 	room chan struct{}                         // cap 1: there is room again
 	wait func([]*journal.Record) time.Duration // how long records may wait before some has a signal; nil: not at all
 
-	resting  func(droppedRevs) // is told the waiting revisions while all of them may wait for restWait
-	restless atomic.Bool       // no further records may wait that long
-
 	mu       sync.Mutex
 	recs     []*journal.Record
 	bytes    int
 	shortest time.Duration // of the waits of recs
-	timer    *time.Timer   // ends that wait; nil: none runs
-	taken    int64         // the revision of the last record that was taken
 	err      error         // why the queue has ended
 }
 
@@ -73,28 +67,14 @@ func (q *changeQueue) put(ctx context.Context, recs []*journal.Record) error {
 		q.bytes += sizeOf(r)
 	}
 
-	if sooner && wait > 0 {
-		q.stopTimer()
-		q.timer = time.AfterFunc(wait, func() { wakeReader(q.some) })
-	}
-	rests, after := q.shortest == restWait, q.taken
 	q.mu.Unlock()
-
 	switch {
 	case wait == 0 && (first || q.wait != nil):
 		wakeReader(q.some)
-	case rests:
-		q.resting(droppedRevs{after, recs[len(recs)-1].Rev})
+	case sooner:
+		time.AfterFunc(wait, func() { wakeReader(q.some) })
 	}
 	return nil
-}
-
-// stopTimer cancels the signal at the end of the wait. The caller holds mu.
-func (q *changeQueue) stopTimer() {
-	if q.timer != nil {
-		q.timer.Stop()
-		q.timer = nil
-	}
 }
 
 // changeBytes is what a change takes in memory beside its path and value, about.
@@ -135,8 +115,7 @@ func (q *changeQueue) take(buf []*journal.Record) (recs []*journal.Record, more 
 	q.recs = slices.Delete(q.recs, 0, n)
 	q.bytes -= bytes
 	wakeReader(q.room)
-	q.stopTimer() // it would cut the wait of later records short
-	q.taken, more = recs[n-1].Rev, len(q.recs) > 0
+	more = len(q.recs) > 0
 	if more || q.err != nil {
 		wakeReader(q.some) // to come again, or to be told of it
 	}

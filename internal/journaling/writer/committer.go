@@ -105,7 +105,6 @@ func (w *committer) reportBatch(now time.Time) error {
 	}
 	w.setDurable(w.recs)
 	w.keepID(now)
-	w.q.restless.Store(w.idLost) // only a further commit repairs it
 	return nil
 }
 

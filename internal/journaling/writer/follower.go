@@ -163,7 +163,7 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Watch, base <-chan error) error {
 	q := newChangeQueue()
 	if f.saved != nil {
-		f.delayRoutine(q)
+		q.wait = f.saved.mayWait
 	}
 
 	var reading sync.WaitGroup

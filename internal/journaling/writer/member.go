@@ -195,7 +195,6 @@ func (m *member) followNode(ctx, work context.Context) error {
 
 	beside.Go(func() { m.reportSaved(work) })
 	beside.Go(func() { m.tendDisk(work) })
-	beside.Go(func() { m.keepCheckingNodes(work) })
 	beside.Go(func() {
 		for more := true; more; more = wait.Sleep(work, statusEvery) {
 			m.pollRev(work)

@@ -23,8 +23,7 @@ import (
 // members or recovery. Otherwise it does so once a second, because all journals save each change.
 //
 // Routine changes are those that nothing waits for, such as the reports in the tree. They are
-// committed later, so that no report causes the next report. In an idle cluster they wait still
-// longer: see rest.go.
+// committed later, so that no report causes the next report.
 const (
 	routineWait = 250 * time.Millisecond // before routine changes are committed
 	renewalWait = 10 * time.Millisecond  // before renewals of sessions are, which wait for no disk
@@ -43,14 +42,14 @@ func anyChange(recs []*journal.Record, meets func(*journal.Change) bool) bool {
 
 // isRoutine reports whether records have only the pulses of nodes and the reports of journals.
 func isRoutine(recs []*journal.Record) bool {
-	return !anyChange(recs, func(c *journal.Change) bool { return !ctl.IsRoutinePath(c.Path) })
+	return !anyChange(recs, func(c *journal.Change) bool { return !isRoutineFile(c.Path) })
 }
 
 // isUrgent reports whether records have changes of members or recovery. The next step of such a
 // change can begin only when the tree reports that the records are on disk.
 func isUrgent(recs []*journal.Record) bool {
 	return anyChange(recs, func(c *journal.Change) bool {
-		return ctl.Contains(c.Path) && !ctl.IsRoutinePath(c.Path) && !isSessionFile(c.Path)
+		return ctl.Contains(c.Path) && !isRoutineFile(c.Path) && !isSessionFile(c.Path)
 	})
 }
 
@@ -64,8 +63,17 @@ func isSessionFile(path string) bool {
 func onlyRenews(recs []*journal.Record) bool {
 	return !anyChange(recs, func(c *journal.Change) bool {
 		renews := !c.Del && c.Writes > 1 && strings.HasPrefix(c.Path, ctl.Sessions+"/")
-		return !renews && !ctl.IsRoutinePath(c.Path)
+		return !renews && !isRoutineFile(c.Path)
 	})
+}
+
+func isRoutineFile(path string) bool {
+	top, _ := ctl.CutTop(path)
+	if top == ctl.Nodes {
+		_, entry := ctl.CutNodeFile(path)
+		return entry == ctl.Applied
+	}
+	return top == ctl.Backups || top == ctl.Deletions || strings.HasPrefix(path, ctl.Saved+"/")
 }
 
 // memberPause returns the shortest time between two commits of a member's journal. It grows with
@@ -82,9 +90,7 @@ type savedReport struct {
 	changed chan struct{}                   // cap 1: there is a new revision
 	tell    func(rev int64, cluster string) // tells the connected node; changed only while nothing is committed
 
-	connected atomic.Bool                 // to the node, whose cluster has this journal's report
-	allWake   atomic.Bool                 // each registered node has the entry ctl.Wakes
-	queue     atomic.Pointer[changeQueue] // of the latest watch
+	connected atomic.Bool // to the node, whose cluster has this journal's report
 
 	mu       sync.Mutex
 	rev      int64  // on disk
@@ -118,9 +124,6 @@ func (s *savedReport) hurry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hurried = true
-	if q := s.queue.Load(); q != nil {
-		wakeReader(q.some)
-	}
 	wakeReader(s.changed)
 }
 

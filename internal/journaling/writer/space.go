@@ -136,28 +136,16 @@ func (d disk) warning(member bool) error {
 
 func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) }
 
-// fewBytes is more than the pulses of two rests, and a small write.
-const fewBytes = 32 << 10
-
-// mustMeasureDisk reports whether the last measurement is a second old, or a part of the disk was
-// written since. The first write after a rest leaves that to the reports that follow it.
-func (w *committer) mustMeasureDisk() bool {
-	maxAge := time.Second
-	if w.written <= fewBytes && !isRoutine(w.recs) {
-		maxAge = restWait
-	}
-	return time.Since(w.measured) >= maxAge || w.written > w.disk.usable/64
-}
-
-// checkRoom returns an error if a member's journal must not write n more bytes. Until a recovery
-// ends, nobody can delete files. So its own few changes are always allowed, and so is a small
-// backlog of the cluster before it.
+// checkRoom returns an error if a member's journal must not write n more bytes. It measures the
+// disk again after a second, or after a part of it was written. Until a recovery ends, nobody can
+// delete files. So its own few changes are always allowed, and so is a small backlog of the cluster
+// before it.
 func (w *committer) checkRoom(n int) error {
 	recovering := w.recovering.Load()
 	if w.saved == nil || w.base != nil || recovering && !w.backlog && !anyChange(w.recs, isOutsideCtl) {
 		return nil
 	}
-	if w.written += int64(n); w.mustMeasureDisk() {
+	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.usable/64 {
 		_, d, err := w.readDisk()
 		if errors.Is(err, journal.ErrNotJournal) {
 			return nil // CheckFiles reports that

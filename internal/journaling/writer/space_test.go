@@ -2,7 +2,6 @@ package writer
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -124,23 +123,4 @@ func TestMakeRoom(t *testing.T) {
 	latest, err := journal.LoadLatest(dir)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(120), latest.Head.Rev)
-}
-
-func TestMustMeasureDisk(t *testing.T) {
-	const pulse = "/ctl/node/A/applied"
-	for _, c := range []struct {
-		path    string
-		written int64
-		age     time.Duration
-		want    bool
-	}{
-		{"/a", 100, restEvery, false}, {"/a", 100, restWait, true}, {"/a", fewBytes + 1, time.Second, true},
-		{pulse, 100, time.Second, true}, {pulse, 100, 0, false}, {"/a", 1 << 25, 0, true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := committer{disk: disk{usable: 1 << 30}, written: c.written, measured: time.Now().Add(-c.age)}
-			w.recs = []*journal.Record{{Changes: []*journal.Change{{Path: c.path}}}}
-			assert.Equal(t, c.want, w.mustMeasureDisk(), c)
-		})
-	}
 }

@@ -28,8 +28,7 @@ type state struct {
 	wholeFrom int64 // journal.Scrubbed.From of the latest pass
 }
 
-// droppedRevs says that all changes in (after, upTo] count as no lag. They are renewals, which a
-// backup has dropped, or the pulses and reports that a member's journal delays during a rest.
+// droppedRevs says that all changes in (after, upTo] are renewals, which a backup has dropped.
 type droppedRevs struct{ after, upTo int64 }
 
 func newState(report, version string) *state {
@@ -111,7 +110,7 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	s.updateLag(at)
 }
 
-// setDropped sets the latest revisions that count as no lag.
+// setDropped sets the latest revisions that the journal does not need.
 func (s *state) setDropped(revs droppedRevs) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

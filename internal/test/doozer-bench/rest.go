@@ -19,9 +19,9 @@ const (
 
 // The times of a round.
 const (
-	calmTime = 10 * time.Second // until new journals have found that all nodes allow rests, after up to 7 s
+	calmTime = 10 * time.Second // until a new cluster is idle; journals of 1.3.0 take up to 7 s
 	idleTime = 30 * time.Second // in which syncs are counted
-	wakeTime = 2 * time.Second  // for which a write keeps the journals from resting
+	wakeTime = 2 * time.Second  // in which the journals save their reports of a write
 	maxPause = 3 * time.Second  // after that, before a read and again before a write
 )
 
@@ -43,11 +43,11 @@ func (b *bench) measureRest(ctx context.Context, t *table) error {
 	return nil
 }
 
-// compareRest prints the table for two builds. Its goal is meant for release 1.2.0 as the old one.
+// compareRest prints the table for two builds.
 func (b *bench) compareRest(ctx context.Context) error {
-	t := &table{columns: []string{restTitle}, spread: true, goals: []goal{{row: restSyncsRow, to: 2, most: 0.2}}}
+	t := &table{columns: []string{restTitle}, spread: true}
 	err := b.measureRest(ctx, t)
-	b.printResult("%s%s", t, t.checkGoals())
+	b.printResult("%s", t)
 	return err
 }
 
@@ -113,7 +113,7 @@ func (r *restSample) measure(ctx context.Context, s *system) error {
 	return err
 }
 
-// timeAfterPause times a request at a random moment, so that it meets each phase of a rest.
+// timeAfterPause times a request at a random moment, so that it meets each phase of the pulses.
 func timeAfterPause(ctx context.Context, least time.Duration, request func() error) (micros float64, err error) {
 	if err := pauseFor(ctx, least+rand.N(maxPause)); err != nil {
 		return 0, err

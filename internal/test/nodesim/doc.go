@@ -59,8 +59,8 @@
 //
 // A third of the seeds also read at all nodes right after writes, while one node lags
 // (fresh_reads.go). TestRandomLapses draws losses of quorum, and checks that the sessions and TTLs of
-// dead clients end neither early nor late. TestRandomRests has no load: it counts the syncs of an
-// idle cluster, and sends requests, breaks disks and cuts the power while the journals rest.
+// dead clients end neither early nor late. TestRandomIdleness has no load: it reads the journals of
+// an idle cluster, sends requests, breaks disks and cuts the power.
 //
 // # Incidents
 //

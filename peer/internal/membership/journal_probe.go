@@ -3,10 +3,8 @@ package membership
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
@@ -47,34 +45,12 @@ func (k *Keeper) probeJournals(ctx context.Context, from, next recovery.JournalG
 		k.Log.Warn("the journals of the members do not change, because a new one fails, or half of the next ones",
 			"next", next.String())
 	}
-	if err := k.writeProbe(ctx); err != nil {
+	if err := k.setOwnEntry(ctx, ctl.Version, []byte(k.Me.Release)); err != nil {
 		return false, err
 	}
 	_, p.rev = k.Store.View().Get(ctl.NodeFile(k.Me.ID, ctl.Version))
 	p.at = k.Now()
 	return false, nil
-}
-
-// writeProbe makes the journals save and report all changes so far.
-func (k *Keeper) writeProbe(ctx context.Context) error {
-	return k.setOwnEntry(ctx, ctl.Version, []byte(k.Me.Release))
-}
-
-// wakeEvery is the longest time for which a request waits for resting journals.
-const wakeEvery = 500 * time.Millisecond
-
-// keepWakingJournals writes a probe whenever a request waits for changes that resting journals
-// delay, until serving ends. That is rare. For example, a node that has just copied the tree has no
-// history to show that the latest changes were only pulses.
-func (k *Keeper) keepWakingJournals(ctx, serving context.Context) {
-	for ticks := time.Tick(wakeEvery); wait.ForChange(serving, ticks, 0); {
-		if !k.Durable.AwaitsRoutine() || !k.isRegistered(k.Store.View()) {
-			continue
-		}
-		if err := k.writeProbe(ctx); err != nil && ctx.Err() == nil {
-			k.Log.Debug("cannot wake the journals", "err", err)
-		}
-	}
 }
 
 // hasSavedProbe reports whether a majority of the next group has a revision on disk, and so has

@@ -28,7 +28,6 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -86,8 +85,6 @@ type Config struct {
 	Copies  *snapshot.Copies // those that other nodes take of the tree
 	GiveUp  func(why error)  // ends this node, so that another one of its process looks for the cluster
 
-	Durable *durable.Tracker // of Store; nil: no request waits for journals
-
 	// As in peer.Config.
 	Timeout      time.Duration
 	Fill         time.Duration
@@ -142,7 +139,6 @@ func (k *Keeper) Run(ctx, serving context.Context) {
 	var upkeep sync.WaitGroup
 	upkeep.Go(func() { k.keepMembership(ctx, serving) })
 	upkeep.Go(func() { k.keepPulse(ctx, serving) })
-	upkeep.Go(func() { k.keepWakingJournals(ctx, serving) })
 	upkeep.Wait()
 }
 

@@ -54,6 +54,7 @@ func (rq *request) serveWatch() error {
 		return err
 	}
 	w := &watchStream{Server: rq.Server, changes: changes, sent: begin, period: beatPeriod(rq.conns.count())}
+	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !glob.MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
 	return rq.serveDetached(w.run, watch.Close)
 }
@@ -135,6 +136,11 @@ type watchStream struct {
 	period time.Duration // between two beats
 	beatAt time.Time     // when the next beat is due; the first one is due at once
 	beat   *time.Timer   // fires then
+
+	// durableBeats keeps revisions that a lossless recovery can drop out of the beats, since
+	// checkSeen would refuse them. A client with seenHeader gets the newest ones, which tell it that
+	// its node has quorum.
+	durableBeats bool
 
 	sentAway atomic.Bool // the stream ends when it is idle
 }
@@ -234,7 +240,7 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 		return w.beat.C, nil
 	}
 
-	if known := w.cfg.Store.Offered(); w.changes.Quiet() && known > w.sent.rev {
+	if known := w.beatRev(); w.changes.Quiet() && known > w.sent.rev {
 		w.sent = watchPosition{rev: known}
 	}
 	w.addBeat()
@@ -242,6 +248,15 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 		return nil, cmp.Or(w.Flush(), errSentAway)
 	}
 	return w.beat.C, w.Flush()
+}
+
+// beatRev returns the revision up to which a beat moves the position of a quiet watch.
+func (w *watchStream) beatRev() int64 {
+	offered := w.cfg.Store.Offered()
+	if !w.durableBeats || !w.durable.ByDefault() {
+		return offered
+	}
+	return min(offered, max(w.durable.Rev(), w.cfg.Store.FirstKept()))
 }
 
 var errSentAway = errors.New("the node hands over its clients")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/store"
 )
@@ -191,4 +192,27 @@ func TestWatchNamesItsBeat(t *testing.T) {
 	assert.Equal(t, "3000", get(t, url+"/v1/watch?glob=/a").Header.Get(beatHeader))
 	assert.Equal(t, 5*time.Second, beatPeriod(500))
 	assert.Equal(t, 10*time.Second, beatPeriod(50_000))
+}
+
+// A power cut can drop the latest pulses. A client that has only its last id still resumes then.
+func TestBeatNamesNoUnsavedPulse(t *testing.T) {
+	n, url := startJournaled(t)
+	n.set(ctl.Journals, "J")
+	first := n.set(ctl.Durable, ctl.DurableOn)
+	saved := n.set(ctl.NodeFile("A", ctl.Applied), "1")
+	n.save(saved)
+	unsaved := n.set(ctl.NodeFile("A", ctl.Applied), "2")
+
+	firstBeat := func(header ...string) string {
+		r := reader{in: bufio.NewReader(get(t, fmt.Sprint(url, "/v1/watch?glob=/a&rev=", first), header...).Body)}
+		for {
+			ev, err := r.next()
+			assert.Equal(t, nil, err)
+			if ev.id != "" {
+				return ev.id
+			}
+		}
+	}
+	assert.Equal(t, fmt.Sprint(saved), firstBeat())
+	assert.Equal(t, fmt.Sprint(unsaved), firstBeat(seenHeader, "0"))
 }

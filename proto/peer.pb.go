@@ -439,6 +439,7 @@ type Base struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // the id in the tree
 	Rev           int64                  `protobuf:"varint,2,opt,name=rev,proto3" json:"rev,omitempty"`
+	Earliest      int64                  `protobuf:"varint,3,opt,name=earliest,proto3" json:"earliest,omitempty"` // the tree can go back as far, if a recovery has dropped rev; 0: it cannot, as in older releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -483,6 +484,13 @@ func (x *Base) GetCluster() string {
 func (x *Base) GetRev() int64 {
 	if x != nil {
 		return x.Rev
+	}
+	return 0
+}
+
+func (x *Base) GetEarliest() int64 {
+	if x != nil {
+		return x.Earliest
 	}
 	return 0
 }
@@ -1596,10 +1604,11 @@ const file_peer_proto_rawDesc = "" +
 	"\x06follow\x18\x03 \x01(\tR\x06follow\x12'\n" +
 	"\x05force\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05force\x12\x1c\n" +
 	"\tsupersede\x18\x05 \x01(\bR\tsupersede\x12\x1a\n" +
-	"\boverrule\x18\x06 \x01(\bR\boverrule\"2\n" +
+	"\boverrule\x18\x06 \x01(\bR\boverrule\"N\n" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
-	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\x84\x02\n" +
+	"\x03rev\x18\x02 \x01(\x03R\x03rev\x12\x1a\n" +
+	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\x84\x02\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +

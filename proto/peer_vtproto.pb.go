@@ -418,6 +418,11 @@ func (m *Base) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Earliest != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Earliest))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Rev != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Rev))
 		i--
@@ -1576,6 +1581,9 @@ func (m *Base) SizeVT() (n int) {
 	}
 	if m.Rev != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Rev))
+	}
+	if m.Earliest != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Earliest))
 	}
 	n += len(m.unknownFields)
 	return n

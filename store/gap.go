@@ -30,6 +30,9 @@ func (h *history) gapAt(rev int64) (g Gap, ok bool) {
 	return g, false
 }
 
+// GapAt returns the gap that has a revision, if the history has one.
+func (v View) GapAt(rev int64) (g Gap, ok bool) { return v.st.hist.gapAt(rev) }
+
 // checkNoGap returns ErrTooLate if a revision is in a gap.
 func (h *history) checkNoGap(rev int64) error {
 	if g, ok := h.gapAt(rev); ok {

@@ -83,6 +83,37 @@ func (w *writer) canGoBackTo(rev int64) bool {
 	return true
 }
 
+// EarliestReturn returns a revision from which on Replayer.GoBack works for this store: the history
+// has no later gap, and only files below /ctl have changed since.
+func (s *Store) EarliestReturn() int64 {
+	v := s.View()
+	changes, earliest := v.ChangedPaths()
+	for _, g := range v.st.hist.gaps {
+		earliest = max(earliest, g.Before)
+	}
+	for rev, path := range changes {
+		if !ctl.Contains(path) {
+			return max(earliest, rev)
+		}
+	}
+	return earliest
+}
+
+// GoBack removes the changes above a revision, which a recovery has dropped. Call it before the
+// first change. If there are any, it takes the time and the memory to build the tree again.
+func (r *Replayer) GoBack(rev int64) error {
+	if err := r.checkWhole(); err != nil {
+		return err
+	}
+	if rev > r.at || !r.w.canGoBackTo(rev) {
+		r.err = fmt.Errorf("%w: revision %d cannot go back to %d", ErrBadSnapshot, r.at, rev)
+		return r.err
+	}
+	r.err = r.w.goBackTo(rev)
+	r.at, r.kept = rev, r.w.hist.next
+	return r.err
+}
+
 // goBackTo removes the changes above a revision from the tree and the history. If there are any, it
 // builds both again: that is rare, and no other code has to know how to undo a change.
 func (w *writer) goBackTo(rev int64) error {

@@ -140,18 +140,15 @@ func (c idleCluster) expectDiskFaults() {
 	c.doSteps(repairDisk.on("a"), expectWhole.on(""))
 }
 
-// A rack with two members loses its uplink and then its power. They recover without the third
-// member, whose latest pulses they have saved. So its tree is an earlier state of theirs.
+// Two members lose their power, and recover without the third one. It has pulses that their
+// journals lack, and keeps its history nevertheless.
 func (c idleCluster) expectHistoryAtSurvivor() {
 	if c.layout.fast {
 		return // no watch crosses a recovery
 	}
-	c.doSteps(isolate.on("c"), seconds(1), cutPower.on("ab"), start.on("ab"), expectServing.on("ab"),
-		reconnect.on(""), expectWhole.on(""))
-	c.must(c.ask(c.hosts['c'], func(ctx context.Context, one *client.Client) error {
-		_, _, err := one.Get(ctx, markFile, client.At(c.marks[len(c.marks)-1].rev))
-		return err
-	}))
+	c.doSteps(pauseJournal.on("ab"), seconds(2), isolate.on("c"), cutPower.on("ab"), start.on("ab"),
+		expectServing.on("ab"), reconnect.on(""), expectWhole.on(""))
+	c.doSteps(expectHistory.on("c"))
 }
 
 // A power cut can drop the latest pulses, which clients and the backup have seen.

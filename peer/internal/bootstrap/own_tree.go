@@ -35,10 +35,14 @@ func (own *ownTree) giveUp(log *slog.Logger, why string) {
 func logWholeCopy(log *slog.Logger, why string) { log.Info("copies the whole tree", "why", why) }
 
 // fetch calls fetchFrom with the node's tree as the base. If the changes since then give a wrong
-// result, it calls fetchFrom again without a base, and sets Findings.WrongUpTo.
+// result, it calls fetchFrom again without a base, and sets Findings.WrongUpTo. It also does
+// without a base after a failed attempt to undo dropped revisions. For a large tree, that can take
+// longer than the sender waits, each time.
 func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build snapshot.Builder) error) error {
+	undoes := false
 	build := func(t *snapshot.Tree) (*store.Store, error) {
 		if !t.IsWhole() {
+			undoes = t.Undoes(own.st)
 			st, err := t.Replay(cfg.Limits, own.st)
 			if errors.Is(err, snapshot.ErrWrongBase) && own.findings != nil {
 				own.findings.WrongUpTo = max(own.findings.WrongUpTo, t.Applied)
@@ -49,12 +53,15 @@ func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build s
 		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
 	}
 
-	err := fetchFrom(own.st, build)
-	if !errors.Is(err, snapshot.ErrWrongBase) {
+	switch err := fetchFrom(own.st, build); {
+	case errors.Is(err, snapshot.ErrWrongBase):
+		cfg.Log.Warn("the journal differs from the cluster; check the disk and the memory", "err", err)
+		own.giveUp(cfg.Log, snapshot.ErrWrongBase.Error())
+	case err != nil && undoes:
+		own.giveUp(cfg.Log, err.Error())
+	default:
 		return err
 	}
-	cfg.Log.Warn("the journal differs from the cluster; check the disk and the memory", "err", err)
-	own.giveUp(cfg.Log, snapshot.ErrWrongBase.Error())
 	return fetchFrom(nil, build)
 }
 

@@ -16,6 +16,10 @@ import (
 // revision in its own history, and the receiver compares the digest of the result with the
 // sender's.
 //
+// Even a lossless recovery can drop the last revisions of a base: pulses, reports and renewals wait
+// for no disk. If only files below /ctl have changed in them, the base goes back to the revision
+// that the recovery has continued, as its journal does. Both checks then apply to that revision.
+//
 // Neither the base nor the history has the renewals of sessions: see store.RenewalsFormat. So the
 // files of all sessions follow the changes.
 
@@ -26,7 +30,7 @@ func baseOf(st *store.Store) *proto.Base {
 	}
 	v := st.View()
 	id, _ := v.Get(ctl.ID)
-	return &proto.Base{Cluster: string(id), Rev: v.Rev()}
+	return &proto.Base{Cluster: string(id), Rev: v.Rev(), Earliest: st.EarliestReturn()}
 }
 
 // missed is what the receiver of a snapshot has missed since its base.
@@ -57,15 +61,20 @@ func missedSince(st *store.Store, v store.View, base *proto.Base) (*missed, erro
 	if base.Rev > v.Applied() {
 		return nil, fmt.Errorf("the sender has not reached revision %d", base.Rev)
 	}
-	then, err := st.At(base.Rev)
+	shared := base.Rev
+	if gap, dropped := v.GapAt(base.Rev); dropped && 0 < base.Earliest && base.Earliest <= gap.After {
+		shared = gap.After
+	}
+
+	then, err := st.At(shared)
 	if err != nil {
 		return nil, fmt.Errorf("the sender's history: %w", err)
 	}
 	if id, _ := then.Get(ctl.ID); base.Cluster == "" || string(id) != base.Cluster {
-		return nil, fmt.Errorf("revision %d is of the cluster %.40q, and not of %.40q", base.Rev, id, base.Cluster)
+		return nil, fmt.Errorf("revision %d is of the cluster %.40q, and not of %.40q", shared, id, base.Cluster)
 	}
 
-	changes, gaps, err := v.Changes(base.Rev)
+	changes, gaps, err := v.Changes(shared)
 	if err != nil {
 		return nil, fmt.Errorf("the sender's history: %w", err)
 	}
@@ -122,6 +131,12 @@ func (t *Tree) WhyWhole() string {
 	return fmt.Sprintf("%.300s", t.whyWhole)
 }
 
+// Undoes reports whether Replay has to remove revisions from base that a recovery has dropped.
+func (t *Tree) Undoes(base *store.Store) bool {
+	gaps := t.missed.GetGaps()
+	return len(gaps) > 0 && gaps[0].After < base.View().Rev()
+}
+
 // Replay builds the tree from the base of the request and the changes since then. It has the
 // history of the base, followed by these changes. base does not change, and shares its memory with
 // the result. Error: ErrWrongBase.
@@ -130,6 +145,12 @@ func (t *Tree) Replay(cfg store.Config, base *store.Store) (*store.Store, error)
 	if err != nil {
 		return nil, err
 	}
+	if t.Undoes(base) {
+		if err := r.GoBack(t.missed.Gaps[0].After); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrWrongBase, err)
+		}
+	}
+
 	in := t.from
 	for c := range in.receiveChunks(false) {
 		for i := range c.Changes {

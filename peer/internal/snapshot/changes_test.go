@@ -171,6 +171,37 @@ func TestBaseFromBeforeRecovery(t *testing.T) {
 	}
 }
 
+// A base goes back to the revision that the recovery kept, unless a client's file has changed since.
+func TestBaseWithDroppedRevisions(t *testing.T) {
+	pulse, session := ctl.NodeFile("A", ctl.Applied), ctl.Sessions+"/s"
+	kept := []string{ctl.Format, fmt.Sprint(store.RenewalsFormat), session, "created", session, "renewed", "/kept", "1"}
+	sender := recoveredFrom(t, clusterTree(t, store.Config{}, kept...))
+	for name, dropped := range map[string][]string{
+		"pulses":        {pulse, "1", pulse, "2"},
+		"a renewal":     {session, "again"},
+		"both":          {session, "again", pulse, "1", session, "and again"},
+		"a new session": {ctl.Sessions + "/new", "created"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			base := clusterTree(t, store.Config{}, slices.Concat(kept, dropped)...)
+			before := filesIn(base.View())
+			expectSame(t, sender, fetchWith(sender, base, func() {}))
+			assert.Equal(t, before, filesIn(base.View()))
+
+			// With a short history, the session is older than all changes.
+			short := clusterTree(t, store.Config{History: 2}, slices.Concat(kept, dropped)...)
+			got := fetchWith(sender, short, func() {})
+			assert.Equal(t, nil, got.err)
+			assert.Equal(t, "", got.whyWhole)
+
+			older, m := baseOf(base), Moment{View: sender.View()}
+			older.Earliest = 0
+			m.StartFrom(sender, older)
+			assert.T(t, m.IsWhole(), "a node of an older release cannot go back")
+		})
+	}
+}
+
 // The sender sends all files unless its history confirms the base, and says why.
 func TestBaseIsNotConfirmed(t *testing.T) {
 	usual := func(files ...string) *store.Store { return clusterTree(t, store.Config{}, files...) }
@@ -188,6 +219,10 @@ func TestBaseIsNotConfirmed(t *testing.T) {
 		"without an id": {usual(ctl.ID, ""), usual(ctl.ID, ""), "of the cluster"},
 		"restored over": {restored, usual(), "too late"},
 		"dropped":       {recoveredFrom(t, usual()), usual("/dropped", "1"), "a recovery went from 4 to 1000"},
+		"a rival":       {recoveredFrom(t, usual()), usual(ctl.ID, "OTHER"), `of the cluster "FIRST"`},
+		"no way back": {
+			recoveredFrom(t, usual()), clusterTree(t, store.Config{History: 1}, "/ctl/x", "1", "/ctl/x", "2"), "a recovery",
+		},
 	} {
 		got := fetchWith(c.sender, c.base, func() {})
 		assert.Equal(t, nil, got.err, name)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // runNodeTest runs a test program of the client for TypeScript, in a folder of its own.
@@ -119,4 +120,25 @@ func bodyAt(url string) string {
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body) // a part of it fails the comparison
 	return string(body)
+}
+
+// A user's library compiles, with declarations, against the package as npm publishes it.
+func TestTypeScriptLibraryCompiles(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	testenv.NeedsTool(t, "npm", "tsc")
+	trackFolder(t, clients+"/typescript")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `
+		mkdir "$1/source" "$1/node_modules"
+		cp -R src package.json tsconfig.json "$1/source"
+		cp tests/library.ts "$1/library.mts"
+		cd "$1/source"
+		npm pack --offline --no-update-notifier --cache ../cache
+		cd ..
+		tar -xzf source/*.tgz
+		mv package node_modules/doozer-client
+		tsc --strict --declaration --skipDefaultLibCheck --module nodenext --target es2022 library.mts`, "sh", t.TempDir())
+	cmd.Dir = clients + "/typescript"
+	out, err := cmd.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
 }

@@ -18,6 +18,9 @@ export type { Value } from "./values.js";
 export type { Change } from "./watch.js";
 
 // These classes know only the `Requester` of their client. For programs, their `client` is the whole `Client`.
+// Calls return the classes and not the aliases, so the declarations of a program need names for both.
+export type { LockOf, MirrorOf, RegistrationOf, SessionOf };
+export type { Requester } from "./requester.js";
 
 /** A live copy of files: see `Client.mirror`. */
 export type Mirror<T = unknown> = MirrorOf<T, Client>;

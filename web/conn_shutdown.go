@@ -13,10 +13,7 @@ import (
 
 // dismissal is the last message on a connection without a request. A write may be on its way, and
 // after a bare close its client could not know that it was not carried out. Status 408 says so.
-// HTTP libraries expect it on an idle connection, unlike any other.
-//
-// But net/http and nginx repeat a read only after a bare close. So a used connection gets the
-// message only after "Connection: keep-alive", which they do not send, and Doozer's clients do.
+// A used connection gets it only if its client wants it: see wantsDismissal.
 const dismissal = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
 // dismissTimeout is how long a client may take to accept the dismissal.
@@ -92,8 +89,20 @@ func unlessDismissed(next http.Handler) http.Handler {
 			if c.dismissed.Load() {
 				return
 			}
-			c.endsBare.Store(!strings.EqualFold(r.Header.Get("Connection"), "keep-alive"))
+			c.endsBare.Store(!wantsDismissal(r.Header))
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// wantsDismissal reports whether the sender of a request is better off with the dismissal than with
+// a bare close. net/http, nginx and Java repeat a read only after the latter.
+//
+// Doozer's clients send "Connection: keep-alive", and the first two do not. Java adds it by itself,
+// and takes the dismissal for the answer to its next request, however much later that is. If a
+// program replaces Java's User-Agent, older JDKs still show in their default for Accept.
+func wantsDismissal(h http.Header) bool {
+	isJava := strings.Contains(h.Get("User-Agent"), "Java/") ||
+		strings.HasPrefix(h.Get("Accept"), "text/html, image/gif, image/jpeg,")
+	return strings.EqualFold(h.Get("Connection"), "keep-alive") && !isJava
 }

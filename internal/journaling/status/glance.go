@@ -76,17 +76,26 @@ func Summary(s *proto.RecoveryStatus, now time.Time) []string {
 	last := "recovered " + shortAge(now.Sub(r.At)) + " ago"
 	switch {
 	case r.RestoredRev > 0:
-		last += " from restored data: later writes are missing"
+		last += " from restored data: later writes are missing" + describeDataTime(r.RestoredTime)
 	case r.LostAt != nil || !r.Complete && len(s.Losses) > 0:
-		last += ": acknowledged writes are missing"
+		last += ": acknowledged writes are missing" + describeDataTime(r.Time)
 	case !r.Complete:
-		last += ": the last writes before that may be missing"
+		last += ": the last writes before that may be missing" + describeDataTime(r.Time)
 	case !r.EarlierLoss.IsZero():
 		last += " with all durable writes; some may have been lost " + shortAge(now.Sub(r.EarlierLoss)) + " ago"
 	default:
 		last += " with all durable writes"
 	}
 	return []string{mode, last}
+}
+
+// describeDataTime returns a clause with the time of the recovered data, or "" if that is unknown.
+// It says how much is lost, which the age of the recovery does not.
+func describeDataTime(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return "; the data is from " + at.Format(time.RFC3339)
 }
 
 // shortAge returns an age in its largest unit that gives at least 2.

@@ -11,7 +11,7 @@ import (
 const Rotation = "rotation"
 
 // RotationSuffix follows the path of a backup's report in the file with its BackupRotation. The file
-// exists only while the backup has two secrets or several CAs.
+// exists only while the backup has two secrets, or several CAs during a rotation.
 const RotationSuffix = ".rotation"
 
 // BackupRotation identifies the secret and the CAs that a running backup uses.

@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -49,6 +50,30 @@ func NewAuthority(cluster string) (cert, key string, err error) {
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})),
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})), nil
+}
+
+// IsGeneratedCA reports whether a certificate in PEM has a name as NewAuthority gives it. That is a
+// hint about its purpose, and no reason to trust it.
+func IsGeneratedCA(cert string) bool {
+	parsed := parseFirstCertificate(cert)
+	return parsed != nil && strings.HasPrefix(parsed.Subject.CommonName, authorityPrefix)
+}
+
+// hasIssued reports whether a CA has signed a certificate for another key. Both are PEM.
+func hasIssued(ca, cert string) bool {
+	parent, child := parseFirstCertificate(ca), parseFirstCertificate(cert)
+	return parent != nil && child != nil && bytes.Equal(parent.RawSubject, child.RawIssuer) &&
+		child.CheckSignatureFrom(parent) == nil && !bytes.Equal(parent.RawSubjectPublicKeyInfo, child.RawSubjectPublicKeyInfo)
+}
+
+// parseFirstCertificate returns the first valid certificate in PEM, or nil.
+func parseFirstCertificate(text string) *x509.Certificate {
+	for _, block := range blocksOf(text, "CERTIFICATE") {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return cert
+		}
+	}
+	return nil
 }
 
 // SplitPEM returns the certificates and the private keys in a text, each as PEM in its canonical

@@ -52,12 +52,31 @@ func (i *Issuer) firstKeys(read *keys, c contents) (*keys, error) {
 }
 
 // RotationOf returns how far a node is in a rotation of the CA, if it trusts certs, the oldest first,
-// and signs with key. All are PEM. It is zero without a key.
+// and signs with key. All are PEM. It is zero without a key. The CAs above the signing one are its
+// chain, and no step of a rotation.
 func RotationOf(certs []string, key string) proto.Rotation {
 	if key == "" || len(certs) < 2 {
 		return proto.Rotation{}
 	}
+	certs = withoutChainOf(certs, key)
 	return proto.Rotation{OldCA: CheckSigner(certs[:1], key) != nil, NextCA: CheckSigner(certs[len(certs)-1:], key) != nil}
+}
+
+// withoutChainOf returns certs without the CAs above the one that a key belongs to.
+func withoutChainOf(certs []string, key string) []string {
+	isOther := func(cert string) bool { return CheckSigner([]string{cert}, key) != nil }
+	chain := slices.DeleteFunc(slices.Clone(certs), isOther)
+	rest := slices.Clone(certs)
+	for i := 0; i < len(chain); i++ {
+		rest = slices.DeleteFunc(rest, func(ca string) bool {
+			isParent := hasIssued(ca, chain[i]) && isOther(ca)
+			if isParent {
+				chain = append(chain, ca)
+			}
+			return isParent
+		})
+	}
+	return rest
 }
 
 // Rotation is RotationOf for the node. It is zero if k is nil, or the certificate is in a file.

@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto"
 )
 
 func newIssuer(t *testing.T) Issuer {
@@ -84,4 +87,30 @@ func TestEarlyCertificateIsLoadedLater(t *testing.T) {
 			time.Sleep(reloadInterval)
 		}
 	})
+}
+
+// newIntermediate returns a CA below another one. All are PEM.
+func newIntermediate(t *testing.T, parentCert, parentKey string) (cert, key string) {
+	t.Helper()
+	parent, err := findSigner([]string{parentCert}, parentKey)
+	assert.Equal(t, nil, err)
+	cert, key, err = NewAuthority("intermediate")
+	assert.Equal(t, nil, err)
+	template := parseFirstCertificate(cert)
+	der, err := x509.CreateCertificate(rand.Reader, template, parent.cert, template.PublicKey, parent.key)
+	assert.Equal(t, nil, err)
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), key
+}
+
+func TestChainOfCAsIsNoRotation(t *testing.T) {
+	root, rootKey, err := NewAuthority("root")
+	assert.Equal(t, nil, err)
+	middle, middleKey := newIntermediate(t, root, rootKey)
+	own, key := newIntermediate(t, middle, middleKey)
+	next, nextKey := newIntermediate(t, middle, middleKey)
+
+	assert.Equal(t, proto.Rotation{}, RotationOf([]string{own, middle, root}, key))
+	assert.Equal(t, proto.Rotation{}, RotationOf([]string{root, middle, own}, key))
+	assert.Equal(t, proto.Rotation{NextCA: true}, RotationOf([]string{root, middle, own, next}, key))
+	assert.Equal(t, proto.Rotation{OldCA: true}, RotationOf([]string{own, middle, root, next}, nextKey))
 }

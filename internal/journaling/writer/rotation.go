@@ -2,12 +2,15 @@ package writer
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"os"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -16,7 +19,7 @@ import (
 func (b *backup) reportRotation(ctx context.Context) {
 	reported, isKnown := "", false
 	for wait.Sleep(ctx, statusEvery) {
-		text, err := describeRotation(b.cfg.Client)
+		text, err := b.describeRotation(ctx)
 		if err == nil && (!isKnown || text != reported) {
 			err = b.publish(ctx, b.cfg.Report+ctl.RotationSuffix, []byte(text))
 			reported, isKnown = text, err == nil || isAny(err, client.ErrPermission)
@@ -27,8 +30,9 @@ func (b *backup) reportRotation(ctx context.Context) {
 	}
 }
 
-// describeRotation returns the report for a client, or "" outside of a rotation.
-func describeRotation(cfg client.Config) (string, error) {
+// describeRotation returns the backup's report, or "" outside of a rotation.
+func (b *backup) describeRotation(ctx context.Context) (string, error) {
+	cfg := b.cfg.Client
 	var cas []string
 	if info, err := os.Stat(cfg.TLS.CA); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
 		text, err := textfile.Read(cfg.TLS.CA)
@@ -39,8 +43,34 @@ func describeRotation(cfg client.Config) (string, error) {
 			return "", err
 		}
 	}
-	if cfg.OldSecret == "" && len(cas) < 2 {
-		return "", nil
+	if cfg.OldSecret == "" {
+		if rotates, err := b.rotatesCAs(ctx, cas); !rotates {
+			return "", err
+		}
 	}
 	return ctl.NewBackupRotation(cfg.Secret, cas).String(), nil
+}
+
+// rotatesCAs reports whether a rotation is the reason for having several CAs. Those of a company can
+// also be a chain or a bundle, so the nodes have to say it.
+func (b *backup) rotatesCAs(ctx context.Context, cas []string) (bool, error) {
+	if len(cas) < 2 {
+		return false, nil
+	}
+	if secure.IsGeneratedCA(cas[0]) && secure.IsGeneratedCA(cas[len(cas)-1]) {
+		return true, nil // also if the nodes have finished, and this machine was forgotten
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	for f, err := range b.c.Walk(ctx, ctl.NodeFile("*", ctl.Rotation), client.Local()) {
+		if err != nil {
+			return false, fmt.Errorf("read the steps of the nodes: %w", err)
+		}
+		var step proto.Rotation
+		if json.Unmarshal(f.Value, &step) == nil && step != (proto.Rotation{}) {
+			return true, nil
+		}
+	}
+	return false, nil
 }

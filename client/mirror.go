@@ -389,7 +389,7 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 
 // readFilesAt reads files at a revision of a cluster.
 func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection, rev int64) (*View, error) {
-	view := &View{rev: rev, cluster: from}
+	view := &View{rev: rev, readRev: rev, cluster: from}
 	if files.root {
 		var err error
 		view.root, err = c.readRoot(ctx, view)

@@ -13,6 +13,7 @@ import (
 // goroutines can use it. Do not modify its values.
 type View struct {
 	rev     int64
+	readRev int64 // see ReadRev
 	files   fileList
 	cluster *cluster // the cluster that rev is from
 	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
@@ -44,6 +45,11 @@ func (v *View) isNewer(rev int64) bool { return v.rev > rev || v.rev < rev && re
 
 // Rev returns the revision of the last change in the view, or the revision at which it was read.
 func (v *View) Rev() int64 { return v.rev }
+
+// ReadRev returns the revision at which the mirror last read all files, or 0 for a saved copy. A
+// mirror reads them again when its user may read other files than before. So two views with the same
+// ReadRev are subject to the same rules.
+func (v *View) ReadRev() int64 { return v.readRev }
 
 // readOption makes a read return the state that the view shows.
 func (v *View) readOption() ReadOption { return ReadOption{rev: v.rev, at: true, from: v.cluster} }
@@ -90,6 +96,7 @@ func (v *View) withChanges(changes []Event) *View {
 		last[ev.Path] = ev
 	}
 	next := &View{rev: changes[len(changes)-1].Rev, cluster: v.cluster, pastRev: v.pastRev, root: v.root}
+	next.readRev = v.readRev
 	next.files = v.files.withChanges(slices.SortedFunc(maps.Values(last), func(a, b Event) int {
 		return comparePaths(a.Path, b.Path)
 	}))

@@ -85,28 +85,29 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 
 // checkAccess is render.Files.CheckAccess. With -saved it connects for the time of its questions.
 func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warnings []string, err error) {
+	if !files.NeedsAccessCheck() {
+		return nil, nil
+	}
 	inv := s.inv
 	if inv.client == nil {
 		defer func() {
 			inv.hangUp()
 			inv.client = nil
 		}()
+		if err := inv.connect(ctx, !s.once); err != nil {
+			return nil, err
+		}
 	}
-	return files.CheckAccess(ctx, func(ctx context.Context, search client.Search) (page *client.Page, err error) {
-		if inv.client == nil {
-			if err := inv.connect(ctx, !s.once); err != nil {
-				return nil, err
-			}
-		}
-		if s.once {
-			return inv.client.Search(ctx, search)
-		}
-		err = inv.untilQuorum(ctx, func() error {
-			page, err = inv.client.Search(ctx, search)
-			return err
-		})
-		return page, err
+
+	search := func(ctx context.Context, q client.Search) (*client.Page, error) { return inv.client.Search(ctx, q) }
+	if s.once {
+		return files.CheckAccess(ctx, search)
+	}
+	err = inv.untilQuorum(ctx, func() (err error) {
+		warnings, err = files.CheckAccess(ctx, search)
+		return err
 	})
+	return warnings, err
 }
 
 // mirror is a render.MirrorFunc. A mirror with a saved copy has a connection of its own.

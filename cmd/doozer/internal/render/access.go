@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -25,7 +24,7 @@ func (l *Files) noteLookup(glob, found string) {
 	l.lookups[glob] = found
 }
 
-// SearchFunc is client.Client.Search of the latest state.
+// SearchFunc is client.Client.Search of the latest state. It must be safe for concurrent use.
 type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 
 // CheckAccess asks the cluster about the lookups of the latest Execute that have found nothing. It
@@ -34,16 +33,20 @@ type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 // missing, since the template has a default for it. That gets one warning, as does a list whose
 // files are outside of the Files.
 func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []string, err error) {
-	for _, glob := range slices.Sorted(maps.Keys(l.lookups)) {
-		had, isKnown := l.allowed[glob]
-		isList := strings.ContainsAny(glob, "*?")
-		if l.lookups[glob] != "" || l.isSavedCopy() || !isList && isKnown && had == "" {
-			continue
+	open := l.openLookups()
+	questions := slices.Clone(open)
+	for _, glob := range open {
+		if had := l.allowed[glob]; isList(glob) && had != "" {
+			questions = append(questions, had)
 		}
+	}
+	reasons := l.explainAbsences(ctx, search, questions)
 
-		err := l.checkReadable(ctx, search, glob)
-		if (err == nil || errors.Is(err, errOutside)) && isList && had != "" { // the rules may allow only other paths
-			err = l.checkReadable(ctx, search, had)
+	for _, glob := range open {
+		had, isKnown := l.allowed[glob]
+		err := reasons[glob]
+		if (err == nil || errors.Is(err, errOutside)) && had != "" { // the rules may allow only other paths
+			err = reasons[had]
 		}
 		switch {
 		case err == nil:
@@ -53,7 +56,7 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []
 			}
 		case !errors.Is(err, client.ErrPermission):
 			return nil, err
-		case isList || had != "":
+		case isList(glob) || had != "":
 			return nil, fmt.Errorf("the template reads %s: %w", glob, client.ErrPermission)
 		default:
 			warnings = append(warnings, fmt.Sprintf("%s counts as missing: %v", glob, client.ErrPermission))
@@ -62,8 +65,37 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []
 	return warnings, nil
 }
 
+// NeedsAccessCheck reports whether CheckAccess would send a request.
+func (l *Files) NeedsAccessCheck() bool { return len(l.openLookups()) > 0 }
+
+// openLookups returns the lookups that have found nothing for an unknown reason, sorted.
+func (l *Files) openLookups() (open []string) {
+	if l.isSavedCopy() {
+		return nil
+	}
+	hasSameRules := l.allowedAt == l.readRev()
+	for glob, found := range l.lookups {
+		had, isKnown := l.allowed[glob]
+		isExplained := isKnown && had == "" && (hasSameRules || !isList(glob))
+		if found == "" && !isExplained {
+			open = append(open, glob)
+		}
+	}
+	slices.Sort(open)
+	return open
+}
+
+func isList(glob string) bool { return strings.ContainsAny(glob, "*?") }
+
 // AcceptLookups makes the latest Execute the one with which CheckAccess compares.
-func (l *Files) AcceptLookups() { l.allowed = l.lookups }
+func (l *Files) AcceptLookups() { l.allowed, l.allowedAt = l.lookups, l.readRev() }
+
+func (l *Files) readRev() int64 {
+	if l.view == nil {
+		return 0
+	}
+	return l.view.ReadRev()
+}
 
 func (l *Files) isSavedCopy() bool {
 	if l.view == nil {
@@ -71,27 +103,4 @@ func (l *Files) isSavedCopy() bool {
 	}
 	_, isCopy := l.view.Saved()
 	return isCopy
-}
-
-var errOutside = errors.New("its files are outside of -glob")
-
-// checkReadable says why the Files have no match of a glob: client.ErrPermission, errOutside, or nil
-// if there is none.
-func (l *Files) checkReadable(ctx context.Context, search SearchFunc, glob string) error {
-	page, err := search(ctx, client.Search{Glob: glob, Limit: 1, NoValues: true, SomeReadable: true})
-	if errors.Is(err, client.ErrUnknownVerb) { // such a node has no users
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, f := range page.Files {
-		if !l.includesPath(f.Path) {
-			return errOutside
-		}
-		if _, has := l.files[f.Path]; !has && l.view != nil && f.Rev <= l.view.Rev() {
-			return client.ErrPermission // it was hidden a moment ago, and the mirror is about to read it
-		}
-	}
-	return nil
 }

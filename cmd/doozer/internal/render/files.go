@@ -25,8 +25,9 @@ type Files struct {
 	files  map[string]client.File
 	order  []string // see inOrder; nil: not sorted yet
 
-	lookups lookups // of the latest Execute
-	allowed lookups // see AcceptLookups
+	lookups   lookups // of the latest Execute
+	allowed   lookups // see AcceptLookups
+	allowedAt int64   // the readRev of allowed
 }
 
 // FilesMatching returns the files that match a glob. With "" it returns those outside of /ctl that

@@ -45,7 +45,7 @@ func (inv *invocation) describeCluster(ctx context.Context, urls string) (*clien
 	if urls != "" {
 		f.URLs = textfile.List(urls) // their CA has to stay
 	}
-	f, err := inv.refreshed(ctx, f)
+	f, err := inv.refreshed(ctx, f, clientfile.Cluster.Derive)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,8 @@ may do that. Prints each change, or "unchanged".
     removed 10.0.0.3:8046
     added 10.0.0.4:8046
 
-- Another address stays if it answers, as that of a load balancer does.
+- Another address stays if it answers, as that of a load balancer does. So does
+  an only URL on another host than the nodes, even if it does not answer.
 - If no address of a file with a CA works, name a node with -a.
 `,
 	setup: func(fs *flag.FlagSet) action {
@@ -78,7 +79,7 @@ func (inv *invocation) refreshClientFile(ctx context.Context, isDryRun bool) err
 	if err := inv.connect(ctx, false); err != nil {
 		return err
 	}
-	fresh, err := inv.refreshed(ctx, old)
+	fresh, err := inv.refreshed(ctx, old, clientfile.Cluster.Refresh)
 	if err != nil {
 		return err
 	}
@@ -116,8 +117,11 @@ func describeFileChanges(old, fresh *clientfile.File) string {
 	return b.String()
 }
 
+// refreshRule is clientfile.Cluster.Refresh or Derive.
+type refreshRule func(clientfile.Cluster, clientfile.File) (_ *clientfile.File, warnings []string)
+
 // refreshed returns a client file with the present addresses and CAs, and prints the warnings.
-func (inv *invocation) refreshed(ctx context.Context, f *clientfile.File) (*clientfile.File, error) {
+func (inv *invocation) refreshed(ctx context.Context, f *clientfile.File, rule refreshRule) (*clientfile.File, error) {
 	cl, err := inv.surveyNodes(ctx, inv.timeouts.node)
 	if err != nil {
 		return nil, err
@@ -151,7 +155,7 @@ func (inv *invocation) refreshed(ctx context.Context, f *clientfile.File) (*clie
 	nodes, urls := found.Addresses()
 	found.Answers = inv.probeAddresses(ctx, slices.Concat(f.Nodes, f.URLs, nodes, urls), slices.Concat(found.CAs, f.CAs))
 
-	fresh, warnings := found.Refresh(*f)
+	fresh, warnings := rule(found, *f)
 	for _, warning := range warnings {
 		inv.report("warning: %s", warning)
 	}

@@ -69,7 +69,7 @@ add, rule, list and remove:
 		fs.StringVar(&c.saveTo, "save", "",
 			"with add and secret: write a new client `file` with the addresses, the CA and the secret; -: print it")
 		fs.StringVar(&c.urls, "urls", "",
-			"with -save: the nodes' HTTP `URLs`, for Python and TypeScript (default: as after client-file refresh)")
+			"with -save: the nodes' HTTP `URLs`, for Python and TypeScript (default: those of your file, updated)")
 		return c.run
 	},
 	complete: completeUser,

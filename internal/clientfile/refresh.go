@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // Cluster is what a client has found out about its cluster.
@@ -39,15 +40,44 @@ func (c Cluster) Addresses() (nodes, urls []string) {
 
 // Refresh returns f with the present addresses and CAs. It never turns TLS on or off.
 func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
+	if len(f.URLs) == 1 && !hasHostOf(f.URLs[0], c.machinesOf(f)) {
+		return c.refreshExcept(f, f.URLs)
+	}
+	return c.refreshExcept(f, nil)
+}
+
+// Derive is Refresh for a new file that another machine will use. That machine may reach a URL which
+// does not answer here, so only the URLs of retired nodes are left out. Each gets a warning.
+func (c Cluster) Derive(f File) (_ *File, warnings []string) {
+	retired := c.retiredNodes(f)
+	kept := slices.DeleteFunc(slices.Clone(f.URLs), func(u string) bool { return hasHostOf(u, retired) })
+	fresh, warnings := c.refreshExcept(f, kept)
+	for _, addr := range Without(slices.Concat(f.Nodes, f.URLs), slices.Concat(fresh.Nodes, fresh.URLs)) {
+		warnings = append(warnings, fmt.Sprintf("%s is no member and does not answer here, and is left out", addr))
+	}
+	return fresh, warnings
+}
+
+// refreshExcept is Refresh with some URLs that stay even if they do not answer.
+func (c Cluster) refreshExcept(f File, keptURLs []string) (_ *File, warnings []string) {
 	nodes, urls := c.Addresses()
 	for _, u := range f.URLs {
 		if c.mayBeOfMember(u) {
 			urls = append(urls, u)
 		}
 	}
+	unverified := slices.DeleteFunc(Without(keptURLs, urls), c.answers)
+	for _, u := range unverified {
+		warnings = append(warnings, fmt.Sprintf("%s does not answer here, and stays because it may be a proxy", u))
+	}
+
 	var silentNodes, silentURLs []string
+	machines := c.machinesOf(f)
+	hasDirectURL := slices.ContainsFunc(f.URLs, func(u string) bool { return hasHostOf(u, machines) })
+	if hasDirectURL || len(keptURLs) == 0 { // clients must not bypass their proxies
+		f.URLs, silentURLs = c.refreshList(f.URLs, slices.Concat(urls, unverified))
+	}
 	f.Nodes, silentNodes = c.refreshList(f.Nodes, nodes)
-	f.URLs, silentURLs = c.refreshList(f.URLs, urls)
 	for _, addr := range slices.Concat(silentNodes, silentURLs) {
 		warnings = append(warnings, fmt.Sprintf("the member at %s does not answer here, and is not added", addr))
 	}
@@ -65,6 +95,9 @@ func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("a CA that the nodes do not trust stays, because %s needs it", addr))
 		}
 	}
+	if len(unverified) > 0 { // a proxy may need any CA, except one that a rotation has withdrawn
+		wanted = append(wanted, slices.DeleteFunc(slices.Clone(f.CAs), secure.IsGeneratedCA)...)
+	}
 	kept := Without(f.CAs, Without(f.CAs, wanted))
 	f.CAs = append(kept, Without(wanted, kept)...)
 	return &f, warnings
@@ -72,18 +105,40 @@ func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
 
 // mayBeOfMember reports whether a URL has the host of a member whose own URL is unknown.
 func (c Cluster) mayBeOfMember(text string) bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.URL == "" && hasHostOf(text, []string{m.Addr}) })
+}
+
+// hasHostOf reports whether a URL has the host of one of some addresses.
+func hasHostOf(text string, addrs []string) bool {
 	u, err := url.Parse(text)
-	return err == nil && slices.ContainsFunc(c.Members, func(m Member) bool {
-		host, _, _ := net.SplitHostPort(m.Addr)
-		return m.URL == "" && strings.EqualFold(host, u.Hostname())
+	return err == nil && slices.ContainsFunc(addrs, func(addr string) bool {
+		host, _, _ := net.SplitHostPort(addr)
+		return strings.EqualFold(host, u.Hostname())
 	})
+}
+
+func (c Cluster) answers(addr string) bool {
+	_, answers := c.Answers[addr]
+	return answers
+}
+
+// retiredNodes returns the nodes of a file that are no members, and do not answer.
+func (c Cluster) retiredNodes(f File) []string {
+	members, _ := c.Addresses()
+	return slices.DeleteFunc(Without(f.Nodes, members), c.answers)
+}
+
+// machinesOf returns the addresses of the members, and of the file's retired nodes.
+func (c Cluster) machinesOf(f File) []string {
+	members, _ := c.Addresses()
+	return append(members, c.retiredNodes(f)...)
 }
 
 // refreshList keeps the addresses that answer or belong to members, and adds the members that
 // answer. silent are the other members. The order stays, because -local uses the first node.
 func (c Cluster) refreshList(old, members []string) (fresh, silent []string) {
 	for _, addr := range old {
-		if _, answers := c.Answers[addr]; answers || slices.Contains(members, addr) {
+		if c.answers(addr) || slices.Contains(members, addr) {
 			fresh = append(fresh, addr)
 		}
 	}
@@ -91,7 +146,7 @@ func (c Cluster) refreshList(old, members []string) (fresh, silent []string) {
 		return old, nil
 	}
 	for _, addr := range Without(members, fresh) {
-		if _, answers := c.Answers[addr]; answers {
+		if c.answers(addr) {
 			fresh = append(fresh, addr)
 		} else {
 			silent = append(silent, addr)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto/secure"
 )
 
 func TestRefresh(t *testing.T) {
@@ -36,7 +38,39 @@ func TestRefresh(t *testing.T) {
 	old := File{Nodes: []string{"a:1"}, URLs: []string{"https://hidden"}, CAs: []string{"ca"}}
 	f, warnings := Cluster{Members: []Member{{Addr: "a:1"}}}.Refresh(old)
 	assert.Equal(t, old, *f, "nodes of an older release")
-	assert.Equal(t, 1, len(warnings))
+	assert.Equal(t, []string{
+		"https://hidden does not answer here, and stays because it may be a proxy",
+		"the nodes do not tell their CAs, so those of the file stay",
+	}, warnings)
+}
+
+func TestURLsThatDoNotAnswer(t *testing.T) {
+	c := Cluster{
+		Members: []Member{{"a:1", "https://a:2"}}, CAs: []string{"ca"},
+		Answers: map[string]string{"a:1": "ca", "lb:1": "ca", "https://a:2": "ca"},
+	}
+	for _, row := range []struct{ nodes, urls, refreshed, derived string }{
+		{"a:1", "https://proxy", "https://proxy", "https://proxy"},
+		{"lb:1", "https://lb:2", "https://lb:2", "https://lb:2"},
+		{"a:1", "https://p https://q", "https://a:2", "https://p https://q"},
+		{"a:1", "https://a:9", "https://a:2", "https://a:9 https://a:2"}, // a proxy, or a former port
+		{"gone:1", "https://gone:2", "https://a:2", "https://a:2"},
+		{"a:1 gone:1", "https://proxy https://gone:2", "https://a:2", "https://proxy https://a:2"},
+	} {
+		old := File{Nodes: strings.Fields(row.nodes), URLs: strings.Fields(row.urls)}
+		f, _ := c.Refresh(old)
+		assert.Equal(t, row.refreshed, strings.Join(f.URLs, " "), row)
+		f, warnings := c.Derive(old)
+		assert.Equal(t, row.derived, strings.Join(f.URLs, " "), row)
+		for _, u := range old.URLs {
+			assert.T(t, strings.Contains(strings.Join(warnings, "\n"), u), u, warnings)
+		}
+	}
+
+	withdrawn, _, err := secure.NewAuthority("old")
+	assert.Equal(t, nil, err)
+	f, _ := c.Derive(File{Nodes: []string{"a:1"}, URLs: []string{"https://proxy"}, CAs: []string{"public", withdrawn}})
+	assert.Equal(t, []string{"public", "ca"}, f.CAs)
 }
 
 func block(body string) string {

@@ -39,6 +39,7 @@ hidden int checks, reach;
 #define Remembers 28       /* a superseded node keeps the declaration on disk */
 #define NoWrites 29        /* it follows by itself only if the other cluster has its clients' writes */
 #define ProofAtOnce 30     /* that holds before the other cluster serves, too */
+#define OneTree 31         /* a process that two founders have listed takes the tree of only one */
 #define off(rule) (without == rule)
 
 /* The bits of checks: the properties in recovery.pml. */
@@ -62,6 +63,7 @@ hidden int checks, reach;
 #define Restored 6    /* journals that were all restored have one cluster */
 #define Returned 7    /* a superseded journal follows, although it knew more to be durable */
 #define Reversed 8    /* a superseded node serves its own data again, after a later declaration */
+#define StoodIn 9     /* a cluster serves while the first host has the tree of a rival founding */
 
 c_decl {
 \#define PARAMETER(name) name = getenv(#name) ? atoi(getenv(#name)) : 0

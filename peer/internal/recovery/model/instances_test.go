@@ -43,6 +43,7 @@ var smallInstances = map[string]instance{
 	"survivor":        {group: "012", foundings: 2, writes: 1, survivors: 1},
 	"two rounds":      {group: "01234", foundings: 1, slow: true},
 	"rival founders":  {group: "012", foundings: 2, slow: true},
+	"bridge":          {group: "01234", foundings: 2, reach: "012 234"},
 	"replacement":     {group: "012", target: "123", foundings: 1, changes: 2},
 	"shrinking":       {group: "012", foundings: 1, changes: 2},
 	"growing":         {group: "0", spares: "12", foundings: 1, changes: 2},
@@ -83,6 +84,7 @@ var counterexamples = map[string]instance{
 	"AbsentMembers": {group: "01234", foundings: 2, reach: "012 234", checks: "OneServes"},
 	"Union":         {group: "012", target: "123", foundings: 2, changes: 2, reach: "012 13", checks: "OneQuorum"},
 	"CommonAllowed": {group: "012", target: "03", foundings: 1, changes: 1, checks: "OneQuorum"},
+	"OneTree":       {group: "012", foundings: 2, reach: "01 12", checks: "Follows"},
 	"BeginAbove":    {group: "012", foundings: 2, checks: "Follows"},
 
 	"EnoughMembers": {group: "012", foundings: 1, changes: 1, checks: "OneServes"},
@@ -125,6 +127,7 @@ var brokenAssumptions = map[string]instance{
 // goals has, for each goal in instance.pml, an instance that reaches it.
 var goals = map[string]instance{
 	"AllFollow":   {group: "012", foundings: 1, reach: "01"},
+	"StoodIn":     {group: "012", foundings: 2, reach: "12 01"},
 	"Resumed":     {group: "012", foundings: 2, reach: "01 12"},
 	"CommonServe": {group: "012", target: "123", foundings: 1, changes: 1, reach: "12"},
 	"Replaced":    {group: "012", target: "123", foundings: 1, changes: 2},

@@ -57,6 +57,7 @@ inline checkGoal() {
 		goal == Returned && mark[hosts - 1] && j == k && !contains(k, cluster[1].durable) ||
 		goal == Reversed && mark[hosts - 1] == 2 && latest == 3 && outranks(3, 2) && j == k &&
 			!contains(cluster[2].last, tree[k].written) ||
+		goal == StoodIn && latest == 2 && node[0] == 3 && quorum(2) ||
 		goal == Refused && !mayFollow(j, k)));
 	assert(holdsUnreached)
 }
@@ -171,6 +172,7 @@ inline join() {
 	if
 	:: isBarred(h, c) /* a d_step takes the first option that it can */
 	:: node[h] == NONE && (has(cluster[c].founders, h) || quorum(c) && !tooEarly(j, k)) && mayFollow(j, k) -> takeTree()
+	:: off(OneTree) && has(cluster[c].founders, h) && mayFollow(j, k) -> takeTree()
 	:: registers(c) && !tooEarly(disk[h], k) && mayFollow(disk[h], k) -> become(h, NONE); takeTree()
 	:: else
 	fi

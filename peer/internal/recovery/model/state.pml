@@ -141,7 +141,7 @@ inline become(h, c) {
 		:: i == c -> cluster[i].nodes = cluster[i].nodes | one(h)
 		:: else ->
 			cluster[i].nodes = cluster[i].nodes & ~one(h);
-			cluster[i].founders = cluster[i].founders & ~one(h)
+			cluster[i].founders = cluster[i].founders & ~(c && off(OneTree) -> 0 : one(h))
 		fi
 	}
 	node[h] = c;

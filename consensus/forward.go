@@ -8,9 +8,9 @@ import (
 // A forwarded mutation is applied at most once. Its sender gives it to one member at a time, under
 // a new number, and again only after that member has refused the number. The member takes each
 // number once, and refuses only what is not in the log and never will be. Without an answer the
-// outcome is unknown, and the mutation is not sent again. A member nominates or refuses what it
-// takes, and never passes it on, so there are no chains or cycles, whatever the members believe of
-// each other. For the order of the mutations see chooseNominator.
+// outcome is unknown, and the mutation is not sent again. A member that is cut off passes on the
+// mutations of followers by the same rules, and never those of members: see forward_bridge.go.
+// For the order of the mutations see chooseNominator.
 
 // forwards is the part of a Machine with the mutations that another node nominates for this one's
 // clients.
@@ -49,7 +49,9 @@ func (m *Machine) delaysOthers() bool { return m.self.IsLastinglySlow() || m.isR
 // order. This does not hold if an answer takes too long.
 func (m *Machine) chooseNominator() *node {
 	to := m.self
-	if m.isFollower() || m.delaysOthers() {
+	if m.isCutOff() {
+		to = cmp.Or(m.findBridge(), m.self)
+	} else if m.isFollower() || m.delaysOthers() {
 		if to = m.forwardTarget(); to == nil && !m.isFollower() {
 			to = m.self
 		}
@@ -83,6 +85,9 @@ func (m *Machine) forward(p *proposal, x *node) bool {
 	m.forwards.lastNum++
 	p.via, p.viaNum = x, m.forwards.lastNum
 	m.forwards.open[p.viaNum] = p
+	if p.from != nil {
+		p.from.passedOn++
+	}
 	m.forwards.bytes += int64(len(p.value))
 	m.send(x, Message{Kind: Forward, Num: p.viaNum, Round: x.refusalHeard + 1, Value: p.value})
 	return true
@@ -128,6 +133,9 @@ func (m *Machine) refuseForward(p *proposal) {
 func (m *Machine) endForward(p *proposal) {
 	if m.forwards.open[p.viaNum] == p {
 		delete(m.forwards.open, p.viaNum)
+		if p.from != nil {
+			p.from.passedOn--
+		}
 		m.forwards.bytes -= int64(len(p.value))
 	}
 }

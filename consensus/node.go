@@ -43,6 +43,7 @@ type node struct {
 	forwardNums  numbers // the numbers of the mutations that it forwarded to this node
 	forwardedAt  int64   // when the last one arrived
 	openForwards int     // how many of them are open
+	passedOn     int     // of these, the ones that wait for the answer of a bridge
 }
 
 // nodeByID returns the node with that id, and creates it if it is not known.

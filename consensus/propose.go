@@ -64,9 +64,10 @@ func (m *Machine) nominateQueued() {
 		}
 
 		to := m.self
-		if p.from == nil {
+		switch cutOff := m.isCutOff(); {
+		case p.from == nil, cutOff && !m.isMember(p.from) && m.findBridge() != nil:
 			to = m.chooseNominator()
-		} else if m.isFollower() {
+		case cutOff, m.isFollower(), p.from.passedOn > 0: // p must not overtake those
 			m.refuseQueued(p.from) // with p
 			continue
 		}

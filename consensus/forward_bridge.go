@@ -1,0 +1,37 @@
+package consensus
+
+// A member without links to a majority gets no mutation chosen. If it hears a member that hears a
+// majority, it uses that one as a bridge: it forwards its own mutations, and those of followers.
+// Otherwise a restarted node that reaches only this member could never take its slot, although its
+// vote may be the one that this member lacks.
+
+// isCutOff reports whether this node is a member, and has links to less than a majority. A silence
+// does not count, since it mostly ends before forwarding would pay.
+func (m *Machine) isCutOff() bool {
+	if !m.self.IsPartitioned() || m.isFollower() {
+		return false
+	}
+	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
+}
+
+// findBridge returns the first member that hears this node and a majority, or nil.
+func (m *Machine) findBridge() *node {
+	for _, x := range m.currentConfig().nodes {
+		isHeardByX := func(y *node) bool { return x.Hears(y.Peer) }
+		if m.fitnessOf(x) != unfit && !x.IsSuspect() && m.holdsForQuorum(isHeardByX) {
+			return x
+		}
+	}
+	return nil
+}
+
+// holdsForQuorum reports whether a condition holds for a majority of the members in force.
+func (m *Machine) holdsForQuorum(holds func(*node) bool) bool {
+	c, count := m.currentConfig(), 0
+	for _, x := range c.nodes {
+		if holds(x) {
+			count++
+		}
+	}
+	return count >= quorum(c)
+}

@@ -1,0 +1,47 @@
+package consensus
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+// clusterWithLinks returns the members a to g and the follower z, with only some links, such as "ab bc".
+func clusterWithLinks(t *testing.T, links string) *cluster {
+	members := []ID{"a", "b", "c", "d", "e", "f", "g"}
+	c := newCluster(t, 64, members...)
+	c.join("z", 64, State{Configs: []Membership{{From: 1, Members: members}}})
+	c.drop = func(from, to ID, _ *Message) bool {
+		return !strings.Contains(links, from+to) && !strings.Contains(links, to+from)
+	}
+	for from, m := range c.ms {
+		for to := range c.ms {
+			if from != to && c.drop(from, to, nil) {
+				m.LinkDown(c.now, to)
+			}
+		}
+	}
+	c.pass(time.Second)
+	return c
+}
+
+// Only a has quorum. Of the members that z reaches, only d hears a.
+func TestCutOffMemberForwardsToBridge(t *testing.T) {
+	c := clusterWithLinks(t, "ab ac ad de dz ez fz gz")
+	c.propose("d", 1)
+	c.propose("z", 2)
+	c.propose("z", 3)
+	c.pass(2 * time.Second)
+	c.mustEnd("d", 1, OK)
+	assert.T(t, c.mustEnd("z", 2, OK).Seqn < c.mustEnd("z", 3, OK).Seqn)
+	assert.Equal(t, 0, c.ms["d"].byID["z"].passedOn)
+}
+
+func TestCutOffMemberWithoutBridgeRefuses(t *testing.T) {
+	c := clusterWithLinks(t, "ab az")
+	c.propose("z", 1)
+	c.pass(DefaultTimeout + time.Second)
+	c.mustEnd("z", 1, Readonly)
+}

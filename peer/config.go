@@ -379,6 +379,7 @@ func (cfg *Config) newIdentity(addr string) *handshake.Identity {
 		Release: cfg.Version,
 		Secrets: cfg.Secrets,
 		Keys:    cfg.Keys,
+		Times:   new(handshake.Times),
 	}
 }
 

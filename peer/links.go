@@ -304,7 +304,7 @@ func (l *loop) keepLinks() {
 
 	l.node.isAlone.Store(alone)
 	l.clients.openLimit = openLimitFor(farthest)
-	l.survivor.countCheck(l.now, l.lacksMajority(func(id consensus.ID) bool { return !l.isLinked(id) }))
+	l.checkQuorum()
 	l.giveUpIfOver()
 	for id, r := range l.remotes {
 		switch {

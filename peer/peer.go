@@ -71,6 +71,7 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 		findings = in.start.Findings
+		findings.Founded = findings.Founded && !in.node.isServing()
 		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy != nil {
 			findings.SupersededBy = decided.supersededBy
 		} else if own := in.node.ownReply().State.Line; in.node.isServing() &&

@@ -38,7 +38,7 @@ var (
 	errNoQuorum     = fmt.Errorf("%w: no majority of its members is heard, and enough journals are there to continue it without a loss",
 		errGivenUp)
 	errContinued     = fmt.Errorf("%w: others have recovered it without this node", errGivenUp)
-	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing within %v", errGivenUp, firstCommitTime)
+	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing in time", errGivenUp)
 )
 
 // continuedError is errContinued with a node of the cluster that continues.
@@ -50,9 +50,8 @@ type continuedError struct {
 func (continuedError) Error() string { return errContinued.Error() }
 func (continuedError) Unwrap() error { return errContinued }
 
-// firstCommitTime is how long the members of a recovered cluster have to agree on a first change.
-// Otherwise too many of them have ended since it was founded.
-const firstCommitTime = 10 * time.Second
+// recoveryLimits returns how long this node waits for others on its present network.
+func (n *node) recoveryLimits() recovery.Limits { return recovery.LimitsFor(n.me.Times.Longest()) }
 
 // memory returns the tree that the next node of this process offers to others, or nil if this one
 // is of a cluster that never began.
@@ -107,11 +106,11 @@ func (n *node) onceServing(upkeep func(context.Context)) func(context.Context) {
 // of the tree that members take do not count, since they may last.
 func (n *node) giveUpWithoutCommit(ctx context.Context) {
 	for begun := n.now(); n.isFounding() && !recovery.IsRecorded(n.st.View()); {
-		if now := n.now(); now-max(begun, n.copies.Last(now)) >= int64(firstCommitTime) {
+		if now := n.now(); now-max(begun, n.copies.Last(now)) >= int64(n.recoveryLimits().FirstCommit) {
 			n.life.fail(errNoFirstCommit)
 			return
 		}
-		if !wait.Sleep(ctx, firstCommitTime/10) {
+		if !wait.Sleep(ctx, time.Second) {
 			return
 		}
 	}
@@ -130,7 +129,7 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 		if !member {
 			l.noteFree(asker)
 		}
-		return l.hearsQuorum()
+		return l.hearsQuorum() || l.hearsOfQuorum()
 	})
 
 	state := n.ownReply().State
@@ -151,6 +150,18 @@ func (l *loop) hearsQuorum() bool {
 		silent[m.ID] = m.Suspect
 	}
 	return !l.lacksMajority(func(id consensus.ID) bool { return silent[id] || !l.isLinked(id) })
+}
+
+// hearsOfQuorum reports whether this node hears another member that hears a majority. The cluster
+// then goes on, and other nodes can join it through this one.
+func (l *loop) hearsOfQuorum() bool {
+	quorum := l.machine.Info().Quorum
+	for id, heard := range l.machine.Hearing() {
+		if id != l.me.ID && len(heard)+1 >= quorum {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *loop) isLinked(id consensus.ID) bool { return id == l.me.ID || l.linkTo(id) != nil }
@@ -215,7 +226,7 @@ func (l *loop) giveUpIfOver() {
 		l.node.life.fail(errNeverBegan)
 	case founding && over:
 		l.node.life.fail(why)
-	case founding || !over && !l.survivor.hasLostQuorum():
+	case founding || !over && !l.survivor.hasLostQuorum(l.node.recoveryLimits()):
 	default:
 		switch l.choose(over) {
 		case recovery.GiveUp:

@@ -17,16 +17,15 @@ import (
 // Other members may be gone without a process that answers in their place, such as when a host is
 // lost. Then nothing proves that a majority has ended. But the other nodes may need this one, and
 // its journal, to continue the cluster. recovery.Choose decides.
-const (
-	noQuorumChecks = 20              // how many checks in a row have to find no majority, one each upkeepEvery
-	presentTime    = 3 * time.Second // how long a node without a link counts as present after a handshake
-	maxPresent     = 64
-)
+
+// maxPresent limits survivor.present. Further nodes do not count.
+const maxPresent = 64
 
 // survivor decides whether a node that is linked to no majority gives up its cluster. Only the loop
 // uses it.
 type survivor struct {
-	failedChecks int                // in a row, without a majority; a paused process makes none
+	failedChecks int                // in a row, one each upkeepEvery; a paused process makes none
+	rev          int64              // of the tree at the latest check
 	present      map[string]present // nodes that had a handshake without a link, by their journals
 	// the members for which this node waits, because one of them may have the only copy of a write;
 	// "": none
@@ -52,17 +51,27 @@ func (s *survivor) notePresent(journal string, p present) {
 	s.present[journal] = p
 }
 
-// countCheck notes whether a check, one of those at regular times, has found no majority.
-func (s *survivor) countCheck(now int64, noQuorum bool) {
-	maps.DeleteFunc(s.present, func(_ string, p present) bool { return now-p.at > int64(presentTime) })
+// countCheck notes a check, one of those at regular times. It fails without a sign of a quorum. A new
+// revision is one, wherever the members are that have agreed on it.
+func (s *survivor) countCheck(quorum bool, rev int64) {
 	s.failedChecks++
-	if !noQuorum {
-		s.failedChecks = 0
+	if quorum || rev != s.rev {
+		s.failedChecks, s.rev = 0, rev
 	}
 }
 
-// hasLostQuorum reports whether this node has found no majority for long.
-func (s *survivor) hasLostQuorum() bool { return s.failedChecks >= noQuorumChecks }
+// hasLostQuorum reports whether this node has seen no sign of a quorum for long.
+func (s *survivor) hasLostQuorum(limits recovery.Limits) bool {
+	return time.Duration(s.failedChecks)*upkeepEvery >= limits.NoQuorum
+}
+
+// checkQuorum is the regular check of the survivor.
+func (l *loop) checkQuorum() {
+	oldest := l.now - int64(l.node.recoveryLimits().Present)
+	maps.DeleteFunc(l.survivor.present, func(_ string, p present) bool { return p.at < oldest })
+	linked := !l.lacksMajority(func(id consensus.ID) bool { return !l.isLinked(id) })
+	l.survivor.countCheck(linked || l.hearsOfQuorum(), l.st.View().Rev())
+}
 
 // choose returns what this node does, if it has found no majority for long, or ended is true: a
 // majority of the members has certainly ended.

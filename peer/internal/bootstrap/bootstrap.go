@@ -80,6 +80,9 @@ type Findings struct {
 	// Discards is not 0 if the node gives up the tree in its journal. It is the revision at which
 	// the cluster of that tree began.
 	Discards int64
+
+	// Founded says that the process has founded a recovered cluster, and has not served since.
+	Founded bool
 }
 
 // Result is how a node begins.

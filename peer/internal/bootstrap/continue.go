@@ -35,7 +35,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		s.logOffer(o)
 	}
 
-	own.decision = s.currentDecision()
+	own.decision, own.failed = s.currentDecision(), s.findings.Founded
 	if s.original.journal == own.journal {
 		own.original = s.original.addr
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/proto"
 )
 
 // This file decides what a node without a tree does while some nodes can recover the cluster. It
@@ -35,6 +36,8 @@ type ownState struct {
 	id       string
 	journal  string            // the id of the journal, also while it is read; "": none
 	decision recovery.Decision // of an operator
+	turns    int               // as in recovery.Reply
+	failed   bool              // as in recovery.Reply
 
 	state    journalState
 	obstacle recovery.Obstacle // in the states without an offer
@@ -80,7 +83,7 @@ func decideNext(own ownState, seeds int, before, now []seedReply) recovery.Start
 	}
 	for i := range replies {
 		if replies[i].ID == own.id {
-			replies[i].Decision = own.decision
+			replies[i].Decision, replies[i].Turns, replies[i].Failed = own.decision, own.turns, own.failed
 		}
 	}
 	next := recovery.Decide(own.id, repliesOf(before), replies)
@@ -146,7 +149,7 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 			}
 			r.Reading = w.Offer.State == nil
 			if !r.Reading {
-				r.Journal = w.Journal
+				r.Journal, r.Taking = w.Journal, w.Journal != "" && w.Stage == proto.Stage_TAKING
 			}
 		}
 		if r.HasTree && len(r.State.Groups) == 0 {

@@ -53,6 +53,7 @@ type seeker struct {
 	copies  *snapshot.Copies
 	journal atomic.Pointer[string] // the id of the journal next to this node, also while it is read; "": none
 	ready   time.Time              // when this node could first continue the cluster
+	turns   recovery.TurnTimer
 
 	// See decision.go.
 	decided  atomic.Pointer[timedDecision]
@@ -128,7 +129,9 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		if !slices.ContainsFunc(now, seedReply.hasTree) {
 			s.reader.readAtOnce(ctx)
 		}
+		own.turns = s.turns.Turns(time.Now(), repliesOf(now), recovery.LimitsFor(s.me.Load().Times.Longest()))
 		next := decideNext(own, len(s.seeds), before, now)
+		s.turns.NoteStep(next)
 		before = now
 		if !next.IsRecovering() {
 			s.ready = time.Time{}
@@ -154,6 +157,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 				return s.continueCluster(ctx, next.Continue, now)
 			})
 			if err == nil {
+				s.findings.Founded = true
 				return o, nil
 			}
 			why = reasonAfter(err).describe()
@@ -258,7 +262,7 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 				joins, late = true, time.After(lastAnswers/2) // before it begins to read its journal
 			case next.Kind == recovery.StartAttach && !joins:
 				joins, late = true, time.After(lastAnswers)
-			case next.IsRecovering() && late == nil:
+			case next.HasMajority() && late == nil:
 				late = time.After(waitForStart)
 			}
 		case <-late:

@@ -78,6 +78,7 @@ var ErrRefused = errors.New("refused")
 func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*proto.Conn, *proto.Hello, error) {
 	ctx, cancel := WithTimeout(ctx)
 	defer cancel()
+	began := time.Now()
 	nc, err := me.Connect(ctx, addr)
 	if err != nil {
 		return nil, nil, err
@@ -94,6 +95,7 @@ func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*p
 		return nil, nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	wait.NextStep(ctx)
+	me.Times.note(addr, began)
 	return conn, hello, nil
 }
 

@@ -36,6 +36,7 @@ type Identity struct {
 	Secrets *access.Secrets
 	Keys    *secure.Keys // nil: no TLS
 	Clock   *clock.Clock // nil: the node tells no clock
+	Times   *Times       // of the handshakes that it dials
 
 	// Used while the node looks for its cluster: see package bootstrap.
 	Stage   proto.Stage

@@ -81,7 +81,7 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	}
 
 	awaited, recheck := k.awaitedMember(k.Store.View())
-	again, err := k.keepGroups(ctx, cmp.Or(old, awaited))
+	again, err := k.keepGroups(ctx, old, awaited)
 	if err != nil {
 		return 0, err
 	}
@@ -119,9 +119,10 @@ func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 }
 
 // keepGroups takes the next step about the journal groups, or the slot that this node can have by
-// them: a free one, or that of the node old, which has ended. It returns when to look again at the
-// latest, or 0 for the next change.
-func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.Duration, err error) {
+// them: a free one, that of its predecessor, or that of an awaitedMember. It returns when to look
+// again at the latest, or 0 for the next change.
+func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.ID) (again time.Duration, err error) {
+	old := cmp.Or(predecessor, awaited)
 	next, c, err := k.nextStep(ctx, old)
 	if err != nil {
 		return 0, err
@@ -144,6 +145,7 @@ func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.D
 			return groupsRetry, nil // clients wait for that, or it is likely to end soon
 		}
 		return groupsRecall, nil
+	case predecessor != "" && registry.HasSlot(c.View, predecessor): // without a read: see replacePredecessor
 	case !registry.HasSlot(c.View, k.Me.ID): // it takes one, or asks for it
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err

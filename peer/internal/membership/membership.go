@@ -199,7 +199,7 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	}
 	again, err := k.reportWritable(ctx, registry.HasSlot(k.Store.View(), k.Me.ID))
 	if err == nil && again == 0 && k.Me.Journal != "" {
-		return k.keepGroups(ctx, "") // it may turn recovery on
+		return k.keepGroups(ctx, "", "") // it may turn recovery on
 	}
 	return again, err
 }

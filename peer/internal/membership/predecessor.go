@@ -16,15 +16,11 @@ import (
 // replacePredecessor replaces the node that was at this node's address before, or next to its
 // journal. A node that restarts is a new node. It does not wait until the others miss its
 // predecessor, but takes its slot and deletes its entries.
+//
+// It does not read first: a read needs a majority, which it may reach only with its own vote. It has
+// just applied its registration, so it is not behind.
 func (k *Keeper) replacePredecessor(ctx context.Context) error {
-	before := k.endedPredecessors(ctx)
-	if len(before) == 0 {
-		return nil
-	}
-	if err := k.Node.CatchUp(ctx); err != nil {
-		return err
-	}
-	for _, id := range before {
+	for _, id := range k.endedPredecessors(ctx) {
 		if err := k.replaceNode(ctx, id); err != nil {
 			return err
 		}

@@ -57,7 +57,7 @@
 // breaks each rule, with a script of a schedule in which that does harm.
 //
 //  1. In two consecutive rounds the same free processes answer, next to a majority of each group in
-//     X. Then the first of them founds a recovered cluster from X: see Decide.
+//     X. Then one of them founds a recovered cluster from X: see Decide.
 //  2. Its members are next to all journals of X. If no process has answered for a journal, its
 //     member has a new id that no process has, and counts for the majority. If no majority of these
 //     is free, they are next to S ∩ S', provided that both groups allow that by rule 3. Either way,
@@ -173,8 +173,8 @@
 // process is next to that journal, it sends its state with each handshake. If another survivor is,
 // it has applied the value, and the first survivor decides when it has applied as much. The value
 // true counts in a state that also has the reports of a majority: every write before it is in that
-// state, or durable. A survivor knows the others as of the last 3 s. So a change of the mode needs
-// that time until this argument holds for it.
+// state, or durable. A survivor knows the others as of the time Limits.Present. So a change of the
+// mode needs that time until this argument holds for it.
 //
 // # Two clusters
 //
@@ -236,10 +236,22 @@
 // recoveries need that majority.
 //
 // In the durable mode, a majority of the journals is enough to continue. In the fast mode, a
-// majority of the members also has to end or to meet. Recovered clusters that agree on nothing for
-// 10 s are given up. The cluster comes back if, of any two nodes that are up, one knows the address
+// majority of the members also has to end or to meet. Recovered clusters that agree on nothing in
+// time are given up. The cluster comes back if, of any two nodes that are up, one knows the address
 // of the other: a node asks its seeds, the members in its journal, and the nodes that have asked
 // it. Safety does not depend on addresses.
+//
+// A node without quorum delays a connected majority only for a bounded time. None of these rules
+// affects safety, so they also hold next to older releases, which lack them:
+//
+//   - The free processes take turns as the founder, in the order of their journals (turns.go).
+//   - A survivor keeps its tree while it learns new entries, or hears a member that hears a majority.
+//     In the second case other nodes join through it, and consensus passes their writes on.
+//   - A node takes the slot of its predecessor by a write alone, which needs a link to one member.
+//     A quorum without that node has to agree on it, because a new id inherits no votes.
+//   - The times for which a node waits grow with those of its handshakes (limits.go).
+//
+// Restores and forced quorums have one founder, and wait for it. An operator is present there.
 //
 // A late node that waits until a recovered cluster serves cannot stand in for a founding member
 // whose disk fails. The wait ends when that disk works, or that member stops.

@@ -129,10 +129,14 @@ type Reply struct {
 	Highest int64  // the highest revision that it knows of, of any cluster
 	Seed    bool   // Addr is a seed of the node that asks
 	Reading bool   // it still reads its journal, so Journal and State are unknown
+	Taking  bool   // it has read its journal, and is about to found or join a cluster
 
 	SupersededBy lineage.Line // of the cluster for which the node has stopped; nil: none
 
-	Decision Decision // only in the reply of a node to itself
+	// Only in the reply of a node to itself.
+	Decision Decision
+	Turns    int  // that have passed since it could found a cluster: see TurnTimer
+	Failed   bool // its process has founded a cluster, and has not served since
 
 	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
 }
@@ -209,7 +213,7 @@ func Decide(self string, before, now []Reply) StartStep {
 			"and that one does not serve now: start its nodes"})
 	}
 
-	next := continueNewest(self, newest, before, offers)
+	next := continueNewest(own, newest, before, offers)
 	for _, r := range now {
 		if next.Obstacle.CanForce && r.Quorum && InConflict(own, r) { // a cluster of one, which may be the right one
 			next.Obstacle.Rivals = append(next.Obstacle.Rivals, r)
@@ -309,7 +313,7 @@ func knownDurable(replies []Reply) (known []ctl.Source) {
 
 // continueNewest continues the newest cluster, if enough of the nodes are there. A node that still
 // has its tree offers data like the others, but counts for no majority.
-func continueNewest(self string, newest Reply, before, offers []Reply) StartStep {
+func continueNewest(own, newest Reply, before, offers []Reply) StartStep {
 	groups := newest.State.Groups
 	if len(groups) == 0 {
 		return WaitFor(Obstacle{
@@ -339,8 +343,7 @@ func continueNewest(self string, newest Reply, before, offers []Reply) StartStep
 		}
 	}
 
-	founder := all[slices.IndexFunc(all, func(journal string) bool { return free[journal] != "" })]
-	if free[founder] != self {
+	if founder := awaitedFounder(own, all, free, offers); founder != "" {
 		return WaitFor(Obstacle{Founder: founder})
 	}
 	if lacksMajority(groups, freeInBoth(before, free)) {

@@ -229,6 +229,45 @@ func (w *simWorld) quorum(n *simNode) bool {
 	return !slices.ContainsFunc(n.tree.of.configsAfter(n.tree.view().Applied()), cut)
 }
 
+// members returns the members that are in force, as far as n knows.
+func (n *simNode) members() []string {
+	return n.tree.of.configsAfter(n.tree.view().Applied())[0].members
+}
+
+// linkedMembers returns the other members that have a link to n.
+func (w *simWorld) linkedMembers(n *simNode) (linked []*simNode) {
+	for _, id := range n.members() {
+		if m := w.nodes[id]; m != nil && m != n && !m.dead && m.tree.of == n.tree.of && w.connected(n.host, m.host) {
+			linked = append(linked, m)
+		}
+	}
+	return linked
+}
+
+// knowsQuorum reports whether n has quorum, or hears a member that has.
+func (w *simWorld) knowsQuorum(n *simNode) bool {
+	asksOthers := n.tree.of != nil && !n.host.released
+	return w.quorum(n) || (asksOthers && slices.ContainsFunc(w.linkedMembers(n), w.quorum))
+}
+
+// nominatorFor returns the member with quorum that n's writes reach, or else n. A member without
+// quorum forwards its own writes, and those of followers.
+func (w *simWorld) nominatorFor(n *simNode) *simNode {
+	if n.host.released || w.hears(n, n.members()) {
+		return n
+	}
+	targets := w.linkedMembers(n)
+	for _, m := range targets {
+		if !m.host.released && !slices.Contains(n.members(), n.id) {
+			targets = append(targets, w.linkedMembers(m)...)
+		}
+	}
+	if i := slices.IndexFunc(targets, w.quorum); i >= 0 {
+		return targets[i]
+	}
+	return n
+}
+
 // newCluster returns a cluster with some files of an older one, and more files.
 func (w *simWorld) newCluster(id string, from simTree, first int64, more []store.File) *simCluster {
 	old := from.view()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -24,9 +25,12 @@ type simNode struct {
 	taking  bool    // it looks for a tree
 	copies  bool    // it is about to get one
 	since   int     // when it got its tree
-	heard   int     // when it last had a quorum
+	heard   int     // when it last saw a sign of a quorum
 	asked   int     // when its latest round of questions began
+	durable int     // the latest of its writes that is durable
 	round   []recovery.Reply
+	turns   recovery.TurnTimer
+	founded bool             // see recovery.Reply.Failed
 	why     string           // it waits
 	awaits  bool             // it has its tree, and waits for members that may have the only copy of a write
 	callers map[string]int   // when nodes at other addresses asked this one
@@ -79,13 +83,18 @@ func (w *simWorld) giveUp(n *simNode, why string) {
 	w.start(n.host)
 	next := n.host.node
 	next.offer = newer(newer(next.offer, n.offer), n.tree)
+	next.founded = n.founded && !n.tree.now().serving
 }
 
 const (
 	simTick    = 50
 	simTimeout = 300
-	simPatient = 2000 // how long a node waits for a quorum before it considers to give up
 )
+
+// limits returns the limits of the nodes. A simulated handshake has one round trip.
+func (w *simWorld) limits() recovery.Limits {
+	return recovery.LimitsFor(time.Duration(w.roundTrip()) * time.Millisecond)
+}
 
 // live is what a node does again and again.
 func (w *simWorld) live(n *simNode) {
@@ -99,14 +108,19 @@ func (w *simWorld) live(n *simNode) {
 		n.taking = true
 		w.ask(n)
 	default:
+		before := n.tree
 		w.catchUp(n)
 		w.announce(n)
-		if w.quorum(n) {
+		if learned := n.tree != before; w.knowsQuorum(n) || (learned && !n.host.released) {
 			n.heard = w.Now
 		}
-		if !w.leaveDead(n) && w.hears(n, n.tree.of.configsAfter(n.tree.view().Applied())[0].members) {
+		switch {
+		case w.leaveDead(n):
+		case w.hears(n, n.members()):
 			w.maintain(n)
 			w.write(n)
+		case w.nominatorFor(n) != n:
+			w.maintain(n)
 		}
 	}
 }
@@ -154,7 +168,7 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 			}
 		}
 
-		if m.tree.of != n.tree.of && w.quorum(m) && !w.quorum(n) && n.tree.state().Cluster != m.tree.state().Cluster &&
+		if m.tree.of != n.tree.of && w.knowsQuorum(m) && !w.quorum(n) && n.tree.state().Cluster != m.tree.state().Cluster &&
 			(recovery.Reply{Journal: n.host.journal, State: n.tree.state()}).MayFollow(m.tree.state()) {
 			w.giveUp(n, "it was continued by "+m.tree.of.id)
 			return true
@@ -167,7 +181,7 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 		return len(left) <= len(c.members)/2
 	})
 	choice := recovery.KeepTree
-	if over || w.Now > n.heard+simPatient {
+	if isLost := w.Now > n.heard+int(w.limits().NoQuorum.Milliseconds()); over || (isLost && n.tree.of.hasBegun()) {
 		choice = recovery.Choose(n.tree.of.id, w.readMode(n.tree.state(), n.tree), n.host.journal, there,
 			over || w.alone)
 	}
@@ -183,7 +197,7 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 	case choice == recovery.GiveUp:
 		w.giveUp(n, "others can continue")
 		w.deserted[n.id] = w.wasFast(n.tree.of)
-	case !n.tree.of.hasBegun() && w.Now > n.since+10*simTimeout:
+	case !n.tree.of.hasBegun() && w.Now > n.since+10*simTimeout+4*w.roundTrip():
 		w.giveUp(n, "it never began")
 	default:
 		return false
@@ -235,7 +249,7 @@ func (w *simWorld) propose(n *simNode, steps []store.Step) {
 		if by == nil || by.tree.of != c || !c.hasBegun() {
 			return
 		}
-		if w.agree(by, mutation) == nil {
+		if w.agree(w.nominatorFor(by), mutation) == nil {
 			w.noteSteps(n, steps)
 		}
 	}
@@ -283,7 +297,7 @@ func (w *simWorld) ask(n *simNode) {
 	for i, addr := range addrs {
 		round[i] = recovery.Reply{Addr: addr, Problem: errNoAnswer}
 		h := w.hostAt(addr)
-		if h == nil {
+		if h == nil || !w.dials(n.host, h) {
 			continue
 		}
 
@@ -304,7 +318,7 @@ func (w *simWorld) ask(n *simNode) {
 			})
 		})
 	}
-	w.After(simTimeout, end)
+	w.After(simTimeout+w.roundTrip(), end)
 }
 
 // reply is what a node answers to one that has no tree.
@@ -319,7 +333,7 @@ func (w *simWorld) reply(n, to *simNode) recovery.Reply {
 	if n.tree.of != nil {
 		r.HasTree, r.State = true, n.tree.state()
 		// nodes join any tree while recovery is off
-		r.Quorum = n.tree.of.hasBegun() && w.quorum(n) || len(r.State.Groups) == 0
+		r.Quorum = n.tree.of.hasBegun() && w.knowsQuorum(n) || len(r.State.Groups) == 0
 		_, r.Member = registry.SlotOf(n.tree.view(), to.id)
 		r.Highest = max(r.Highest, n.tree.view().Applied())
 		return r
@@ -365,7 +379,13 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 		}
 	}
 
+	for i := range n.round {
+		if own := &n.round[i]; own.ID == n.id && !n.host.released {
+			own.Turns, own.Failed = n.turns.Turns(time.UnixMilli(int64(w.Now)), n.round, w.limits()), n.founded
+		}
+	}
 	next := recovery.Decide(n.id, before, n.round)
+	n.turns.NoteStep(next)
 	switch {
 	case next.Kind == recovery.StartConfirm:
 		again(10)
@@ -400,7 +420,7 @@ func (w *simWorld) attach(n *simNode, addrs []string) bool {
 		}
 		t := m.tree
 		n.copies = true
-		w.After(20+w.rnd.IntN(300), func() {
+		w.After(20+w.rnd.IntN(300)+w.roundTrip(), func() {
 			if !n.dead {
 				n.tree, n.taking, n.since, n.heard = t, false, w.Now, w.Now
 				w.note("%s takes %v from %s", n, t, m)
@@ -427,6 +447,7 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	}
 
 	w.clusters++
+	n.founded = true
 	w.checkOver(from, n.asked)
 	old := from.view()
 	first := next.Above + 1 + int64(w.rnd.IntN(w.jump))

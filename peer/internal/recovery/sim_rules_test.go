@@ -15,6 +15,9 @@ import (
 
 // planOf draws what a run is like.
 func planOf(seed uint64) simPlan {
+	if seed%2 == 0 {
+		return lastingPlanOf(seed)
+	}
 	rnd := rand.New(rand.NewPCG(seed, 4))
 	slots := 1 + rnd.IntN(5)
 	listed := 0 // as seeds: all

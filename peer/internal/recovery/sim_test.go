@@ -22,21 +22,23 @@ import (
 
 // simPlan is what a run is like.
 type simPlan struct {
-	hosts, slots int
-	faults       float64 // per host and second
-	lossy        float64
-	diskTime     int        // up to which a journal takes for a step
-	jump         int        // up to which revisions jump
-	alpha        int        // entries after which a change of the members is in force
-	changeTime   int        // that a step to change the groups takes, about
-	startsOff    bool       // recovery is off at first
-	mix          []simFault // the faults to draw from; none: all kinds
-	lazy         bool       // changes of the members are in force late
-	noEnd        bool       // the faults do not end
-	mode         string     // of writes, at first: a value of ctl.Durable; "": there is no such file
-	modeTime     int        // after about so many writes a person changes the mode; 0: never
-	seedsOnly    int        // so many hosts are seeds; 0: all
-	olderHosts   int        // so many hosts run a release whose nodes free the slots of stopped and silent members
+	hosts, slots  int
+	faults        float64 // per host and second
+	lossy         float64
+	diskTime      int        // up to which a journal takes for a step
+	jump          int        // up to which revisions jump
+	alpha         int        // entries after which a change of the members is in force
+	changeTime    int        // that a step to change the groups takes, about
+	startsOff     bool       // recovery is off at first
+	mix           []simFault // the faults to draw from; none: all kinds
+	lazy          bool       // changes of the members are in force late
+	noEnd         bool       // the faults do not end
+	mode          string     // of writes, at first: a value of ctl.Durable; "": there is no such file
+	modeTime      int        // after about so many writes a person changes the mode; 0: never
+	seedsOnly     int        // so many hosts are seeds; 0: all
+	olderHosts    int        // so many hosts run a release whose nodes free the slots of stopped and silent members
+	lasting       bool       // see runLasting
+	delay, jitter int        // of each message between two hosts
 	simBugs
 }
 
@@ -72,6 +74,7 @@ type simWorld struct {
 	hosts    []*simHost
 	nodes    map[string]*simNode
 	cut      map[[2]int]bool
+	noDial   map[[2]int]bool // the first host cannot open a connection to the second one
 	calm     bool
 	clusters int
 	absent   int      // members that never ran
@@ -100,6 +103,7 @@ type simWrite struct {
 	of       *simCluster
 	rev      int64
 	at       int // when it was applied
+	by       *simNode
 }
 
 const simWriteLimit = 10_000 // how long a client waits until its write is durable
@@ -124,6 +128,14 @@ func (w *simWorld) connected(a, b *simHost) bool {
 	return a == b || !w.cut[[2]int{min(a.place, b.place), max(a.place, b.place)}]
 }
 
+// dials reports whether a can open a connection to b. A link needs that in only one direction.
+func (w *simWorld) dials(a, b *simHost) bool {
+	return w.connected(a, b) && !w.noDial[[2]int{a.place, b.place}]
+}
+
+// roundTrip returns the longest time that the delay and its jitter add to a question.
+func (w *simWorld) roundTrip() int { return 2 * (w.delay + w.jitter) }
+
 func (w *simWorld) send(from, to *simHost, do func()) {
 	if !w.connected(from, to) || !w.calm && from != to && w.rnd.Float64() < w.lossy {
 		return
@@ -131,6 +143,9 @@ func (w *simWorld) send(from, to *simHost, do func()) {
 	d := 1 + w.rnd.IntN(20)
 	if !w.calm && from != to && w.rnd.IntN(10) == 0 { // a node always has its own reply
 		d += w.rnd.IntN(2 * simTimeout)
+	}
+	if w.lasting && from != to {
+		d += w.delay + w.rnd.IntN(w.jitter+1)
 	}
 	w.After(d, do)
 }
@@ -166,7 +181,7 @@ func (w *simWorld) write(n *simNode) {
 		w.checkDurable(c)
 	}
 
-	now := simWrite{id, id % simFiles, c, n.tree.view().Applied(), w.Now}
+	now := simWrite{id, id % simFiles, c, n.tree.view().Applied(), w.Now, n}
 	w.pending = append(w.pending, now)
 	if w.isFast(n) {
 		w.fast = append(w.fast, now)
@@ -188,6 +203,7 @@ func (w *simWorld) noteDurable(n *simNode) {
 			rest = append(rest, p) // its node may not know yet that its cluster is over
 		case p.rev <= known:
 			w.durable[p.file] = max(w.durable[p.file], p.id)
+			p.by.durable = p.id
 		default:
 			rest = append(rest, p)
 		}
@@ -251,6 +267,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 		rnd:      rand.New(rand.NewPCG(seed, 3)),
 		nodes:    map[string]*simNode{},
 		cut:      map[[2]int]bool{},
+		noDial:   map[[2]int]bool{},
 		durable:  map[int]int{},
 		deserted: map[string]bool{},
 		servedBy: map[*simCluster]bool{},
@@ -261,6 +278,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 	var set recovery.JournalGroup
 	for i := range p.hosts {
 		h := &simHost{place: i, address: fmt.Sprint("host", i), journal: string(rune('A' + i)), keeps: true}
+		h.released = i < p.olderHosts
 		w.hosts = append(w.hosts, h)
 		if p.seedsOnly == 0 || i < p.seedsOnly {
 			w.listed = append(w.listed, h.address)
@@ -305,6 +323,10 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 
 func simulate(seed uint64, p simPlan) *simWorld {
 	w := newSimWorld(seed, p)
+	if p.lasting {
+		w.runLasting()
+		return w
+	}
 	w.After(100, w.breakSomething)
 	w.run(30_000)
 	if w.noEnd || w.failed != nil {
@@ -327,13 +349,17 @@ func simulate(seed uint64, p simPlan) *simWorld {
 	w.RunUntil(70_000, func() bool { return w.failed != nil || w.writes > last+5 })
 	if w.failed == nil && w.writes == last && !w.needsDecision() && w.findEachOther() {
 		w.fail("nothing is written")
-		for _, h := range w.hosts {
-			if h.node != nil {
-				w.note("%s has %v, and waits for %s", h.node, h.node.tree, h.node.why)
-			}
-		}
+		w.noteWaits()
 	}
 	return w
+}
+
+func (w *simWorld) noteWaits() {
+	for _, h := range w.hosts {
+		if h.node != nil {
+			w.note("%s has %v, and waits for %s", h.node, h.node.tree, h.node.why)
+		}
+	}
 }
 
 // needsDecision reports whether no majority of the nodes that are left knows that recovery is on.

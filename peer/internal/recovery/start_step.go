@@ -35,6 +35,9 @@ func (s StartStep) IsRecovering() bool {
 	return s.Kind == StartRecover || s.Kind == StartConfirm && s.Pause == 0
 }
 
+// HasMajority reports whether enough nodes have answered for a recovery, whichever founds the cluster.
+func (s StartStep) HasMajority() bool { return s.IsRecovering() || s.Obstacle.Founder != "" }
+
 // WaitFor returns the step that waits for the end of an obstacle.
 func WaitFor(o Obstacle) StartStep { return StartStep{Kind: StartWait, Obstacle: o} }
 

@@ -1,0 +1,66 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+)
+
+// This file decides which of the free processes founds a recovered cluster. Any of them may, and at
+// most one of their clusters gets a quorum. The order only avoids that they split the members
+// among them. See "Progress" in the comment of the package.
+
+// awaitedFounder returns the journal whose node own waits for, or "" if own founds the cluster.
+// members are the journals of that cluster, and free has the processes next to a majority of them.
+//
+// The first node that answers founds at once. But it may reach no majority itself, so the node with
+// members[i] stands in after i turns. A node whose founding has failed comes after all others,
+// since it would fail again if its members cannot dial it, or prefer a nearer founder.
+func awaitedFounder(own Reply, members JournalGroup, free map[string]string, replies []Reply) string {
+	first := slices.IndexFunc(members, func(journal string) bool { return free[journal] != "" })
+	turn := slices.IndexFunc(members, func(journal string) bool { return free[journal] == own.ID })
+	switch {
+	case turn < 0:
+		return members[first]
+	case own.Failed:
+		turn += len(members)
+	case turn == first:
+		return ""
+	}
+
+	hasBegun := func(r Reply) bool { return r.Taking && r.ID != own.ID }
+	if own.Turns < turn || slices.ContainsFunc(replies, hasBegun) {
+		return members[first]
+	}
+	return ""
+}
+
+// TurnTimer measures for how long a node has had the majority for a recovery. The time starts over
+// when more journals answer than before, because the first node may have lacked just these.
+type TurnTimer struct {
+	start    time.Time // zero: the node has no majority
+	journals int       // the most that have answered in one round since it has one
+}
+
+// Turns returns Reply.Turns for a round that has just ended.
+func (t *TurnTimer) Turns(now time.Time, round []Reply, limits Limits) int {
+	if journals := countFree(round); t.start.IsZero() || journals > t.journals {
+		t.start, t.journals = now, journals
+	}
+	return int(now.Sub(t.start) / limits.Turn)
+}
+
+// NoteStep takes the step on which the node has decided after that round.
+func (t *TurnTimer) NoteStep(next StartStep) {
+	if !next.HasMajority() {
+		*t = TurnTimer{}
+	}
+}
+
+func countFree(round []Reply) (count int) {
+	for _, id := range freeProcesses(round) {
+		if id != "" {
+			count++
+		}
+	}
+	return count
+}

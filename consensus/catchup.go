@@ -62,8 +62,8 @@ func (m *Machine) requestStream() {
 // sourceServes reports whether x can remain the source: this node hears it, and either got
 // something new lately or lacks nothing that others have.
 func (m *Machine) sourceServes(x *node) bool {
-	fill := int64(m.cfg.Fill)
-	silent := m.now-m.progressAt > fill && m.now-m.catchUp.sourceAt > fill && m.isBehind()
+	wait := max(int64(m.cfg.Fill), m.detector.RepeatWait())
+	silent := m.now-m.progressAt > wait && m.now-m.catchUp.sourceAt > wait && m.isBehind()
 	return x.IsHeard() && m.trustsValuesOf(x) && !silent
 }
 
@@ -118,13 +118,13 @@ func (m *Machine) onFollow(x *node, msg *Message) {
 
 	sub := &x.sub
 	fresh := sub.until < m.now
-	sub.until = m.now + int64(m.cfg.Fill)
+	sub.until = m.now + m.detector.SilenceLimit()
 	switch {
 	case fresh || msg.Lo > sub.pos:
 		sub.acked, sub.pos, sub.moved = msg.Lo, msg.Lo, m.now
 	case msg.Lo > sub.acked:
 		sub.acked, sub.moved = msg.Lo, m.now
-	case msg.Lo == sub.acked && m.now-sub.moved > int64(m.cfg.Fill)/2:
+	case msg.Lo == sub.acked && m.now-sub.moved > max(int64(m.cfg.Fill)/2, m.detector.RepeatWait()):
 		sub.pos, sub.moved = msg.Lo, m.now // messages were lost: send them again
 	}
 }

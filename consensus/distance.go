@@ -51,12 +51,8 @@ func (m *Machine) mayOmitBeat(x *node) bool {
 	withoutLeases := m.self.PaceOf(x.Peer) == detector.Awaited || x.PaceOf(m.self.Peer) == detector.Awaited
 	interval := m.detector.BusyBeatInterval()
 	return withoutLeases && x.HasHighRTT() &&
-		m.now-x.sentAt < interval && m.now-x.beatAt < omittedBeats*interval
+		m.now-x.sentAt < interval && m.now-x.beatAt < detector.OmittedBeats*interval
 }
-
-// omittedBeats is the time, in busy intervals, for which heartbeats may be omitted. So a distant
-// member still sends every fourth one, for the measurements and reports.
-const omittedBeats = 7
 
 // chooseRelays lists the high-RTT members that forwarded writes here lately. Under load it lists
 // none. It runs with each heartbeat.

@@ -61,7 +61,8 @@ func TestRemoteMemberForwardsToTheNearest(t *testing.T) {
 // TestRemoteMemberOutlastsASilence: while the others hear its target, a short silence changes
 // nothing, so the next write does not have to wait for those under way.
 func TestRemoteMemberOutlastsASilence(t *testing.T) {
-	c, _ := newRegions(t)
+	c, pass := newRegions(t)
+	pass(2 * time.Second) // until the silence limit has fallen, after the move to the regions
 	m := c.ms["c"]
 	b := m.byID["b"]
 	assert.T(t, m.chooseNominator() == b)

@@ -1,12 +1,12 @@
 package consensus
 
 // The log is applied in order, so a silent member stops all writes until the others fill its slots.
-// A node suspects a member that was silent for fill, lost its connection, does not hear this node,
-// or is behind its window: see package detector.
+// A node suspects a member that was silent for too long, lost its connection, does not hear this
+// node, or is behind its window. Package detector has these states, and the times.
 //
-//   - A stuck entry: after fill the members fill it, and the slots of all suspects. They start one
-//     after the other, and back off at random, so that they do not block each other
-//     (TestScriptKillFarApart).
+//   - A stuck entry: the members fill it, and the slots of all suspects. They start one after the
+//     other, and back off at random, so that they do not block each other (TestScriptKillFarApart).
+//     A member without quorum starts no round, and none waits for it to do so.
 //   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest
 //     healthy member fills its slots up to half a window ahead. So a dead member costs one pause,
 //     and nothing after it (TestDeadMemberIsFilledAhead).
@@ -19,10 +19,11 @@ package consensus
 
 // filling is the part of a Machine with the rounds that fill slots which their owners do not use.
 type filling struct {
-	active      bool  // a round that fills a slot may lack answers
-	coordinated int64 // the highest seqn at which this node opened a round
-	next        int64 // stalled slots are not filled before
-	delay       int64 // the last delay of backOff; it doubles until entries are applied
+	active        bool  // a round that fills a slot may lack answers
+	coordinated   int64 // the highest seqn at which this node opened a round
+	next          int64 // stalled slots are not filled before
+	delay         int64 // the last delay of backOff; it doubles until entries are applied
+	backsOffUntil int64 // the end of that delay
 }
 
 // fillAhead runs rounds on the slots of partitioned members before they are in use, so that writes
@@ -34,10 +35,10 @@ func (m *Machine) fillAhead() {
 	}
 	to := min(m.highestInUse+m.cfg.Alpha/2, m.win.hi)
 	for _, x := range m.currentConfig().nodes {
-		if x.filledIn != x.Partitions() {
-			x.filledTo, x.filledIn = 0, x.Partitions()
+		if x.filledIn != x.PartitionedAt() {
+			x.filledTo, x.filledIn = 0, x.PartitionedAt()
 		}
-		if !x.IsPartitioned() || x.filledTo >= to || x.filledTo > m.highestInUse+m.cfg.Alpha/4 {
+		if !x.IsSurelyPartitioned() || x.filledTo >= to || x.filledTo > m.highestInUse+m.cfg.Alpha/4 {
 			continue
 		}
 		from := max(x.filledTo+1, m.win.lo)
@@ -79,8 +80,8 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 // fillTimeout: those of the owner that blocks the log, and those of suspect members. The timeouts
 // of the members differ, so that their rounds do not compete.
 func (m *Machine) fillStalled() {
-	if m.retirement.abstains {
-		return // its rounds would only disturb those of members that vote
+	if m.retirement.abstains || m.self.IsPartitioned() {
+		return // its rounds would only disturb those that can win
 	}
 	s := m.learnedIndex + 1
 	if s > m.highestInUse || !m.win.has(s) || m.now < m.filling.next || m.now-m.progressAt <= m.fillTimeout(s) {
@@ -104,7 +105,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 		if x == m.self {
 			break
 		}
-		if x != c.owner(s) && !x.IsSuspect() {
+		if x != c.owner(s) && x.IsHealthy() {
 			turn++
 		}
 	}
@@ -128,10 +129,16 @@ func (m *Machine) isAppliedElsewhere(s int64) bool {
 // backOff delays new rounds of this node by a random time, which doubles up to a limit, so that two
 // nodes that fill the same slots do not block each other without end.
 func (m *Machine) backOff() {
-	fill := int64(m.cfg.Fill)
-	m.filling.delay = min(max(2*m.filling.delay, fill/4), 4*fill)
+	if m.now < m.filling.backsOffUntil {
+		return // the same defeat, by another message
+	}
+	m.filling.delay = max(min(2*m.filling.delay, maxBackoff*int64(m.cfg.Fill)), m.detector.RoundWait()/2)
 	m.filling.next = m.now + m.filling.delay/2 + m.rand.Int64N(m.filling.delay)
+	m.filling.backsOffUntil = m.filling.next
 }
+
+// maxBackoff limits the doubling of backOff, in fill times: by default 2.2 s.
+const maxBackoff = 32
 
 // repeatUnanswered repeats this node's messages as a coordinator that were not answered, once the
 // log has not advanced for a while. Connections lose little, so the time between repetitions grows.

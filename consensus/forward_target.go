@@ -9,6 +9,7 @@ const (
 	central    fitness = iota // the others wait for it anyway
 	peripheral                // it is outlying, so the others would have to wait for its entries; or it refused lately
 	sluggish                  // it is slow: only a follower that hears no other member chooses it
+	cutOff                    // it seems to have no quorum, which a follower with few links cannot know for sure
 	unfit                     // it takes no mutations now
 )
 
@@ -38,7 +39,7 @@ func (m *Machine) bestTarget(first int) (best *node) {
 	c := &m.configs[len(m.configs)-1]
 	for i := range c.nodes {
 		x := c.nodes[(first+i)%len(c.nodes)]
-		if f := m.fitnessOf(x); f == unfit || f == sluggish && !m.isFollower() {
+		if f := m.fitnessOf(x); f == unfit || (f >= sluggish && !m.isFollower()) {
 			continue
 		}
 		if best == nil || m.isBetterTarget(x, best) {
@@ -64,6 +65,8 @@ func (m *Machine) fitnessOf(x *node) fitness {
 	switch {
 	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !isReachable:
 		return unfit
+	case x.IsSurelyPartitioned():
+		return cutOff
 	case x.Pace() == detector.Slow && (!m.detector.IsDistant() || x.IsLastinglySlow()):
 		return sluggish
 	case x.IsOutlying() || (m.detector.IsDistant() && refusedLately):

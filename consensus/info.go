@@ -12,6 +12,7 @@ type Info struct {
 	Quorum         int          // of the members
 	Followers      []MemberInfo // registered nodes with a link to this one that are not members at any known seqn
 	Contradictions int64        // received values that differ from the learned ones: must be 0
+	SlowNetwork    bool         // even the nearest quorum answers late, so the timeouts are longer
 }
 
 // MemberInfo is what a Machine knows about a member at the next seqn, or about a follower.
@@ -31,7 +32,7 @@ func (m *Machine) Info() Info {
 	info := Info{
 		Now: m.now, Applied: m.applied, Use: m.highestInUse,
 		Member: c.self >= 0, Writable: !m.isFollower(),
-		Quorum: quorum(c), Contradictions: m.contradictions,
+		Quorum: quorum(c), Contradictions: m.contradictions, SlowNetwork: m.detector.IsNetworkSlow(),
 	}
 
 	for _, x := range c.nodes {

@@ -24,7 +24,7 @@ type node struct {
 	applied int64 // by its last heartbeat
 
 	filledTo int64 // this node filled its slots ahead of use up to there,
-	filledIn int   // when Partitions returned this
+	filledIn int64 // in the partition that began then
 
 	held    readHold  // the read lease that this node granted it
 	granted readGrant // the read lease that it granted this node

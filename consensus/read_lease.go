@@ -84,9 +84,9 @@ type readHold struct {
 // other one. 0 requests nothing.
 func (m *Machine) readLeaseRequest() int64 {
 	switch {
-	case !m.mayRequestReadLeases():
+	case !m.isMember(m.self):
 		return 0
-	case !m.wantsReadLeases():
+	case !m.mayRequestReadLeases() || !m.wantsReadLeases():
 		return -m.now
 	}
 	return m.now
@@ -125,9 +125,6 @@ func (m *Machine) inAllConfigs(x *node) bool {
 // onReadLeaseRequest grants or extends x's read lease, if x requests one and may hold it. Otherwise
 // it answers without one, so that x can measure how soon this node answers.
 func (m *Machine) onReadLeaseRequest(x *node, at int64) {
-	if m.cfg.ReadLease <= 0 {
-		return
-	}
 	if at < 0 || !m.mayHoldReadLease(x) {
 		m.send(x, Message{Kind: Grant, Num: max(at, -at)})
 		return
@@ -183,6 +180,9 @@ func scaleDuration(d time.Duration, by float64) int64 { return int64(float64(d) 
 // that this node knows, and be well connected to all members that are not suspect. While a mutation
 // is stuck, and for a while after, there are no read leases.
 func (m *Machine) mayHoldReadLease(x *node) bool {
+	if m.cfg.ReadLease <= 0 {
+		return false
+	}
 	if m.now < m.leases.grantAfter || m.mutationStuck() || !m.inAllConfigs(x) || !m.isMember(m.self) {
 		return false
 	}
@@ -193,7 +193,7 @@ func (m *Machine) mayHoldReadLease(x *node) bool {
 }
 
 // mutationStuck reports whether a mutation that this node knows has not been learned for longer
-// than Config.Fill.
+// than healthy members need.
 func (m *Machine) mutationStuck() bool {
 	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.detector.AnswerWait()
 }

@@ -187,7 +187,8 @@ func TestNoReadLeases(t *testing.T) {
 	m.Take(&out)
 	for _, o := range out.Messages {
 		for _, msg := range o.Msgs {
-			assert.T(t, msg.Kind != Grant && msg.Num == 0)
+			grants, requests := msg.Kind == Grant && msg.Round != 0, msg.Kind == Beat && msg.Num > 0
+			assert.T(t, !grants && !requests, msg)
 		}
 	}
 }

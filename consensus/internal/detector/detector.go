@@ -47,6 +47,8 @@ type Detector struct {
 	brokenLink bool
 
 	// Computed by Judge.
+	network  network
+	steadyAt int64 // when there was last no doubt
 	farthest int64 // the highest base RTT to a member that this node hears
 	nearest  RTT   // of the last member that this node needs for a quorum
 	distant  bool
@@ -61,17 +63,21 @@ type Peer struct {
 	linked  bool
 	since   int64  // when it became a member
 	heardAt int64  // when its last message arrived; 0: never
+	spoke   bool   // a message has arrived on this link; the wait for the first one shows only distance
+	silent  bool   // it has exceeded the silence limit since heardAt, which may have risen later
 	report  Report // from its last heartbeat
 
-	trips  roundTrips
-	rating rating // by this node's measurements
+	gaps       peak  // between its messages
+	answeredTo int64 // when this node sent the last heartbeat that it answered, or the link began
+	trips      roundTrips
+	rating     rating // by this node's measurements
 
 	// Computed by updateLiveness.
-	partitioned bool
-	partitions  int
-	pace        Pace
-	awaitedBy   int
-	outlying    bool
+	partitioned   bool
+	partitionedAt int64
+	pace          Pace
+	awaitedBy     int
+	outlying      bool
 
 	slowSince int64 // 0: its pace is not slow
 }
@@ -142,6 +148,7 @@ func (d *Detector) SetTime(now, paused int64) {
 	for _, p := range d.peers {
 		if p.heardAt > 0 {
 			p.heardAt += paused
+			p.answeredTo += paused
 		}
 	}
 }
@@ -155,18 +162,24 @@ func (p *Peer) NoteJoined() { p.since = p.d.now }
 
 // SetLinked says that a connection to p has begun or ended.
 func (p *Peer) SetLinked(linked bool) {
-	p.linked = linked
+	p.linked, p.spoke = linked, false
 	if linked {
-		p.heardAt = p.d.now
+		p.heardAt, p.answeredTo, p.silent = p.d.now, p.d.now, false
 	}
 	p.d.updateLiveness()
 }
 
 // NoteMessage says that a message from p has arrived.
-func (p *Peer) NoteMessage() { p.heardAt = p.d.now }
+func (p *Peer) NoteMessage() {
+	if p.spoke {
+		p.gaps.add(p.silence(), p.d.now, p.d.LastingTime())
+	}
+	p.heardAt, p.spoke, p.silent = p.d.now, true, false
+}
 
 // NoteAnswer says that p has answered the heartbeat that this node sent at sentAt.
 func (p *Peer) NoteAnswer(sentAt int64) {
+	p.answeredTo = max(p.answeredTo, sentAt)
 	if p.d.now != p.d.pausedAt {
 		p.trips.add(p.d.now - sentAt)
 	}
@@ -187,7 +200,8 @@ func (p *Peer) SetReport(r Report) {
 func (d *Detector) ReviewHearing() (changed bool) {
 	d.heard = d.heard[:0]
 	for _, p := range d.peers {
-		if len(d.heard) < MaxReported && p != d.self && p.IsHeard() && p.isMember() {
+		p.silent = !p.IsHeard()
+		if len(d.heard) < MaxReported && p != d.self && !p.silent && p.isMember() {
 			d.heard = append(d.heard, p)
 		}
 	}

@@ -13,8 +13,9 @@
 //	             silence limit                            forwarded to it
 //	suspect      it is silent, does not hear this node,   its slots in use are filled sooner; x
 //	             or is behind its window                  gets no read lease
-//	partitioned  it has two-way links with less than a    its slots are filled ahead of use
-//	             quorum
+//	partitioned  it has two-way links with less than a    its slots are filled ahead of use; x
+//	             quorum                                   fills none, and is the last choice for
+//	                                                      forwarded writes
 //	far          at another member, its base RTT exceeds  x skips its slots ahead of use
 //	             the median RTT of the nearest quorum
 //	             by an eighth plus 2 ms
@@ -30,10 +31,28 @@
 //
 // With Config.PreferReads no member is far, awaited or remote.
 //
+// # Timeouts
+//
+// A node takes three figures from its most prompt quorum: the longest recent RTT, its rise above the
+// base RTT, and the longest recent gap between messages. On a quiet network none has an effect.
+//
+//	wait                          lasts                                   at least
+//
+//	until x is silent             3 times the gap's excess over 35 ms     fill
+//	doubt: until a suspicion      that time, or twice the rise of the     0
+//	or a partition has an effect  RTT, less fill
+//	to repeat a message           1.25 RTT                                fill / 4
+//	for another member's round    2.5 RTT                                 fill / 2
+//	for a healthy owner's entry   2.5 RTT                                 fill
+//	for a suspect owner's entry   fill, the doubt, and x's base RTT       fill
+//
+// The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill. Read
+// leases follow none of these waits, because a recovery has to know their limit.
+//
 // # Files
 //
 //   - detector.go: the inputs
 //   - liveness.go: silent, suspect and partitioned members
 //   - round_trips.go, pace.go: the measurements, and far and slow members
-//   - timeouts.go: how long to wait
+//   - network.go, timeouts.go: the delays of the most prompt quorum, and how long to wait
 package detector

@@ -15,7 +15,7 @@ import (
 
 // timeInputs are the inputs of updateLiveness that change as time passes. They need no setter,
 // because every heartbeat calls updateLiveness.
-var timeInputs = []string{"now", "heardAt", "since", "idle"}
+var timeInputs = []string{"now", "heardAt", "silent", "since", "idle"}
 
 // TestLivenessIsUpdated: updateLiveness reads fields, itself and through the functions that it
 // calls. Each function that assigns one of them also calls updateLiveness, or all its callers do.

@@ -18,7 +18,7 @@ func (p *Peer) HeardAt() int64 { return p.heardAt }
 
 // IsHeard reports whether p is this node, or is not silent.
 func (p *Peer) IsHeard() bool {
-	return p == p.d.self || (p.linked && p.silence() <= p.d.SilenceLimit())
+	return p == p.d.self || (p.linked && !p.silent && p.silence() <= p.d.SilenceLimit())
 }
 
 func (p *Peer) silence() int64 { return p.d.now - p.heardAt }
@@ -54,8 +54,16 @@ func (p *Peer) CountLinks() (n int) {
 // IsPartitioned reports whether p is a member with two-way links to less than a quorum.
 func (p *Peer) IsPartitioned() bool { return p.partitioned }
 
-// Partitions returns how often p has become partitioned.
-func (p *Peer) Partitions() int { return p.partitions }
+// PartitionedAt returns when p last became partitioned.
+func (p *Peer) PartitionedAt() int64 { return p.partitionedAt }
+
+// IsSurelyPartitioned reports whether p is partitioned, and a slow network does not explain that.
+func (p *Peer) IsSurelyPartitioned() bool {
+	return p.partitioned && (!p.linked || p.d.now-p.partitionedAt >= p.d.doubt())
+}
+
+// IsHealthy reports whether p is neither suspect nor partitioned.
+func (p *Peer) IsHealthy() bool { return !p.partitioned && !p.IsSuspect() }
 
 // IsWellConnected reports whether p is not suspect, and has two-way links to all members that are
 // not suspect either.
@@ -94,7 +102,7 @@ func (d *Detector) updateLiveness() {
 	}
 	for _, p := range current.members {
 		isBetter := d.filler == nil || (d.filler.pace == Slow && p.pace < Slow)
-		if isBetter && !p.partitioned && !p.IsSuspect() {
+		if isBetter && p.IsHealthy() {
 			d.filler = p
 		}
 	}
@@ -102,7 +110,7 @@ func (d *Detector) updateLiveness() {
 
 func (p *Peer) setPartitioned(partitioned bool) {
 	if partitioned && !p.partitioned {
-		p.partitions++
+		p.partitionedAt = p.d.now
 	}
 	p.partitioned = partitioned
 }

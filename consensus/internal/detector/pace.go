@@ -85,6 +85,7 @@ const paceMargin = 32
 // Judge updates all states from the measurements. The caller calls it after ReviewHearing, each
 // time before it sends its heartbeats.
 func (d *Detector) Judge(load Load) {
+	d.measureNetwork()
 	measured := d.judgeDistances()
 	for _, p := range d.peers {
 		if p != d.self {
@@ -109,7 +110,7 @@ func (d *Detector) Judge(load Load) {
 
 // ratePeer compares p with the nearest quorum, if that has been measured.
 func (d *Detector) ratePeer(p *Peer, measured bool, load Load) {
-	margin := min(d.fill, int64(DefaultFill)) / paceMargin
+	margin := min(d.fill, int64(DefaultFill))/paceMargin + d.doubt()
 	pace := Quick
 	if measured && p.trips.enough() && p.isMember() {
 		pace = compareRTTs(p.trips.RTT, d.nearest, margin)

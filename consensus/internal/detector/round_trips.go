@@ -13,9 +13,10 @@ type RTT struct {
 
 // roundTrips are the latest times from a heartbeat to its answer.
 type roundTrips struct {
-	last  [16]int64 // a ring
-	count int       // of all so far
-	RTT             // of last
+	last    [16]int64 // a ring
+	count   int       // of all so far
+	RTT               // of last
+	longest int64     // of last
 }
 
 func (t *roundTrips) add(took int64) {
@@ -25,7 +26,7 @@ func (t *roundTrips) add(took int64) {
 	sorted := t.last
 	n := min(t.count, len(sorted))
 	slices.Sort(sorted[:n])
-	t.RTT = RTT{Usual: sorted[n/2], Base: sorted[0]}
+	t.RTT, t.longest = RTT{Usual: sorted[n/2], Base: sorted[0]}, sorted[n-1]
 }
 
 // enough reports whether there are enough times to judge by.

@@ -11,23 +11,35 @@ func (d *Detector) LastingTime() int64 { return 2 * CalmFills * d.fill }
 // BusyBeatInterval returns the time between two heartbeats while there is work.
 func (d *Detector) BusyBeatInterval() int64 { return d.fill / 4 }
 
+func (d *Detector) idleBeatInterval() int64 { return 2 * d.BusyBeatInterval() }
+
 // BeatInterval returns the time between two heartbeats.
 func (d *Detector) BeatInterval() int64 {
 	if d.idle || d.distant {
-		return 2 * d.BusyBeatInterval()
+		return d.idleBeatInterval()
 	}
 	return d.BusyBeatInterval()
 }
 
+// OmittedBeats is the time, in busy intervals, for which other messages may stand in for heartbeats
+// on a link with a high RTT. So a distant member still sends every fourth one, for the measurements
+// and reports.
+const OmittedBeats = 7
+
 // SilenceLimit returns the time without a message after which a node is silent. It is higher while
 // heartbeats are rarer.
-func (d *Detector) SilenceLimit() int64 { return d.fill + d.BeatInterval() - d.BusyBeatInterval() }
+func (d *Detector) SilenceLimit() int64 {
+	return d.fill + d.BeatInterval() - d.BusyBeatInterval() + d.extraSilence()
+}
+
+// expectedRTT returns how long the answers of a quorum, and of all healthy members, may take.
+func (d *Detector) expectedRTT() int64 { return max(d.network.longestRTT, d.farthest) }
 
 // RepeatWait returns the time after which an unanswered message may be lost.
-func (d *Detector) RepeatWait() int64 { return max(d.fill/4, d.farthest/4*5) }
+func (d *Detector) RepeatWait() int64 { return max(d.fill/4, d.expectedRTT()/4*5) }
 
 // RoundWait returns the time that another member gets for a round of Paxos.
-func (d *Detector) RoundWait() int64 { return max(d.fill/2, d.farthest/2*5) }
+func (d *Detector) RoundWait() int64 { return max(d.fill/2, d.expectedRTT()/2*5) }
 
 // AnswerWait returns how long this node waits for healthy members before it does something else.
 func (d *Detector) AnswerWait() int64 { return max(d.fill, d.RoundWait()) }
@@ -36,11 +48,14 @@ func (d *Detector) AnswerWait() int64 { return max(d.fill, d.RoundWait()) }
 // gets a round trip more than fill, which is what a lost packet costs: a round that begins too early
 // takes two.
 func (p *Peer) OwnerWait() int64 {
-	if !p.IsSuspect() {
+	switch {
+	case !p.IsSuspect():
 		return p.d.AnswerWait()
+	case !p.linked:
+		return p.d.fill
 	}
-	wait := p.d.fill
-	if p.linked && p.HasHighRTT() {
+	wait := p.d.fill + p.d.doubt()
+	if p.HasHighRTT() {
 		wait += p.cappedBaseRTT()
 	}
 	return wait
@@ -57,5 +72,5 @@ const deadFills = 5
 // SeemsDead reports whether p has probably died. A silence is not enough, since lost packets cause
 // long ones on a long link. The other members must not hear p either.
 func (p *Peer) SeemsDead() bool {
-	return p.partitioned && !p.d.self.partitioned && p.silence() > deadFills*p.d.fill
+	return p.partitioned && !p.d.self.partitioned && p.silence() > deadFills*p.d.fill+p.d.doubt()
 }

@@ -50,7 +50,7 @@ func (c *Cluster) spawnNode(member bool) {
 			live++
 		}
 	}
-	if live >= maxLive || len(c.nodes) == maxNodes {
+	if live >= c.p.mostMembers()+maxFollowers || len(c.nodes) == maxNodes {
 		return
 	}
 	n := c.addNode(c.newID(len(c.nodes)))
@@ -134,7 +134,7 @@ func (c *Cluster) takeSlot(n *node, tries int) {
 // hasRoom reports whether alpha allows one more member.
 func (c *Cluster) hasRoom(n *node) bool {
 	voters := bits.OnesCount64(n.store.voters)
-	return int64(2*(voters+1)+1) <= c.p.Alpha && voters < 5
+	return int64(2*(voters+1)+1) <= c.p.Alpha && voters < c.p.mostMembers()
 }
 
 // removeMember lets the node by remove n from its slot, and sometimes delete its address, as

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	maxKeys  = 4
-	maxSlots = 8
-	maxNodes = 32 // in one schedule, with the dead ones
-	maxLive  = 9
+	maxKeys      = 4
+	maxSlots     = 8
+	maxNodes     = 32 // in one schedule, with the dead ones
+	maxFollowers = 4  // next to the largest config
 )
 
 // The operations.

@@ -17,6 +17,7 @@ type packet struct {
 type path struct {
 	cut      int // the number of faults that drop all packets
 	withheld kinds
+	lag      lag
 	// The connection with the sender, as the receiver's driver knows it, or 0.
 	conn int
 	last int // the highest connection so far
@@ -106,6 +107,7 @@ func (c *Cluster) drawArrival(p *packet) int64 {
 	}
 
 	at, path := c.now+d+c.p.wayBetween(p.from, p.to), &c.net.paths[p.from][p.to]
+	at += span(c.rand, path.lag.lo, path.lag.hi)
 	if c.p.Ordered {
 		at = max(at, path.arrived)
 		path.arrived = at

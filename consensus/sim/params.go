@@ -104,7 +104,7 @@ func Draw(seed uint64) Params {
 	r := rand.New(rand.NewPCG(seed, 1))
 	p := Params{
 		Seed:    seed,
-		Members: pick(r, 3, 3, 3, 3, 3, 3, 3, 1, 2, 4, 5, 5),
+		Members: pick(r, 3, 3, 3, 3, 3, 3, 3, 1, 2, 4, 5, 5, 6, 7),
 		Extra:   pick(r, 0, 0, 1, 1, 2),
 		Fill:    span(r, 8*ms, 40*ms),
 		Timeout: span(r, 80*ms, 320*ms),
@@ -132,6 +132,9 @@ func Draw(seed uint64) Params {
 	p.drawRegions(r)
 	return p
 }
+
+// mostMembers returns the size up to which the configs of a schedule grow.
+func (p *Params) mostMembers() int { return max(5, p.Members) }
 
 // drawWindow draws alpha. It is usually small, so that configs change while entries that they
 // affect are open.

@@ -41,6 +41,11 @@ func Run(seed uint64, trace io.Writer) (res Result) {
 
 // Run runs a schedule with these parameters.
 func (p Params) Run(trace io.Writer) (res Result) {
+	return p.runSchedule(trace, (*Cluster).playPassingFaults)
+}
+
+// runSchedule starts a cluster, lets play run it, and checks the results.
+func (p Params) runSchedule(trace io.Writer, play func(*Cluster) (live bool)) (res Result) {
 	c := newCluster(p)
 	c.trace = trace
 	defer func() {
@@ -54,6 +59,17 @@ func (p Params) Run(trace io.Writer) (res Result) {
 	}()
 
 	c.bootRandom()
+	res.Live = play(c)
+	c.checkConsistency()
+	if c.err == nil {
+		c.checkLinearizability()
+	}
+	return res
+}
+
+// playPassingFaults runs random faults for a time. Then it checks that the cluster continues.
+func (c *Cluster) playPassingFaults() (live bool) {
+	p := &c.p
 	c.faulty = true
 	if p.Stranger {
 		c.addStranger()
@@ -70,16 +86,11 @@ func (p Params) Run(trace io.Writer) (res Result) {
 	c.scheduleRetirements()
 	c.run(p.FaultTime, nil)
 	c.endFaults()
-	res.Live = c.checkLiveness()
-	if res.Live && p.Quiet {
+	live = c.checkLiveness()
+	if live && p.Quiet {
 		c.checkStandstill()
 	}
-
-	c.checkConsistency()
-	if c.err == nil {
-		c.checkLinearizability()
-	}
-	return res
+	return live
 }
 
 // bootRandom starts the nodes of a schedule. If the parameters say so, the config changes several
@@ -130,7 +141,7 @@ func (p *Params) drawConfigs(r *rand.Rand, base int64, count int, last uint64) [
 
 // drawMembers draws a set of members, as many as alpha allows.
 func (p *Params) drawMembers(r *rand.Rand, count int) (set uint64) {
-	most := min(count, int(p.Alpha-1)/2, 5)
+	most := min(count, int(p.Alpha-1)/2, p.mostMembers())
 	for _, i := range r.Perm(count)[:1+r.IntN(most)] {
 		set |= 1 << i
 	}
@@ -154,6 +165,11 @@ const maxFailed = 8
 // schedules, or, if count is 0, those that start before the deadline. It stops early if many have
 // failed.
 func RunMany(first uint64, count int, deadline time.Time, workers int) Summary {
+	return runSeeds(Run, first, count, deadline, workers)
+}
+
+// runSeeds is RunMany for the schedules of run.
+func runSeeds(run func(uint64, io.Writer) Result, first uint64, count int, deadline time.Time, workers int) Summary {
 	var (
 		mu   sync.Mutex // guards sum and next
 		sum  Summary
@@ -176,7 +192,7 @@ func RunMany(first uint64, count int, deadline time.Time, workers int) Summary {
 	for range workers {
 		wg.Go(func() {
 			for seed, ok := take(); ok; seed, ok = take() {
-				res := Run(seed, nil)
+				res := run(seed, nil)
 				mu.Lock()
 				sum.add(res)
 				mu.Unlock()

@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -49,7 +50,7 @@ func TestMain(m *testing.M) {
 // that reaches them.
 func TestSim(t *testing.T) {
 	if *seed != 0 {
-		replay(t, *seed)
+		replay(t, Run, *seed)
 		return
 	}
 
@@ -75,12 +76,12 @@ func report(t *testing.T, what string, sum Summary) {
 		"%d changes watched, %d snapshots\n",
 		sum.Time.Hours(), sum.Took.Seconds(), sum.Rate(), had.Writes, had.Reads, had.Leased, had.Events, had.Snapshots)
 	for _, res := range sum.Failed {
-		t.Errorf("%v\nreplay: go test ./consensus/... -run Sim -seed %d", res.Err, res.Seed)
+		t.Errorf("%v\nreplay: go test ./consensus/sim -run %s -seed %d", res.Err, t.Name(), res.Seed)
 	}
 }
 
-func replay(t *testing.T, seed uint64) {
-	res := Run(seed, os.Stdout)
+func replay(t *testing.T, run func(uint64, io.Writer) Result, seed uint64) {
+	res := run(seed, os.Stdout)
 	fmt.Printf("sim: seed %d: %d steps, to a live end: %v\n", seed, res.Steps, res.Live)
 	if res.Err != nil {
 		t.Errorf("%v\n%s", res.Err, res.Dump)

@@ -1,0 +1,25 @@
+package sim
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+)
+
+// TestQuorumServes runs schedules whose faults never end, of fixed and of new seeds, or replays one.
+func TestQuorumServes(t *testing.T) {
+	if *seed != 0 {
+		replay(t, RunLasting, *seed)
+		return
+	}
+
+	workers := runtime.GOMAXPROCS(0)
+	report(t, "lasting faults, fixed seeds", runSeeds(RunLasting, 1, 60, time.Time{}, workers))
+	if testing.Short() && *schedules == 0 {
+		return
+	}
+	first := uint64(time.Now().UnixNano())
+	report(t, fmt.Sprintf("lasting faults, seeds from %d on", first),
+		runSeeds(RunLasting, first, *schedules, time.Now().Add(*simtime/2), workers))
+}

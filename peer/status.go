@@ -51,6 +51,8 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		Proposed: l.clients.open.n,
 		Recovery: recovery,
 		Hears:    l.machine.Hearing(),
+
+		SlowNetwork: info.SlowNetwork,
 	}
 
 	for _, m := range info.Members {

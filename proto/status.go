@@ -61,6 +61,8 @@ type Status struct {
 	Uncallable []string `json:"uncallable,omitempty"`
 	// the addresses of the members that keep restarting while this one runs
 	Restarting []string `json:"restarting,omitempty"`
+	// even this member's nearest quorum answers late; never set up to release 1.3.0
+	SlowNetwork bool `json:"slow_network,omitempty"`
 	// the port of the node's HTTP API; 0 if it has none
 	HTTPPort int `json:"http_port,omitempty"`
 	// the certificates of the CAs that the node trusts, as PEM; none without TLS, or above 32 KiB

@@ -49,7 +49,8 @@ func (r *registry) describeNode(status *proto.Status, files registered, majority
 		n.Role = "shunned" // unless it has a slot: the status lists a removed member until that takes effect
 		n.Alive, n.Suspect, n.HeardMS, n.Applied = health.IsHeard(m), m.Suspect, m.HeardMS, max(n.Applied, m.Applied)
 		if n.Alive {
-			n.Slow, n.AnswerUS, n.Cut = m.Slow, m.AnswerUS, max(0, countHeard(status)-m.Links)
+			speed := health.Speeds(status)[m.ID]
+			n.Slow, n.AnswerUS, n.Cut = speed.Slow, speed.Answer.Microseconds(), max(0, countHeard(status)-m.Links)
 		}
 		lag = max(0, health.NewestRev(status)-n.Applied)
 	}

@@ -309,36 +309,12 @@ func (inv *invocation) dialNode(ctx context.Context, addr string) (*client.Clien
 	return dialCluster(ctx, cfg, addr)
 }
 
-// findSlowMembers marks the members that more than half of the others call slow. A member's word
-// about itself does not count: a slow one can be the last to know.
+// findSlowMembers notes how soon each member answers the others.
 func (cl *cluster) findSlowMembers() {
+	speeds := health.Speeds(cl.statuses()...)
 	for _, n := range cl.members() {
-		reports, slow := cl.reportsOn(n), 0
-		for _, m := range reports {
-			if m.Slow {
-				slow++
-			}
-			if d := time.Duration(m.AnswerUS) * time.Microsecond; d > 0 && (n.answer == 0 || d < n.answer) {
-				n.answer = d
-			}
-		}
-		n.slow = 2*slow > len(reports)
+		n.slow, n.answer = speeds[n.ID].Slow, speeds[n.ID].Answer
 	}
-}
-
-// reportsOn returns what the other members report about a member.
-func (cl *cluster) reportsOn(n *node) (reports []proto.MemberStatus) {
-	for _, other := range cl.members() {
-		if other == n || other.Says == nil {
-			continue
-		}
-		for _, m := range other.Says.Members {
-			if m.ID == n.ID {
-				reports = append(reports, m)
-			}
-		}
-	}
-	return reports
 }
 
 // describeSlowMembers returns a line that names the slow members, or "".

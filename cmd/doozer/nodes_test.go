@@ -57,6 +57,9 @@ func TestFindSlowMembers(t *testing.T) {
 	} {
 		cl := &cluster{}
 		for i, says := range []*client.Status{c.a, c.b, c.c} {
+			if says != nil {
+				says.ID, says.Member = "abc"[i:i+1], true
+			}
 			cl.nodes = append(cl.nodes, &node{
 				ID:      "abc"[i : i+1],
 				Addr:    "ABC"[i:i+1] + ":1",

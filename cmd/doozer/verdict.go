@@ -68,13 +68,10 @@ func (cl *cluster) facts(connected *proto.Status) health.Facts {
 		f.Slots = append(f.Slots, health.Slot{Name: s.Name, ID: s.ID})
 	}
 
-	var all []*proto.Status
 	for _, n := range cl.nodes {
 		f.Addrs[n.ID] = n.Addr
-		if n.Says != nil {
-			all = append(all, cl.withoutEndedMembers(n.Says))
-		}
 	}
+	all := cl.statuses()
 	if all == nil {
 		f.Status = connected
 		return f
@@ -82,6 +79,16 @@ func (cl *cluster) facts(connected *proto.Status) health.Facts {
 
 	f.Status, f.Others = all[0], all[1:]
 	return f
+}
+
+// statuses returns the reports of the nodes that have answered.
+func (cl *cluster) statuses() (all []*proto.Status) {
+	for _, n := range cl.nodes {
+		if n.Says != nil {
+			all = append(all, cl.withoutEndedMembers(n.Says))
+		}
+	}
+	return all
 }
 
 // withoutEndedMembers returns a copy of a status in which a member is silent if the node suspects

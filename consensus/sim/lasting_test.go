@@ -8,6 +8,9 @@ import (
 )
 
 // TestQuorumServes runs schedules whose faults never end, of fixed and of new seeds, or replays one.
+//
+// Promise: From 10 s after the last change of the network, each member of a connected quorum completes
+// a read and a write within 10 s. So does a follower that reaches them.
 func TestQuorumServes(t *testing.T) {
 	if *seed != 0 {
 		replay(t, RunLasting, *seed)

@@ -35,6 +35,7 @@ var (
 	causeEtcd          = Cause{"etcd", "the-port-for-etcd-fails"}
 	causeBackup        = Cause{"backup", "the-backup-is-behind"}
 	causeLag           = Cause{"lag", "a-node-is-slow"}
+	causeNetwork       = Cause{"network", "the-network-is-slow"}
 	causeSlow          = Cause{"slow", "a-node-is-slow"}
 )
 

@@ -111,7 +111,8 @@ func Assess(f Facts) Verdict {
 	}
 
 	found := collect(f.conflicts(), f.mixedClusters(), f.certificates(),
-		f.notDurable(), f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(),
+		f.notDurable(), f.slowNetwork(),
+		f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(),
 		f.lostWrites(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())

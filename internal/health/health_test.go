@@ -84,6 +84,8 @@ var situations = []struct {
 		"at risk mixed: the addresses lead to different clusters: K at a:1, b:1; L at x:1"},
 	{3, func(f *Facts) { f.Status.Recovery.Losses = []proto.Loss{{Backup: "/ctl/backup/x", Snapshot: "/d/s"}} },
 		"at risk loss: acknowledged writes are missing: the backup /ctl/backup/x has them in /d/s"},
+	{3, func(f *Facts) { f.Status.Member, f.Status.SlowNetwork = true, true },
+		"at risk network: the network between the members is slow"},
 	{3, func(f *Facts) { f.Status.Members[1].Slow = true },
 		"at risk slow: b:1 (B) is slow, and the loss of a fast member slows down all writes"},
 	{5, func(f *Facts) { f.Status.Members[1].Slow = true }, "at risk slow: b:1 (B) is slow"},
@@ -257,4 +259,19 @@ func TestNodeInConflictIsNotToBeReplaced(t *testing.T) {
 	for _, found := range v[1:] {
 		assert.Equal(t, "Resolve the conflict with c:1 first, and do not replace that node", found.Cure)
 	}
+}
+
+// One member's view neither makes the network slow, nor another member.
+func TestSpeedIsJudgedByMostMembers(t *testing.T) {
+	f := healthy(3)
+	f.Others = []*proto.Status{healthy(3).Status, healthy(3).Status}
+	for i, n := range f.nodes() {
+		n.ID, n.Member = "ABC"[i:i+1], true
+	}
+	f.Status.SlowNetwork, f.Status.Members[2].Slow = true, true
+	assert.Equal(t, Well, Assess(f).State())
+
+	f.Others[0].SlowNetwork, f.Others[0].Members[2].Slow = true, true
+	v := Assess(f)
+	assert.Equal(t, []Cause{causeNetwork, causeSlow}, []Cause{v[0].Cause, v[1].Cause})
 }

@@ -80,7 +80,8 @@ func (h hearing) runs(m proto.MemberStatus) bool {
 // blame explains the broken links among the running members. A member is cut off if several of its
 // links are broken and the rest gives it no quorum. For any other broken link, neither end is known
 // to be at fault, unless one is slow.
-func (h hearing) blame(running []proto.MemberStatus, quorum int) (cutOff []string, links [][2]string) {
+func (h hearing) blame(running []proto.MemberStatus, quorum int, speeds map[string]Speed,
+) (cutOff []string, links [][2]string) {
 	var others []string
 	for _, m := range running {
 		broken := 0
@@ -89,7 +90,7 @@ func (h hearing) blame(running []proto.MemberStatus, quorum int) (cutOff []strin
 				broken++
 			}
 		}
-		if broken > 1 && len(running)-broken < quorum || broken > 0 && m.Slow {
+		if (broken > 1 && len(running)-broken < quorum) || (broken > 0 && speeds[m.ID].Slow) {
 			cutOff = append(cutOff, m.ID)
 			continue
 		}
@@ -106,7 +107,7 @@ func (h hearing) blame(running []proto.MemberStatus, quorum int) (cutOff []strin
 func (f Facts) cutMembers() Finding {
 	st, h := f.Status, f.mergeHearing()
 	running := slices.DeleteFunc(slices.Clone(st.Members), func(m proto.MemberStatus) bool { return !h.runs(m) })
-	cutOff, links := h.blame(running, st.Quorum)
+	cutOff, links := h.blame(running, st.Quorum, Speeds(f.nodes()...))
 	if cutOff == nil && links == nil && st.Hears == nil {
 		cutOff = withFewestLinks(running)
 	}

@@ -140,27 +140,6 @@ func (f Facts) restartingMembers() Finding {
 		"Read in the node's log why it ends. Look for a lack of memory, and for a failing liveness probe"}
 }
 
-func (f Facts) slowMembers() Finding {
-	slow := f.members(func(m proto.MemberStatus) bool { return IsHeard(m) && m.Slow })
-	if slow == nil {
-		return Finding{}
-	}
-	why := subject(slow, "is", "are") + " slow"
-	if margin(f.Status) <= len(slow) {
-		why += ", and the loss of a fast member slows down all writes"
-	}
-	busiest := ""
-	if f.Busiest != nil {
-		busiest = f.Busiest()
-	}
-	if busiest != "" {
-		return Finding{AtRisk, causeSlow, why + "; the client " + busiest + " causes most of the load",
-			"Run doozer clients, and throttle or stop that client. If the member stays slow, check its machine"}
-	}
-	return Finding{AtRisk, causeSlow, why,
-		"Look for a busy client with doozer clients, then for CPU load, swapping and packet loss on the machine"}
-}
-
 func (f Facts) laggingNodes() Finding {
 	newest := NewestRev(f.Status)
 	late := f.members(func(m proto.MemberStatus) bool { return IsHeard(m) && newest-m.Applied > MaxLag })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )
 
@@ -234,6 +235,9 @@ func (c *conn) roundTripOnce(ctx context.Context, cl *call) reply {
 			return reply{err: ctx.Err(), sent: true}
 		}
 		<-cl.done // the answer arrived before the cancellation
+	}
+	if cl.reply.err == nil || errors.Is(cl.reply.err, ErrPermission) { // other refusals can repeat without limit
+		wait.NextStep(ctx)
 	}
 	return cl.reply
 }

@@ -79,7 +79,8 @@ type Config struct {
 	//
 	// read returns a file from that node's own copy, which may lag behind. If there is no file, rev
 	// is Missing. Several goroutines may call Admit at once, and Admit may call read from several
-	// until it returns. Admit must return when its context ends, which is after at most 5 s.
+	// until it returns. Admit must return when its context ends, which is 5 s after its start
+	// or the latest answer to read, and after 30 s at the latest.
 	Admit func(ctx context.Context, read func(path string) (value []byte, rev int64, err error)) error
 
 	// OneCluster is for programs whose writes belong together, such as an import. After the client
@@ -142,7 +143,10 @@ type Config struct {
 
 	// DialContext makes connections. It must return when its context ends. The time that it takes
 	// counts as the distance of the node, unless the kernel knows the round trip: on Linux, for a
-	// *net.TCPConn to the given port. Default: that of a net.Dialer.
+	// *net.TCPConn to the given port. It gets host names, and looks them up itself.
+	//
+	// Default: TCP. The client then looks up the names of the nodes in advance, and uses their last
+	// known addresses while a lookup is late or fails.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Log, if not nil, receives a record for each connection that is made or lost.
@@ -160,9 +164,6 @@ func (cfg Config) withDefaults() Config {
 		cfg.SessionLabel = ProcessLabel(os.Args[0])
 	}
 	cfg.MaxBackoff = cmp.Or(max(cfg.MaxBackoff, 0), DefaultMaxBackoff)
-	if cfg.DialContext == nil {
-		cfg.DialContext = new(net.Dialer).DialContext
-	}
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return cfg
 }

@@ -32,6 +32,8 @@ type linkLoop struct {
 	failures map[string]error // by address: the latest one of this search
 	startErr error            // why Dial fails
 	move     *move            // the latest one that the machine has got
+
+	prefetched reconnect.Addresses
 }
 
 // link is an attempt to connect, and the connection that it becomes.
@@ -77,6 +79,7 @@ func (lp *linkLoop) start(ctx context.Context) error {
 	}
 
 	lp.dialing = lp.ctx
+	lp.step(reconnect.Timer{}) // for the addresses from the handshake
 	if lp.cfg.Keepalive > 0 {
 		lp.ticks = time.Tick(max(lp.cfg.Keepalive/reconnect.TicksPerKeepalive, 1))
 	}
@@ -91,10 +94,16 @@ func (lp *linkLoop) start(ctx context.Context) error {
 
 // interruptedStart returns the error of a Dial whose context has ended.
 func (lp *linkLoop) interruptedStart(why error) error {
-	if lp.cfg.Patient {
+	var lookups failures
+	for _, l := range lp.links {
+		if err := lp.dialer.names.Failure(l.addr); err != nil {
+			lookups = append(lookups, err)
+		}
+	}
+	if lp.cfg.Patient && len(lookups) == 0 {
 		return fmt.Errorf("%w: %w", lp.latestFailure(), why)
 	}
-	return unreachableError(append(sortFailures(lp.failures).notAdmitted(), why))
+	return unreachableError(slices.Concat(sortFailures(lp.failures).notAdmitted(), lookups, failures{why}))
 }
 
 // handleNext waits for something to happen, and handles it. It returns false when ctx has ended.
@@ -119,6 +128,7 @@ func (lp *linkLoop) step(e reconnect.Event) {
 	if addrs, changed := lp.nodes.takeAddresses(); changed {
 		known := slices.AppendSeq(slices.Clone(addrs.Given), maps.Values(addrs.Found))
 		maps.DeleteFunc(lp.failures, func(addr string, _ error) bool { return !slices.Contains(known, addr) })
+		lp.prefetchNames(addrs)
 		lp.apply(addrs)
 	}
 	if cn := lp.current.Load(); cn != nil {
@@ -132,6 +142,27 @@ func (lp *linkLoop) step(e reconnect.Event) {
 		lp.timer.Reset(at - time.Since(lp.epoch))
 		lp.due = lp.timer.C
 	}
+}
+
+// maxPrefetches limits the lookups for one change of the addresses. Further names wait for a dial.
+const maxPrefetches = 32
+
+// prefetchNames looks up the names of new nodes, so that a failover needs no name server. A node
+// that has restarted counts as new, since it may have moved.
+func (lp *linkLoop) prefetchNames(now reconnect.Addresses) {
+	var added []string
+	if !slices.Equal(now.Given, lp.prefetched.Given) {
+		added = slices.Clone(now.Given)
+	}
+	for id, addr := range now.Found {
+		if lp.prefetched.Found[id] != addr {
+			added = append(added, addr)
+		}
+	}
+	for _, addr := range added[:min(len(added), maxPrefetches)] {
+		lp.dialer.names.Prefetch(addr)
+	}
+	lp.prefetched = now
 }
 
 // apply gives the machine one event, and carries out its actions.
@@ -346,7 +377,8 @@ func (lp *linkLoop) suspendConn(cn *conn, silence time.Duration) {
 // failRound notes why no node was reached, and asks the client file and the name service again.
 func (lp *linkLoop) failRound(silent []string) {
 	for _, addr := range silent {
-		lp.failures[addr] = cmp.Or(lp.failures[addr], noAnswerError(addr, reconnect.ConnectLimit))
+		lp.failures[addr] = cmp.Or(lp.failures[addr], lp.dialer.names.Failure(addr),
+			noAnswerError(addr, reconnect.ConnectLimit))
 	}
 	err := sortFailures(lp.failures).roundError()
 	denied, isDenied := errors.AsType[deniedError](err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -49,7 +51,10 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	}
 
 	l := newConnManager(cfg, u.Addrs)
-	l.dialer.caller, l.dialer.file = caller, file
+	l.dialer.caller, l.dialer.file, l.dialer.names = caller, file, lookup.Of(ctx)
+	if l.dialer.names == nil && cfg.DialContext == nil {
+		l.dialer.names = lookup.New(l.ctx)
+	}
 	file.updateAddrs(l.nodes) // the configuration may be older than the file
 	if l.nameService = ns; ns != nil {
 		l.dialer.setCluster(ns.cluster)
@@ -76,6 +81,7 @@ type dialer struct {
 	cfg    Config
 	caller *secure.Caller // for cfg.TLS
 	file   *followedFile
+	names  *lookup.Resolver // nil: Config.DialContext makes the lookups
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
 	isOver func(*conn) bool // whether it leads to a cluster that the client's one has replaced
@@ -113,14 +119,44 @@ func (d *dialer) dialOne(ctx context.Context, addr string) (*conn, error) {
 // connect makes TCP's handshake. That proves nothing, because the kernel also makes it for a
 // stopped process.
 func (d *dialer) connect(ctx context.Context, addr string) (nc net.Conn, distance time.Duration, err error) {
-	// A net.Dialer divides this time among the addresses of a name.
-	ctx, cancel := withAnswerTimeout(ctx, addr, reconnect.ConnectLimit)
-	defer cancel()
-	begun := time.Now()
-	if nc, err = d.cfg.DialContext(ctx, "tcp", addr); err != nil {
-		return nil, 0, orCause(ctx, err)
+	dial, begun := d.dialWithResolver, time.Now()
+	if d.names == nil {
+		dial = d.dialWithDeadline
 	}
+	if nc, err = dial(ctx, addr); err != nil {
+		return nil, 0, err
+	}
+	wait.NextStep(ctx)
 	return nc, distanceOf(nc, addr, time.Since(begun)), nil
+}
+
+// dialWithResolver dials by the rules of package lookup. A Config.DialContext of Doozer's own
+// programs finds the resolver in its context.
+func (d *dialer) dialWithResolver(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := withAnswerTimeout(lookup.With(ctx, d.names), addr, reconnect.ConnectLimit)
+	defer cancel()
+	dial := d.cfg.DialContext
+	if dial == nil {
+		dial = lookup.Dial
+	}
+	nc, err := dial(ctx, "tcp", addr)
+	return nc, dialError(ctx, err)
+}
+
+// dialWithDeadline calls Config.DialContext with a deadline, which a net.Dialer divides among the
+// addresses of a name. If the lookup has taken all that time, a second call gets a lookup's time.
+func (d *dialer) dialWithDeadline(ctx context.Context, addr string) (net.Conn, error) {
+	dial := func(limit time.Duration) (net.Conn, error) {
+		ctx, cancel := context.WithTimeoutCause(ctx, limit, noAnswerError(addr, limit))
+		defer cancel()
+		nc, err := d.cfg.DialContext(ctx, "tcp", addr)
+		return nc, dialError(ctx, err)
+	}
+	nc, err := dial(reconnect.ConnectLimit)
+	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsTimeout && ctx.Err() == nil {
+		return dial(lookup.Limit)
+	}
+	return nc, err
 }
 
 // openConn makes the handshake of TLS, if that is on. After an error nc is closed.
@@ -129,6 +165,7 @@ func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *con
 		if nc, err = d.caller.Call(ctx, nc, addr); err != nil {
 			return nil, orCause(ctx, fmt.Errorf("%s: %w", addr, err))
 		}
+		wait.NextStep(ctx)
 	}
 	cn := newConn(nc, addr, d.wake)
 	cn.file = d.file
@@ -260,6 +297,8 @@ func (d *dialer) checkAdmitted(ctx context.Context, cn *conn) error {
 	if d.cfg.Admit == nil {
 		return nil
 	}
+	ctx, stop := context.WithTimeout(ctx, reconnect.AttemptLimit) // Admit may read any number of files
+	defer stop()
 	ctx, cancel := withAnswerTimeout(ctx, cn.addr, reconnect.ConnectLimit)
 	defer cancel()
 	err := d.cfg.Admit(ctx, func(path string) (value []byte, rev int64, err error) {

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // notAdmittedError is an error of Config.Admit, or of a node that has another journal than the
@@ -76,9 +79,27 @@ func noAnswerError(addr string, limit time.Duration) error {
 	return fmt.Errorf("%s: no answer within %v", addr, limit)
 }
 
-// withAnswerTimeout returns a context that ends when the node at addr has had its time to answer.
+// withAnswerTimeout returns a context that ends when the node at addr has had its time for one
+// answer.
 func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, noAnswerError(addr, limit))
+	return wait.WithStepLimit(ctx, limit, noAnswerError(addr, limit))
+}
+
+// dialError is orCause for the result of a dial. An error that names a lookup keeps its text, but
+// must not look like the end of the caller's context.
+func dialError(ctx context.Context, err error) error {
+	dns, isLookup := errors.AsType[*net.DNSError](err)
+	switch {
+	case err == nil:
+		return nil
+	case isLookup && isAny(err, context.DeadlineExceeded, context.Canceled):
+		plain := *dns
+		plain.UnwrapErr = nil
+		return &plain
+	case isLookup:
+		return err
+	}
+	return orCause(ctx, err)
 }
 
 // orCause returns the reason for the end of ctx, or err if ctx has not ended.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 const lookUpLimit = 5 * time.Second // for an answer of the name service
@@ -51,7 +53,7 @@ func (ns *nameService) wrapError(err error) error {
 
 // readAddrs asks for the addresses of the cluster's nodes.
 func (ns *nameService) readAddrs(ctx context.Context) (addrs []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookUpLimit)
+	ctx, cancel := wait.WithStepLimit(ctx, lookUpLimit, context.DeadlineExceeded)
 	defer cancel()
 	c, err := ns.cfg.Dial(ctx, ns.uri)
 	if err != nil {
@@ -79,7 +81,7 @@ func (ns *nameService) readAddrs(ctx context.Context) (addrs []string, err error
 
 // findByName asks the name service for the cluster's nodes, and adds them to the given ones.
 func (cm *connManager) findByName(ctx context.Context) error {
-	found, err := cm.nameService.readAddrs(ctx)
+	found, err := cm.nameService.readAddrs(lookup.With(ctx, cm.dialer.names))
 	if err != nil {
 		return cm.nameService.wrapError(err)
 	}

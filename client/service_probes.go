@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/ha/doozer/internal/sys/lookup"
 )
 
 // Limits on the answers of services.
@@ -35,7 +37,8 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 	shown := withoutSecrets(u)
 	c := &http.Client{
 		Transport: &http.Transport{
-			DialContext: new(net.Dialer).DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: maxCheckHeader,
+			DialContext:       lookup.New(context.Background()).Dial,
+			DisableKeepAlives: true, MaxResponseHeaderBytes: maxCheckHeader,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -89,8 +92,9 @@ func CheckTCP(addr string) (func(ctx context.Context) error, error) {
 	if !isHostPort(addr) {
 		return nil, fmt.Errorf("health check: %.80q is not of the form host:port", addr)
 	}
+	names := lookup.New(context.Background())
 	return func(ctx context.Context) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		conn, err := names.Dial(ctx, "tcp", addr)
 		if err != nil {
 			return fmt.Errorf("connect to %s: %w", addr, innermost(err))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -20,7 +21,8 @@ func (n *node) checkMembers(ctx context.Context) {
 	record := make(checkup.Record)
 	for ticks := time.Tick(checkup.Every); wait.ForChange(ctx, ticks, 0); {
 		now := time.Duration(n.now())
-		due := record.Observe(now, n.membersToCheck(ctx))
+		members := n.membersToCheck(ctx)
+		due := record.Observe(now, members)
 		answered := make([]bool, len(due))
 		var calls sync.WaitGroup
 		for i, m := range due {
@@ -34,8 +36,23 @@ func (n *node) checkMembers(ctx context.Context) {
 		for i, m := range due {
 			record.NoteCall(m, answered[i])
 		}
-		n.faults.Store(new(record.Faults(now)))
+		faults := record.Faults(now)
+		faults.Unresolved = unresolvedAddrs(lookup.Of(ctx), members, faults.Uncallable)
+		n.faults.Store(&faults)
 	}
+}
+
+// unresolvedAddrs returns the addresses of the members whose lookup fails. A missing name counts
+// only for an uncallable member, because Kubernetes removes the name of a pod that is down.
+func unresolvedAddrs(names *lookup.Resolver, members []checkup.Member, uncallable []string) (addrs []string) {
+	for _, m := range members {
+		err := names.Failure(m.Addr)
+		if err != nil && (!lookup.IsNotFound(err) || slices.Contains(uncallable, m.ID)) {
+			addrs = append(addrs, m.Addr)
+		}
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
 }
 
 // membersToCheck returns the other members. A follower checks none, since there can be many

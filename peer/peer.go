@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
@@ -35,6 +36,8 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 
+	ctx, endLookups := lookup.Ensure(ctx)
+	defer endLookups()
 	port, err := openPort(ctx, &cfg)
 	if err != nil {
 		return err

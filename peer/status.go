@@ -21,7 +21,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
 	s.Certificates, s.Rotations = n.members.Certificates(), n.members.Rotations()
 	if f := n.faults.Load(); f != nil {
-		s.Uncallable, s.Restarting = f.Uncallable, f.Restarting
+		s.Uncallable, s.Restarting, s.Unresolved = f.Uncallable, f.Restarting, f.Unresolved
 	}
 	s.HTTPPort, s.CAs = n.cfg.HTTPPort, n.cfg.Keys.TrustedCAs()
 	if n.cfg.Etcd != nil {

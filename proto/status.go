@@ -59,6 +59,8 @@ type Status struct {
 	Hears map[string][]string `json:"hears,omitempty"`
 	// the ids of the members that have a link to this one, but accept no new connection from it
 	Uncallable []string `json:"uncallable,omitempty"`
+	// the addresses of the members whose names this one cannot look up; 1.3.0 does not send them either
+	Unresolved []string `json:"unresolved,omitempty"`
 	// the addresses of the members that keep restarting while this one runs
 	Restarting []string `json:"restarting,omitempty"`
 	// even this member's nearest quorum answers late; never set up to release 1.3.0

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/journaling/child"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/journal"
 )
@@ -39,6 +40,8 @@ func main() {
 	proc.Reap()
 	ctx, stop := proc.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	ctx, endLookups := lookup.Ensure(ctx)
+	defer endLookups()
 	if err := secrets.FromFiles(); err != nil {
 		os.Exit(reportError(os.Stderr, err))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 func snapshotVerb() verb {
@@ -151,7 +152,7 @@ func (u unreached) Unwrap() []error { return u }
 
 // dialNode dials one node, and reads its cluster and revision.
 func dialNode(ctx context.Context, cfg client.Config, addr string) (*survivor, error) {
-	ctx, cancel := context.WithTimeout(ctx, cli.GiveUp)
+	ctx, cancel := wait.WithStepLimit(ctx, cli.GiveUp, context.DeadlineExceeded)
 	defer cancel()
 	c, err := cfg.Dial(ctx, addr)
 	if err != nil {

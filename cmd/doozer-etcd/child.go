@@ -24,6 +24,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
 	"github.com/ha/doozer/cmd/internal/version"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/redact"
@@ -150,7 +151,7 @@ func (p *parent) clientConfig(log *slog.Logger) client.Config {
 		if addr == p.Node { // it may be forwarded only for other machines, or not be in DNS yet
 			addr = p.NodeListens
 		}
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		conn, err := lookup.Dial(ctx, network, addr)
 		tcp, ok := conn.(*net.TCPConn)
 		if ok {
 			p.relays.add(tcp)

@@ -326,6 +326,16 @@ func TestSiblings(t *testing.T) {
 		assert.Equal(t, "http://a:2 http://b:2", list())
 		nodes = []string{"a:1"}
 		assert.Equal(t, "http://a:2", list())
+
+		nodes = []string{"far:1"}
+		s.ask = func(ctx context.Context, _ string) string {
+			if time.Sleep(siblingsWithin * 3 / 2); ctx.Err() != nil {
+				return ""
+			}
+			return "http://far:2"
+		}
+		assert.Equal(t, "http://a:2", list())
+		assert.Equal(t, "http://a:2 http://far:2", list()) // with the late answer
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -53,7 +54,7 @@ type userConn struct {
 // connectUser connects a user to the cluster. The error is ErrGRPCAuthFailed if the cluster refuses
 // its name and secret.
 func (s *server) connectUser(ctx context.Context, credential string) (*userConn, error) {
-	c, err := s.opt.clientConfig(s.log).Dial(ctx, s.opt.cluster)
+	c, err := s.opt.clientConfig(s.log).Dial(lookup.With(ctx, s.names), s.opt.cluster)
 	if err != nil {
 		return nil, err
 	}

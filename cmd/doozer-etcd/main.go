@@ -22,6 +22,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/redact"
@@ -32,6 +33,8 @@ func main() {
 	proc.Reap()
 	ctx, stop := proc.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	ctx, endLookups := lookup.Ensure(ctx)
+	defer endLookups()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

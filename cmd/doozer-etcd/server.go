@@ -26,6 +26,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
 )
@@ -85,6 +86,7 @@ func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready fun
 type server struct {
 	opt     *options
 	log     *slog.Logger
+	names   *lookup.Resolver // shared by all connections to the cluster
 	port    *port
 	audit   *audit.Log
 	holders *leaseHolders // nil unless a node has started this program
@@ -124,6 +126,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 
 	port, trail := newPort(l, opt.limits), &audit.Log{Warn: log.Warn}
 	s := &server{
+		names:  lookup.Of(ctx),
 		port:   port,
 		audit:  trail,
 		bodies: bodyBudget{limit: fitMemory(bodyMemory)},
@@ -214,7 +217,7 @@ func (s *server) open(ctx context.Context) error {
 	}
 	s.majority = newMajority(ctx, s.keys.client, &s.times)
 	if s.opt.parent != nil && s.opt.advertise == "" {
-		s.siblings = newSiblings(s.keys.client, s.opt.clientConfig(nil))
+		s.siblings = newSiblings(s.keys.client, s.opt.clientConfig(nil), s.names)
 	}
 	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client, "")
 	s.grpc = grpc.NewServer(

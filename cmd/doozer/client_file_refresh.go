@@ -18,6 +18,8 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 var clientFileVerb = verb{
@@ -164,13 +166,13 @@ func (inv *invocation) refreshed(ctx context.Context, f *clientfile.File, rule r
 
 // probeAddresses returns clientfile.Cluster.Answers.
 func (inv *invocation) probeAddresses(ctx context.Context, addrs, cas []string) map[string]string {
-	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
-	defer cancel()
 	answers := make(map[string]string)
 	var mu sync.Mutex
 	var probes sync.WaitGroup
 	for _, addr := range clientfile.Without(addrs, nil) {
 		probes.Go(func() {
+			ctx, cancel := inv.withProbeLimit(ctx)
+			defer cancel()
 			if ca, err := inv.probeAddress(ctx, addr, cas); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
@@ -190,13 +192,14 @@ func (inv *invocation) probeAddress(ctx context.Context, addr string, cas []stri
 	}
 	dial := inv.dial
 	if dial == nil {
-		dial = new(net.Dialer).DialContext
+		dial = lookup.Dial
 	}
 	nc, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return "", err
 	}
 	defer nc.Close()
+	wait.NextStep(ctx)
 	if len(cas) == 0 {
 		return "", nil
 	}

@@ -118,7 +118,7 @@ func (inv *invocation) withBusiest(ctx context.Context, f health.Facts) health.F
 		return f // the request would be refused
 	}
 	f.Busiest = func() string {
-		ctx, cancel := context.WithTimeout(ctx, 2*inv.timeouts.node)
+		ctx, cancel := inv.withQuorumLimit(ctx, 2*inv.timeouts.node, context.DeadlineExceeded)
 		defer cancel()
 		list, err := inv.client.Clients(ctx)
 		if err != nil {

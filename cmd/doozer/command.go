@@ -178,13 +178,16 @@ func (h *heldCommand) runCommand() error {
 // release closes the session or registration. err is the error of the command. The result is the
 // error of the verb.
 func (h *heldCommand) release(err error, giveUp func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.timeouts.closing)
+	ctx, cancel := h.inv.withQuorumLimit(context.WithoutCancel(h.life), h.inv.timeouts.closing, context.DeadlineExceeded)
 	defer cancel()
 	lost, isLost := context.Cause(h.life).(exitError)
 	if isLost && h.session != nil && h.session.State() == client.SessionInDoubt {
 		cancel() // the cluster does not answer, so the session is left to expire
 	}
 	closeErr := giveUp(ctx)
+	if closeErr != nil && ctx.Err() != nil {
+		closeErr = context.Cause(ctx)
+	}
 	if isLost {
 		return lost
 	}

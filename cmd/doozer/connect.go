@@ -175,23 +175,36 @@ func (inv *invocation) presentRev(ctx context.Context) (rev int64, err error) {
 // lacksQuorum returns true as soon as there is no quorum, and false when ctx ends. If patient, it
 // prints that there is none. Otherwise it returns only after enough time to be sure.
 func (inv *invocation) lacksQuorum(ctx context.Context, patient bool) bool {
-	for inv.hasQuorum(ctx) {
+	for {
+		switch {
+		case inv.hasQuorum(ctx):
+		case ctx.Err() != nil:
+			return false
+		case patient:
+			inv.report("no quorum yet; waiting")
+			return true
+		case !inv.hasSlowQuorum(ctx):
+			return true
+		}
 	}
-	switch {
-	case ctx.Err() != nil:
-		return false
-	case patient:
-		inv.report("no quorum yet; waiting")
-	default:
-		wait.Sleep(ctx, inv.timeouts.quorumLimit-inv.timeouts.quorum)
+}
+
+// hasSlowQuorum reports whether the cluster answers a read in the rest of timeouts.quorumLimit. It
+// returns false only after that time.
+func (inv *invocation) hasSlowQuorum(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.quorumLimit-inv.timeouts.quorum)
+	defer cancel()
+	_, err := inv.client.Rev(ctx)
+	if err != nil {
+		<-ctx.Done()
 	}
-	return true
+	return err == nil
 }
 
 // hasQuorum waits for a moment, and then reports whether the cluster answers a read.
 func (inv *invocation) hasQuorum(ctx context.Context) bool {
 	wait.Sleep(ctx, inv.timeouts.quorum/2)
-	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.quorum/2)
+	ctx, cancel := inv.withQuorumLimit(ctx, inv.timeouts.quorum/2, client.ErrNoQuorum)
 	defer cancel()
 	_, err := inv.client.Rev(ctx)
 	return err == nil

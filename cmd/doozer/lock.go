@@ -141,7 +141,7 @@ func (h *heldCommand) runLocked(
 	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
 	err = h.whileHeld(l, func() error { return run(h) })
 	if l.Err() == nil { // otherwise it is lost
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.timeouts.closing)
+		ctx, cancel := h.inv.withQuorumLimit(context.WithoutCancel(h.life), h.inv.timeouts.closing, context.DeadlineExceeded)
 		defer cancel()
 		_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
 	}

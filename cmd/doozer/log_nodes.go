@@ -60,16 +60,18 @@ func (l *logNodes) dialOthers(ctx context.Context) {
 	}
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == l.inv.client.Addr() })
 
-	ctx, cancel := context.WithTimeout(ctx, l.inv.timeouts.node)
-	defer cancel()
 	found := make([]*client.Client, len(addrs))
 	var dialing sync.WaitGroup
 	for i, addr := range addrs {
 		dialing.Go(func() {
-			c, err := l.inv.dialNode(ctx, addr)
+			probing, stop := l.inv.withProbeLimit(ctx)
+			defer stop()
+			c, err := l.inv.dialNode(probing, addr)
 			if err != nil {
 				return
 			}
+			ctx, cancel := l.inv.withQuorumLimit(ctx, l.inv.timeouts.node, client.ErrNoQuorum)
+			defer cancel()
 			if its, _, err := c.Get(ctx, ctl.ID); err != nil || !slices.Equal(its, id) {
 				c.Close()
 				return

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 )
 
@@ -68,6 +69,7 @@ func (inv *invocation) runProcess() {
 	if err := secrets.FromFiles(); err != nil {
 		os.Exit(reportError(os.Stderr, err))
 	}
+	inv.life = lookup.With(inv.life, lookup.New(inv.life))
 	inv.runner.Starter = proc.Reap()
 	stopWatcher := inv.runner.UseWatcher(func(err error) { inv.report("warning: %v", err) })
 	status, by := inv.run(os.Args[1:])

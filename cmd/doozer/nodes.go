@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -67,7 +68,7 @@ type slot struct {
 // within the time fresh, it reads the tree of one node, which can be old.
 func (inv *invocation) surveyNodes(ctx context.Context, fresh time.Duration) (*cluster, error) {
 	c, cl := inv.client, &cluster{}
-	asking, cancel := context.WithTimeout(ctx, inv.timeouts.node)
+	asking, cancel := inv.withQuorumLimit(ctx, inv.timeouts.node, client.ErrNoQuorum)
 	defer cancel()
 	asked := make(chan struct{})
 	go func() {
@@ -194,17 +195,20 @@ const portLingers = 500 * time.Millisecond
 
 // askNodes asks all nodes for their status at the same time.
 func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
-	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
-	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range cl.nodes {
 		wg.Go(func() {
+			ctx, cancel := inv.withProbeLimit(ctx)
+			defer cancel()
 			err := n.askStatus(ctx, inv)
 			if errors.Is(err, secure.ErrNotTLS) && wait.Sleep(ctx, portLingers) {
 				err = n.askStatus(ctx, inv)
 			}
 			var system syscall.Errno
+			var dns *net.DNSError
 			switch {
+			case errors.As(err, &dns) && !errors.As(err, &system):
+				n.Error = dns.Error()
 			case err != nil && ctx.Err() != nil:
 				n.Error = fmt.Sprintf("no answer within %v", inv.timeouts.node)
 			case errors.As(err, &system):

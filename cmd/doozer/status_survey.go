@@ -55,7 +55,7 @@ func (inv *invocation) givenAddrs() []string {
 
 // lookAt asks the node at an address. Errors leave fields empty: the table has those of members.
 func (inv *invocation) lookAt(ctx context.Context, addr string) sighting {
-	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
+	ctx, cancel := inv.withProbeLimit(ctx)
 	defer cancel()
 	c, err := inv.dialNode(ctx, addr)
 	if err != nil {
@@ -94,7 +94,7 @@ func (inv *invocation) confirmQuorum(ctx context.Context, cl *cluster) bool {
 	if !slices.ContainsFunc(cl.nodes, claims) || !wait.Sleep(ctx, leaseLingers) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
+	ctx, cancel := inv.withQuorumLimit(ctx, inv.timeouts.node, client.ErrNoQuorum)
 	defer cancel()
 	_, err := inv.client.Rev(ctx)
 	return err == nil

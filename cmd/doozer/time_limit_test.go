@@ -38,11 +38,20 @@ func runInNetwork(network *memnet.Network, args ...string) outcome {
 
 // outputInNetwork is runInNetwork, and also returns the standard output.
 func outputInNetwork(network *memnet.Network, args ...string) (string, outcome) {
+	return outputAt(context.Background(), func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return network.Dial(ctx, addr)
+	}, args...)
+}
+
+// outputAt is outputInNetwork for a machine with its own resolver in ctx, or its own routes.
+func outputAt(
+	ctx context.Context, dial func(context.Context, string, string) (net.Conn, error), args ...string,
+) (string, outcome) {
 	in, silent := io.Pipe()
 	defer silent.Close()
 	var stdout, stderr testcluster.Output
 	inv := newInvocation(in, &stdout, &stderr)
-	inv.dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
+	inv.life, inv.dial = ctx, dial
 
 	begun := time.Now()
 	status, _ := inv.run(append([]string{"-a", virtualAddr}, args...))

@@ -137,8 +137,6 @@ func (inv *invocation) factsOfOutage(ctx context.Context) (f health.Facts) {
 	if err != nil {
 		return f
 	}
-	ctx, cancel := context.WithTimeout(ctx, inv.timeouts.node)
-	defer cancel()
 
 	var asking sync.WaitGroup
 	var mu sync.Mutex
@@ -166,6 +164,8 @@ func (inv *invocation) factsOfOutage(ctx context.Context) (f health.Facts) {
 // tryNode returns the error of a request for a node's status. A waiting node gives its reason in
 // the refusal of the secret, or of that request if there is no secret.
 func (inv *invocation) tryNode(ctx context.Context, addr string) error {
+	ctx, cancel := inv.withProbeLimit(ctx)
+	defer cancel()
 	c, err := inv.dialNode(ctx, addr)
 	if err != nil {
 		return err

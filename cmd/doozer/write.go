@@ -188,7 +188,7 @@ func deleteDirectory(ctx context.Context, inv *invocation, args []string) error 
 	txn := new(client.Txn)
 	counting, stop := ctx, context.CancelFunc(func() {})
 	if inv.force {
-		counting, stop = context.WithTimeoutCause(ctx, inv.timeouts.node, client.ErrNoQuorum)
+		counting, stop = inv.withQuorumLimit(ctx, inv.timeouts.node, client.ErrNoQuorum)
 	}
 	defer stop()
 	switch all, err := inv.countFilesBelow(counting, dir); {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
@@ -93,7 +95,7 @@ func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
 	if names, _ := listHealthSockets(); isTaken(addr) && len(healthSocketsOf(names, addr)) > 0 {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := wait.WithStepLimit(ctx, time.Second, context.DeadlineExceeded)
 	defer cancel()
 	c, err := client.Config{Pinned: true, TLS: files}.Dial(ctx, addr)
 	if err != nil {
@@ -205,7 +207,7 @@ func isReachedAt(ctx context.Context, addr string, seeds []string) (bool, error)
 	}
 	var dialing sync.WaitGroup
 	defer dialing.Wait()
-	ctx, cancel := context.WithTimeout(ctx, seedWait)
+	ctx, cancel := wait.WithStepLimit(ctx, seedWait, context.DeadlineExceeded)
 	defer cancel()
 	dialing.Go(func() {
 		<-ctx.Done()
@@ -214,7 +216,7 @@ func isReachedAt(ctx context.Context, addr string, seeds []string) (bool, error)
 
 	for _, seed := range seeds {
 		dialing.Go(func() {
-			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", seed); err == nil {
+			if conn, err := lookup.Dial(ctx, "tcp", seed); err == nil {
 				<-ctx.Done() // a proxy may forward only a connection that stays open
 				conn.Close()
 			}

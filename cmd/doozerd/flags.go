@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/internal/text/textfile"
@@ -30,17 +31,18 @@ import (
 type options struct {
 	mode       mode
 	peer       peer.Config
-	web        string          // the address of the page; "": none
-	hosts      hostList        // further names of the page
-	webGiven   bool            // -http was given: no other port will do
-	socket     string          // for a journal that is a service of its own; "": the daemon starts one
-	restore    string          // the snapshot to begin with; "": none
-	snapshot   *os.File        // that snapshot, if it is open already
-	manual     string          // a page to print, in place of running a node
-	given      map[string]bool // the flags that were given, by name, wherever
-	names      string          // the URI of the name service; "": none
-	pprof      bool            // the page has profiles
-	openWrites bool            // clients and nodes need no secret
+	resolver   *lookup.Resolver // so that a start waits only once for a slow name server; may be nil
+	web        string           // the address of the page; "": none
+	hosts      hostList         // further names of the page
+	webGiven   bool             // -http was given: no other port will do
+	socket     string           // for a journal that is a service of its own; "": the daemon starts one
+	restore    string           // the snapshot to begin with; "": none
+	snapshot   *os.File         // that snapshot, if it is open already
+	manual     string           // a page to print, in place of running a node
+	given      map[string]bool  // the flags that were given, by name, wherever
+	names      string           // the URI of the name service; "": none
+	pprof      bool             // the page has profiles
+	openWrites bool             // clients and nodes need no secret
 	dns        dnsOptions
 	etcd       etcdOptions
 	tls        secure.Files       // zero: it speaks no TLS

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto/access"
 )
@@ -178,7 +179,7 @@ func (v *joinVerb) askNewPeers(ctx context.Context) map[string]int {
 		if known == nil || slices.Contains(known, addr) {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, joinProbe)
+		ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
 		if st, err := askStatus(ctx, nodeLogin(v.machine), addr); err == nil {
 			ports[addr] = st.HTTPPort
 		}

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -106,7 +106,7 @@ func (v *joinVerb) awaitNode(ctx context.Context) error {
 // warnOfOtherCAs names the peers that have joined with another cluster file.
 func (v *joinVerb) warnOfOtherCAs(ctx context.Context, peers []string) {
 	for _, addr := range peers {
-		ctx, cancel := context.WithTimeout(ctx, joinProbe)
+		ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
 		if _, err := askStatus(ctx, nodeLogin(v.machine), addr); errors.As(err, new(x509.UnknownAuthorityError)) {
 			v.warn(err.Error())
 		}
@@ -177,7 +177,7 @@ func (v *joinVerb) awaitService(ctx context.Context, unit string, result func(is
 
 // hasQuorum reports whether the cluster answers a read with the installed files.
 func (v *joinVerb) hasQuorum(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, joinProbe)
+	ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
 	defer cancel()
 	c, err := nodeLogin(v.machine).Dial(ctx, strings.Join(v.nodeAddrs(), ","))
 	if err != nil {
@@ -194,7 +194,9 @@ func unreachable(ctx context.Context, addrs []string) []string {
 	var dialing sync.WaitGroup
 	for i, addr := range addrs {
 		dialing.Go(func() {
-			conn, err := (&net.Dialer{Timeout: joinProbe}).DialContext(ctx, "tcp", addr)
+			ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
+			defer cancel()
+			conn, err := lookup.Dial(ctx, "tcp", addr)
 			if err == nil {
 				conn.Close()
 				missing[i] = ""

@@ -28,7 +28,7 @@ const (
 // awaitPorts waits for up to portsWait until no other process uses the addresses in the options.
 // After that, listening returns the error.
 func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(ctx, portsWait)
+	ctx, cancel := wait.WithStepLimit(ctx, portsWait, context.DeadlineExceeded)
 	defer cancel()
 	addrs := []string{opt.peer.Addr}
 	if opt.web != "" && opt.webGiven {
@@ -38,7 +38,14 @@ func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 		addrs = append(addrs, opt.dns.Addr)
 	}
 
-	for _, addr := range addrs {
+	for _, addr := range slices.Concat(addrs, opt.peer.Attach) {
+		opt.resolver.Prefetch(addr)
+	}
+	for _, named := range addrs {
+		addr, err := opt.resolver.ListenAddr(ctx, named)
+		if err != nil {
+			continue
+		}
 		if isTaken(addr) {
 			log.Debug("waiting for the process that has this address to exit", "addr", addr)
 		}
@@ -60,7 +67,7 @@ func listenPage(opt *options) (net.Listener, error) {
 	if opt.web == "" {
 		return nil, nil
 	}
-	l, err := net.Listen("tcp", opt.web)
+	l, err := opt.resolver.Listen(context.Background(), opt.web)
 	if err != nil && opt.webGiven {
 		return nil, fmt.Errorf("the web page: %w", err)
 	}
@@ -68,7 +75,7 @@ func listenPage(opt *options) (net.Listener, error) {
 	host, text, _ := net.SplitHostPort(opt.web) // it is valid if it is in use
 	first, _ := strconv.Atoi(text)
 	for port := first + 1; port < first+maxPorts && errors.Is(err, syscall.EADDRINUSE); port++ {
-		l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+		l, err = opt.resolver.Listen(context.Background(), net.JoinHostPort(host, strconv.Itoa(port)))
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
 		err = fmt.Errorf("no port is free: %w", err)
@@ -95,6 +102,25 @@ func cannotListen(addr string) error {
 type reachability struct {
 	resolve func(network, addr string) (*net.TCPAddr, error) // as net.Listen does
 	local   func() ([]net.Addr, error)                       // this machine's addresses
+}
+
+// checkLookupsWait is how long the checks of a start wait for all lookups together.
+const checkLookupsWait = 2 * time.Second
+
+// reachabilityAtStart returns a reachability to which a late name is unknown. Its checks only find
+// mistakes, so they must not hold up a node.
+func (opt *options) reachabilityAtStart() reachability {
+	end := time.Now().Add(checkLookupsWait)
+	resolve := func(network, addr string) (*net.TCPAddr, error) {
+		ctx, cancel := context.WithDeadline(context.Background(), end)
+		defer cancel()
+		addr, err := opt.resolver.ListenAddr(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		return net.ResolveTCPAddr(network, addr)
+	}
+	return reachability{resolve, net.InterfaceAddrs}
 }
 
 // checkLoopback warns if a node listens only on loopback, though its settings are for a node that

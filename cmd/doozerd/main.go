@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/version"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer"
@@ -29,6 +30,8 @@ func main() {
 	children = proc.Reap() // as process 1 of a container, too
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	ctx, endLookups := lookup.Ensure(ctx)
+	defer endLookups()
 	context.AfterFunc(ctx, stop) // a second signal ends it at once
 	diesOfPanics()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
@@ -50,6 +53,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportFailure(stderr, err, 2)
 	}
 
+	opt.resolver = lookup.Of(ctx)
 	switch opt.mode {
 	case modeManual:
 		fmt.Fprint(stdout, opt.manual)

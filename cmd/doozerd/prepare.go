@@ -43,7 +43,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 		return err
 	}
 
-	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
+	system := opt.reachabilityAtStart()
 	if err := system.checkCertificate(&p.cfg); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/proto/access"
 )
@@ -45,7 +46,7 @@ func dialable(listens string) string {
 
 // askCluster calls ask with a client of some addresses, and limits the time.
 func askCluster(ctx context.Context, cfg client.Config, addrs []string, ask func(context.Context, *client.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := wait.WithStepLimit(ctx, surveyTimeout, context.DeadlineExceeded)
 	defer cancel()
 	c, err := cfg.Dial(ctx, strings.Join(addrs, ","))
 	if err != nil {
@@ -79,6 +80,7 @@ func readRegistered(ctx context.Context, cfg client.Config, addrs []string) (reg
 				}
 				files[f.Path] = strings.TrimSpace(string(f.Value))
 			}
+			wait.NextStep(ctx)
 		}
 		return nil
 	})

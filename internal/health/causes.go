@@ -23,6 +23,7 @@ var (
 	causeSilent        = Cause{"silent", "a-member-is-missing"}
 	causeSlot          = Cause{"slot", "a-member-is-missing"}
 	causeCut           = Cause{"cut", "a-member-is-cut-off"}
+	causeLookup        = Cause{"lookup", "a-member-is-cut-off"}
 	causeUncallable    = Cause{"uncallable", "a-member-is-cut-off"}
 	causeRestarts      = Cause{"restarts", "a-member-keeps-restarting"}
 	causeMixed         = Cause{"mixed", "the-addresses-lead-to-different-clusters"}

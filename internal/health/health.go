@@ -112,7 +112,7 @@ func Assess(f Facts) Verdict {
 
 	found := collect(f.conflicts(), f.mixedClusters(), f.certificates(),
 		f.notDurable(), f.slowNetwork(),
-		f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(),
+		f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(), f.failedLookups(),
 		f.lostWrites(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())

@@ -76,6 +76,8 @@ var situations = []struct {
 		silenceMembers(f, 2)
 		f.Status.ID, f.Status.Addr, f.Status.Hears = "F", "f:1", hearing{"A": {"B", "C"}, "B": {"A", "C"}}
 	}, "at risk cut: f:1 (F) is cut off from c:1 (C)"},
+	{3, func(f *Facts) { f.Status.Unresolved = []string{"c:1"} },
+		"at risk lookup: the lookup of c:1 fails at a:1"},
 	{3, func(f *Facts) { f.Status.Uncallable = []string{"C", "GONE"} },
 		"at risk uncallable: c:1 (C) runs, but accepts no connection from a:1"},
 	{3, func(f *Facts) { f.Status.Restarting, f.Others = []string{"c:1"}, []*proto.Status{f.Status} },

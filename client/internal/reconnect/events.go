@@ -96,14 +96,14 @@ type Action interface{ isAction() }
 
 // The actions.
 type (
-	// Connect begins a link. Connected or Ended is the answer, within [ConnectLimit].
+	// Connect begins a link. Connected or Ended is the answer, within [ConnectLimit] after the lookup.
 	Connect struct {
 		Link LinkID
 		Addr string
 	}
 
 	// Handshake begins the handshake of a link, or repeats its questions without TLS's part. Proved,
-	// NotReady or Ended is the answer, within Limit.
+	// NotReady or Ended is the answer. Limit is for each of its round trips.
 	Handshake struct {
 		Link  LinkID
 		Limit time.Duration

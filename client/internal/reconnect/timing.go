@@ -13,7 +13,7 @@ const Never Time = math.MaxInt64
 
 // The times of the client's connections. [Config] has the three that a program can set.
 const (
-	// Attempts.
+	// Attempts. The first two limit each round trip, and not their sum.
 	ConnectLimit = 5 * time.Second  // for TCP; for the handshake of an impatient Dial, or with a load balancer
 	AttemptLimit = 30 * time.Second // for any other handshake
 	DrainLimit   = 10 * time.Second // for the answers on a replaced connection; nodes take up to 5 s

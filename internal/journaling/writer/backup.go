@@ -137,9 +137,9 @@ func (b *backup) awaitOutvoted(ctx context.Context) {
 	}
 }
 
-// isServedBy reports whether the client gets a prompt answer from the quorum of a cluster.
+// isServedBy reports whether the client gets an answer from the quorum of a cluster.
 func (b *backup) isServedBy(ctx context.Context, cluster string) bool {
-	ctx, cancel := context.WithTimeout(ctx, statusEvery)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	id, _, err := b.c.Get(ctx, ctl.ID)
 	return err == nil && string(id) == cluster

@@ -41,7 +41,7 @@ func HeadOf(ctx context.Context, c *client.Client, rev int64, heard time.Time) (
 
 // changeTimeWait limits the wait for the change of a revision. A node does not show it before it is
 // durable, and never to a user who may not read the file.
-const changeTimeWait = time.Second
+const changeTimeWait = 2 * time.Second
 
 // changeTimeOf returns the time of the change of a revision, or 0 if the node does not show it.
 func changeTimeOf(ctx context.Context, c *client.Client, rev int64) int64 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/sys/lookup"
 )
 
 // certifiedHost returns the host for which the node next to the journal has a certificate: host if
@@ -44,7 +45,7 @@ func dialNodeAt(ctx context.Context, cfg client.Config, addr, certificate string
 		return nil, err
 	}
 	cfg.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, addr)
+		return lookup.Dial(ctx, network, addr)
 	}
 	return cfg.Dial(ctx, net.JoinHostPort(certifiedHost(text, host), port))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // This file finds out which cluster the addresses of a backup serve. Only the configured addresses
@@ -95,7 +96,7 @@ const probes = 20
 // servesAnother reports whether an address also leads to the quorum of a cluster with another id, as
 // that of a load balancer can. A backup would alternate between the two, and keep a copy each time.
 func servesAnother(ctx context.Context, dialing client.Config, addr, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var found atomic.Bool
 	var asking sync.WaitGroup
@@ -114,7 +115,7 @@ func servesAnother(ctx context.Context, dialing client.Config, addr, id string) 
 // otherClusterAt returns the cluster that a node serves with quorum. The result is zero if there is
 // none, or if that has the id own.
 func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string) nodeCluster {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := wait.WithStepLimit(ctx, pollTimeout, context.DeadlineExceeded)
 	defer cancel()
 	c, err := dialOneNode(ctx, dialing, addr)
 	if err != nil {
@@ -168,7 +169,7 @@ func (cfg *Config) configuredNodes(ctx context.Context) (dialing client.Config, 
 
 // lookUpNodes asks the name service for the addresses of a cluster.
 func lookUpNodes(ctx context.Context, dialing client.Config, name string) (addrs []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := wait.WithStepLimit(ctx, pollTimeout, context.DeadlineExceeded)
 	defer cancel()
 	c, err := client.Config{DialContext: dialing.DialContext, TLS: dialing.TLS}.Dial(ctx, dialing.Boot)
 	if err != nil {

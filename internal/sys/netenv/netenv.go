@@ -10,6 +10,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/lookup"
 )
 
 // Env is what a test puts in the place of the machine's network and clocks.
@@ -40,7 +42,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	if env := of(ctx); env != nil {
 		return env.Listen(addr)
 	}
-	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	return lookup.Of(ctx).Listen(ctx, addr)
 }
 
 // Dial connects to a TCP address. It is for the field DialContext of a client, too.
@@ -48,7 +50,7 @@ func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if env := of(ctx); env != nil {
 		return env.Dial(ctx, addr)
 	}
-	return new(net.Dialer).DialContext(ctx, network, addr)
+	return lookup.Dial(ctx, network, addr)
 }
 
 // Clock returns the monotonic clock for the nodes of a context: real, or that of a test. Both count

@@ -79,6 +79,7 @@ func (r Record) NoteCall(m Member, answered bool) {
 type Faults struct {
 	Uncallable []string // ids
 	Restarting []string // addresses
+	Unresolved []string // addresses whose lookup fails; the node adds them
 }
 
 // Faults returns the faults of the members that Observe has got for the time now.

@@ -22,6 +22,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/lookup"
 )
 
 // znode is a node of ZooKeeper. It can have both a value and children.
@@ -196,7 +197,8 @@ func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)
 		return nil, cli.UsageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
 	}
 	silent := log.New(io.Discard, "", 0) // the library returns its errors, too
-	conn, _, err := zk.Connect(knownServers(ctx, strings.Split(hosts, ",")), 10*time.Second, zk.WithLogger(silent))
+	conn, _, err := zk.Connect(knownServers(ctx, strings.Split(hosts, ",")), 10*time.Second, zk.WithLogger(silent),
+		zk.WithHostProvider(zk.NewDNSHostProvider(zk.WithLookupTimeout(lookup.Limit))))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}

@@ -100,6 +100,9 @@ func (n *Network) change(do func()) {
 // isOpen reports whether packets pass from one host to another.
 func (n *Network) isOpen(from, to *Host) bool { return !from.off && !to.off && !n.cuts[way{from, to}] }
 
+// Host returns the host on which the process runs.
+func (p *Process) Host() *Host { return p.host }
+
 // Listen implements netenv.Env. For port 0 it chooses a free port.
 func (p *Process) Listen(addr string) (net.Listener, error) {
 	host, port, err := net.SplitHostPort(addr)

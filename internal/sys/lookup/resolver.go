@@ -1,0 +1,208 @@
+// Package lookup dials host names, so that a slow or dead name server stops as little as possible.
+//
+//  1. A lookup has its own time. It outlasts the dial that began it, and its answer serves the next
+//     one. The first lookup of a name also pauses the caller's [wait.WithStepLimit].
+//  2. Each dial asks the system again, or joins the open lookup, so it finds a changed address.
+//  3. While that lookup is late, or after it has failed, the dial uses the last known addresses.
+//     Callers still verify the name with TLS.
+//  4. "No such host" is an answer, and removes the addresses, since another machine may get them.
+//
+// A context carries one [Resolver] to all parts of a program.
+package lookup
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+const (
+	// Limit ends a lookup. The system usually waits 5 s for each dead name server and search domain.
+	Limit = time.Minute
+	// Late is the age of a lookup from which the last known addresses are used.
+	Late = 200 * time.Millisecond
+
+	maxNames = 4096 // a further name replaces any other one
+)
+
+// System is the machine's resolver and network. Tests have their own.
+type System struct {
+	LookupHost func(ctx context.Context, host string) (ips []string, err error)
+	Dial       func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Resolver remembers the addresses of names. Any goroutine may use it.
+type Resolver struct {
+	system System
+	life   context.Context
+
+	mu     sync.Mutex
+	latest map[string]*query // by name
+}
+
+// result is what is known about a name. It is zero before the end of the first lookup.
+type result struct {
+	ips []string // of the latest answer
+	err error    // of the latest lookup
+}
+
+// query is one lookup.
+type query struct {
+	host   string
+	begun  time.Time
+	before result
+	done   chan struct{}
+	after  result // set before done is closed
+}
+
+// New returns a Resolver for this machine. Its lookups end with life.
+func New(life context.Context) *Resolver {
+	return System{net.DefaultResolver.LookupHost, new(net.Dialer).DialContext}.NewResolver(life)
+}
+
+// NewResolver is [New] for another system.
+func (s System) NewResolver(life context.Context) *Resolver {
+	return &Resolver{system: s, life: life, latest: make(map[string]*query)}
+}
+
+type key struct{}
+
+// With returns a context that carries r, which may be nil.
+func With(ctx context.Context, r *Resolver) context.Context { return context.WithValue(ctx, key{}, r) }
+
+// Of returns the Resolver in a context, or nil.
+func Of(ctx context.Context) *Resolver {
+	r, _ := ctx.Value(key{}).(*Resolver)
+	return r
+}
+
+// Ensure adds a Resolver to a context that has none. That one works until the call of end, also
+// after ctx has ended, because a program still dials while it shuts down.
+func Ensure(ctx context.Context) (_ context.Context, end context.CancelFunc) {
+	if Of(ctx) != nil {
+		return ctx, func() {}
+	}
+	life, end := context.WithCancel(context.Background())
+	return With(ctx, New(life)), end
+}
+
+// Prefetch looks up the host of an address in the background, so that a later dial does not depend
+// on a name server. It does nothing if r is nil.
+func (r *Resolver) Prefetch(addr string) {
+	if host, _, ok := splitName(addr); ok && r != nil {
+		r.openQuery(host)
+	}
+}
+
+// Failure returns the error of the latest finished lookup for an address, or one that says that its
+// first lookup is late. Otherwise it returns nil, also if r is nil.
+func (r *Resolver) Failure(addr string) error {
+	host, _, ok := splitName(addr)
+	if !ok || r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch q := r.latest[host]; {
+	case q == nil:
+		return nil
+	case q.isDone():
+		return q.after.err
+	case q.isFirst() && time.Since(q.begun) >= Late:
+		return q.current().err
+	default:
+		return q.before.err
+	}
+}
+
+// IsNotFound reports whether a name server has answered that a name has no address.
+func IsNotFound(err error) bool {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	return ok && dns.IsNotFound
+}
+
+// splitName splits an address, and reports whether its host needs a lookup.
+func splitName(addr string) (host, port string, isName bool) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || host == "" {
+		return "", "", false
+	}
+	_, err = netip.ParseAddr(host)
+	return host, port, err != nil
+}
+
+// openQuery returns the open lookup of a name. It begins one if there is none.
+func (r *Resolver) openQuery(host string) *query {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	q := &query{host: host, begun: time.Now(), done: make(chan struct{})}
+	switch latest := r.latest[host]; {
+	case latest != nil && !latest.isDone():
+		return latest
+	case latest != nil:
+		q.before = latest.after
+	case len(r.latest) >= maxNames:
+		for other := range r.latest {
+			delete(r.latest, other)
+			break
+		}
+	}
+	r.latest[host] = q
+	go r.runQuery(q)
+	return q
+}
+
+func (r *Resolver) runQuery(q *query) {
+	defer close(q.done)
+	ctx, cancel := context.WithTimeout(r.life, Limit)
+	defer cancel()
+	ips, err := r.system.LookupHost(ctx, q.host)
+	switch {
+	case err == nil && len(ips) == 0:
+		err = &net.DNSError{Err: "no such host", Name: q.host, IsNotFound: true}
+	case err != nil && !IsNotFound(err):
+		ips = q.before.ips
+	}
+	q.after = result{ips, err}
+}
+
+func (q *query) isFirst() bool { return q.before.ips == nil && q.before.err == nil }
+
+func (q *query) isDone() bool {
+	select {
+	case <-q.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// current returns what is known now. An open lookup counts as one that has failed.
+func (q *query) current() result {
+	if q.isDone() {
+		return q.after
+	}
+	return result{q.before.ips, &net.DNSError{Err: "no name server has answered yet", Name: q.host, IsTimeout: true}}
+}
+
+// await returns what is known when the lookup or ctx has ended. If there are earlier addresses, it
+// waits only until the lookup is late.
+func (q *query) await(ctx context.Context) result {
+	var late <-chan time.Time
+	if len(q.before.ips) > 0 {
+		late = time.After(Late - time.Since(q.begun))
+	} else if q.isFirst() { // a name that keeps failing delays its callers no more than a dead machine
+		defer wait.PauseSteps(ctx)()
+	}
+	select {
+	case <-q.done:
+	case <-late:
+	case <-ctx.Done():
+	}
+	return q.current()
+}

@@ -87,6 +87,44 @@ func checkHandshakes(t *testing.T, run func(urls, ca, release string)) {
 		handshakes.Load(), writes.Load(), pings.Load())
 }
 
+func TestPythonNames(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		urls, ca := serveNames(t, (*httptest.Server).StartTLS)
+		checkPython(t, nil, append(runner, pythonTests+"names.py", urls, ca)...)
+	})
+}
+
+func TestTypeScriptNames(t *testing.T) {
+	t.Parallel()
+	urls, ca := serveNames(t, (*httptest.Server).StartTLS)
+	runNodeTest(t, "names.mjs", urls, ca)
+	urls, _ = serveNames(t, (*httptest.Server).Start)
+	runNodeTest(t, "names.mjs", urls, "")
+}
+
+// serveNames starts the nodes a.db.test and b.db.test, which keep no connection. The first fails
+// for the file /not-a, and the second for /not-b.
+func serveNames(t *testing.T, start func(*httptest.Server)) (urls, ca string) {
+	cert, ca := selfSigned(t, "*.db.test")
+	var all []string
+	for _, name := range []string{"a", "b"} {
+		node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("ETag", `"1"`)
+			if strings.HasSuffix(r.URL.Path, "/not-"+name) {
+				w.WriteHeader(http.StatusBadGateway)
+			}
+		}))
+		node.Config.ErrorLog = log.New(io.Discard, "", 0)
+		node.Config.SetKeepAlivesEnabled(false)
+		node.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
+		start(node)
+		t.Cleanup(node.Close)
+		all = append(all, strings.Replace(node.URL, "127.0.0.1", name+".db.test", 1))
+	}
+	return strings.Join(all, ","), ca
+}
+
 func selfSigned(t *testing.T, name string) (cert tls.Certificate, asPEM string) {
 	public, private, err := ed25519.GenerateKey(nil)
 	assert.Equal(t, nil, err)

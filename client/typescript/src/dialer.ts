@@ -1,13 +1,14 @@
-// Opens connections with TLS in Node.js.
+// Opens connections in Node.js.
+import type { Names } from "./names.js";
 import { after, within } from "./time.js";
 import { connectTime, longestAttempt } from "./timeouts.js";
 
 /** A request has failed before any of it was sent. */
 export class NotSent extends Error {}
 
-/** What is used of the module node:tls. */
+/** What is used of the module node:tls, or of node:net for connections without TLS. */
 export interface Tls {
-  createSecureContext(options: object): object;
+  createSecureContext?(options: object): object;
   connect(options: object): Socket;
 }
 
@@ -27,37 +28,42 @@ export interface Dial {
   port: number;
   /** Empty for an IP address. */
   servername?: string;
-  /** Milliseconds after which a late handshake is left to the next request. Without them, it ends with this request. */
+  /** Milliseconds for each step, after which the handshake is left to the next request. Without them, it ends with this request. */
   handshakeTime: number | undefined;
   givenUp: AbortSignal | undefined;
+  names: Names | undefined;
+  /** Called when the node has answered a step. */
+  onStep: (() => void) | undefined;
 }
 
 interface Handshake {
   socket: Socket;
-  done: Promise<unknown>;
+  /** The ends of the handshakes of TCP and of TLS. */
+  steps: Promise<unknown>[];
   begun: number;
 }
 
 /** Continues a late handshake with the next request. A new one would cost the node more work, and begin at the end of its queue. */
 export class Dialer {
-  private readonly secureContext: object;
+  private readonly secureContext: object | undefined;
+  private readonly slowHosts = new Set<string>(); // that have failed: Node.js gives each of several addresses only 250 ms
   private readonly unfinished = new Map<string, Handshake>(); // at most one for each node
 
-  /** Trusts only the certificates in `ca`, which is PEM. */
+  /** Trusts only the certificates in `ca`, which is PEM, or else those of the system. */
   constructor(
     private readonly tls: Tls,
-    ca: string,
+    ca: string | undefined,
   ) {
-    this.secureContext = tls.createSecureContext({ ca });
+    this.secureContext = tls.createSecureContext?.({ ca });
   }
 
   /** Returns a connection whose handshake is complete, or throws `NotSent`. */
   async connect(dial: Dial): Promise<Socket> {
     const node = `${dial.host}:${dial.port}`;
     const handshake = this.takeUnfinished(node) ?? this.begin(dial);
-    const { socket, done } = handshake;
+    const { socket, steps } = handshake;
     socket.ref();
-    if (await within(done, dial.handshakeTime ?? Infinity, dial.givenUp)) return socket;
+    if (await completes(steps, dial)) return socket;
 
     if (dial.handshakeTime === undefined || this.unfinished.has(node)) socket.destroy();
     else this.unfinished.set(node, handshake);
@@ -73,9 +79,10 @@ export class Dialer {
     return undefined;
   }
 
-  private begin({ host, port, servername }: Dial): Handshake {
+  private begin({ host, port, servername, names }: Dial): Handshake {
     const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute name
-    const socket = this.tls.connect({ host, port, servername: name, secureContext: this.secureContext, rejectUnauthorized: true });
+    const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: this.slowHosts.has(host) ? connectTime * 0.6 : undefined };
+    const socket = this.tls.connect({ ...route, servername: name, secureContext: this.secureContext, rejectUnauthorized: true });
     socket.setNoDelay();
     let timer: ReturnType<typeof after> | undefined;
     const awaitMachine = (): void => {
@@ -84,10 +91,24 @@ export class Dialer {
     if (name) socket.on("lookup", awaitMachine); // a resolver can take longer
     else awaitMachine();
     for (const event of ["connect", "close"]) socket.on(event, () => clearTimeout(timer));
-    const done = new Promise((resolve, reject) => {
-      socket.on("secureConnect", resolve);
-      socket.on("error", (cause) => reject(new NotSent("no connection", { cause })));
+    const failed = new Promise((_, reject) => {
+      socket.on("error", (cause) => {
+        this.slowHosts.add(host);
+        reject(new NotSent("no connection", { cause }));
+      });
     });
-    return { socket, done, begun: performance.now() };
+    const events = this.secureContext ? ["connect", "secureConnect"] : ["connect"];
+    const steps = events.map((event) => Promise.race([failed, new Promise((resolve) => socket.on(event, resolve))]));
+    void Promise.allSettled(steps); // a step can fail while no request waits for it
+    return { socket, steps, begun: performance.now() };
   }
+}
+
+/** Returns whether each step ends in time. A limit for their sum would fail on a slow network. */
+async function completes(steps: Promise<unknown>[], { handshakeTime, givenUp, onStep }: Dial): Promise<boolean> {
+  for (const step of steps) {
+    if (!(await within(step, handshakeTime ?? Infinity, givenUp))) return false;
+    onStep?.();
+  }
+  return true;
 }

@@ -27,7 +27,7 @@ export class Exchange {
   /** Sends the request, and returns the answer when its headers are there. */
   fetch(url: string, init: Sending, transport: Transport = fetch): Promise<Response> {
     this.wait();
-    return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal });
+    return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal, onStep: () => this.wait() });
   }
 
   private wait(): void {

@@ -1,4 +1,6 @@
+import { Names } from "./names.js";
 import { sleep } from "./time.js";
+import { fetchOrDial } from "./transport.js";
 
 /** Finds out whether a registered service works. */
 export interface HealthCheck {
@@ -22,10 +24,11 @@ export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): 
   const { protocol, origin, pathname } = new URL(url);
   if (protocol !== "http:" && protocol !== "https:") throw new TypeError("the URL of a health check has the form http://host:port/path");
   const shown = `GET ${origin}${pathname}`; // the query can have secrets
+  const transport = fetchOrDial(new Names());
   const run = async (signal: AbortSignal): Promise<void> => {
     let problem: string;
     try {
-      const ask = (headers: Record<string, string>) => fetch(url, { redirect: "manual", cache: "no-store", headers, signal });
+      const ask = (headers: Record<string, string>) => transport(url, { redirect: "manual", cache: "no-store", headers, signal, isStream: true });
       // An old connection may have broken, though the service works. Node.js before 18.14 refuses this header.
       const answer = await ask({ Connection: "close" }).catch((why) => {
         if (why.cause?.code === "UND_ERR_INVALID_ARG") return ask({});

@@ -6,11 +6,12 @@ import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, failureOf, type Outcome } from "./failover.js";
+import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, isReady, ping } from "./probe.js";
-import { sleep } from "./time.js";
+import { sleep, within } from "./time.js";
 import { connectTime, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime } from "./timeouts.js";
-import { trusting, type Transport } from "./transport.js";
+import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
@@ -66,6 +67,10 @@ export class Nodes {
   private readonly trips: number;
   private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
+  private readonly names = new Names();
+  private readonly fetch = fetchOrDial(this.names);
+  private readonly carrier: Transport = (url, init) => (this.transport ? this.transport(url, { ...init, names: this.names }) : this.fetch(url, init));
+  private prefetched = 0; // how many of the URLs have had a lookup
   #file: ClientFile | undefined; // with "#", a log of the client does not print its secrets
   #content: Content | undefined; // of the file, whose addresses and CAs are in use
 
@@ -83,12 +88,12 @@ export class Nodes {
     }
     if (transport) {
       // Handshakes are costly, so only the nearest node gets one.
-      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime + this.crowd.extraTime, undefined, this.transport).catch(() => false);
+      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime + this.crowd.extraTime, undefined, this.carrier).catch(() => false);
       this.trips = 1; // of a probe
-      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal), near, confirm);
+      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, confirm);
     } else {
       this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // TCP, TLS, and the request
-      this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), this.trips * near);
+      this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near);
     }
   }
 
@@ -185,6 +190,7 @@ export class Nodes {
     const [content, count, order] = [this.#content, this.count, this.choice.order()];
     failover.count = count;
     const left = () => failover.end - performance.now();
+    if (this.prefetched < this.urls.length) await this.prefetchNames((left() * 2) / 3, r.signal);
     let attempt = 0;
     for (; left() > (attempt && shortest); attempt++) {
       while (r.stream && r.inBackground && this.crowd.holdsWatches && left() > r.timeout / 2 && !r.signal?.aborted) await sleep(redialPause, r.signal);
@@ -211,6 +217,13 @@ export class Nodes {
       failover.note(index, outcome, performance.now());
     }
     throw failover.errorAfter(Math.floor(attempt / count));
+  }
+
+  /** Waits for the first answer of a name server. Node.js makes two lookups at a time, so attempts in turn could miss each answer. */
+  private async prefetchNames(timeout: number, signal: AbortSignal | undefined): Promise<void> {
+    const { length } = this.urls;
+    await within(this.names.prefetch(this.choice.order().map((node) => hostOf(this.urls[node]!))), timeout, signal);
+    this.prefetched = length;
   }
 
   private extraTimeFor(r: Request): number {
@@ -251,7 +264,8 @@ export class Nodes {
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
     try {
       const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
-      if (needsPing) await ping(`${url}/livez`, Math.min(connectTime, share), r.signal, this.transport);
+      const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
+      if (needsPing) await ping(`${url}/livez`, Math.min(connectTime, share) + hiddenSteps, r.signal, this.carrier);
       const outcome = await this.exchange(index, target, r, read, exchange);
       if (outcome.kind === "refused" && isOutage(outcome.error)) this.choice.noteFailure(index);
       else lane.servedAt = performance.now();
@@ -262,7 +276,7 @@ export class Nodes {
       r.signal?.throwIfAborted();
       this.choice.noteFailure(index);
       pool.noteAttempt(false);
-      return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${describe(why)}`) };
+      return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${this.names.explain(hostOf(url), describe(why))}`) };
     } finally {
       lane.leave();
     }
@@ -275,7 +289,8 @@ export class Nodes {
     // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
     const handshakeTime = this.count === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
     const sent = performance.now();
-    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream, afresh: r.afresh }, this.transport);
+    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream, afresh: r.afresh }, this.carrier);
+    if (!r.query?.["wait"]) this.pools[index]!.latency = performance.now() - sent;
     this.pools[index]!.noteAttempt(true);
     const forced = answer.headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.headers[forcedHeader] = forced;

@@ -1,6 +1,6 @@
 // Limits the connections to a node. `fetch` reuses them, but opens another one whenever all are busy.
 import { within } from "./time.js";
-import { maxIdleForWrite, maxSilence, redialPause } from "./timeouts.js";
+import { connectTime, maxIdleForWrite, maxSilence, redialPause } from "./timeouts.js";
 
 const laneWidth = 32; // requests of one kind that are under way at a node
 const freeRedials = 5; // failed attempts in a row before redialPause applies
@@ -56,6 +56,9 @@ export class Pool {
   /** With a limit, those that wait for a lock could keep out the one whose turn it is. */
   readonly waits = new Lane(Infinity);
 
+  /** The milliseconds of the latest answer, other than that of a long poll. */
+  latency = 0;
+
   private failures = 0; // in a row
   private redialAt = -Infinity;
   private answeredAt = -Infinity;
@@ -64,6 +67,11 @@ export class Pool {
   /** Whether the node has answered, but so long ago that its machine may have died since. */
   get isStale(): boolean {
     return this.answeredAt > -Infinity && performance.now() - this.answeredAt > maxIdleForWrite;
+  }
+
+  /** The milliseconds to allow for a round trip. After a failure, the network may have become slow. */
+  get roundTrip(): number {
+    return Math.min(this.failures > 0 ? Infinity : this.latency, connectTime / 2);
   }
 
   /** Notes whether the node has answered an attempt. */

@@ -2,19 +2,20 @@
 import { NotSent } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { Exchange } from "./exchange.js";
+import { hostOf, type Names } from "./names.js";
 import type { Transport } from "./transport.js";
 
 /** What is used of the module node:net. */
 interface Net {
-  connect(port: number, host: string): { on(event: string, call: () => void): unknown; destroy(): unknown };
+  connect(options: object): { on(event: string, call: () => void): unknown; destroy(): unknown };
 }
 
 /** Returns whether reads and writes work at a node. The answer needs no other node, so its time shows the distance. */
-export async function isReady(url: string, signal: AbortSignal): Promise<boolean> {
+export async function isReady(url: string, signal: AbortSignal, names: Names, transport: Transport): Promise<boolean> {
   void new Headers(); // Node.js loads the code of fetch for it, so that does not count as distance
   try {
-    await accepts(url, signal); // after a refusal, fetch may know another way, such as a proxy
-    return await ping(`${url}/readyz`, Infinity, signal);
+    await accepts(url, signal, names); // after a refusal, fetch may know another way, such as a proxy
+    return await ping(`${url}/readyz`, Infinity, signal, transport);
   } catch {
     return false;
   }
@@ -38,13 +39,13 @@ export async function ping(url: string, timeout: number, signal: AbortSignal | u
  * In Node.js, returns whether the machine of a node accepts a connection. There a fetch that is aborted goes on connecting for
  * 10 s. So a probe of a machine that is switched off would keep the program from ending.
  */
-export async function accepts(address: string, signal: AbortSignal): Promise<boolean> {
+export async function accepts(address: string, signal: AbortSignal, names: Names): Promise<boolean> {
   if (!("process" in globalThis)) return true;
   const net: Net | undefined = await importBuiltin("node:net").catch(() => undefined);
   if (net === undefined || signal.aborted) return !signal.aborted;
 
   const url = new URL(address);
-  const socket = net.connect(Number(url.port || (url.protocol === "https:" ? 443 : 80)), url.hostname.replace(/^\[|\]$/g, ""));
+  const socket = net.connect({ port: Number(url.port || (url.protocol === "https:" ? 443 : 80)), host: hostOf(address), lookup: names.lookup });
   return new Promise<boolean>((resolve) => {
     socket.on("connect", () => resolve(true));
     socket.on("error", () => resolve(false));

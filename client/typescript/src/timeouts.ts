@@ -1,13 +1,22 @@
 // The times by which the client waits for nodes, and leaves them. Pauses that grow are in backoff.ts.
 
+// Names
+
+/** Milliseconds of a lookup, after which a connection uses the last known addresses. */
+export const lookupLate = 200;
+/** Milliseconds for which an answer replaces a lookup, so that a probe and its connection share one. */
+export const lookupFresh = 1000;
+
 // Connections
 
-/** Milliseconds for a connection with its handshake, or for a ping, before a request goes to the next node. */
+/** Milliseconds for each of a connection, its handshake and a ping, before a request goes to the next node. */
 export const connectTime = 2000;
 /** Milliseconds for which a handshake or a renewal stays open. A renewal has at least its lease. */
 export const longestAttempt = 30_000;
 /** Milliseconds for which an unused connection with the cluster's CA stays open. A node closes it after a minute. */
 export const idleTime = 30_000;
+/** Milliseconds for which the `fetch` of Node.js keeps an unused connection. */
+export const fetchIdleTime = 4000;
 /** Milliseconds without an answer, after which a ping precedes a write. It finds a dead machine before anything is sent. */
 export const maxIdleForWrite = 4000;
 /** Milliseconds of aborted requests without any answer, after which the client leaves a node. */

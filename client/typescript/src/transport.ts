@@ -1,12 +1,18 @@
-// Requests that trust only the cluster's CA. The `fetch` of Node.js has one set of CAs for the whole process.
+// Requests with the cluster's CA, or to a last known address. The `fetch` of Node.js has one set of CAs for the whole process, and
+// makes its own lookups.
 import { type Dial, Dialer, NotSent, type Socket, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
-import { idleTime } from "./timeouts.js";
+import { hostOf, type Names } from "./names.js";
+import { fetchIdleTime, idleTime } from "./timeouts.js";
 
 /** A request, with what `fetch` ignores. */
 export interface Sending extends RequestInit {
   /** See `Dial`. */
   handshakeTime?: number | undefined;
+  /** See `Dial`. */
+  onStep?: (() => void) | undefined;
+  /** Replaces the lookups of the system. */
+  names?: Names | undefined;
   /** The answer never frees its connection. So it takes no idle one, which a session may need. */
   isStream?: boolean | undefined;
   /** The idle connections may lead to a dead machine, so they are closed first. */
@@ -16,7 +22,7 @@ export interface Sending extends RequestInit {
 /** Sends a request as `fetch` does, and follows no redirect. */
 export type Transport = (url: string, init: Sending) => Promise<Response>;
 
-/** What is used of the module node:https. */
+/** What is used of the module node:https, or of node:http. */
 interface Https {
   Agent: new (options: object) => Agent;
   request(url: string, options: object): Outgoing;
@@ -35,6 +41,7 @@ interface Outgoing {
 
 interface Incoming extends AsyncIterable<Uint8Array> {
   statusCode: number;
+  statusMessage: string;
   headers: Record<string, string>;
   resume(): unknown;
 }
@@ -43,15 +50,47 @@ const withoutBody = [204, 205, 304];
 
 /** Returns a transport for https that trusts only the certificates in `ca`, which is PEM. */
 export function trusting(ca: string): Transport {
+  return dialing(true, ca);
+}
+
+/** Returns `fetch`, but for a host whose lookup is late or fails: that is dialed at its last known address. */
+export function fetchOrDial(names: Names): Transport {
+  const [secure, plain] = [dialing(true, undefined), dialing(false, undefined)];
+  const fetchUntil = new Map<string, number>(); // by origin: until then `fetch` has a connection, or has the next turn
+  return async (url, init) => {
+    const { origin, protocol } = new URL(url);
+    const until = fetchUntil.get(origin) ?? -Infinity;
+    const mayConnect = performance.now() >= until || (until < Infinity && (init.isStream || init.afresh));
+    if (mayConnect && (await names.hasOnlyOldAddress(hostOf(url)))) {
+      return (protocol === "https:" ? secure : plain)(url, { ...init, names }).catch((why) => {
+        // `fetch` may have a proxy or a CA that this way lacks.
+        if (why instanceof NotSent && (why.cause as { code?: string } | undefined)?.code !== "ECONNREFUSED") fetchUntil.set(origin, Infinity);
+        throw why;
+      });
+    }
+    try {
+      const answer = await fetch(url, init);
+      fetchUntil.set(origin, init.isStream ? -Infinity : performance.now() + fetchIdleTime);
+      return answer;
+    } catch (why) {
+      fetchUntil.delete(origin);
+      throw why;
+    }
+  };
+}
+
+/** Returns a transport that opens its own connections. */
+function dialing(isSecure: boolean, ca: string | undefined): Transport {
+  const [requests, sockets] = isSecure ? (["node:https", "node:tls"] as const) : (["node:http", "node:net"] as const);
   let agents: { pooled: Agent; single: Agent } | undefined;
-  return async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh }) => {
-    const [https, tls]: [Https, Tls] = await Promise.all([importBuiltin("node:https"), importBuiltin("node:tls")]);
+  return async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh, names, onStep }) => {
+    const [https, tls]: [Https, Tls] = await Promise.all([importBuiltin(requests), importBuiltin(sockets)]);
     agents ??= newAgents(https, new Dialer(tls, ca), ca);
     signal?.throwIfAborted();
 
     if (afresh) for (const socket of Object.values(agents.pooled.freeSockets ?? {}).flat()) socket.destroy();
     const agent = isStream ? agents.single : agents.pooled;
-    const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal });
+    const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal, names, onStep });
     const abort = () => request.destroy();
     const reasonFor = (why: unknown): unknown => (signal?.aborted && !(why instanceof NotSent) ? signal.reason : why);
     signal?.addEventListener("abort", abort);
@@ -62,7 +101,7 @@ export function trusting(ca: string): Transport {
       request.end(body ?? undefined);
     });
 
-    const head = { status: answer.statusCode, headers: answer.headers };
+    const head = { status: answer.statusCode, statusText: answer.statusMessage, headers: answer.headers };
     if (!withoutBody.includes(head.status)) return new Response(streamOf(answer, reasonFor, abort), head);
     answer.resume();
     return new Response(null, head);
@@ -70,7 +109,7 @@ export function trusting(ca: string): Transport {
 }
 
 /** Returns an agent that keeps its connections, and one that does not. They have `ca` for runtimes that ignore `createConnection`. */
-function newAgents(https: Https, dialer: Dialer, ca: string): { pooled: Agent; single: Agent } {
+function newAgents(https: Https, dialer: Dialer, ca: string | undefined): { pooled: Agent; single: Agent } {
   const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
     dialer.connect(dial).then((socket) => done(null, socket), done);
   };

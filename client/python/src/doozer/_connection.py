@@ -1,81 +1,13 @@
-"""The addresses of names, and connections that block."""
+"""Connections that block."""
 
 from __future__ import annotations
 
 import os
 import socket
 import ssl
-import threading
-import time
-from typing import Any, ClassVar
 
+from ._lookup import Lookup
 from ._runtime import Connection
-
-FRESH = 30.0  # seconds for which the result of a lookup can be used
-
-Address = tuple[int, tuple[Any, ...]]  # with its family
-
-
-class Lookup:
-    """Finds the addresses of a name in a thread of its own: the system can take longer for that than a request may."""
-
-    running: ClassVar[dict[tuple[str, int], Lookup]] = {}  # one for each name; a later request waits for the same one
-
-    def __init__(self, host: str, port: int) -> None:
-        self._host, self._port = host, port
-        self._process = os.getpid()  # a thread does not exist in forked processes
-        self.done = threading.Event()
-        self._ended = float("inf")
-        self._addresses: list[Address] = []
-        self._why: OSError | None = None
-        try:
-            threading.Thread(target=self._run, name="doozer-lookup", daemon=True).start()
-        except RuntimeError:  # the interpreter is about to end
-            self._run()
-
-    def _run(self) -> None:
-        try:
-            self._addresses = addresses_of(self._host, self._port)
-        except OSError as why:
-            self._why = why
-        except UnicodeError as why:
-            self._why = socket.gaierror(f"{self._host} is not the name of a host: {why}")
-        self._ended = time.monotonic()
-        self.done.set()
-
-    @classmethod
-    def of(cls, host: str, port: int) -> Lookup:
-        """Return the lookup of a name that runs or is fresh, or else begin one."""
-        lookup = cls.running.get((host, port))
-        if lookup is None or lookup._process != os.getpid() or time.monotonic() - lookup._ended > FRESH:
-            lookup = cls.running[host, port] = cls(host, port)
-        return lookup
-
-    @classmethod
-    def forget(cls, host: str, port: int) -> None:
-        """Let the next request ask the system again."""
-        cls.running.pop((host, port), None)
-
-    def result(self, waited: float) -> list[Address]:
-        """Return the addresses, after the caller has waited so many seconds for them."""
-        if not self.done.is_set():
-            raise socket.timeout(f"no address for the name {self._host} within {waited:.1f} s")
-        if self._why is not None:
-            self.forget(self._host, self._port)
-            raise self._why
-        return self._addresses
-
-
-def addresses_of(host: str, port: int, flags: int = 0) -> list[Address]:
-    return [(found[0], found[4]) for found in socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM, 0, flags)]
-
-
-def numeric_addresses(host: str, port: int) -> list[Address]:
-    """Return the addresses of a host that needs no lookup, and none for a name."""
-    try:
-        return addresses_of(host, port, socket.AI_NUMERICHOST)
-    except (OSError, UnicodeError):
-        return []
 
 
 def tls_name(host: str) -> str:
@@ -144,27 +76,22 @@ class BlockingConnection(Connection):
             self.close()
 
 
-def _find(host: str, port: int, timeout: float) -> list[Address]:
-    lookup = Lookup.of(host, port)
-    if lookup.done.wait(timeout):
-        Lookup.forget(host, port)
-    return lookup.result(timeout)
-
-
 def _connect(host: str, port: int, timeout: float) -> socket.socket:
-    addresses = numeric_addresses(host, port) or _find(host, port, timeout)
-    last: OSError = socket.gaierror(f"the name {host} has no address")
-    for family, address in addresses:
+    lookup = Lookup.of(host, port)
+    lookup.done.wait(lookup.patience(timeout))
+    lookup.expire()
+    failures: list[OSError] = []
+    for (family, address), seconds, _ in lookup.turns(timeout):
         connection = socket.socket(family, socket.SOCK_STREAM)
         try:
-            connection.settimeout(timeout / len(addresses))
+            connection.settimeout(seconds)
             connection.connect(address)
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             return connection
         except OSError as why:
             connection.close()
-            last = why
+            failures.append(why)
         except BaseException:
             connection.close()
             raise
-    raise last
+    raise lookup.error_after(failures)

@@ -23,6 +23,7 @@ from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable, error_of
 from ._failover import FINAL, Failover, Failure
 from ._http import Response, exchange
+from ._lookup import Lookup
 from ._pool import Lane, Pool
 from ._runtime import Connection, Flag, Runtime, Work
 from ._timeouts import BEAT, CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
@@ -120,6 +121,7 @@ class Nodes:
             tls = ssl.create_default_context()  # this takes long
         self._nodes: list[Node] = [_node(url, tls) for url in urls]  # only grows, since requests have indexes; choice has those in use
         self._pools = [Pool() for _ in urls]
+        self._prefetched = 0  # how many of the nodes have had a lookup
         self._secret = None if secret is None else secret_in(secret)
         self._file: ClientFile | None = None
         self._content: Content | None = None  # of the file, whose addresses and CAs are in use
@@ -168,6 +170,13 @@ class Nodes:
             self.choice.replace_nodes({index for index, node in enumerate(self._nodes) if node.url in listed})
             self.addresses, self._content = sorted(listed), content
         self.close_idle()
+
+    def _prefetch_names(self) -> None:
+        """Look up the names of new nodes in the background, so that a failover needs no name server."""
+        nodes = self._nodes
+        for node in nodes[self._prefetched :]:
+            Lookup.of(node.host, node.port)
+        self._prefetched = len(nodes)
 
     def close_idle(self) -> None:
         """Close the connections that no request uses."""
@@ -349,6 +358,7 @@ class Nodes:
 
     async def _send_in_rounds(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T:
         """Try all nodes until the time is over. The rounds begin again when the client file changes."""
+        self._prefetch_names()
         content, order = self._content, self.choice.order()
         count = failover.count = len(order)
         backoff = attempts.backoff or Backoff.of_requests()

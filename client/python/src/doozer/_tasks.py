@@ -17,7 +17,8 @@ from collections import deque
 from collections.abc import AsyncGenerator
 from typing import Any, Callable, cast
 
-from ._connection import Address, Lookup, numeric_addresses, tls_name
+from ._connection import tls_name
+from ._lookup import Address, Lookup
 from ._runtime import Connection, Job, Runtime, Signal, T, Work
 
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
@@ -145,7 +146,7 @@ class _Channel(Connection, asyncio.Protocol):
             self.close()
             raise
 
-    def begin_tls(self, tasks: Tasks, host: str, port: int, tls: ssl.SSLContext) -> None:
+    def begin_tls(self, tasks: Tasks, host: str, lookup: Lookup, tls: ssl.SSLContext) -> None:
         """Begin the handshake in a task of its own, which can outlast the request."""
 
         async def shake_hands() -> None:
@@ -154,7 +155,7 @@ class _Channel(Connection, asyncio.Protocol):
 
         def clean_up(task: asyncio.Future[Any]) -> None:
             if task.cancelled() or task.exception():
-                Lookup.forget(host, port)  # the name may have other addresses now
+                lookup.expire()  # the name may have other addresses now
                 if self._transport is None:
                     self._socket.close()
                 self.close()
@@ -318,24 +319,23 @@ class Tasks(Runtime):
         await asyncio.sleep(seconds)
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
-        addresses = numeric_addresses(host, port) or await _find(host, port, timeout)
-        last: OSError = socket.gaierror(f"the name {host} has no address")
-        for address in addresses:
+        lookup = await _look_up(host, port, timeout)
+        failures: list[OSError] = []
+        for address, seconds, is_last in lookup.turns(timeout):
             channel = _Channel(timeout)
             try:
-                await channel.open(address, timeout / len(addresses), tls is None)
+                await channel.open(address, seconds, tls is None)
                 if tls is not None:
-                    channel.begin_tls(self, host, port, tls)
-                if address != addresses[-1]:  # the next address may work
+                    channel.begin_tls(self, host, lookup, tls)
+                if not is_last:  # the next address may work
                     await channel.secure(timeout)
                 return channel
             except BaseException as why:
                 channel.close()
                 if not isinstance(why, OSError):
                     raise
-                last = why
-        Lookup.forget(host, port)  # the name may have other addresses now
-        raise last
+                failures.append(why)
+        raise lookup.error_after(failures)
 
     async def offload(self, call: Callable[[], T]) -> T:
         """Use a thread of its own: a call that hangs in the loop's executor would keep the program from ending."""
@@ -375,14 +375,14 @@ class Tasks(Runtime):
         return task.result()
 
 
-async def _find(host: str, port: int, timeout: float) -> list[Address]:
-    """Return the addresses of a name. Only a thread can ask the system, so later requests use the same result while it is fresh."""
+async def _look_up(host: str, port: int, timeout: float) -> Lookup:
+    """Wait for the lookup of a host. Only a thread can ask the system, so later requests use the same result while it is fresh."""
     lookup = Lookup.of(host, port)
-    end, pause = time.monotonic() + timeout, 0.001
+    end, pause = time.monotonic() + lookup.patience(timeout), 0.001
     while not lookup.done.is_set():
         left = end - time.monotonic()
         if left <= 0:
             break
         await asyncio.sleep(min(pause, left))
         pause = min(2 * pause, 0.05)
-    return lookup.result(timeout)
+    return lookup

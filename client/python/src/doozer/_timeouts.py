@@ -1,5 +1,9 @@
 """The times by which the client waits for nodes, and leaves them. Pauses that grow are in _attempts.Backoff."""
 
+# Names
+LOOKUP_LATE = 0.2  # seconds of a lookup, after which a dial uses the last known addresses
+LOOKUP_FRESH = 30.0  # seconds for which an answer can replace a lookup
+
 # Connections
 CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, connect, agree on TLS
 LONGEST_ATTEMPT = 30.0  # seconds for which a handshake or a renewal stays open; a renewal has at least its lease

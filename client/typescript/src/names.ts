@@ -1,0 +1,110 @@
+// The addresses of names in Node.js, also while no name server answers. doc/clients.md has the rules.
+import { importBuiltin } from "./disk.js";
+import { within } from "./time.js";
+import { lookupFresh, lookupLate } from "./timeouts.js";
+
+interface Address {
+  address: string;
+  family: number;
+}
+
+/** What is used of the module node:dns. */
+interface Dns {
+  ADDRCONFIG: number;
+  lookup(host: string, options: object, done: (why: (Error & { code?: string }) | null, found: Address[]) => void): unknown;
+}
+
+/** Returns the host of a URL, without the brackets of IPv6. */
+export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, "");
+
+/** Browsers make their own lookups. */
+const needsLookup = (host: string): boolean => "process" in globalThis && !/^[\d.]+$|:/.test(host);
+
+/** One lookup. It outlasts the request that began it. */
+class Lookup {
+  /** Those of the latest answer, which may be that of an earlier lookup. */
+  addresses: Address[];
+  /** Why there is no answer, or none yet. */
+  failure: Error | undefined;
+  /** Whether no lookup of the name has ended yet. */
+  isFirst: boolean;
+  ended = Infinity;
+  readonly begun = performance.now();
+  readonly done: Promise<void>;
+
+  constructor(host: string, before: Lookup | undefined) {
+    [this.addresses, this.isFirst] = [before?.addresses ?? [], !before];
+    this.failure = new Error(`lookup ${host}: no name server has answered yet`);
+    this.done = this.run(host);
+  }
+
+  private async run(host: string): Promise<void> {
+    let dns: Dns | undefined;
+    try {
+      const system: Dns = (await importBuiltin("node:dns")).default;
+      dns = system;
+      this.addresses = await new Promise((resolve, reject) => {
+        system.lookup(host, { all: true, hints: system.ADDRCONFIG }, (why, found) => (why ? reject(why) : resolve(found)));
+      });
+      this.failure = undefined;
+    } catch (why) {
+      const { code, message } = why as Error & { code?: string };
+      if (code === "ENOTFOUND") this.addresses = []; // another machine may get them
+      this.failure = dns && new Error(`lookup ${host}: ${message}`);
+    }
+    [this.ended, this.isFirst] = [performance.now(), false];
+  }
+
+  /** Whether a further connection can do without another lookup. */
+  get isCurrent(): boolean {
+    return performance.now() < this.ended + (this.failure ? 0 : lookupFresh);
+  }
+
+  /** Waits for the end. If there are earlier addresses, it waits only until the lookup is late. */
+  async settle(): Promise<void> {
+    await (this.addresses.length > 0 ? within(this.done, this.begun + lookupLate - performance.now()) : this.done);
+  }
+}
+
+/** The lookups of a client. */
+export class Names {
+  private readonly latest = new Map<string, Lookup>();
+
+  private currentLookup(host: string): Lookup {
+    const before = this.latest.get(host);
+    const lookup = before?.isCurrent ? before : new Lookup(host, before);
+    this.latest.set(host, lookup);
+    return lookup;
+  }
+
+  /** The option `lookup` of a socket. */
+  readonly lookup = (host: string, { all }: { all?: boolean }, done: (why: unknown, ...found: unknown[]) => void): void => {
+    const lookup = this.currentLookup(host);
+    void lookup.settle().then(() => {
+      const [first] = lookup.addresses;
+      if (!first) done(lookup.failure ?? new Error(`lookup ${host}: no address`));
+      else if (all) done(null, lookup.addresses);
+      else done(null, first.address, first.family);
+    });
+  };
+
+  /** Begins the first lookup of each host, so that a failover needs no name server. Resolves when one host is past that. */
+  async prefetch(hosts: string[]): Promise<void> {
+    const lookups = hosts.map((host) => (needsLookup(host) ? (this.latest.get(host) ?? this.currentLookup(host)) : undefined));
+    await Promise.race(lookups.map((lookup) => (lookup?.isFirst ? lookup.done : undefined)));
+  }
+
+  /** Returns whether a host has a known address, while a lookup of it is late or fails. */
+  async hasOnlyOldAddress(host: string): Promise<boolean> {
+    if (!needsLookup(host)) return false;
+    const lookup = this.currentLookup(host);
+    if (lookup.addresses.length > 0) await lookup.settle();
+    return lookup.addresses.length > 0 && (lookup.failure !== undefined || lookup.ended - lookup.begun > lookupLate);
+  }
+
+  /** Adds a late or failed lookup of a host to the text of an error. */
+  explain(host: string, text: string): string {
+    const failure = this.latest.get(host)?.failure?.message;
+    return failure === undefined || text.includes(failure) ? text : `${text} (${failure})`;
+  }
+}

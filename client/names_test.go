@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -52,7 +53,7 @@ func TestFailoverWithoutNameServer(t *testing.T) {
 		time.Sleep(time.Second)
 
 		dns.SetDelay(fakedns.Timeout)
-		nodes[c.Addr()[1]-'1'].Kill(t)
+		nodes[slices.IndexFunc(nodes, func(n *memcluster.Node) bool { return n.Addr == c.Addr() })].Kill(t)
 		_, err = c.Rev(ctx)
 		assert.Equal(t, nil, err)
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -100,6 +101,10 @@ type survivor struct {
 // dialSurvivor dials the node with the highest revision. It returns an error if the nodes belong to
 // different clusters.
 func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string) (*client.Client, error) {
+	for _, addr := range addrs { // so that slow lookups do not add up
+		lookup.Of(ctx).Prefetch(addr)
+	}
+
 	var best *survivor
 	var failures unreached
 	var clusters []string

@@ -1,6 +1,6 @@
 import { errorOf } from "./errors.js";
 import { after } from "./time.js";
-import { longestBeat } from "./timeouts.js";
+import { connectTime, longestBeat } from "./timeouts.js";
 import type { Sending, Transport } from "./transport.js";
 
 /** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
@@ -26,8 +26,13 @@ export class Exchange {
 
   /** Sends the request, and returns the answer when its headers are there. */
   fetch(url: string, init: Sending, transport: Transport = fetch): Promise<Response> {
+    const [dialed, silence] = [performance.now(), this.silence];
+    const onStep = (): void => {
+      this.silence = silence + Math.min(performance.now() - dialed, connectTime); // on such a network, the node needs as long for its quorum
+      this.wait();
+    };
     this.wait();
-    return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal, onStep: () => this.wait() });
+    return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal, onStep });
   }
 
   private wait(): void {

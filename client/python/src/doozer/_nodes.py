@@ -424,9 +424,10 @@ class Nodes:
             failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
-            timeout = min(left, CONNECT_TIMEOUT, share)
+            timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
             connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
-            connection.silence, connection.end = request.patience, failover.end
+            slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
+            connection.silence, connection.end = request.patience + slowness, failover.end
             outcome = await self._exchange(index, connection, request, read, attempts)
             if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
                 lane.served_at = time.monotonic()

@@ -118,7 +118,7 @@ func (m *Machine) onFollow(x *node, msg *Message) {
 
 	sub := &x.sub
 	fresh := sub.until < m.now
-	sub.until = m.now + m.detector.SilenceLimit()
+	sub.until = m.now + x.SilenceLimit()
 	switch {
 	case fresh || msg.Lo > sub.pos:
 		sub.acked, sub.pos, sub.moved = msg.Lo, msg.Lo, m.now

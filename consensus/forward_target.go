@@ -63,7 +63,7 @@ func (m *Machine) fitnessOf(x *node) fitness {
 	isReachable := x.IsHeard() || (x == m.forwards.via && x.IsHeldUp())
 	refusedLately := x.refusesUntil > 0 && m.now-x.refusesUntil < m.detector.LastingTime()
 	switch {
-	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !isReachable:
+	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !isReachable || x.IsSurelyDeaf():
 		return unfit
 	case x.IsSurelyPartitioned():
 		return cutOff

@@ -96,9 +96,11 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 	}
 	x.applied = msg.Lo
 	paces := detector.Paces{Low: msg.VRound, High: msg.Round}
-	x.SetReport(detector.Report{Hears: msg.IDs, Paces: paces, OutsideWindow: msg.Flag})
-	if m.isMember(x) {
+	x.SetReport(detector.Report{Hears: msg.IDs, Paces: paces, Deaf: msg.Value, OutsideWindow: msg.Flag})
+	if m.trustsValuesOf(x) { // a follower's read may wait for an entry that only a cut-off member knows
 		m.noteUse(min(msg.Hi, m.win.hi+m.cfg.Alpha), x) // a higher use is reported again later
+	}
+	if m.isMember(x) {
 		x.wantSkip = true
 	}
 	if msg.Num != 0 {
@@ -110,15 +112,16 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 // sendBeat queues a heartbeat for x.
 func (m *Machine) sendBeat(x *node) {
 	x.wantBeat, x.beatAt = false, m.now
-	hears, paces := m.detector.OwnReport()
+	report := m.detector.OwnReport()
 	m.send(x,
 		Message{
 			Kind:   Beat,
 			Lo:     m.applied,
 			Hi:     m.highestInUse,
-			IDs:    hears,
-			VRound: paces.Low,
-			Round:  paces.High,
+			IDs:    report.Hears,
+			Value:  report.Deaf,
+			VRound: report.Paces.Low,
+			Round:  report.Paces.High,
 			Flag:   m.highestInUse > m.win.hi,
 			Num:    m.readLeaseRequest(),
 		})

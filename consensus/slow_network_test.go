@@ -109,3 +109,39 @@ func TestSlowNetworkRepeatsNoStream(t *testing.T) {
 	})
 	assert.Equal(t, 1, sent)
 }
+
+// The last that a has from c is that c hears b. Only b knows that this is no longer so.
+func TestOutdatedReportHidesNoPartition(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.drop = func(from, to ID, _ *Message) bool { return to == "c" || from+to == "ca" }
+	c.pass(4 * DefaultFill)
+	assert.T(t, c.ms["a"].byID["c"].IsPartitioned())
+	c.propose("a", 1)
+	c.run()
+	c.mustEnd("a", 1, OK)
+}
+
+// The first answer to the follower names an entry of which the quorum knows nothing.
+func TestFollowerReadsNextToCutOffMember(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.join("f", 64, State{Configs: c.ms["a"].Configs()})
+	c.ms["b"].Vouch("f", true)
+	c.drop = func(from, to ID, _ *Message) bool { return min(from, to) == "a" && max(from, to) != "f" }
+	c.propose("a", 1)
+	c.pass(time.Second)
+	c.ms["f"].Read(c.now, 2)
+	c.pass(4 * DefaultFill)
+	c.mustEnd("f", 2, OK)
+}
+
+func TestSlowMemberLeavesDeafTarget(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.calledSlow = "c"
+	c.pass(3 * time.Second)
+	deaf := c.ms["c"].chooseNominator().id
+	c.drop = func(from, to ID, _ *Message) bool { return from == "c" && to == deaf }
+	c.pass(2 * time.Second)
+	c.propose("c", 1)
+	c.pass(time.Second)
+	c.mustEnd("c", 1, OK)
+}

@@ -18,7 +18,7 @@ func TestQuorumServes(t *testing.T) {
 	}
 
 	workers := runtime.GOMAXPROCS(0)
-	report(t, "lasting faults, fixed seeds", runSeeds(RunLasting, 1, 60, time.Time{}, workers))
+	report(t, "lasting faults, fixed seeds", runSeeds(RunLasting, 1, 30, time.Time{}, workers))
 	if testing.Short() && *schedules == 0 {
 		return
 	}

@@ -37,10 +37,9 @@ type Detector struct {
 	peers  []*Peer  // with self, in the order in which they became known
 	groups []*Group // the first one is in force
 
-	// This node's own report.
-	heard    []*Peer
-	heardIDs []string // never modified: messages refer to it
-	paces    Paces
+	heard    []*Peer // the members that this node hears
+	heardIDs []string
+	own      Report // messages refer to its slices, so those are never modified
 
 	// Computed by updateLiveness.
 	filler     *Peer
@@ -100,6 +99,7 @@ func (g *Group) quorum() int { return len(g.members)/2 + 1 }
 type Report struct {
 	Hears         []string // the other members that the sender hears
 	Paces         Paces    // of those members
+	Deaf          []byte   // the indexes of those that do not hear the sender; empty up to release 1.3.0
 	OutsideWindow bool     // the sender knows of use beyond its window, because it was paused
 }
 
@@ -188,10 +188,11 @@ func (p *Peer) NoteAnswer(sentAt int64) {
 // SetReport takes the report in a heartbeat of p.
 func (p *Peer) SetReport(r Report) {
 	old := &p.report
-	if old.OutsideWindow == r.OutsideWindow && old.Paces == r.Paces && slices.Equal(old.Hears, r.Hears) {
+	sameLinks := slices.Equal(old.Hears, r.Hears) && slices.Equal(old.Deaf, r.Deaf)
+	if sameLinks && old.OutsideWindow == r.OutsideWindow && old.Paces == r.Paces {
 		return
 	}
-	p.report = Report{slices.Clone(r.Hears), r.Paces, r.OutsideWindow}
+	p.report = Report{slices.Clone(r.Hears), r.Paces, slices.Clone(r.Deaf), r.OutsideWindow}
 	p.d.updateLiveness()
 }
 
@@ -216,8 +217,19 @@ func (d *Detector) ReviewHearing() (changed bool) {
 	return true
 }
 
-// OwnReport returns the members that this node hears and their paces, for its heartbeats.
-func (d *Detector) OwnReport() (hears []string, paces Paces) { return d.heardIDs, d.paces }
+// OwnReport returns the report for this node's heartbeats. The caller knows OutsideWindow.
+func (d *Detector) OwnReport() Report { return d.own }
+
+// composeReport reports what this node knows about the members that it hears.
+func (d *Detector) composeReport() {
+	d.own = Report{Hears: d.heardIDs}
+	for i, p := range d.heard {
+		d.own.Paces = d.own.Paces.with(i, p.rating.pace)
+		if p.isDeaf() {
+			d.own.Deaf = append(d.own.Deaf, byte(i))
+		}
+	}
+}
 
 // isMember reports whether p is in any group.
 func (p *Peer) isMember() bool {

@@ -38,9 +38,10 @@
 //
 //	wait                          lasts                                   at least
 //
-//	until x is silent             3 times the gap's excess over 35 ms     fill
-//	doubt: until a suspicion      that time, or twice the rise of the     0
-//	or a partition has an effect  RTT, less fill
+//	until x is silent             3 times the gap's excess over 35 ms,    fill
+//	                              or x's base RTT less 280 ms
+//	doubt: until a suspicion      3 times that excess, or twice the rise  0
+//	or a partition has an effect  of the RTT, less fill
 //	to repeat a message           1.25 RTT                                fill / 4
 //	for another member's round    2.5 RTT                                 fill / 2
 //	for a healthy owner's entry   2.5 RTT                                 fill

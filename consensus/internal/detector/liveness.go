@@ -18,7 +18,7 @@ func (p *Peer) HeardAt() int64 { return p.heardAt }
 
 // IsHeard reports whether p is this node, or is not silent.
 func (p *Peer) IsHeard() bool {
-	return p == p.d.self || (p.linked && !p.silent && p.silence() <= p.d.SilenceLimit())
+	return p == p.d.self || (p.linked && !p.silent && p.silence() <= p.SilenceLimit())
 }
 
 func (p *Peer) silence() int64 { return p.d.now - p.heardAt }
@@ -31,24 +31,41 @@ func (p *Peer) Hears(q *Peer) bool {
 	return p == q || slices.Contains(p.report.Hears, q.id)
 }
 
-// IsSuspect reports whether p is considered failed: it is silent, is behind its window, or does not
-// hear this node. The last one applies only if this node is a member, since heartbeats list members
-// only.
+// isDeaf reports whether p does not hear this node. A follower cannot know, since heartbeats list
+// members only.
+func (p *Peer) isDeaf() bool { return !p.Hears(p.d.self) && p.d.self.isMember() }
+
+// IsSurelyDeaf reports whether p does not hear this node, and a slow network does not explain that.
+func (p *Peer) IsSurelyDeaf() bool { return p.isDeaf() && p.unansweredFor() > maxDelay }
+
+// IsSuspect reports whether p is considered failed: it is silent, deaf, or behind its window.
 func (p *Peer) IsSuspect() bool {
-	self := p.d.self
-	deaf := !p.Hears(self) && self.isMember()
-	return p != self && (!p.IsHeard() || deaf || p.report.OutsideWindow)
+	return p != p.d.self && (!p.IsHeard() || p.isDeaf() || p.report.OutsideWindow)
 }
 
 // CountLinks counts the members in force that have a two-way link to p, and p itself.
 func (p *Peer) CountLinks() (n int) {
 	for _, q := range p.d.groups[0].members {
-		isKnown := p.IsHeard() || q.IsHeard()
-		if q == p || (isKnown && p.Hears(q) && q.Hears(p)) {
+		if q == p || hearEachOther(p, q) {
 			n++
 		}
 	}
 	return n
+}
+
+// hearEachOther reports whether two members have a two-way link. The last report of a silent member
+// may be long outdated, so then the other one speaks for both directions.
+func hearEachOther(p, q *Peer) bool {
+	if !p.IsHeard() {
+		p, q = q, p
+	}
+	switch {
+	case !p.IsHeard() || !p.Hears(q):
+		return false
+	case q.IsHeard():
+		return q.Hears(p)
+	}
+	return !slices.Contains(p.report.Deaf, byte(slices.Index(p.report.Hears, q.id)))
 }
 
 // IsPartitioned reports whether p is a member with two-way links to less than a quorum.

@@ -36,7 +36,7 @@ func (d *Detector) measureNetwork() {
 			rtt := max(p.trips.longest, p.unansweredFor())
 			rtts, rises = append(rtts, rtt), append(rises, rtt-p.trips.Base)
 		}
-		if p.IsHeard() {
+		if p.IsHeard() && !p.IsSurelyDeaf() {
 			gaps = append(gaps, p.gaps.longest())
 		}
 	}

@@ -65,7 +65,7 @@ func TestDeathOnQuietNetwork(t *testing.T) {
 func TestOneMemberLengthensNoTimeout(t *testing.T) {
 	d := newTrio()
 	d.pass(10_000, prompt, jittery)
-	assert.Equal(t, fill, d.SilenceLimit())
+	assert.Equal(t, fill, d.c.SilenceLimit())
 	assert.Equal(t, int64(0), d.doubt())
 	assert.T(t, !d.IsNetworkSlow())
 }
@@ -76,13 +76,13 @@ func TestTimeoutsRiseAtOnceAndFallSlowly(t *testing.T) {
 	d.pass(190, jittery, jittery)
 	assert.T(t, d.b.IsSuspect() && !d.b.IsSurelyPartitioned() && d.b.OwnerWait() > 190*ms, d.b.OwnerWait())
 	d.pass(10, jittery, jittery)
-	assert.Equal(t, 495*ms, d.SilenceLimit())
+	assert.Equal(t, 495*ms, d.c.SilenceLimit())
 	assert.Equal(t, 750*ms, d.RoundWait())
 
 	d.pass(2000, prompt, prompt)
-	assert.Equal(t, 495*ms, d.SilenceLimit())
+	assert.Equal(t, 495*ms, d.c.SilenceLimit())
 	d.pass(2600, prompt, prompt)
-	assert.Equal(t, []int64{fill, fill, 0}, []int64{d.SilenceLimit(), d.AnswerWait(), d.doubt()})
+	assert.Equal(t, []int64{fill, fill, 0}, []int64{d.c.SilenceLimit(), d.AnswerWait(), d.doubt()})
 }
 
 // After c's death the quorum needs b, so the timeouts follow b.
@@ -90,7 +90,7 @@ func TestLongerTimeoutRevivesNobody(t *testing.T) {
 	d := newTrio()
 	d.pass(1000, jittery, prompt)
 	d.pass(350, jittery, dead)
-	assert.T(t, d.SilenceLimit() > d.c.silence() && d.b.IsHeard() && !d.c.IsHeard())
+	assert.T(t, d.c.SilenceLimit() > d.c.silence() && d.b.IsHeard() && !d.c.IsHeard())
 }
 
 func TestWhichNetworkIsSlow(t *testing.T) {
@@ -113,4 +113,24 @@ func TestJitterOfAllMakesNobodySlow(t *testing.T) {
 	d := newTrio()
 	d.pass(10_000, jittery, link{200, 400})
 	assert.Equal(t, Quick, d.c.Pace())
+}
+
+// The heartbeats of c arrive promptly, but it answers none. So the quorum needs b.
+func TestDeafMemberShortensNoTimeout(t *testing.T) {
+	d := newTrio()
+	d.pass(1000, prompt, prompt)
+	d.c.SetReport(Report{})
+	for range 200 {
+		d.c.NoteMessage()
+		d.pass(10, jittery, dead)
+	}
+	assert.Equal(t, 495*ms, d.b.SilenceLimit())
+}
+
+func TestQueuedLinkMayBeSilentForLonger(t *testing.T) {
+	for rtt, limit := range map[int64]int64{350: 70, 600: 320, 5000: 630} {
+		d := newTrio()
+		d.pass(1000, prompt, link{10, rtt})
+		assert.Equal(t, []int64{fill, limit * ms}, []int64{d.b.SilenceLimit(), d.c.SilenceLimit()})
+	}
 }

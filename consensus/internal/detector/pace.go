@@ -93,11 +93,7 @@ func (d *Detector) Judge(load Load) {
 		}
 	}
 
-	d.paces = Paces{}
-	for i, p := range d.heard {
-		d.paces = d.paces.with(i, p.rating.pace)
-	}
-
+	d.composeReport()
 	d.updateLiveness()
 	for _, p := range d.peers {
 		if p.pace < Slow {

@@ -26,10 +26,13 @@ func (d *Detector) BeatInterval() int64 {
 // and reports.
 const OmittedBeats = 7
 
-// SilenceLimit returns the time without a message after which a node is silent. It is higher while
-// heartbeats are rarer.
-func (d *Detector) SilenceLimit() int64 {
-	return d.fill + d.BeatInterval() - d.BusyBeatInterval() + d.extraSilence()
+// SilenceLimit returns the time without a message after which p is silent. It is higher while
+// heartbeats are rarer. A base RTT that distance does not explain comes from queues, whose jitter
+// shows only when the traffic has a lull.
+func (p *Peer) SilenceLimit() int64 {
+	d := p.d
+	queued := min(p.trips.Base-slowFills*d.fill, maxBaseRTT*d.fill)
+	return d.fill + d.BeatInterval() - d.BusyBeatInterval() + max(d.extraSilence(), queued)
 }
 
 // expectedRTT returns how long the answers of a quorum, and of all healthy members, may take.

@@ -137,6 +137,12 @@ func (m *Machine) backOff() {
 	m.filling.backsOffUntil = m.filling.next
 }
 
+// endBackoff follows progress of the log. The next stuck entry is not to wait for an earlier defeat.
+func (m *Machine) endBackoff() {
+	m.filling.delay, m.filling.backsOffUntil = 0, 0
+	m.filling.next = min(m.filling.next, m.now+int64(m.cfg.Fill))
+}
+
 // maxBackoff limits the doubling of backOff, in fill times: by default 2.2 s.
 const maxBackoff = 32
 

@@ -182,8 +182,18 @@ func (m *Machine) onForwardRefused(x *node, msg *Message) {
 	m.endForward(p)
 	p.via = nil
 	m.forwards.writesTo = nil // so that later mutations wait until all that are under way have come back
-	x.refusesUntil = m.now + int64(m.cfg.Fill)/4
-	if !p.ended {
+	pause := int64(m.cfg.Fill) / 4
+	if x.IsPartitioned() {
+		pause *= 16 // it will go on refusing, and each attempt sends all waiting mutations
+	}
+	x.refusesUntil = m.now + pause
+
+	switch {
+	case p.ended:
+	case p.from != nil: // only its sender can restore the order
+		m.refuseQueued(p.from)
+		m.refuseForward(p)
+	default:
 		m.proposals.queue.putBack(p)
 	}
 }

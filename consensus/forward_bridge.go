@@ -3,7 +3,8 @@ package consensus
 // A member without links to a majority gets no mutation chosen. If it hears a member that hears a
 // majority, it uses that one as a bridge: it forwards its own mutations, and those of followers.
 // Otherwise a restarted node that reaches only this member could never take its slot, although its
-// vote may be the one that this member lacks.
+// vote may be the one that this member lacks. If the bridge is lost, a follower's mutations end by its
+// own timeout, since no message says "unknown".
 
 // isCutOff reports whether this node is a member, and has links to less than a majority. A silence
 // does not count, since it mostly ends before forwarding would pay.
@@ -14,15 +15,16 @@ func (m *Machine) isCutOff() bool {
 	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
 }
 
-// findBridge returns the first member that hears this node and a majority, or nil.
-func (m *Machine) findBridge() *node {
+// findBridge returns the fittest member that hears this node and a majority, or nil.
+func (m *Machine) findBridge() (best *node) {
 	for _, x := range m.currentConfig().nodes {
 		isHeardByX := func(y *node) bool { return x.Hears(y.Peer) }
-		if m.fitnessOf(x) != unfit && !x.IsSuspect() && m.holdsForQuorum(isHeardByX) {
-			return x
+		isBridge := m.fitnessOf(x) != unfit && !x.IsSuspect() && m.holdsForQuorum(isHeardByX)
+		if isBridge && (best == nil || m.fitnessOf(x) < m.fitnessOf(best)) {
+			best = x
 		}
 	}
-	return nil
+	return best
 }
 
 // holdsForQuorum reports whether a condition holds for a majority of the members in force.

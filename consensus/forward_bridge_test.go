@@ -44,4 +44,30 @@ func TestCutOffMemberWithoutBridgeRefuses(t *testing.T) {
 	c.propose("z", 1)
 	c.pass(DefaultTimeout + time.Second)
 	c.mustEnd("z", 1, Readonly)
+	assert.T(t, c.ms["z"].forwards.lastNum < 20, c.ms["z"].forwards.lastNum)
+}
+
+// The bridge refuses two writes of z, one at a time, after d has regained its quorum.
+func TestRefusalsOfBridgeKeepOrder(t *testing.T) {
+	c := clusterWithLinks(t, "ab ac ad dz")
+	isCut := c.drop
+	c.drop = func(from, to ID, msg *Message) bool {
+		return (to == "a" && msg.Kind == Forward) || isCut(from, to, msg)
+	}
+	c.propose("z", 1)
+	c.propose("z", 2)
+	c.run()
+
+	for _, id := range []ID{"b", "c"} {
+		c.ms["d"].LinkUp(c.now, id)
+		c.ms[id].LinkUp(c.now, "d")
+	}
+	c.drop = func(from, to ID, msg *Message) bool { return max(from, to) != "d" && isCut(from, to, msg) }
+	c.pass(DefaultFill)
+	for num := range int64(2) {
+		c.ms["d"].Step(c.now, "a", []Message{{Kind: ForwardRefused, Num: num + 1}})
+		c.run()
+	}
+	c.pass(3 * time.Second)
+	assert.T(t, c.mustEnd("z", 1, OK).Seqn < c.mustEnd("z", 2, OK).Seqn)
 }

@@ -6,11 +6,11 @@ import "github.com/ha/doozer/consensus/internal/detector"
 type fitness uint8
 
 const (
-	central    fitness = iota // the others wait for it anyway
-	peripheral                // it is outlying, so the others would have to wait for its entries; or it refused lately
-	sluggish                  // it is slow: only a follower that hears no other member chooses it
-	cutOff                    // it seems to have no quorum, which a follower with few links cannot know for sure
-	unfit                     // it takes no mutations now
+	central     fitness = iota // the others wait for it anyway
+	peripheral                 // it is outlying, so the others would have to wait for its entries; or it refused lately
+	sluggish                   // it is slow: only a follower that hears no other member chooses it
+	partitioned                // it seems to have no quorum, which a follower with few links cannot know for sure
+	unfit                      // it takes no mutations now
 )
 
 // forwardTarget returns the member to which this node forwards mutations, or nil if there is none.
@@ -66,7 +66,7 @@ func (m *Machine) fitnessOf(x *node) fitness {
 	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !isReachable || x.IsSurelyDeaf():
 		return unfit
 	case x.IsSurelyPartitioned():
-		return cutOff
+		return partitioned
 	case x.Pace() == detector.Slow && (!m.detector.IsDistant() || x.IsLastinglySlow()):
 		return sluggish
 	case x.IsOutlying() || (m.detector.IsDistant() && refusedLately):

@@ -380,7 +380,8 @@ func (m *Machine) Applied(now int64, codes []int32, changes []Membership) {
 	m.distance.all += weightOfWrite * int64(len(m.entries))
 	clear(m.entries)
 	m.entries = m.entries[:0]
-	m.applied, m.filling.delay = m.yielded, 0
+	m.applied = m.yielded
+	m.endBackoff()
 	m.win.advance(m.applied + 1)
 	m.log.trim(m.applied)
 	m.changeConfigs(changes)

@@ -76,9 +76,10 @@ func TestLostRoundsLengthenTheWait(t *testing.T) {
 		assert.Equal(t, min(int64(DefaultFill)/4<<lost, 2240*ms), m.filling.delay)
 		c.pass(time.Duration(m.filling.next - c.now))
 	}
+	m.backOff()
 	c.propose("a", 1)
 	c.run()
-	assert.Equal(t, int64(0), m.filling.delay)
+	assert.T(t, m.filling.delay == 0 && m.filling.next <= c.now+int64(DefaultFill), m.filling)
 }
 
 func TestFollowerLeavesMemberWithoutQuorum(t *testing.T) {
@@ -144,4 +145,16 @@ func TestSlowMemberLeavesDeafTarget(t *testing.T) {
 	c.propose("c", 1)
 	c.pass(time.Second)
 	c.mustEnd("c", 1, OK)
+}
+
+func TestPastGapDelaysNoFailover(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.drop = func(from, to ID, _ *Message) bool { return from != "c" && to != "c" }
+	c.pass(time.Second)
+	c.drop = nil
+	c.pass(time.Second)
+	c.dead["c"] = true
+	c.propose("a", 1)
+	c.pass(DefaultFill * 5 / 4)
+	c.mustEnd("a", 1, OK)
 }

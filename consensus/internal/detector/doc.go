@@ -10,9 +10,11 @@
 //	x is         condition                                effect
 //
 //	silent       no link, or no message within the        heartbeats do not list x; no writes are
-//	             silence limit                            forwarded to it
-//	suspect      it is silent, does not hear this node,   its slots in use are filled sooner; x
-//	             or is behind its window                  gets no read lease
+//	             silence limit                            forwarded to it, but see IsHeldUp
+//	deaf         its heartbeats do not list this node     after 1.5 s, no writes are forwarded to
+//	                                                      x, and timeouts do not follow it
+//	suspect      it is silent, deaf, or behind its        its slots in use are filled sooner; x
+//	             window                                   gets no read lease
 //	partitioned  it has two-way links with less than a    its slots are filled ahead of use; x
 //	             quorum                                   fills none, and is the last choice for
 //	                                                      forwarded writes
@@ -35,6 +37,7 @@
 //
 // A node takes three figures from its most prompt quorum: the longest recent RTT, its rise above the
 // base RTT, and the longest recent gap between messages. On a quiet network none has an effect.
+// Each counts up to 1.5 s.
 //
 //	wait                          lasts                                   at least
 //
@@ -45,7 +48,8 @@
 //	to repeat a message           1.25 RTT                                fill / 4
 //	for another member's round    2.5 RTT                                 fill / 2
 //	for a healthy owner's entry   2.5 RTT                                 fill
-//	for a suspect owner's entry   fill, the doubt, and x's base RTT       fill
+//	for a suspect owner's entry   fill; while its link lasts, also the    fill
+//	                              doubt, and a base RTT above 9 ms
 //
 // The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill. Read
 // leases follow none of these waits, because a recovery has to know their limit.

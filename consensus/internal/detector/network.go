@@ -21,7 +21,8 @@ type network struct {
 
 // measureNetwork updates d.network. A missing answer counts by its age, so the RTT rises as soon as
 // the network slows down, a whole round trip before the first late answer. A gap counts only when it
-// has ended, so a node that is cut off notices that at once.
+// has ended, so a node that is cut off notices that at once. And it counts only as far as the RTT
+// leaves room for such jitter: prompt answers show that it was a pause, which is over.
 func (d *Detector) measureNetwork() {
 	g := d.groups[0]
 	var bufs [3][MaxMembers]int64
@@ -32,12 +33,13 @@ func (d *Detector) measureNetwork() {
 			needed--
 			continue
 		}
+		rtt := slowFills * d.fill // a follower measures none
 		if p.linked && asks {
-			rtt := max(p.trips.longest, p.unansweredFor())
+			rtt = max(p.trips.longest, p.unansweredFor())
 			rtts, rises = append(rtts, rtt), append(rises, rtt-p.trips.Base)
 		}
 		if p.IsHeard() && !p.IsSurelyDeaf() {
-			gaps = append(gaps, p.gaps.longest())
+			gaps = append(gaps, min(p.gaps.longest(), rtt+d.idleBeatInterval()))
 		}
 	}
 	d.network = network{delayOfQuorum(rtts, needed), delayOfQuorum(rises, needed), delayOfQuorum(gaps, needed)}
@@ -50,10 +52,11 @@ func (d *Detector) measureNetwork() {
 const slowFills = 5
 
 // IsNetworkSlow reports whether the nearest quorum answers later than distance explains, or later
-// than fill and with a jitter that lasts. A single gap does not: see peak.
+// than fill and with a jitter that lasts. A single gap is forgotten after twice LastingTime.
 func (d *Detector) IsNetworkSlow() bool {
-	jitters := d.nearest.Usual > d.fill && d.now-d.steadyAt > 3*d.LastingTime()
-	return jitters || (d.distant && d.nearest.Usual > slowFills*d.fill)
+	fill := max(d.fill, int64(DefaultFill))
+	jitters := d.nearest.Usual > fill && d.now-d.steadyAt > 3*d.LastingTime()
+	return jitters || (d.distant && d.nearest.Usual > slowFills*fill)
 }
 
 // delayOfQuorum returns the longest of the needed shortest delays, or of all if there are fewer.
@@ -81,7 +84,7 @@ func (d *Detector) extraSilence() int64 {
 }
 
 // doubt returns how long a suspicion may be an effect of the network. It is 0 on a steady one. While
-// no quorum answers, it grows faster than the time, so no wait that includes it ends.
+// no quorum answers, it grows faster than the time, up to twice maxDelay.
 func (d *Detector) doubt() int64 { return max(d.extraSilence(), 2*d.network.rttRise-d.fill) }
 
 // peak is the highest value of the present period and the previous one. So it rises at once, and

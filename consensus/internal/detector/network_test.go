@@ -79,9 +79,12 @@ func TestTimeoutsRiseAtOnceAndFallSlowly(t *testing.T) {
 	assert.Equal(t, 495*ms, d.c.SilenceLimit())
 	assert.Equal(t, 750*ms, d.RoundWait())
 
-	d.pass(2000, prompt, prompt)
-	assert.Equal(t, 495*ms, d.c.SilenceLimit())
-	d.pass(2600, prompt, prompt)
+	steady := link{10, 300}
+	d.pass(2000, steady, steady)
+	assert.Equal(t, 495*ms, d.extraSilence()+fill)
+	d.pass(2600, steady, steady)
+	assert.Equal(t, int64(0), d.doubt())
+	d.pass(200, prompt, prompt)
 	assert.Equal(t, []int64{fill, fill, 0}, []int64{d.c.SilenceLimit(), d.AnswerWait(), d.doubt()})
 }
 

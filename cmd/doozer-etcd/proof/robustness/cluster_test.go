@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -63,7 +64,7 @@ func newCluster(ctx context.Context, dir string, relayed bool) (*cluster, error)
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := testcluster.NewCluster(ctx, testcluster.Config{Dir: dir, Members: members, Security: testcluster.Open})
+	nodes, err := testcluster.NewCluster(ctx, testcluster.Config{Dir: dir, Members: members})
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func newCluster(ctx context.Context, dir string, relayed bool) (*cluster, error)
 	}
 
 	c := &cluster{dir: dir, net: newNetwork(), nodes: nodes}
-	c.witness = newServer("witness", outside, nodes.Admin.Addr, served[members])
+	c.witness = c.newServer("witness", outside, strings.Join(nodes.Addrs(), ","), served[members])
 	for i, m := range nodes.Machines {
 		name := string(rune('A' + i))
 		m.Flags = []string{"-listen", private[i], "-advertise", m.Addr}
@@ -84,30 +85,58 @@ func newCluster(ctx context.Context, dir string, relayed bool) (*cluster, error)
 			err := nodes.Start(i)
 			return m.Process, err
 		}
-		c.hosts = append(c.hosts, &host{node: node, server: newServer("server-"+name, i, private[i], served[i])})
+		c.hosts = append(c.hosts, &host{node: node, server: c.newServer("server-"+name, i, private[i], served[i])})
 	}
 	return c, nil
 }
 
-// newServer returns a doozer-etcd that listens at addr.
-func newServer(name string, host int, nodes, addr string) *program {
+// newServer returns a doozer-etcd that listens at addr. The checker's clients can neither log in nor
+// use TLS, so the server does both for them. The witness and the first host have the cluster's
+// secret, as the servers that nodes start. The others are the user, who cannot read all of /ctl.
+func (c *cluster) newServer(name string, host int, nodes, addr string) *program {
 	return &program{name: name, host: host, addr: addr, launch: func() (*testcluster.Process, error) {
-		return testcluster.Start(name,
-			exec.Command("doozer-etcd", "-a", nodes, "-l", addr, "-watch-progress-notify-interval", "250ms"))
+		cmd := exec.Command("doozer-etcd", "-a", nodes, "-tlsca", c.nodes.CA, "-l", addr,
+			"-watch-progress-notify-interval", "250ms")
+		login := "DOOZER_USER=" + c.nodes.User.Secret
+		if host == outside || host == 0 {
+			login = "DOOZER_RWSECRET=" + c.nodes.Admin.Secret
+		}
+		cmd.Env = append(os.Environ(), login)
+		return testcluster.Start(name, cmd)
 	}}
 }
 
-// open starts all programs, and waits until they serve.
+// open starts all programs, adds the servers' user, and waits until they serve.
 func (c *cluster) open(ctx context.Context) (err error) {
 	if c.observer, err = dial(c.witness.addr); err != nil {
 		return err
 	}
+	var servers []*program
 	for _, h := range c.hosts {
 		if h.probe, err = dial(h.server.addr); err != nil {
 			return err
 		}
+		if err := c.start(ctx, h.node); err != nil {
+			return err
+		}
+		servers = append(servers, h.server)
 	}
-	if err := c.start(ctx, append(c.programs(), c.witness)...); err != nil {
+
+	if err := c.nodes.AwaitReady(ctx); err != nil {
+		return err
+	}
+	if c.nodes.User, err = c.nodes.AddUser(ctx, "app", "write /etcd/**"); err != nil {
+		return err
+	}
+
+	// The witness goes first, because a user cannot create the mark of deletions.
+	if err := c.start(ctx, c.witness); err != nil {
+		return err
+	}
+	if _, err := latestAt(ctx, c.witness, c.observer); err != nil {
+		return err
+	}
+	if err := c.start(ctx, servers...); err != nil {
 		return err
 	}
 	return c.awaitService(ctx)

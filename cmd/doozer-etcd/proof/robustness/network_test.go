@@ -104,14 +104,13 @@ func (n *network) hostWith(file string) int {
 	return outside
 }
 
-// relay passes the connections at the address public to the address private of a host, until ctx
-// ends or the caller closes the listener.
+// relay passes the connections at the address public to the address private of a host, until the
+// caller closes the listener. The end of ctx ends the cuts.
 func (n *network) relay(ctx context.Context, host int, public, private string) (net.Listener, error) {
 	l, err := net.Listen("tcp", public)
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { l.Close() })
 	go func() {
 		for {
 			conn, err := l.Accept()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -76,12 +75,7 @@ func record(ctx context.Context, dir string, s scenario) (h *history, err error)
 	if h.changes, _ = w.seen(); err != nil {
 		return h, err
 	}
-
-	var nodes []string
-	for _, host := range c.hosts {
-		nodes = append(nodes, host.node.addr)
-	}
-	return h, markRevoked(ctx, strings.Join(nodes, ","), h.changes)
+	return h, markRevoked(ctx, c.nodes.Admin, h.changes)
 }
 
 // awaitWitness waits until the witness has the latest change.

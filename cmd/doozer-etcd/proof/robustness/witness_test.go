@@ -13,9 +13,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/tests/v3/robustness/model"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // change is all events of one revision.
@@ -90,8 +90,8 @@ func (w *witness) awaitMore(ctx context.Context, n int) error {
 
 // markRevoked sets Revoked in the changes, from the history of the nodes. Events do not tell a
 // revoke from a deletion, and the checker would take it for that of a client whose request failed.
-func markRevoked(ctx context.Context, nodes string, changes []change) error {
-	c, err := client.Config{Patient: true}.Dial(ctx, nodes)
+func markRevoked(ctx context.Context, admin testcluster.Login, changes []change) error {
+	c, err := admin.Dial(ctx)
 	if err != nil {
 		return err
 	}

@@ -64,10 +64,10 @@ func (m *Machine) nominateQueued() {
 		}
 
 		to := m.self
-		switch cutOff := m.isCutOff(); {
-		case p.from == nil, cutOff && !m.isMember(p.from) && m.findBridge() != nil:
+		switch isCutOff := m.isCutOff(); {
+		case p.from == nil, isCutOff && !m.isMember(p.from) && m.findBridge() != nil:
 			to = m.chooseNominator()
-		case cutOff, m.isFollower(), p.from.passedOn > 0: // p must not overtake those
+		case isCutOff, m.isFollower(), p.from.passedOn > 0: // p must not overtake those
 			m.refuseQueued(p.from) // with p
 			continue
 		}

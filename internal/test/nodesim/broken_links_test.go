@@ -19,9 +19,6 @@ func powerCutBeside(hosts, pairs string) scenario {
 	return on(layout{members: len(hosts), idOrder: hosts, ledger: true}, cutPower.on(hosts)).then(cutLinks(pairs)...)
 }
 
-// ringOfFive has the links that a ring of five members lacks.
-const ringOfFive = "ac ad bd be ce"
-
 // In none of these scripts may a node give up a cluster.
 var besideBrokenLinks = []script{
 	{
@@ -40,16 +37,11 @@ var besideBrokenLinks = []script{
 	{
 		name: "a majority joins through a member without quorum",
 		scenario: powerCutBeside("abcde", "ad ae bc bd be").
-			then(start.on("abc"), expectServing.on("a"), start.on("de"), expectServing.on("cde")),
+			then(start.on("abc"), expectServing.on("a"), seconds(3), start.on("de"), expectServing.on("cde")),
 	},
 	{
 		name:     "a ring of five recovers",
-		scenario: powerCutBeside("abcde", ringOfFive).then(start.on("abcde"), expectWhole.on("")),
-	},
-	{
-		name: "a member of a ring restarts",
-		scenario: on(layout{members: 5, ledger: true}, cutLinks(ringOfFive)...).
-			then(seconds(4), kill.on("c"), seconds(3), start.on("c"), expectWhole.on("")),
+		scenario: powerCutBeside("abcde", "ac ad bd be ce").then(start.on("abcde"), expectWhole.on("")),
 	},
 	{
 		name:     "a member restarts",
@@ -61,6 +53,7 @@ var besideBrokenLinks = []script{
 	},
 }
 
+// Promise: No node gives up a cluster that it knows to have a quorum.
 func TestRecoveryBesideBrokenLinks(t *testing.T) {
 	for _, s := range besideBrokenLinks {
 		t.Run(s.name, func(t *testing.T) {

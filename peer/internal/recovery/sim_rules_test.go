@@ -13,13 +13,13 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
-// planOf draws what a run is like.
+// planOf draws what a run is like. With an even seed, the faults last.
 func planOf(seed uint64) simPlan {
 	if seed%2 == 0 {
 		return lastingPlanOf(seed)
 	}
 	rnd := rand.New(rand.NewPCG(seed, 4))
-	slots := 1 + rnd.IntN(5)
+	slots := 1 + rnd.IntN(7)
 	listed := 0 // as seeds: all
 	if rnd.IntN(2) == 0 {
 		listed = 1 + rnd.IntN(slots)

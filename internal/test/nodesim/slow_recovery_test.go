@@ -1,0 +1,47 @@
+package nodesim
+
+import (
+	"testing"
+	"time"
+)
+
+// onSlowNetwork returns a scenario in which each message between servers takes a time during the steps.
+func onSlowNetwork(l layout, delay time.Duration, steps ...step) scenario {
+	l.ledger = true
+	s := on(l, delayLinks.on(l.servers()).by(delay), seconds(10)).then(steps...).then(heal.on(l.servers()))
+	s.patience = 100 * time.Second
+	return s
+}
+
+var slowRecoveries = []script{
+	{
+		name: "two of three return after a power cut",
+		scenario: onSlowNetwork(layout{members: 3}, slowestMessage, cutPower.on("abc"), start.on("ab"),
+			expectProgress.on("ab").by(restartTime)),
+	},
+	{
+		name: "a survivor continues with two hosts that return",
+		scenario: onSlowNetwork(layout{members: 5}, slowestMessage, cutPower.on("abde"), start.on("a"), seconds(3),
+			start.on("b"), expectProgress.on("abc").by(restartTime)),
+	},
+	{
+		name: "a spare replaces a dead member",
+		scenario: onSlowNetwork(layout{members: 3, spares: 1, shortTimeout: true}, slowestMessage,
+			cutPower.on("c"), expectJournals.on("abd")),
+	},
+	{
+		name: "a spare takes a slot before a stop costs quorum",
+		scenario: onSlowNetwork(layout{members: 3, spares: 1}, 260*time.Millisecond, cutPower.on("c"), seconds(5),
+			stop.on("b"), awaitEnd.on("b"), expectProgress.on("ad").by(onsetTime)),
+	},
+}
+
+func TestRecoveryOnSlowNetwork(t *testing.T) {
+	for _, s := range slowRecoveries {
+		t.Run(s.name, func(t *testing.T) {
+			if o := runLogged(t, s.scenario, 0); o.failure != nil {
+				t.Fatal(describe(s.scenario, 0, o))
+			}
+		})
+	}
+}

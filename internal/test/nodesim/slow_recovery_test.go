@@ -25,6 +25,11 @@ var slowRecoveries = []script{
 			start.on("b"), expectProgress.on("abc").by(restartTime)),
 	},
 	{
+		name: "only the founder has quorum",
+		scenario: onSlowNetwork(layout{members: 5, idOrder: "abcde"}, slowestMessage, append(cutLinks("ad ae bc bd be"),
+			cutPower.on("abcde"), start.on("abcde"), expectProgress.on("cde").by(restartTime))...),
+	},
+	{
 		name: "a spare replaces a dead member",
 		scenario: onSlowNetwork(layout{members: 3, spares: 1, shortTimeout: true}, slowestMessage,
 			cutPower.on("c"), expectJournals.on("abd")),
@@ -36,6 +41,7 @@ var slowRecoveries = []script{
 	},
 }
 
+// Promise: After a power cut or the restart of members, a connected quorum with intact journals serves again within 2 minutes.
 func TestRecoveryOnSlowNetwork(t *testing.T) {
 	for _, s := range slowRecoveries {
 		t.Run(s.name, func(t *testing.T) {

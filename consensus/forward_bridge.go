@@ -1,10 +1,9 @@
 package consensus
 
-// A member without links to a majority gets no mutation chosen. If it hears a member that hears a
-// majority, it uses that one as a bridge: it forwards its own mutations, and those of followers.
-// Otherwise a restarted node that reaches only this member could never take its slot, although its
-// vote may be the one that this member lacks. If the bridge is lost, a follower's mutations end by its
-// own timeout, since no message says "unknown".
+// A member without links to a majority gets a mutation chosen only if another one finds it while it
+// fills that member's slots. That takes several round trips and attempts. So if it hears a member
+// that hears a majority, it uses that one as a bridge: it forwards its own mutations, and those of
+// followers. A restarted node may reach only this member, and needs writes to take its slot.
 
 // isCutOff reports whether this node is a member, and has links to less than a majority. A silence
 // does not count, since it mostly ends before forwarding would pay.

@@ -81,7 +81,7 @@ type Findings struct {
 	// the cluster of that tree began.
 	Discards int64
 
-	// Founded says that the process has founded a recovered cluster, and has not served since.
+	// Founded says that the process has had its turn as a founder, and has not served since.
 	Founded bool
 }
 

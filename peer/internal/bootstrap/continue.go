@@ -174,6 +174,20 @@ func (s *seeker) continueCluster(
 	return continueTree(treeIn(st), first, members, own, next).build(s.cfg.Limits, me, now)
 }
 
+// noteFounding takes the result of continueCluster. The other nodes do not stand in while this one
+// fetches the tree. So if that still fails after a turn, this node lets them go first.
+func (s *seeker) noteFounding(err error) {
+	switch me := s.me.Load(); {
+	case err == nil:
+		s.findings.Founded = true
+	case me.Stage == proto.Stage_TAKING:
+		s.setStage(proto.Stage_NONE)
+		if time.Since(s.ready) >= recovery.LimitsFor(me.Times.Longest()).Turn {
+			s.findings.Founded, s.turns = true, recovery.TurnTimer{}
+		}
+	}
+}
+
 // offeredBy returns the tree that a node offers, which may be this one.
 func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.Store, err error) {
 	me, own := s.me.Load(), s.ownTree()

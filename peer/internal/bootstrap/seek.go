@@ -156,8 +156,8 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
 				return s.continueCluster(ctx, next.Continue, now)
 			})
+			s.noteFounding(err)
 			if err == nil {
-				s.findings.Founded = true
 				return o, nil
 			}
 			why = reasonAfter(err).describe()

@@ -136,7 +136,7 @@ type Reply struct {
 	// Only in the reply of a node to itself.
 	Decision Decision
 	Turns    int  // that have passed since it could found a cluster: see TurnTimer
-	Failed   bool // its process has founded a cluster, and has not served since
+	Failed   bool // its process has had its turn as a founder, and has not served since
 
 	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
 }

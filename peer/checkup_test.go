@@ -9,6 +9,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/test/kit/fakedns"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/checkup"
@@ -58,5 +60,25 @@ func TestLossOfBackupIsRecorded(t *testing.T) {
 		later := r.node.recovery.Status()
 		assert.T(t, later.Last.Complete && later.Last.LostAt == nil, later.Last)
 		assert.Equal(t, 1, len(later.Losses))
+	})
+}
+
+func TestUnresolvedAddrs(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		dns := new(fakedns.Server)
+		dns.Set("a", "10.0.0.1")
+		names := lookup.Of(dns.Context(t, virtual.Network(t)))
+		members := []checkup.Member{{ID: "A", Addr: "a:1"}, {ID: "B", Addr: "gone:1"}, {ID: "C", Addr: "10.0.0.3:1"}}
+		after := func(delay time.Duration, uncallable ...string) []string {
+			dns.SetDelay(delay)
+			for _, m := range members {
+				names.Prefetch(m.Addr)
+			}
+			time.Sleep(lookup.Limit)
+			return unresolvedAddrs(names, members, uncallable)
+		}
+		assert.Equal(t, []string{"a:1", "gone:1"}, after(fakedns.Timeout))
+		assert.Equal(t, 0, len(after(5*time.Second)))
+		assert.Equal(t, []string{"gone:1"}, after(0, "A", "B", "C"))
 	})
 }

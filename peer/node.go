@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -282,6 +283,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 func (n *node) dialNode(id consensus.ID, addr string) {
 	mine := n.me.Hello()
 	mine.Want = id
+	isStale := lookup.Of(n.life.ctx).IsStale(addr)
 	conn, hello, err := handshake.Dial(n.life.ctx, addr, n.me, mine)
 	switch {
 	case errors.Is(err, handshake.ErrOtherCluster): // the node never votes in this one
@@ -290,7 +292,8 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 		conn.Close()
 		err = errors.New("another node answers there")
 	}
-	if err != nil && hello != nil { // in both of these cases
+	// Both cases prove that the node has ended, unless it may have moved from a stale IP address.
+	if err != nil && hello != nil && (!isStale || hello.Addr == addr) {
 		n.inbox.call(func(l *loop) { l.noteReplaced(id, hello) })
 		n.contacts.note(addr, false)
 	}

@@ -73,3 +73,17 @@ func TestDial(t *testing.T) {
 		})
 	}
 }
+
+func TestAddressGetsStaleInOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dns := new(fakedns.Server)
+		dns.Set("db", "10.0.0.1")
+		r := lookup.Of(dns.Context(t, new(memnet.Network)))
+		for _, delay := range []time.Duration{0, fakedns.Timeout, 5 * time.Second} {
+			dns.SetDelay(delay)
+			r.Prefetch("db:1")
+			time.Sleep(fakedns.Timeout + time.Second)
+			assert.Equal(t, delay == fakedns.Timeout, r.IsStale("db:1"), delay)
+		}
+	})
+}

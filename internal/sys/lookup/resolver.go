@@ -27,7 +27,8 @@ const (
 	// Late is the age of a lookup from which the last known addresses are used.
 	Late = 200 * time.Millisecond
 
-	maxNames = 4096 // a further name replaces any other one
+	maxAge   = 30 * time.Second // of an answer that is not stale; a usual TTL
+	maxNames = 4096             // a further name replaces any other one
 )
 
 // System is the machine's resolver and network. Tests have their own.
@@ -47,8 +48,9 @@ type Resolver struct {
 
 // result is what is known about a name. It is zero before the end of the first lookup.
 type result struct {
-	ips []string // of the latest answer
-	err error    // of the latest lookup
+	ips []string  // of the latest answer
+	at  time.Time // of that answer
+	err error     // of the latest lookup
 }
 
 // query is one lookup.
@@ -120,6 +122,22 @@ func (r *Resolver) Failure(addr string) error {
 	}
 }
 
+// IsStale reports whether the next dial of addr may use an address that no name server has confirmed
+// lately. r may be nil.
+func (r *Resolver) IsStale(addr string) bool {
+	host, _, ok := splitName(addr)
+	if !ok || r == nil {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var known result
+	if q := r.latest[host]; q != nil {
+		known = q.current()
+	}
+	return len(known.ips) > 0 && time.Since(known.at) > maxAge
+}
+
 // IsNotFound reports whether a name server has answered that a name has no address.
 func IsNotFound(err error) bool {
 	dns, ok := errors.AsType[*net.DNSError](err)
@@ -162,13 +180,14 @@ func (r *Resolver) runQuery(q *query) {
 	ctx, cancel := context.WithTimeout(r.life, Limit)
 	defer cancel()
 	ips, err := r.system.LookupHost(ctx, q.host)
+	at := time.Now()
 	switch {
 	case err == nil && len(ips) == 0:
 		err = &net.DNSError{Err: "no such host", Name: q.host, IsNotFound: true}
 	case err != nil && !IsNotFound(err):
-		ips = q.before.ips
+		ips, at = q.before.ips, q.before.at
 	}
-	q.after = result{ips, err}
+	q.after = result{ips, at, err}
 }
 
 func (q *query) isFirst() bool { return q.before.ips == nil && q.before.err == nil }
@@ -187,7 +206,9 @@ func (q *query) current() result {
 	if q.isDone() {
 		return q.after
 	}
-	return result{q.before.ips, &net.DNSError{Err: "no name server has answered yet", Name: q.host, IsTimeout: true}}
+	known := q.before
+	known.err = &net.DNSError{Err: "no name server has answered yet", Name: q.host, IsTimeout: true}
+	return known
 }
 
 // await returns what is known when the lookup or ctx has ended. If there are earlier addresses, it

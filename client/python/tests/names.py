@@ -68,8 +68,16 @@ db.get("/not-b")
 lookup = Lookup.of("two.test", 1)
 lookup.done.wait()
 assert [seconds for _, seconds, _ in lookup.turns(2)] == [1, 1]
-lookup.error_after([socket.timeout()])
-assert next(lookup.turns(2)) == ((socket.AF_INET, ("127.0.0.1", 1)), 2, False)
+together = [lookup.turns(100), lookup.turns(100)]
+for dial in together:
+    next(dial)
+skip(100)
+lookup.expire()
+lookup = Lookup.of("two.test", 1)
+for dial in together:
+    list(dial)
+(_, address), seconds, _ = next(lookup.turns(100))
+assert address == ("127.0.0.1", 1) and 50 < seconds < 70, (address, seconds)
 
 if "ON_LOOP" in globals():
     db.close()

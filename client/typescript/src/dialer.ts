@@ -15,6 +15,7 @@ export interface Tls {
 /** What is used of a TLSSocket. */
 export interface Socket {
   writable: boolean;
+  autoSelectFamilyAttemptedAddresses?: string[];
   on(event: string, call: (why: unknown) => void): unknown;
   setNoDelay(): unknown;
   ref(): unknown;
@@ -46,7 +47,7 @@ interface Handshake {
 /** Continues a late handshake with the next request. A new one would cost the node more work, and begin at the end of its queue. */
 export class Dialer {
   private readonly secureContext: object | undefined;
-  private readonly slowHosts = new Set<string>(); // that have failed: Node.js gives each of several addresses only 250 ms
+  private readonly slowHosts = new Set<string>(); // for whose next dial the 250 ms are too short that Node.js gives each of several addresses
   private readonly unfinished = new Map<string, Handshake>(); // at most one for each node
 
   /** Trusts only the certificates in `ca`, which is PEM, or else those of the system. */
@@ -81,7 +82,8 @@ export class Dialer {
 
   private begin({ host, port, servername, names }: Dial): Handshake {
     const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute name
-    const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: this.slowHosts.has(host) ? connectTime * 0.6 : undefined };
+    const isSlow = this.slowHosts.delete(host); // so the longer time lasts only while it helps
+    const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: isSlow ? connectTime * 0.6 : undefined };
     const socket = this.tls.connect({ ...route, servername: name, secureContext: this.secureContext, rejectUnauthorized: true });
     socket.setNoDelay();
     let timer: ReturnType<typeof after> | undefined;
@@ -91,9 +93,14 @@ export class Dialer {
     if (name) socket.on("lookup", awaitMachine); // a resolver can take longer
     else awaitMachine();
     for (const event of ["connect", "close"]) socket.on(event, () => clearTimeout(timer));
+    let isConnected = false;
+    socket.on("connect", () => {
+      isConnected = true;
+      if (isSlow && socket.autoSelectFamilyAttemptedAddresses?.length === 1) this.slowHosts.add(host);
+    });
     const failed = new Promise((_, reject) => {
       socket.on("error", (cause) => {
-        this.slowHosts.add(host);
+        if (!isSlow && !isConnected && (cause as { code?: string }).code !== "ECONNREFUSED") this.slowHosts.add(host);
         reject(new NotSent("no connection", { cause }));
       });
     });

@@ -1,7 +1,7 @@
 // The addresses of names in Node.js, also while no name server answers. doc/clients.md has the rules.
 import { importBuiltin } from "./disk.js";
 import { within } from "./time.js";
-import { lookupFresh, lookupLate } from "./timeouts.js";
+import { lookupFresh, lookupLate, lookupLateForFetch } from "./timeouts.js";
 
 interface Address {
   address: string;
@@ -28,6 +28,8 @@ class Lookup {
   failure: Error | undefined;
   /** Whether no lookup of the name has ended yet. */
   isFirst: boolean;
+  /** Whether the lookup before this one was too late for `fetch`, or has failed. */
+  readonly followsTrouble: boolean;
   ended = Infinity;
   readonly begun = performance.now();
   readonly done: Promise<void>;
@@ -35,6 +37,7 @@ class Lookup {
   constructor(host: string, before: Lookup | undefined) {
     [this.addresses, this.isFirst] = [before?.addresses ?? [], !before];
     this.failure = new Error(`lookup ${host}: no name server has answered yet`);
+    this.followsTrouble = before?.hindersFetch ?? false;
     this.done = this.run(host);
   }
 
@@ -60,9 +63,14 @@ class Lookup {
     return performance.now() < this.ended + (this.failure ? 0 : lookupFresh);
   }
 
+  /** Whether the lookup is open, has failed, or took so long that `fetch` would not connect in time. */
+  get hindersFetch(): boolean {
+    return this.failure !== undefined || this.ended - this.begun > lookupLateForFetch;
+  }
+
   /** Waits for the end. If there are earlier addresses, it waits only until the lookup is late. */
-  async settle(): Promise<void> {
-    await (this.addresses.length > 0 ? within(this.done, this.begun + lookupLate - performance.now()) : this.done);
+  async settle(late = lookupLate): Promise<void> {
+    await (this.addresses.length > 0 ? within(this.done, this.begun + late - performance.now()) : this.done);
   }
 }
 
@@ -98,8 +106,8 @@ export class Names {
   async hasOnlyOldAddress(host: string): Promise<boolean> {
     if (!needsLookup(host)) return false;
     const lookup = this.currentLookup(host);
-    if (lookup.addresses.length > 0) await lookup.settle();
-    return lookup.addresses.length > 0 && (lookup.failure !== undefined || lookup.ended - lookup.begun > lookupLate);
+    if (lookup.addresses.length > 0) await lookup.settle(lookup.followsTrouble ? lookupLate : lookupLateForFetch);
+    return lookup.addresses.length > 0 && lookup.hindersFetch;
   }
 
   /** Adds a late or failed lookup of a host to the text of an error. */

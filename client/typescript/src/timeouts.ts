@@ -4,6 +4,8 @@
 
 /** Milliseconds of a lookup, after which a connection uses the last known addresses. */
 export const lookupLate = 200;
+/** The same, for a request that then bypasses `fetch`, and so its proxy and certificates. */
+export const lookupLateForFetch = 1000;
 /** Milliseconds for which an answer replaces a lookup, so that a probe and its connection share one. */
 export const lookupFresh = 1000;
 

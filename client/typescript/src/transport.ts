@@ -56,24 +56,21 @@ export function trusting(ca: string): Transport {
 /** Returns `fetch`, but for a host whose lookup is late or fails: that is dialed at its last known address. */
 export function fetchOrDial(names: Names): Transport {
   const [secure, plain] = [dialing(true, undefined), dialing(false, undefined)];
-  const fetchUntil = new Map<string, number>(); // by origin: until then `fetch` has a connection, or has the next turn
+  const connectedUntil = new Map<string, number>(); // by origin: for how long `fetch` needs no lookup
+  const needFetch = new Set<string>(); // origins at which dialing has failed last: `fetch` may have a proxy or certificates
   return async (url, init) => {
     const { origin, protocol } = new URL(url);
-    const until = fetchUntil.get(origin) ?? -Infinity;
-    const mayConnect = performance.now() >= until || (until < Infinity && (init.isStream || init.afresh));
-    if (mayConnect && (await names.hasOnlyOldAddress(hostOf(url)))) {
-      return (protocol === "https:" ? secure : plain)(url, { ...init, names }).catch((why) => {
-        // `fetch` may have a proxy or a CA that this way lacks.
-        if (why instanceof NotSent && (why.cause as { code?: string } | undefined)?.code !== "ECONNREFUSED") fetchUntil.set(origin, Infinity);
-        throw why;
-      });
-    }
+    const mayConnect = init.isStream || init.afresh || performance.now() >= (connectedUntil.get(origin) ?? -Infinity);
+    const dials = mayConnect && !needFetch.has(origin) && (await names.hasOnlyOldAddress(hostOf(url)));
     try {
-      const answer = await fetch(url, init);
-      fetchUntil.set(origin, init.isStream ? -Infinity : performance.now() + fetchIdleTime);
+      const answer = await (dials ? (protocol === "https:" ? secure : plain)(url, { ...init, names }) : fetch(url, init));
+      if (dials && [401, 403].includes(answer.status) && !answer.headers.has("Doozer-Cluster")) needFetch.add(origin);
+      connectedUntil.set(origin, dials || init.isStream ? -Infinity : performance.now() + fetchIdleTime);
       return answer;
     } catch (why) {
-      fetchUntil.delete(origin);
+      connectedUntil.delete(origin);
+      if (!dials) needFetch.delete(origin);
+      else if (why instanceof NotSent || !init.signal?.aborted) needFetch.add(origin);
       throw why;
     }
   };

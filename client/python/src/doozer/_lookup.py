@@ -14,6 +14,7 @@ from ._timeouts import LOOKUP_FRESH, LOOKUP_LATE
 
 Address = tuple[int, tuple[Any, ...]]  # with its family
 
+_MOST = 0.6  # of the time that is left, so that a dead address does not keep a dial from the next one
 _NOT_FOUND = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
 
 
@@ -21,6 +22,7 @@ class Lookup:
     """Finds the addresses of a host. A name gets a thread of its own: the system can take longer than a request may."""
 
     latest: ClassVar[dict[tuple[str, int], Lookup]] = {}  # one for each host; a later request waits for the same one
+    _first: ClassVar[dict[tuple[str, int], int]] = {}  # the turn of the address with which a dial begins
 
     def __init__(self, host: str, port: int, before: Lookup | None) -> None:
         self._host, self._port = host, port
@@ -28,7 +30,6 @@ class Lookup:
         self.done = threading.Event()
         self._begun, self._fresh_until = time.monotonic(), inf
         self._addresses: list[Address] = before._addresses if before else []  # of the latest answer
-        self._timeouts: int = before._timeouts if before else 0  # how many dials have run out of time
         self._why: OSError | None = None
         if numeric := _numeric_addresses(host, port):
             self._addresses = numeric
@@ -71,20 +72,21 @@ class Lookup:
     def turns(self, timeout: float) -> Iterator[tuple[Address, float, bool]]:
         """Yield the latest known addresses, each with the seconds to connect, and whether it is the last one.
 
-        They share the time. On a slow network no share suffices, so after a timeout they take turns at getting all of it.
+        They share the time. On a slow network no equal share suffices, so after a timeout they take turns at getting most of it.
         """
-        addresses, timeouts, end = self._addresses, self._timeouts, time.monotonic() + timeout
-        count, seconds = len(addresses), timeout
+        addresses, begun, key = self._addresses, time.monotonic(), (self._host, self._port)
+        count, first = len(addresses), self._first.get(key, 0)
         for turn in range(count):
-            yield addresses[(timeouts + turn) % count], seconds if timeouts else timeout / count, turn == count - 1
-            seconds = end - time.monotonic()
-            if timeouts and seconds <= 0:
-                return
+            share, is_last = timeout / count, turn == count - 1
+            if first and count > 1:
+                share = max(share / 4, (begun + timeout - time.monotonic()) * (1 if is_last else _MOST))
+            yield addresses[(first + turn) % count], share, is_last
+        if count > 1 and time.monotonic() - begun >= timeout / count:  # all have failed, and not by refusals alone
+            self._first[key] = first + 1
 
     def error_after(self, failures: list[OSError]) -> OSError:
         """Note that a dial has failed at all addresses, and return its error."""
         self.expire()  # the name may have other addresses now
-        self._timeouts += any(isinstance(why, socket.timeout) for why in failures)
         late = socket.timeout(f"no address for the name {self._host} yet: its lookup is late")
         own = self._why if self.done.is_set() else late
         if not failures:

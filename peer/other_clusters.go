@@ -281,8 +281,6 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 // servesNextTo reports whether this cluster still works although a later one has quorum. That shows
 // a conflict with a node of an older release, which offers no line.
 func (n *node) servesNextTo(ctx context.Context, own, other recovery.Reply) bool {
-	ctx, cancel := context.WithTimeout(ctx, meetEvery)
-	defer cancel()
 	return other.Quorum && own.State.IsContinuedBy(other.State) && n.hasQuorum(ctx) && n.CatchUp(ctx) == nil
 }
 
@@ -295,8 +293,6 @@ func (n *node) recordLoss(ctx context.Context, holder recovery.Reply) {
 	last.Complete = false
 	last.LostAt = &proto.RecoverSource{Addr: holder.Addr, Journal: holder.Journal, Rev: holder.State.Rev}
 
-	ctx, cancel := context.WithTimeout(ctx, meetEvery)
-	defer cancel()
 	if _, err := n.setMembersFile(ctx, ctl.Last, recoveryreport.FormatRecovered(last)); err != nil {
 		n.remoteErrors.Warn("cannot record that a recovery has lost writes", "err", err)
 	}

@@ -122,12 +122,12 @@ func (b *backup) awaitOutvoted(ctx context.Context) {
 			continue
 		}
 		r := b.findRival(ctx)
-		served := r.addrs != nil && b.isServedBy(ctx, r.own)
-		refused := r.addrs != nil && !served && b.who.checkCoverage(r.nodeCluster) != nil
-		if r.wins() && (refused || served) {
+		lacksData := r.addrs != nil && b.who.checkCoverage(r.nodeCluster) != nil
+		if r.wins() && (lacksData || b.isServedBy(ctx, r.own)) {
 			return
 		}
 
+		refused := lacksData && !b.isServedBy(ctx, r.own)
 		if refused {
 			b.state.markFailing(status.Watch, r.whyWait())
 		} else if waits {

@@ -135,6 +135,9 @@ func wakeReader(c chan struct{}) {
 func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
 	var g grouper
 	filter := f.newRenewalFilter(ctx)
+	if filter != nil {
+		filter.learnFormat() // now, because the node may be gone when its first renewal arrives
+	}
 	var events []client.Event
 	for {
 		clear(events) // their values may be large

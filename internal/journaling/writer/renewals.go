@@ -23,8 +23,7 @@ type renewalFilter struct {
 	dropped func(droppedRevs) // is told when the latest record was
 }
 
-// newRenewalFilter returns a filter that reads the format when it meets the first renewal. It
-// returns nil for the journal of a member.
+// newRenewalFilter returns the filter for a watch, or nil for the journal of a member.
 func (f *follower) newRenewalFilter(ctx context.Context) *renewalFilter {
 	if f.saved != nil {
 		return nil
@@ -44,9 +43,7 @@ func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
 		return recs
 	}
 	if !r.known && slices.ContainsFunc(recs, isRenewal) {
-		if text, err := r.readFormat(); err == nil {
-			r.noteFormat(text)
-		}
+		r.learnFormat()
 	}
 	latest := recs[len(recs)-1].Rev
 	recs = slices.DeleteFunc(recs, func(rec *journal.Record) bool {
@@ -64,6 +61,13 @@ func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
 		r.dropped(droppedRevs{r.kept, latest})
 	}
 	return recs
+}
+
+// learnFormat tries to read the format. After a failure, the next renewal causes another attempt.
+func (r *renewalFilter) learnFormat() {
+	if text, err := r.readFormat(); err == nil {
+		r.noteFormat(text)
+	}
 }
 
 func (r *renewalFilter) noteFormat(text []byte) {

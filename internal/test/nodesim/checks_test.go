@@ -110,6 +110,7 @@ func TestChecksFindMissingProgress(t *testing.T) {
 	withSpare := layout{members: 1, spares: 1}
 	for want, s := range map[string]scenario{
 		"a does not serve":             on(three, kill.on("bc"), expectServing.on("a")),
+		"a completes no write":         on(three, deafen.on("a"), expectProgress.on("ab").by(time.Second)),
 		"b does not serve":             on(withSpare, isolate.on("b"), expectWhole.on("")),
 		"journal on b does not follow": on(withSpare, pauseJournal.on("b"), expectWhole.on("")),
 		"journal on z does not follow": on(one, pause.on("z"), expectWhole.on("")),

@@ -62,6 +62,15 @@
 // dead clients end neither early nor late. TestRandomIdleness has no load: it reads the journals of
 // an idle cluster, sends requests, breaks disks and cuts the power.
 //
+// # Lasting faults
+//
+// A cluster that only waits for the end of its faults passes the checks above. So in
+// TestRandomLastingFaults no fault ends (schedule_lasting.go). A majority stays connected, with any
+// delay and jitter up to slowestMessage, and has to keep serving within the times in liveness.go.
+// In the durable mode it then has to get over a power cut or a restart. The load and its checks run
+// as usual. On slow links a new connection takes four round trips, as with TLS and a secret.
+// script_slow_test.go has other exchanges on such links, such as a forced quorum.
+//
 // # Incidents
 //
 // TestRandomIncidents draws what people do outside of the assumptions (schedule_incidents.go):

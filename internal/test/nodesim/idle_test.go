@@ -3,6 +3,7 @@ package nodesim
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,7 +36,7 @@ func TestRandomIdleness(t *testing.T) {
 func runIdle(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
-		l := layout{members: 3, fast: seed%4 == 1, ledger: true}
+		l := layout{members: drawMembers(rand.New(rand.NewPCG(seed, 1))), fast: seed%4 == 1, ledger: true}
 		c := idleCluster{&rivals{world: newWorld(on(l), seed), t: t, seed: seed}}
 		defer c.close()
 		c.must(c.begin())
@@ -59,7 +60,7 @@ func (c idleCluster) expectPulsesOnDisk() {
 		rev, err := c.admin.Rev(c.t.Context())
 		c.must(err)
 		time.Sleep(time.Second)
-		for _, name := range "abc" {
+		for _, name := range c.layout.withJournals() {
 			c.must(c.hosts[name].withJournal(func(_ journal.Disk, a *journal.Archive) error {
 				_, err := a.At(rev, nil)
 				c.expect(err == nil, fmt.Sprint("a journal lacks a pulse: ", err))
@@ -140,14 +141,15 @@ func (c idleCluster) expectDiskFaults() {
 	c.doSteps(repairDisk.on("a"), expectWhole.on(""))
 }
 
-// Two members lose their power, and recover without the third one. It has pulses that their
+// All members but one lose their power, and recover without it. It has pulses that their
 // journals lack, and keeps its history nevertheless.
 func (c idleCluster) expectHistoryAtSurvivor() {
 	if c.layout.fast {
 		return // no watch crosses a recovery
 	}
-	c.doSteps(pauseJournal.on("ab"), seconds(2), isolate.on("c"), cutPower.on("ab"), start.on("ab"),
-		expectServing.on("ab"), reconnect.on(""), expectWhole.on(""))
+	others := without(c.layout.withJournals(), "c")
+	c.doSteps(pauseJournal.on(others), seconds(2), isolate.on("c"), cutPower.on(others), start.on(others),
+		expectServing.on(others), reconnect.on(""), expectWhole.on(""))
 	c.doSteps(expectHistory.on("c"))
 }
 
@@ -161,8 +163,9 @@ func (c idleCluster) expectRecovery() {
 	c.must(err)
 	defer watch.Close()
 
-	first := []string{"ab", "ac", "bc", "abc"}[c.rand.IntN(4)]
-	c.doSteps(cutPower.on("abc"), start.on(first), expectServing.on(first), start.on("abc"), expectWhole.on(""))
+	all, d := c.layout.withJournals(), draft{rand: c.rand}
+	first := d.some(all, oneOf(&d, len(all)/2+1, len(all)/2+1, len(all)-1, len(all)))
+	c.doSteps(cutPower.on(all), start.on(first), expectServing.on(first), start.on(all), expectWhole.on(""))
 	_, kept, err := c.admin.Get(ctx, markFile)
 	c.must(err)
 	c.expect(kept == c.marks[len(c.marks)-1].rev, "a write from before the power cut is lost")
@@ -170,7 +173,7 @@ func (c idleCluster) expectRecovery() {
 	c.must(err)
 	c.expect(began > seen, "the revisions have gone back")
 
-	c.doSteps(mark.on(""), expectNoAlarm.on(""), expectNoGap.on("z"), expectTimes.on("abc"), expectEqualTrees.on(""))
+	c.doSteps(mark.on(""), expectNoAlarm.on(""), expectNoGap.on("z"), expectTimes.on(all), expectEqualTrees.on(""))
 	if !c.layout.fast {
 		ev, err := watch.Next()
 		c.must(err)

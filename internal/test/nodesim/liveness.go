@@ -18,9 +18,9 @@ const slowestMessage = 500 * time.Millisecond
 
 // The times within which each member of a connected majority completes a write and then a read.
 const (
-	onsetTime   = 30 * time.Second  // after the faults have begun
-	steadyTime  = 30 * time.Second  // from then on
-	restartTime = 120 * time.Second // after the last of them has started again
+	onsetTime   = 20 * time.Second // after the faults have begun
+	steadyTime  = 10 * time.Second // from then on
+	restartTime = 2 * time.Minute  // after the last of them has started again
 )
 
 // retryPause is the time between a request that has failed and the next attempt.

@@ -21,6 +21,9 @@ func drawLasting(seed uint64) scenario {
 	}
 	l.idOrder = d.some(l.withJournals(), len(journalHosts))
 	most := d.some(journalHosts[:l.members], l.members/2+1)
+	if l.follower && d.oneIn(2) { // it reaches the majority, and has to serve too
+		most += followerHost
+	}
 
 	d.add(sleep(d.upTo(time.Second)))
 	d.drawCongestion()
@@ -77,7 +80,7 @@ func (d *draft) drawBrokenLinks(host string) {
 	}
 }
 
-// drawRestartAmong restarts one member of a majority, or cuts the power of some or all running nodes.
+// drawRestartAmong restarts one node of a majority, or cuts the power of some or all running nodes.
 func (d *draft) drawRestartAmong(most, running string) {
 	hosts := d.some(most, 1)
 	switch {

@@ -3,6 +3,8 @@ package nodesim
 import (
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // slowed returns a scenario in which the links of some hosts are as slow as the guarantees allow.
@@ -15,6 +17,8 @@ var slowScripts = map[string]scenario{
 		allowSplit.on("abc"), cutLink.on("az"), seconds(15), reconnect.on(""), cutLink.on("ab"), cutLink.on("ac"),
 		sleep(reportTime), supersede.on("a"), expectBackup.on("a"), reconnect.on(""), expectDecision.on("bc"),
 		endWaivers.on(""), settleFor.on("a")),
+	"the backup loses its node with the first renewal": slowed(three, backupHost,
+		sleep(2300*time.Millisecond), kill.on("abc"), seconds(7)),
 	"two survivors force a quorum": slowed(layout{members: 5, ledger: true}, "abcde",
 		allowLoss.on("abcde"), emptyDisk.on("cde"), endWaivers.on(""), seconds(10), forceQuorum.on("a"),
 		expectLedger.on("ab")),
@@ -28,6 +32,7 @@ var slowScripts = map[string]scenario{
 
 // No time limit keeps an exchange of many round trips from ever succeeding.
 func TestSlowScripts(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, s := range slowScripts {
 		t.Run(name, func(t *testing.T) {
 			if o := runLogged(t, s, 0); o.failure != nil {

@@ -289,7 +289,8 @@ func (d *draft) drawOldDisks() {
 // and no node can know that until the machines with the last copies return.
 func (d *draft) drawOldDiskInMajority() {
 	all := d.some(d.layout.withJournals(), d.slots)
-	down, old, last := all[:d.slots/2], all[d.slots/2:][:1], all[d.slots/2+1:]
+	minority, majority := (d.slots-1)/2, d.slots/2+1
+	down, old, last := all[:minority], all[minority:majority], all[majority:]
 	d.add(allowLoss.on(d.layout.withNodes()), cutPower.on(down), saveDisk.on(old), expectServing.on(old))
 	if d.oneIn(3) {
 		d.add(cutPower.on(old+last), start.on(old+last), expectServing.on(old))

@@ -120,7 +120,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) (*conn, error) {
 // stopped process.
 func (d *dialer) connect(ctx context.Context, addr string) (nc net.Conn, distance time.Duration, err error) {
 	dial, begun := d.dialWithResolver, time.Now()
-	if d.names == nil {
+	if d.names == nil && d.cfg.DialContext != nil {
 		dial = d.dialWithDeadline
 	}
 	if nc, err = dial(ctx, addr); err != nil {

@@ -127,10 +127,7 @@ func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string
 	if err != nil || string(id) == own {
 		return nodeCluster{}
 	}
-	other, err := readNodeCluster(func(path string) ([]byte, int64, error) {
-		wait.NextStep(ctx)
-		return c.Get(ctx, path)
-	})
+	other, err := readNodeCluster(func(path string) ([]byte, int64, error) { return c.Get(ctx, path) })
 	if err != nil {
 		return nodeCluster{}
 	}

@@ -18,7 +18,7 @@ var slowScripts = map[string]scenario{
 		sleep(reportTime), supersede.on("a"), expectBackup.on("a"), reconnect.on(""), expectDecision.on("bc"),
 		endWaivers.on(""), settleFor.on("a")),
 	"the backup loses its node with the first renewal": slowed(three, backupHost,
-		sleep(2300*time.Millisecond), kill.on("abc"), seconds(7)),
+		sleep(900*time.Millisecond), kill.on("abc"), seconds(7)),
 	"two survivors force a quorum": slowed(layout{members: 5, ledger: true}, "abcde",
 		allowLoss.on("abcde"), emptyDisk.on("cde"), endWaivers.on(""), seconds(10), forceQuorum.on("a"),
 		expectLedger.on("ab")),

@@ -136,7 +136,7 @@ func TestSpareCostsMemberNoHistory(t *testing.T) {
 	for name, restarts := range map[string]string{"known spare": "", "new spare": "d"} {
 		t.Run(name, func(t *testing.T) {
 			s := on(withSpares(3, 1), mark.on(""), isolate.on("a"), kill.on(restarts), start.on(restarts),
-				sleep(whileItAsksSpare), delayLinks.on("bc").by(20*time.Millisecond), reconnect.on(""),
+				sleep(whileItAsksSpare), delayLinks.on("bc").by(100*time.Millisecond), reconnect.on(""),
 				expectServing.on("a"), expectHistory.on("a"))
 			if o := runLogged(t, s, 0); o.failure != nil {
 				t.Fatal(describe(s, 0, o))

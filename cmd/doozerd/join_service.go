@@ -22,6 +22,7 @@ const (
 	joinWait         = 2 * time.Minute        // for a service that needs no further machine
 	joinPollInterval = 200 * time.Millisecond // between two looks at it
 	joinProbe        = 2 * time.Second        // for a connection or an answer
+	joinRead         = 6 * time.Second        // for a read, which a node answers within 5 s
 	joinJournals     = 10 * time.Second       // for the first reports of the journals
 )
 
@@ -177,13 +178,16 @@ func (v *joinVerb) awaitService(ctx context.Context, unit string, result func(is
 
 // hasQuorum reports whether the cluster answers a read with the installed files.
 func (v *joinVerb) hasQuorum(ctx context.Context) bool {
-	ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
+	dialing, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
 	defer cancel()
-	c, err := nodeLogin(v.machine).Dial(ctx, strings.Join(v.nodeAddrs(), ","))
+	c, err := nodeLogin(v.machine).Dial(dialing, strings.Join(v.nodeAddrs(), ","))
 	if err != nil {
 		return false
 	}
 	defer c.Close()
+
+	ctx, stop := context.WithTimeout(ctx, joinRead)
+	defer stop()
 	_, err = c.Rev(ctx)
 	return err == nil
 }

@@ -61,11 +61,21 @@ func TestRandomFaults(t *testing.T) {
 	modeltest.Run(t, 0, runRandom)
 }
 
+// quickSeed returns the first of seed, seed+stride and so on that draws at most three members. Larger
+// clusters take several times as long, and are left to the fresh seeds.
+func quickSeed(drawKind func(uint64) scenario, seed, stride uint64) uint64 {
+	for drawKind(seed).layout.members > 3 {
+		seed += stride
+	}
+	return seed
+}
+
 // The same, with the same faults each time.
 func TestFixedSeeds(t *testing.T) {
-	for seed := range uint64(4) {
+	for i := range uint64(4) {
+		seed := quickSeed(draw, i, 4)
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			if seed > 0 {
+			if i > 0 {
 				testenv.SkipIfRace(t)
 			}
 			runRandom(t, seed)
@@ -92,7 +102,8 @@ func TestRandomIncidents(t *testing.T) {
 
 // The same, with one incident of each kind.
 func TestFixedIncidents(t *testing.T) {
-	for seed := range uint64(len(incidents)) {
+	for kind := range uint64(len(incidents)) {
+		seed := quickSeed(drawIncident, kind, uint64(len(incidents)))
 		t.Run(incidentOf(seed).name, func(t *testing.T) { runIncident(t, seed) })
 	}
 }

@@ -49,8 +49,8 @@ func (m *Machine) delaysOthers() bool { return m.self.IsLastinglySlow() || m.isR
 // order. This does not hold if an answer takes too long.
 func (m *Machine) chooseNominator() *node {
 	to := m.self
-	if m.isCutOff() {
-		to = cmp.Or(m.findBridge(), m.self)
+	if bridge := m.findBridge(); bridge != nil {
+		to = bridge
 	} else if m.isFollower() || m.delaysOthers() {
 		if to = m.forwardTarget(); to == nil && !m.isFollower() {
 			to = m.self

@@ -1,12 +1,12 @@
 package consensus
 
-// A member without links to a majority gets a mutation chosen only if another one finds it while it
-// fills that member's slots. That takes several round trips and attempts. So if it hears a member
-// that hears a majority, it uses that one as a bridge: it forwards its own mutations, and those of
-// followers. A restarted node may reach only this member, and needs writes to take its slot.
+// A partitioned member gets no mutation chosen. If it hears a member that hears a majority, it uses
+// that one as a bridge: it forwards its own mutations, and those of followers. So a restarted node
+// that reaches only this member can take its slot, and add the vote that this member lacks. If the
+// bridge is lost, a follower's mutations end by its own timeout, since no message says "unknown".
 
-// isCutOff reports whether this node is a member, and has links to less than a majority. A silence
-// does not count, since it mostly ends before forwarding would pay.
+// isCutOff reports whether this node is a member, and has links to less than a majority. Without a
+// bridge it then refuses forwarded mutations. A silence does not count, since it mostly ends soon.
 func (m *Machine) isCutOff() bool {
 	if !m.self.IsPartitioned() || m.isFollower() {
 		return false
@@ -14,8 +14,12 @@ func (m *Machine) isCutOff() bool {
 	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
 }
 
-// findBridge returns the fittest member that hears this node and a majority, or nil.
+// findBridge returns the fittest member that hears this node and a majority, if this node needs
+// one. Otherwise it returns nil.
 func (m *Machine) findBridge() (best *node) {
+	if !m.self.IsPartitioned() || m.isFollower() {
+		return nil
+	}
 	for _, x := range m.currentConfig().nodes {
 		isHeardByX := func(y *node) bool { return x.Hears(y.Peer) }
 		isBridge := m.fitnessOf(x) != unfit && !x.IsSuspect() && m.holdsForQuorum(isHeardByX)

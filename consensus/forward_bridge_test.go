@@ -71,3 +71,20 @@ func TestRefusalsOfBridgeKeepOrder(t *testing.T) {
 	c.pass(3 * time.Second)
 	assert.T(t, c.mustEnd("z", 1, OK).Seqn < c.mustEnd("z", 2, OK).Seqn)
 }
+
+// The links of f and g stay open, but f hears only a, and g only f. Both learn that their slots are filled.
+func TestPartitionedMembersUseUpNoWindow(t *testing.T) {
+	const alpha = 1024
+	c := newCluster(t, alpha, "a", "b", "c", "d", "e", "f", "g")
+	c.drop = func(from, to ID, _ *Message) bool {
+		link := min(from, to) + max(from, to)
+		return max(from, to) > "e" && link != "af" && link != "fg"
+	}
+	c.pass(time.Second)
+	c.propose("f", 1)
+	c.propose("g", 2)
+	c.pass(DefaultTimeout + time.Second)
+	c.mustEnd("f", 1, OK)
+	c.mustEnd("g", 2, Readonly)
+	assert.T(t, c.ms["a"].highestInUse < alpha/4, c.ms["a"].highestInUse)
+}

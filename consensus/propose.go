@@ -64,10 +64,10 @@ func (m *Machine) nominateQueued() {
 		}
 
 		to := m.self
-		switch isCutOff := m.isCutOff(); {
-		case p.from == nil, isCutOff && !m.isMember(p.from) && m.findBridge() != nil:
+		switch {
+		case p.from == nil, !m.isMember(p.from) && m.findBridge() != nil:
 			to = m.chooseNominator()
-		case isCutOff, m.isFollower(), p.from.passedOn > 0: // p must not overtake those
+		case m.isCutOff(), m.isFollower(), p.from.passedOn > 0: // p must not overtake those
 			m.refuseQueued(p.from) // with p
 			continue
 		}
@@ -83,10 +83,19 @@ func (m *Machine) nominateQueued() {
 		if s == 0 || m.proposals.inflight > 0 && m.proposals.inflight+int64(len(p.value)) > m.cfg.MaxInflight {
 			return
 		}
+		if m.leapsInVain(s) {
+			return
+		}
 		m.proposals.queue.pop()
 		m.nominateAt(s, p)
 	}
 	m.forwards.waitsSince = 0
+}
+
+// leapsInVain reports whether this node is partitioned, and its slot s lies beyond those that others
+// have filled. Each mutation there would use up half a window, faster than a slow member can follow.
+func (m *Machine) leapsInVain(s int64) bool {
+	return m.self.IsPartitioned() && s > m.highestInUse+m.cfg.Alpha/4
 }
 
 // nominateAt nominates p at s, the next slot of this node.

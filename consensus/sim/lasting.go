@@ -93,15 +93,18 @@ func drawLag(r *rand.Rand) lag {
 	return lag{pick(r, 0, span(r, 0, hi), hi), hi}
 }
 
-// slowNetwork gives all links the same delay and jitter, or each link its own.
+// slowNetwork gives the same delay and jitter to all links or to those of one node, or to each link
+// its own.
 func (c *Cluster) slowNetwork() {
-	l, uneven := drawLag(c.rand), chance(c.rand, 0.4)
+	l, kind, one := drawLag(c.rand), c.rand.IntN(3), c.rand.IntN(len(c.nodes))
 	for a := range c.nodes {
 		for b := range a {
-			if uneven {
-				l = drawLag(c.rand)
+			switch {
+			case kind == 0:
+				c.slowLink(a, b, drawLag(c.rand))
+			case kind == 1, a == one, b == one:
+				c.slowLink(a, b, l)
 			}
-			c.slowLink(a, b, l)
 		}
 	}
 }

@@ -80,9 +80,9 @@
 // A node that stops without closing its connections counts as lost after three times
 // Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).
 // The node may only be busy, so the client returns to that connection if it answers before another
-// node does. For the same reason the client waits up to 30 s for a handshake, and tries further nodes
-// meanwhile. It also leaves a node that has lost the majority of its cluster, or whose renewals are
-// late. This is how calls and watches notice it:
+// node does. For the same reason the client waits up to 30 s for each answer of a handshake, and
+// tries further nodes meanwhile. It also leaves a node that has lost the majority of its cluster, or
+// whose renewals are late. This is how calls and watches notice it:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
 //     is answered or its context ends.

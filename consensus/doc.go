@@ -36,7 +36,7 @@
 //   - INVITE and RSVP: prepare and promise. NOMINATE and VOTE: accept and accepted. REJECT: nack.
 //     LEARN: commit.
 //   - to fill: to run a higher round on the slots of a silent member (revocation). The setting fill
-//     says how long a member may be silent.
+//     says how long a member may be silent on a quiet network.
 //   - to shun: to remove a silent member.
 //   - in use: an entry at which a mutation was nominated, voted for or learned, or for which a
 //     reader waits.

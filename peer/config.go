@@ -109,8 +109,8 @@ type Config struct {
 	// they give the slot to a spare, or leave it as it is. It is at least ten times Fill.
 	Timeout time.Duration
 
-	// Fill is how long a member may be silent before writes continue without it, from 10 ms to 10
-	// s.
+	// Fill is how long a member may be silent before writes continue without it, from 10 ms to
+	// 10 s. A slow network lengthens that time.
 	Fill time.Duration
 
 	// Prefer says what stays quick if members are far apart. All nodes of a cluster should have the

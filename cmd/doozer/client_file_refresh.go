@@ -34,7 +34,7 @@ may do that. Prints each change, or "unchanged".
     added 10.0.0.4:8046
 
 - Another address stays if it answers, as that of a load balancer does. So does
-  an only URL on another host than the nodes, even if it does not answer.
+  the file's only URL if its host is not a node's, even without an answer.
 - If no address of a file with a CA works, name a node with -a.
 `,
 	setup: func(fs *flag.FlagSet) action {

@@ -139,7 +139,7 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	fs.Var(timeFlag{withDefault(&cfg.Timeout, 60*time.Second), false}, "timeout",
 		"evict a member that is unreachable for this `time`. With data directories, only if a spare takes its slot")
 	fs.Var(timeFlag{withDefault(&cfg.Fill, 70*time.Millisecond), false}, "fill",
-		"the `time` after which writes continue without an unreachable member")
+		"the `time` after which writes continue without an unreachable member; a slow network lengthens it")
 	fs.StringVar((*string)(&cfg.Prefer), "prefer", "",
 		"what stays fast across regions: writes, which skip the farthest members, or reads, which every member "+
 			"answers locally. All nodes need the same `choice` (default: writes, or reads if -fill is above its "+

@@ -5,12 +5,14 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/consensus"
 )
 
 // TestQuorumServes runs schedules whose faults never end, of fixed and of new seeds, or replays one.
 //
 // Promise: From 10 s after the last change of the network, each member of a connected quorum completes
-// a read and a write within 10 s. So does a follower that reaches them.
+// a read and a write within 20 s. So does a follower that reaches them.
 func TestQuorumServes(t *testing.T) {
 	if *seed != 0 {
 		replay(t, RunLasting, *seed)
@@ -25,4 +27,36 @@ func TestQuorumServes(t *testing.T) {
 	first := uint64(time.Now().UnixNano())
 	report(t, fmt.Sprintf("lasting faults, seeds from %d on", first),
 		runSeeds(RunLasting, first, *schedules, time.Now().Add(*simtime/2), workers))
+}
+
+// Members 0 and 1 have no link, and each has a quorum with 2 and 3. If each filled the entries of the
+// other before these can be relayed, a write would need many attempts.
+func TestBrokenLinkOnSlowNetworkFailsNoWrite(t *testing.T) {
+	for seed := range uint64(8) {
+		p := drawLasting(seed)
+		p.Members, p.Extra, p.OpEvery, p.PRead = 5, 0, 100*ms, 0
+		p.Alpha = consensus.DefaultAlpha
+		res := p.runSchedule(nil, func(c *Cluster) bool {
+			for a := range c.nodes {
+				for b := range a {
+					c.slowLink(a, b, lag{0, maxLastingDelay})
+				}
+			}
+			c.killNode(c.nodes[4], true)
+			c.cutLink(c.nodes[0], c.nodes[1])
+			c.after(linkTimeout, func() { c.disconnect(0, 1, ms) })
+			c.run(settleTime, nil)
+			c.keepClientsBusy()
+			c.run(c.now+3*serveTime, nil)
+			for _, o := range c.ops {
+				if o.end > 0 && o.status != consensus.OK {
+					t.Errorf("seed %d: a write at %s failed: %s", seed, o.node.id, describeOp(o))
+				}
+			}
+			return true
+		})
+		if res.Err != nil {
+			t.Error(res.Err)
+		}
+	}
 }

@@ -13,7 +13,7 @@
 //	             silence limit                            forwarded to it, but see IsHeldUp
 //	deaf         its heartbeats do not list this node     after 1.5 s, no writes are forwarded to
 //	                                                      x, and timeouts do not follow it
-//	suspect      it is silent, deaf, or behind its        its slots in use are filled sooner; x
+//	suspect      it is silent, deaf, or behind its        a stuck log fills all its used slots; x
 //	             window                                   gets no read lease
 //	partitioned  it has two-way links with less than a    its slots are filled ahead of use; x
 //	             quorum                                   fills none, and is the last choice for
@@ -47,9 +47,9 @@
 //	or a partition has an effect  of the RTT, less fill
 //	to repeat a message           1.25 RTT                                fill / 4
 //	for another member's round    2.5 RTT                                 fill / 2
-//	for a healthy owner's entry   2.5 RTT                                 fill
-//	for a suspect owner's entry   fill; while its link lasts, also the    fill
-//	                              doubt, and a base RTT above 9 ms
+//	for an owner's entry          2.5 RTT                                 fill
+//	if it is partitioned and      fill; while its link lasts, also the    fill
+//	suspect                       doubt, and a base RTT above 9 ms
 //
 // The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill. Read
 // leases follow none of these waits, because a recovery has to know their limit.

@@ -47,12 +47,13 @@ func (d *Detector) RoundWait() int64 { return max(d.fill/2, d.expectedRTT()/2*5)
 // AnswerWait returns how long this node waits for healthy members before it does something else.
 func (d *Detector) AnswerWait() int64 { return max(d.fill, d.RoundWait()) }
 
-// OwnerWait returns how long the log waits for an entry of p. A suspect member in another region
-// gets a round trip more than fill, which is what a lost packet costs: a round that begins too early
-// takes two.
+// OwnerWait returns how long the log waits for an entry of p. While p has a quorum, its entries
+// arrive through other members, even if this node does not hear it. A partitioned member in another
+// region gets a round trip more than fill, which is what a lost packet costs: a round that begins too
+// early takes two.
 func (p *Peer) OwnerWait() int64 {
 	switch {
-	case !p.IsSuspect():
+	case !p.IsSuspect() || !p.partitioned:
 		return p.d.AnswerWait()
 	case !p.linked:
 		return p.d.fill

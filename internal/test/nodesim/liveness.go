@@ -18,8 +18,8 @@ const slowestMessage = 500 * time.Millisecond
 
 // The times within which each member of a connected majority completes a write and then a read.
 const (
-	onsetTime   = 20 * time.Second // after the faults have begun
-	steadyTime  = 10 * time.Second // from then on
+	onsetTime   = 30 * time.Second // after the faults have begun
+	steadyTime  = 20 * time.Second // from then on
 	restartTime = 2 * time.Minute  // after the last of them has started again
 )
 

@@ -64,8 +64,8 @@ func TestDeathsBetweenRegions(t *testing.T) {
 		trips  [][]int64
 		pauses []int64 // the limit if that site dies, in milliseconds
 	}{
-		{threeRegions, []int64{600, 400, 40}},
-		{continents, []int64{850, 600, 45}},
+		{threeRegions, []int64{600, 280, 40}},
+		{continents, []int64{850, 450, 45}},
 	} {
 		for dead, limit := range tt.pauses {
 			h := newJournaledSites(t, 1, tt.trips)

@@ -48,8 +48,8 @@
 //	to repeat a message           1.25 RTT                                fill / 4
 //	for another member's round    2.5 RTT                                 fill / 2
 //	for an owner's entry          2.5 RTT                                 fill
-//	if it is partitioned and      fill; while its link lasts, also the    fill
-//	suspect                       doubt, and a base RTT above 9 ms
+//	if it is suspect, and others  fill; while its link lasts, also the    fill
+//	do not relay its entries      doubt, and a base RTT above 9 ms
 //
 // The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill. Read
 // leases follow none of these waits, because a recovery has to know their limit.

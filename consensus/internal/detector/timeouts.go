@@ -47,13 +47,18 @@ func (d *Detector) RoundWait() int64 { return max(d.fill/2, d.expectedRTT()/2*5)
 // AnswerWait returns how long this node waits for healthy members before it does something else.
 func (d *Detector) AnswerWait() int64 { return max(d.fill, d.RoundWait()) }
 
-// OwnerWait returns how long the log waits for an entry of p. While p has a quorum, its entries
-// arrive through other members, even if this node does not hear it. A partitioned member in another
-// region gets a round trip more than fill, which is what a lost packet costs: a round that begins too
-// early takes two.
+// isRelayed reports whether p has a quorum, so that its entries arrive at least through other
+// members. Just after p fell silent, their reports are too old to show that.
+func (p *Peer) isRelayed() bool {
+	return !p.partitioned && (p.IsHeard() || p.silence() > p.d.AnswerWait())
+}
+
+// OwnerWait returns how long the log waits for an entry of p. A suspect member in another region
+// gets a round trip more than fill, which is what a lost packet costs: a round that begins too early
+// takes two.
 func (p *Peer) OwnerWait() int64 {
 	switch {
-	case !p.IsSuspect() || !p.partitioned:
+	case !p.IsSuspect() || p.isRelayed():
 		return p.d.AnswerWait()
 	case !p.linked:
 		return p.d.fill

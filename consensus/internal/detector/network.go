@@ -22,7 +22,7 @@ type network struct {
 // measureNetwork updates d.network. A missing answer counts by its age, so the RTT rises as soon as
 // the network slows down, a whole round trip before the first late answer. A gap counts only when it
 // has ended, so a node that is cut off notices that at once. And it counts only as far as the RTT
-// leaves room for such jitter: prompt answers show that it was a pause, which is over.
+// at the last message leaves room for such jitter: a prompt answer shows that it was a pause.
 func (d *Detector) measureNetwork() {
 	g := d.groups[0]
 	var bufs [3][MaxMembers]int64
@@ -33,13 +33,14 @@ func (d *Detector) measureNetwork() {
 			needed--
 			continue
 		}
-		rtt := slowFills * d.fill // a follower measures none
+		latestRTT := slowFills * d.fill // a follower measures none
 		if p.linked && asks {
-			rtt = max(p.trips.longest, p.unansweredFor())
+			latestRTT = p.heardAt - p.answeredTo
+			rtt := max(p.trips.longest, p.unansweredFor())
 			rtts, rises = append(rtts, rtt), append(rises, rtt-p.trips.Base)
 		}
 		if p.IsHeard() && !p.IsSurelyDeaf() {
-			gaps = append(gaps, min(p.gaps.longest(), rtt+d.idleBeatInterval()))
+			gaps = append(gaps, min(p.gaps.longest(), latestRTT+d.idleBeatInterval()))
 		}
 	}
 	d.network = network{delayOfQuorum(rtts, needed), delayOfQuorum(rises, needed), delayOfQuorum(gaps, needed)}

@@ -137,3 +137,16 @@ func TestQueuedLinkMayBeSilentForLonger(t *testing.T) {
 		assert.Equal(t, []int64{fill, limit * ms}, []int64{d.b.SilenceLimit(), d.c.SilenceLimit()})
 	}
 }
+
+// TTLs count while a node has quorum, so a lapse that it notices late ends them early.
+func TestRepeatedLapseIsNoticedAtOnce(t *testing.T) {
+	for _, up := range []int64{10, 1000} {
+		d := newTrio()
+		d.pass(1000, prompt, prompt)
+		d.pass(1000, dead, dead)
+		d.pass(10, link{10, 1000}, link{10, 1000})
+		d.pass(up, prompt, prompt)
+		d.pass(80, dead, dead)
+		assert.T(t, d.self.IsPartitioned(), up)
+	}
+}

@@ -44,7 +44,7 @@ func (cfg *Config) KeepAnnouncing(
 		if len(others) == 0 || hearsMajority(info(ctx)) {
 			break
 		}
-		announceTo(ctx, me, others)
+		announceTo(ctx, me, append(others, unregisteredSeeds(st.View(), cfg.seeds())...)) // all members may have moved
 		if !wait.Sleep(ctx, announceEvery) {
 			return
 		}

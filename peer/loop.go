@@ -117,6 +117,7 @@ func (l *loop) tick() {
 		l.clients.expire(l.now)
 		l.keepLinks()
 		l.keepTime()
+		l.noteSickness()
 	}
 }
 

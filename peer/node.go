@@ -53,6 +53,7 @@ type node struct {
 	awaitedAt    atomic.Int64         // see awaitNews
 	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
+	sick         atomic.Bool          // see noteSickness
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	links        handshake.LimitedLog // logs links that begin and end
 	serving      atomic.Bool          // clients are served: see isServing

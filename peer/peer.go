@@ -180,6 +180,7 @@ func openInstance(
 		Peer:    n.acceptPeer,
 		Pollers: n.pollers,
 		HasTLS:  cfg.Keys != nil,
+		Sick:    &n.sick,
 		Status:  n.Status,
 		Sync:    n.CatchUp,
 		Closed:  n.reasonClosed,

@@ -23,6 +23,7 @@ type Answer struct {
 	Changed  int64
 	Lifetime int64 // in milliseconds
 	TimeLeft int64
+	Sick     bool
 	Failed   bool // the response has an ErrCode
 	ErrCode  Response_Err
 	Detail   []byte // of the error
@@ -64,6 +65,8 @@ func (a *Answer) Decode(frame []byte) error {
 			a.Lifetime = int64(r.Varint())
 		case 31:
 			a.TimeLeft = int64(r.Varint())
+		case 32:
+			a.Sick = r.Varint() != 0
 		case 100:
 			a.Failed, a.ErrCode = true, Response_Err(r.Varint())
 		case 101:

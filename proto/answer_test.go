@@ -28,6 +28,7 @@ func fullAnswer() *Response {
 		Changed:   proto.Int64(8),
 		Lifetime:  proto.Int64(9),
 		TimeLeft:  proto.Int64(10),
+		Sick:      proto.Bool(true),
 	}
 }
 
@@ -46,6 +47,7 @@ func flatAnswer(m *Response) Answer {
 		Changed:  m.GetChanged(),
 		Lifetime: m.GetLifetime(),
 		TimeLeft: m.GetTimeLeft(),
+		Sick:     m.GetSick(),
 	}
 	if m.Previous != nil {
 		a.Previous, _ = proto.Marshal(m.Previous)
@@ -71,6 +73,7 @@ func sameAnswer(a, b Answer) bool {
 	return same(a.Path, b.Path) && same(a.Value, b.Value) && same(a.Detail, b.Detail) && same(a.Origin, b.Origin) &&
 		same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes &&
 		same(a.Reason, b.Reason) && a.Tag == b.Tag && a.Lifetime == b.Lifetime && a.TimeLeft == b.TimeLeft &&
+		a.Sick == b.Sick &&
 		a.Flags == b.Flags && a.Len == b.Len && a.Rev == b.Rev && a.Failed == b.Failed && a.ErrCode == b.ErrCode
 }
 

@@ -967,6 +967,7 @@ type Response struct {
 	Changed       *int64                 `protobuf:"varint,26,opt,name=changed" json:"changed,omitempty"`                   // with at, and in the first response with a page: the latest change of a file in that directory
 	Lifetime      *int64                 `protobuf:"varint,30,opt,name=lifetime" json:"lifetime,omitempty"`                 // of a STAT with Request.full and without rev: in milliseconds; missing if the file has none
 	TimeLeft      *int64                 `protobuf:"varint,31,opt,name=time_left,json=timeLeft" json:"time_left,omitempty"` // with lifetime: the file stays at least so many milliseconds
+	Sick          *bool                  `protobuf:"varint,32,opt,name=sick" json:"sick,omitempty"`                         // of any response: a majority of the members calls this node sick, so prefer another one
 	ErrCode       *Response_Err          `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string                `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
 	Reason        *string                `protobuf:"bytes,102,opt,name=reason" json:"reason,omitempty"` // a stable name for the cause, if err_code has several: see reasons.go. Nodes up to 1.1.0 send none
@@ -1102,6 +1103,13 @@ func (x *Response) GetTimeLeft() int64 {
 	return 0
 }
 
+func (x *Response) GetSick() bool {
+	if x != nil && x.Sick != nil {
+		return *x.Sick
+	}
+	return false
+}
+
 func (x *Response) GetErrCode() Response_Err {
 	if x != nil && x.ErrCode != nil {
 		return *x.ErrCode
@@ -1220,7 +1228,7 @@ const file_client_proto_rawDesc = "" +
 	"\x04LESS\x10\x01\x12\t\n" +
 	"\x05EQUAL\x10\x02\x12\v\n" +
 	"\aGREATER\x10\x04\x12\a\n" +
-	"\x03NOT\x10\b\"\xc4\x05\n" +
+	"\x03NOT\x10\b\"\xd8\x05\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -1235,7 +1243,8 @@ const file_client_proto_rawDesc = "" +
 	"\bprevious\x18\x19 \x01(\v2\x10.doozer.ResponseR\bprevious\x12\x18\n" +
 	"\achanged\x18\x1a \x01(\x03R\achanged\x12\x1a\n" +
 	"\blifetime\x18\x1e \x01(\x03R\blifetime\x12\x1b\n" +
-	"\ttime_left\x18\x1f \x01(\x03R\btimeLeft\x12/\n" +
+	"\ttime_left\x18\x1f \x01(\x03R\btimeLeft\x12\x12\n" +
+	"\x04sick\x18  \x01(\bR\x04sick\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
 	"err_detail\x18e \x01(\tR\terrDetail\x12\x16\n" +

@@ -432,6 +432,18 @@ func (m *Response) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
+	if m.Sick != nil {
+		i--
+		if *m.Sick {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.TimeLeft != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.TimeLeft))
 		i--
@@ -731,6 +743,9 @@ func (m *Response) SizeVT() (n int) {
 	}
 	if m.TimeLeft != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.TimeLeft))
+	}
+	if m.Sick != nil {
+		n += 3
 	}
 	if m.ErrCode != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.ErrCode))

@@ -84,7 +84,7 @@ func newConn(srv *Server, nc net.Conn) *conn {
 	c := &conn{
 		srv:     srv,
 		cfg:     cfg,
-		scratch: scratch{store: cfg.Store},
+		scratch: scratch{store: cfg.Store, nodeSick: cfg.Sick},
 		first:   true, pending: true, open: cfg.Closed == nil, live: &srv.live,
 		debug: cfg.Log.Enabled(context.Background(), slog.LevelDebug),
 	}

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"sync/atomic"
+
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/served"
@@ -50,6 +52,7 @@ func failed(err error) *reply { return &reply{err: err} }
 // to. All responses use the same one, so they cost no allocations.
 type scratch struct {
 	store    *store.Store // knows how old its history is
+	nodeSick *atomic.Bool // Config.Sick
 	msg      proto.Response
 	tag      int32
 	flags    int32
@@ -64,6 +67,7 @@ type scratch struct {
 	code     proto.Response_Err
 	detail   string
 	reason   string
+	sick     bool
 }
 
 // fill returns the message for a reply to the request s. It is valid until the next call.
@@ -71,7 +75,11 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m := &a.msg
 	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created = nil, nil, nil, nil, nil, nil, nil
 	m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil
-	m.Lifetime, m.TimeLeft, m.Reason = nil, nil, nil
+	m.Lifetime, m.TimeLeft, m.Reason, m.Sick = nil, nil, nil, nil
+	a.sick = a.nodeSick != nil && a.nodeSick.Load()
+	if a.sick {
+		m.Sick = &a.sick
+	}
 	if s.hasTag {
 		a.tag = s.tag
 		m.Tag = &a.tag

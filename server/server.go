@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
@@ -101,6 +102,10 @@ type Config struct {
 
 	// HasTLS says that clients connect with TLS. They then get more time to move: see Spread.
 	HasTLS bool
+
+	// Sick is true while a majority of the members calls the node sick. Each response says so then.
+	// nil: the node is never sick.
+	Sick *atomic.Bool
 
 	// Pollers read the connections, which are spread over them evenly. Their after function must do
 	// what Node.Hurry does. None: each connection has a goroutine that reads it.

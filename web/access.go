@@ -59,6 +59,7 @@ func (rq *request) route() error {
 	if forced != "" {
 		h.Set(forcedHeader, forced)
 	}
+	rq.setSickHeader(h)
 	if err := rq.admit(); err != nil { // only now: a stranger gets none
 		return err
 	}

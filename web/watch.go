@@ -271,6 +271,7 @@ func (w *watchStream) SendAway() {
 // reports no event for it, but remembers the id.
 func (w *watchStream) addBeat() {
 	w.out.borrow()
+	w.out.buf = w.appendSickComment(w.out.buf)
 	w.out.buf = append(w.sent.appendTo(append(w.out.buf, ": up to here\nid: "...)), "\n\n"...)
 }
 

@@ -2,13 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"maps"
 	"strings"
@@ -34,7 +27,7 @@ const (
 // logins are the users that act through this program. Each has a connection to the cluster of its
 // own, so the cluster decides what it may do, and notes it as the author of its changes.
 type logins struct {
-	key  tokenKey
+	keys tokenKeys
 	open func(ctx context.Context, credential string) (*userConn, error)
 
 	mu           sync.Mutex
@@ -92,8 +85,8 @@ type tokenUse struct {
 }
 
 // newLogins returns a table without users. Their connections end with ctx.
-func newLogins(ctx context.Context, key tokenKey, open func(context.Context, string) (*userConn, error)) *logins {
-	l := &logins{key: key, open: open, byCredential: make(map[string]*login), tokens: make(map[string]*tokenUse)}
+func newLogins(ctx context.Context, keys tokenKeys, open func(context.Context, string) (*userConn, error)) *logins {
+	l := &logins{keys: keys, open: open, byCredential: make(map[string]*login), tokens: make(map[string]*tokenUse)}
 	go l.expire(ctx)
 	return l
 }
@@ -148,7 +141,7 @@ func (l *logins) authenticate(ctx context.Context, credential string) (token str
 	if err := l.verify(ctx, u, conn); err != nil {
 		return "", err
 	}
-	return l.key.newToken(credential, time.Now().Add(tokenLife)), nil
+	return l.keys.newToken(credential, time.Now().Add(tokenLife)), nil
 }
 
 // verify asks the cluster whether it still accepts a user, whose connection may be older than a
@@ -180,7 +173,7 @@ func (l *logins) use(ctx context.Context, token string) (s *services, done func(
 func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, done func(error) error, err error) {
 	credential, ok := l.credentialOf(token, time.Now())
 	if !ok {
-		credential, ok = l.key.open(token, time.Time{}) // it stays expired for other calls
+		credential, ok = l.keys.open(token, time.Time{}) // it stays expired for other calls
 	}
 	if !ok {
 		return nil, nil, rpctypes.ErrGRPCInvalidAuthToken
@@ -214,7 +207,7 @@ func (l *logins) credentialOf(token string, now time.Time) (credential string, o
 		t.used = now
 		return t.credential, true
 	}
-	if credential, ok = l.key.open(token, now); ok && len(l.tokens) < maxTokens {
+	if credential, ok = l.keys.open(token, now); ok && len(l.tokens) < maxTokens {
 		l.tokens[token] = &tokenUse{credential, now}
 	}
 	return credential, ok
@@ -273,47 +266,4 @@ func (l *logins) makeRoom() bool {
 		l.remove(idle)
 	}
 	return idle != nil
-}
-
-// tokenKey encrypts the tokens that users get when they log in. A token has the name and secret of
-// its user, so the programs need no common memory: all that were started with the same secret
-// accept each other's tokens.
-type tokenKey struct{ cipher.AEAD }
-
-// newTokenKey derives the key from the secret of the program. Without a secret, no other program
-// knows the key.
-func newTokenKey(secret string) (tokenKey, error) {
-	if secret == "" {
-		secret = rand.Text()
-	}
-	key, err := hkdf.Key(sha256.New, []byte(secret), nil, "tokens of doozer-etcd", 32)
-	if err != nil {
-		return tokenKey{}, err
-	}
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return tokenKey{}, err
-	}
-	aead, err := cipher.NewGCMWithRandomNonce(block)
-	return tokenKey{aead}, err
-}
-
-// newToken returns a token for a user's name and secret, as in "deploy:6MSKHYCO3WEZ2U3LTODGJ74JPK".
-func (k tokenKey) newToken(credential string, expires time.Time) string {
-	plain := binary.BigEndian.AppendUint64(nil, uint64(expires.Unix()))
-	return base64.RawURLEncoding.EncodeToString(k.Seal(nil, nil, append(plain, credential...), nil))
-}
-
-// open returns the name and secret in a token. It is not ok if the token has expired, or comes from
-// elsewhere.
-func (k tokenKey) open(token string, now time.Time) (credential string, ok bool) {
-	sealed, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil {
-		return "", false
-	}
-	plain, err := k.Open(nil, nil, sealed, nil)
-	if err != nil || len(plain) < 8 || now.Unix() >= int64(binary.BigEndian.Uint64(plain)) {
-		return "", false
-	}
-	return string(plain[8:]), true
 }

@@ -34,7 +34,7 @@ func (c *fakeCluster) open(_ context.Context, credential string) (*userConn, err
 }
 
 func newFakeLogins(t *testing.T) (*logins, *fakeCluster) {
-	key, err := newTokenKey("s")
+	key, err := newTokenKeys("s", "")
 	assert.Equal(t, nil, err)
 	c := &fakeCluster{valid: true, closed: make(chan string, 2*maxUsers)}
 	return newLogins(t.Context(), key, c.open), c
@@ -61,7 +61,7 @@ func TestUnusedLoginsEnd(t *testing.T) {
 func TestTokensLastWhileUsed(t *testing.T) {
 	l, _ := newFakeLogins(t)
 	now := time.Now()
-	token := l.key.newToken("ann:1", now.Add(tokenLife))
+	token := l.keys.newToken("ann:1", now.Add(tokenLife))
 	for range 5 {
 		_, ok := l.credentialOf(token, now)
 		assert.T(t, ok)

@@ -274,13 +274,14 @@ func (opt *options) clientConfig(log *slog.Logger) client.Config {
 	return client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv)
 }
 
-// secret returns the secret that this program presents to the cluster, or "".
-func (opt *options) secret() string {
+// secrets returns the secret that this program presents to the cluster, and during a rotation the
+// one before it. Each can be empty.
+func (opt *options) secrets() (secret, old string) {
 	cfg := opt.clientConfig(nil)
 	if uri, err := cfg.ParseURI(opt.cluster); err == nil && uri.Secret != "" {
-		return uri.Secret
+		return uri.Secret, ""
 	}
-	return cfg.Secret
+	return cfg.Secret, cfg.OldSecret
 }
 
 // program returns the texts of the help and the manual page.

@@ -157,12 +157,12 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 
 // prepare begins to serve HTTP.
 func (s *server) prepare(ctx context.Context) error {
-	key, err := newTokenKey(s.opt.secret())
+	keys, err := newTokenKeys(s.opt.secrets())
 	if err != nil {
 		return err
 	}
 
-	s.logins = newLogins(ctx, key, s.connectUser)
+	s.logins = newLogins(ctx, keys, s.connectUser)
 	s.conn, err = grpc.NewClient(
 		"passthrough:local",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),

@@ -49,7 +49,8 @@ func (s *server) newServices(c *client.Client, user string) *services {
 	}
 
 	keys := &keyStore{client: c, dir: s.keys.dir, cluster: s.keys.cluster, imports: s.keys.imports}
-	keys.hasRules = user != "" || strings.Contains(s.opt.secret(), ":")
+	secret, _ := s.opt.secrets()
+	keys.hasRules = user != "" || strings.Contains(secret, ":")
 	kv := &kvServer{keyStore: keys, maxOps: cmp.Or(s.opt.maxOps, maxOps)}
 	leases := &leaseServer{keyStore: keys, index: &s.index, times: &s.times}
 	if user != "" {
@@ -58,6 +59,7 @@ func (s *server) newServices(c *client.Client, user string) *services {
 	}
 	watches := &watchServer{
 		keyStore:      keys,
+		gateway:       s.keys,
 		feed:          newFeed(keys, s.memory),
 		progressEvery: cmp.Or(s.opt.progressEvery, defaultProgressEvery),
 	}

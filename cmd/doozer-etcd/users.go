@@ -50,7 +50,7 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 		return nil, err
 	}
 	header, err := s.latestHeader(ctx)
-	return &pb.AuthenticateResponse{Header: header, Token: token}, err
+	return &pb.AuthenticateResponse{Header: header, Token: fitTokenToReleases(ctx, s.client, token)}, err
 }
 
 // credentials returns what a name and password can mean to the cluster. The likely one is first,

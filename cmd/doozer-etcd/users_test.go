@@ -133,7 +133,7 @@ func TestExpiredTokenOnlyRenewsLeases(t *testing.T) {
 
 	conn := dialClient(t, addr).ActiveConnection()
 	withExpiredToken := func(gatewaySecret string) context.Context {
-		key, err := newTokenKey(gatewaySecret)
+		key, err := newTokenKeys(gatewaySecret, "")
 		assert.Equal(t, nil, err)
 		token := key.newToken("app:"+appSecret, time.Now().Add(-time.Hour))
 		return metadata.AppendToOutgoingContext(patientContext(t), rpctypes.TokenFieldNameGRPC, token)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -82,13 +83,13 @@ func (w *watch) sendOlder(from, floor, to int64) error {
 }
 
 // sendFromFirstKey is sendPast for a client that has seen no change. Its revision is in no history,
-// which has answered with the error late. But if no key had changed when the directory got its
-// deletion mark, the history from there on has all changes.
+// which has answered with the error late. But if no key had changed at some later revision, the
+// history from there on has all changes.
 func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err error) {
 	var then client.State
-	mark, err := w.latest(w.ctx).file(ctl.DeletionMark(string(w.dir)))
-	if err == nil && mark.Created > 0 {
-		then, err = w.asOf(w.ctx, mark.Created).state()
+	early, err := w.gateway.earlyRevision(w.ctx)
+	if err == nil {
+		then, err = w.asOf(w.ctx, early).state()
 	}
 	switch {
 	case isTemporary(err):
@@ -96,10 +97,25 @@ func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err er
 	case then.Changed != noChange:
 		return from, late
 	}
-	if next, err = w.sendPast(mark.Created, to); next == mark.Created {
+	if next, err = w.sendPast(early+1, to); next == early+1 {
 		next = from
 	}
 	return next, err
+}
+
+// earlyRevision returns a revision of the history that is likely to precede the first key: the one
+// at which the directory got its deletion mark. If that is too old, or this program may not read the
+// mark, it is the oldest one.
+func (s *keyStore) earlyRevision(ctx context.Context) (int64, error) {
+	mark, err := s.latest(ctx).file(ctl.DeletionMark(string(s.dir)))
+	if err != nil && !errors.Is(err, client.ErrPermission) {
+		return 0, err
+	}
+	st, err := s.client.Status(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return max(mark.Created, st.FirstKept), nil
 }
 
 // sendByKeys sends the changes from a revision on, which the history has refused with the error

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/poll"
@@ -225,4 +226,26 @@ func TestEndOfStreamCancelsNoWatch(t *testing.T) {
 	w.cancel()
 	w.running.Wait()
 	assert.Equal(t, 0, len(sent.all))
+}
+
+// A user with rules may not read the deletion mark, and neither may a gateway that runs as one.
+func TestUserWatchesFromBeforeFirstKey(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	uri, admin := startGuarded(t)
+	put, err := dialClient(t, startServer(t, uri)).Put(ctx, "/app/a", "")
+	assert.Equal(t, nil, err)
+	secret, err := rights.NewSecret("1", rootSecret)
+	assert.Equal(t, nil, err)
+	_, err = admin.Set(ctx, rights.FilePath("gateway"), client.Missing,
+		[]byte(secret.String()+"\nwrite /etcd/**\nread /ctl/etcd/**\n"))
+	assert.Equal(t, nil, err)
+
+	for _, uri := range []string{uri, strings.Replace(uri, "sk=", "sk=gateway:", 1)} {
+		app, err := logIn(t, "app", appSecret, startServer(t, uri))
+		assert.Equal(t, nil, err)
+		a := <-app.Watch(ctx, "/app/", clientv3.WithPrefix(), clientv3.WithRev(noChange+1))
+		assert.Equal(t, nil, a.Err(), uri)
+		assert.Equal(t, put.Header.Revision, a.Events[0].Kv.ModRevision)
+	}
 }

@@ -23,6 +23,7 @@ const (
 type watchServer struct {
 	pb.UnimplementedWatchServer
 	*keyStore
+	gateway       *keyStore // with the rights of this program, and not of its client
 	feed          *feed
 	progressEvery time.Duration
 

@@ -151,7 +151,7 @@ func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 	case setup.Finish:
 		tasks = append(tasks, "Restart the nodes one at a time. Until then they accept the old secrets.")
 		if next.Secret(access.MetricsVariable) != "" {
-			tasks = append(tasks, "Give the file's new "+access.MetricsVariable+" to your monitors.")
+			tasks = slices.Insert(tasks, 1, "Give the file's new "+access.MetricsVariable+" to your monitors, before any restart.")
 		}
 		if next.IssuesCertificates() {
 			tasks = append(tasks, "Refresh the client files and copies of ca.pem again, so that they drop the old CA.")

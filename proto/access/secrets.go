@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/base32"
 	"errors"
 	"fmt"
 	"slices"
@@ -44,10 +45,11 @@ type Config struct {
 // Secrets holds the digests of a cluster's secrets. It does not change, and any goroutine may use
 // it.
 type Secrets struct {
-	granted []grant // by level
-	keys    []Key   // for the proofs of nodes, the newest first; none: no secrets are set
-	metrics []byte  // SHA-256 of Config.Metrics; nil: it is not set
-	hasOld  bool    // see HasOld
+	granted     []grant // by level
+	keys        []Key   // for the proofs of nodes, the newest first; none: no secrets are set
+	metrics     []byte  // SHA-256 of Config.Metrics; nil: it is not set
+	nextMetrics []byte  // the same of Config.NextMetrics
+	hasOld      bool    // see HasOld
 }
 
 // grant is what clients may do that present a secret.
@@ -85,6 +87,10 @@ func (c Config) New() (*Secrets, error) {
 		sum := sha256.Sum256([]byte(c.Metrics))
 		s.metrics = sum[:]
 	}
+	if next := c.NextMetrics(); next != "" {
+		sum := sha256.Sum256([]byte(next))
+		s.nextMetrics = sum[:]
+	}
 
 	for _, rw := range []string{c.RW, c.OldRW} {
 		if rw != "" {
@@ -92,6 +98,16 @@ func (c Config) New() (*Secrets, error) {
 		}
 	}
 	return s, nil
+}
+
+// NextMetrics returns the secret that takes the place of Metrics when OldRW is removed, or "" if one
+// of them is not set. Nodes accept it already, so that monitors can change over without a gap. It is
+// derived from the new RW, because older releases refuse a cluster file with a further variable.
+func (c Config) NextMetrics() string {
+	if c.Metrics == "" || c.OldRW == "" {
+		return ""
+	}
+	return base32.StdEncoding.EncodeToString(hmacOf([]byte(c.RW), []byte("doozer: the next metrics secret"))[:20])
 }
 
 // check returns an error if the secrets cannot be used together.
@@ -176,10 +192,10 @@ func isReplaced(old, present string) bool {
 	return old != "" && old != strings.Trim(present, around)
 }
 
-// IsForMetrics reports whether a secret is the one for metrics and health. Grant refuses it.
+// IsForMetrics reports whether a secret is one for metrics and health. Grant refuses it.
 func (s *Secrets) IsForMetrics(secret []byte) bool {
 	sum := sha256.Sum256(bytes.TrimRight(secret, "\r\n")) // see Identify
-	return hmac.Equal(sum[:], s.metrics)
+	return hmac.Equal(sum[:], s.metrics) || hmac.Equal(sum[:], s.nextMetrics)
 }
 
 // Everybody returns what clients may do without a secret.

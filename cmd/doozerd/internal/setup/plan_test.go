@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto/access"
 )
 
 func parse(text string) (*Cluster, error) {
@@ -266,6 +267,21 @@ func TestRotationOnlyAdvances(t *testing.T) {
 		if _, secret, ok := strings.Cut(line, "SECRET="); ok {
 			assert.T(t, !strings.Contains(all[3], secret), line)
 		}
+	}
+}
+
+// Nodes accept both metrics secrets between the two restarts of a rotation.
+func TestMetricsSecretsOverlap(t *testing.T) {
+	all := steps(t, newText(t))
+	before, _ := parse(all[0])
+	after, _ := parse(all[3])
+	old, next := []byte(before.Secret(access.MetricsVariable)), []byte(after.Secret(access.MetricsVariable))
+	for i, text := range all {
+		c, _ := parse(text)
+		node, err := access.FromEnv(c.Secret)
+		assert.Equal(t, nil, err)
+		_, readsFiles := node.Grant(next)
+		assert.Equal(t, []bool{i < 3, i > 0, false}, []bool{node.IsForMetrics(old), node.IsForMetrics(next), readsFiles}, i)
 	}
 }
 

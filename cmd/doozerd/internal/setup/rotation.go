@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -117,8 +118,9 @@ func (c *Cluster) Rotate() (string, error) {
 	case Finish:
 		text += "\n" + finishedPrefix + time.Now().UTC().Format(time.RFC3339)
 		set[access.OldRWVariable], set[access.OldROVariable] = "", ""
-		if c.secrets[access.MetricsVariable] != "" { // nodes accept only one
-			set[access.MetricsVariable] = rand.Text()
+		if now := c.secrets[access.MetricsVariable]; now != "" {
+			nodes := access.Config{RW: c.secrets[access.RWVariable], OldRW: c.secrets[access.OldRWVariable], Metrics: now}
+			set[access.MetricsVariable] = cmp.Or(nodes.NextMetrics(), rand.Text())
 		}
 		if c.tls == tlsIssued {
 			next = authorities{cas: c.cas[c.signer():], keys: []string{c.signingKey()}}

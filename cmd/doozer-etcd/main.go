@@ -40,7 +40,7 @@ func main() {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: redact.Attr}))
+	log := redact.NewLog(stderr, "text", slog.LevelInfo)
 	p, opt := program(), new(options)
 	var err error
 	switch {
@@ -63,7 +63,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
 		} else if err == nil && opt.unitFile != "" {
-			warn := func(text string) { fmt.Fprintln(stderr, "doozer-etcd: warning:", text) }
+			warn := func(text string) { cli.Warn(stderr, p.Name, text) }
 			err = secrets.CheckUnitFile(opt.unitFile, warn)
 		} else if err == nil {
 			err = serve(ctx, opt, log)

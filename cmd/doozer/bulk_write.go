@@ -177,7 +177,7 @@ func (p *bulkWrite) readExisting(ctx context.Context) (undo.Tree, error) {
 func (p *bulkWrite) reportTemporary() {
 	files := slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return !f.isTemporary })
 	if len(files) > 0 {
-		p.report("warning: %s will be deleted when a TTL or a session expires, as %s (-f removes TTLs)",
+		p.warn("%s will be deleted when a TTL or a session expires, as %s (-f removes TTLs)",
 			filesText(len(files)), files[0].Path)
 	}
 }

@@ -99,7 +99,7 @@ func (c *userChange) saveWithClientFile(ctx context.Context, secret string, save
 	}
 	f.Secret = secret
 	if len(f.URLs) == 0 {
-		c.inv.report("warning: the clients for Python and TypeScript cannot use a file without -urls")
+		c.inv.warn("the clients for Python and TypeScript cannot use a file without -urls")
 	}
 	if c.saveTo == "-" {
 		err = saveUser()

@@ -159,7 +159,7 @@ func (inv *invocation) refreshed(ctx context.Context, f *clientfile.File, rule r
 
 	fresh, warnings := rule(found, *f)
 	for _, warning := range warnings {
-		inv.report("warning: %s", warning)
+		inv.warn("%s", warning)
 	}
 	return fresh, ctx.Err()
 }

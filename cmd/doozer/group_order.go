@@ -207,10 +207,10 @@ func (c *userChange) saveAndWarn(ctx context.Context, changed ...*rights.User) e
 
 func (c *userChange) reportOrder(warnings []string) {
 	for _, warning := range warnings[:min(len(warnings), maxOrderWarnings)] {
-		c.inv.report("warning: %s", warning)
+		c.inv.warn("%s", warning)
 	}
 	if more := len(warnings) - maxOrderWarnings; more > 0 {
-		c.inv.report("warning: and %d more of this kind", more)
+		c.inv.warn("and %d more of this kind", more)
 	}
 	if len(warnings) > 0 {
 		c.inv.report(`of a user's groups, the last one with a rule for a path decides. ` +

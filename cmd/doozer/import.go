@@ -149,7 +149,7 @@ func (im *importer) checkJSON() error {
 	if wrong.Err() == nil || im.strict {
 		return wrong.Err()
 	}
-	im.report("warning: %v (-strict refuses that)", wrong.Err())
+	im.warn("%v (-strict refuses that)", wrong.Err())
 	return nil
 }
 

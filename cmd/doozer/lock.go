@@ -156,7 +156,7 @@ func (h *heldCommand) delayExpiry(ctx context.Context, l *client.Lock) error {
 	case l.Err() != nil:
 		return exitError{exitLost, l.Err()}
 	case errors.Is(err, client.ErrNoLockDelay):
-		h.inv.report("warning: %s: doozer help doc/sessions.md#lock-delay", client.ErrNoLockDelay)
+		h.inv.warn("%s: doozer help doc/sessions.md#lock-delay", client.ErrNoLockDelay)
 		return nil
 	}
 	return err
@@ -335,7 +335,7 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 	if len(locks) == 0 && len(args) > 0 {
 		_, err := inv.client.Search(ctx, client.Search{Glob: args[0], NoFiles: true}, inv.readOptions()...)
 		if errors.Is(err, client.ErrPermission) {
-			inv.report("warning: locks %s: %v", args[0], client.ErrPermission)
+			inv.warn("locks %s: %v", args[0], client.ErrPermission)
 		}
 	}
 

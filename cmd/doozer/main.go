@@ -71,7 +71,7 @@ func (inv *invocation) runProcess() {
 	}
 	inv.life = lookup.With(inv.life, lookup.New(inv.life))
 	inv.runner.Starter = proc.Reap()
-	stopWatcher := inv.runner.UseWatcher(func(err error) { inv.report("warning: %v", err) })
+	stopWatcher := inv.runner.UseWatcher(func(err error) { inv.warn("%v", err) })
 	status, by := inv.run(os.Args[1:])
 	stopWatcher()
 	proc.Exit(status, by)

@@ -68,6 +68,11 @@ func (inv *invocation) report(format string, args ...any) {
 	fmt.Fprintf(inv.errs, "doozer: "+format+"\n", args...)
 }
 
+// warn is report for a warning.
+func (inv *invocation) warn(format string, args ...any) {
+	cli.Warn(inv.errs, "doozer", fmt.Sprintf(format, args...))
+}
+
 // printField prints a value. As JSON, it is an object with one field.
 func (inv *invocation) printField(name string, value any) error {
 	return inv.printLine(map[string]any{name: value}, "%v", value)
@@ -140,7 +145,7 @@ func argOr(args []string, i int, other string) string {
 func (inv *invocation) warnOfDirectory(ctx context.Context, args []string) {
 	glob := globArg(args)
 	if _, rev, err := inv.client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
-		inv.report("warning: %s is a directory: did you mean '%s**'?", glob, dirPrefix(glob))
+		inv.warn("%s is a directory: did you mean '%s**'?", glob, dirPrefix(glob))
 	}
 }
 

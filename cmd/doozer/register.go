@@ -145,7 +145,7 @@ func (inv *invocation) awaitRegistered(ctx context.Context, r *client.Registrati
 // warnOfNoValue prints a warning if the value that others are to find is empty.
 func (inv *invocation) warnOfNoValue(value string) {
 	if strings.TrimSpace(value) == "" {
-		inv.report("warning: the value is empty: is a variable not set?")
+		inv.warn("the value is empty: is a variable not set?")
 	}
 }
 

@@ -261,7 +261,7 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 
 	warnings, denied := r.source.checkAccess(ctx, r.live)
 	for _, warning := range warnings {
-		r.inv.report("warning: %s", warning)
+		r.inv.warn("%s", warning)
 	}
 	switch {
 	case denied != nil:

@@ -186,7 +186,7 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 // warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is
 // the path of a directory, or has several paths.
 func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
-	warn := func(format string) { c.inv.report("warning: "+format, glob) }
+	warn := func(format string) { c.inv.warn(format, glob) }
 	if strings.Contains(glob, ",/") {
 		warn("%s is one glob, with a comma in it: add a rule for each path")
 	}

@@ -64,7 +64,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case modeAlive:
 		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr, healthTimeout))
 	case modeCheckSecrets:
-		warn := func(text string) { fmt.Fprintln(stderr, "doozerd: warning:", text) }
+		warn := func(text string) { cli.Warn(stderr, "doozerd", text) }
 		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile, warn))
 	case modeRestoreJournal:
 		if err := restoreJournal(ctx, opt, stdout, stderr); err != nil {

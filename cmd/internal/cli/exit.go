@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/ha/doozer/internal/sys/journald"
 	"github.com/ha/doozer/internal/text/redact"
 )
 
@@ -31,8 +32,13 @@ var ErrInterrupted = errors.New("interrupted")
 // Report writes an error as one line, after the program's name.
 func Report(w io.Writer, program string, err error) {
 	if text := err.Error(); text != "" {
-		fmt.Fprintf(w, "%s: %s\n", program, OneLine(err))
+		fmt.Fprintf(journald.Errors(w), "%s: %s\n", program, OneLine(err))
 	}
+}
+
+// Warn writes a warning after the program's name.
+func Warn(w io.Writer, program, text string) {
+	fmt.Fprintf(journald.Warnings(w), "%s: warning: %s\n", program, text)
 }
 
 // OneLine returns an error as a line for a terminal: without secrets, and with control characters

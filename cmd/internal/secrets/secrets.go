@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/access"
@@ -30,7 +31,7 @@ func FromFiles() error { return prepare(false) }
 func ForNode() error { return prepare(true) }
 
 func prepare(node bool) error {
-	warn := func(text string) { fmt.Fprintf(os.Stderr, "%s: warning: %s\n", filepath.Base(os.Args[0]), text) }
+	warn := func(text string) { cli.Warn(os.Stderr, filepath.Base(os.Args[0]), text) }
 	secure.CheckKeyFiles(WarnOfOpenKeys(warn))
 	if err := settings.CleanEnviron(node, warn); err != nil {
 		return err

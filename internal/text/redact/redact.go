@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"regexp"
 	"strings"
+
+	"github.com/ha/doozer/internal/sys/journald"
 )
 
 // hidden replaces everything that is not shown.
@@ -87,10 +89,12 @@ func Message(text string) string {
 // NewLog returns a log without secrets. It writes JSON if the format is "json", and otherwise text.
 func NewLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: Attr}
-	if format == "json" {
-		return slog.New(slog.NewJSONHandler(w, opts))
-	}
-	return slog.New(slog.NewTextHandler(w, opts))
+	return slog.New(journald.NewHandler(w, func(w io.Writer) slog.Handler {
+		if format == "json" {
+			return slog.NewJSONHandler(w, opts)
+		}
+		return slog.NewTextHandler(w, opts)
+	}))
 }
 
 // Attr is slog.HandlerOptions.ReplaceAttr for logs without secrets.

@@ -365,6 +365,7 @@ man:
 	$(GO) run ./cmd/doozer-backup man -markdown >doc/commands/doozer-backup.md
 	$(GO) run ./cmd/doozerd -markdown >doc/commands/doozerd.md
 	$(GO) -C $(ETCD) run . -markdown >doc/commands/doozer-etcd.md
+	$(GO) test -count=1 ./cmd/doozer -run TestManualHasHabits -update
 
 # Write the plain manifests for Kubernetes from the Helm chart, and copy the alerts into it (needs helm).
 manifests:

@@ -63,7 +63,9 @@ func reportError(stderr io.Writer, err error) int {
 		return 0
 	}
 
-	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrBadPath) && refused.Detail == "" {
+	refused, ok := errors.AsType[*client.Error](err)
+	isBareBadPath := ok && refused.Is(client.ErrBadPath) && refused.Detail == ""
+	if isBareBadPath && !errors.As(err, new(advisedError)) {
 		err = fmt.Errorf(`%w (a path begins with "/", ends with a name, and each name has one or more letters, digits or . - _ : @ %% + ,)`,
 			err)
 	}

@@ -32,7 +32,7 @@ var lsVerb = verb{
 		return func(ctx context.Context, inv *invocation, args []string) error {
 			path := parentDir(argOr(args, 0, "/"))
 			if strings.ContainsAny(path, "*?") {
-				return errorLike(client.ErrBadPath, "ls %s: that is a glob, which doozer find takes", path)
+				return fmt.Errorf("ls %s: %w", path, &client.Error{Code: client.ErrBadPath.Code, Detail: "that is a glob"})
 			}
 			list, err := inv.readListing(ctx, path, *long || inv.format == inJSON)
 			if err == nil {

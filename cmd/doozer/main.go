@@ -102,6 +102,9 @@ func (inv *invocation) run(args []string) (status int, by os.Signal) {
 	}
 
 	err := execute(args)
+	if err != nil {
+		err = addAdvice(p, args, err)
+	}
 	if flushErr := inv.out.Flush(); err == nil {
 		err = flushErr
 	}

@@ -67,11 +67,14 @@ const steadyNodes = "STEADY_NODES"
 // patientMain is the program doozer of the tests.
 func patientMain() { newPatientInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }
 
-// aDoozerd is the package of the program that some tests start.
-const aDoozerd = "github.com/ha/doozer/cmd/doozerd"
+// The packages of the programs that some tests start.
+const (
+	aDoozerd = "github.com/ha/doozer/cmd/doozerd"
+	aBackup  = "github.com/ha/doozer/cmd/doozer-backup"
+)
 
 func TestMain(m *testing.M) {
-	tests := testenv.Programs{Tests: signaled{m}, Packages: []string{aDoozerd}}
+	tests := testenv.Programs{Tests: signaled{m}, Packages: []string{aDoozerd, aBackup}}
 	testscript.Main(testenv.WithoutRaces{Tests: tests}, map[string]func(){
 		"doozer": patientMain, child.WatcherName: patientMain, "lateloan": lateLoan,
 	})
@@ -85,7 +88,7 @@ func (s signaled) Run() int {
 	return s.M.Run()
 }
 
-func TestTrackPrograms(t *testing.T) { testenv.TrackSources(t, aDoozerd) }
+func TestTrackPrograms(t *testing.T) { testenv.TrackSources(t, aDoozerd, aBackup) }
 
 // heedSignals has the programs under test hear SIGHUP and SIGINT: what is started with them
 // ignored, as by nohup, leaves them so, and that is inherited.

@@ -57,19 +57,9 @@ func (inv *invocation) program() *cli.Program {
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
 		Manual: doc.Pages,
-		Others: map[string]string{
-			"cat":     "get",
-			"delete":  "rm",
-			"rmdir":   "deldir",
-			"list":    "ls",
-			"restore": "undo",
-			"revert":  "undo",
-			"group":   "user",
-			"groups":  "user",
-			"users":   "user",
-		},
-		Out:  inv.out,
-		Errs: inv.errs,
+		Others: otherVerbs(),
+		Out:    inv.out,
+		Errs:   inv.errs,
 	}
 	inv.globalFlags(p.Flags)
 	return p

@@ -104,7 +104,7 @@ func (p *Program) Run(args []string) error {
 	args = l.words[1:]
 	if len(args) < v.Min || v.Max >= 0 && len(args) > v.Max || v.Runs && len(l.command) == 0 {
 		if v.UsageHint != "" {
-			return Usagef("usage: %s %s (%s)", p.Name, v.usage(), v.UsageHint)
+			return HintedError{Usagef("usage: %s %s", p.Name, v.usage()), v.UsageHint}
 		}
 		return UsageError("usage: " + p.Name + " " + v.usage())
 	}

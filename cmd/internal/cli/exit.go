@@ -26,6 +26,16 @@ func (e UsageError) Error() string { return string(e) }
 // Usagef returns a UsageError with a formatted text.
 func Usagef(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
 
+// HintedError is a UsageError with a general hint, which a program can replace by a better one.
+type HintedError struct {
+	Fault error
+	Hint  string
+}
+
+func (e HintedError) Error() string { return e.Fault.Error() + " (" + e.Hint + ")" }
+
+func (e HintedError) Unwrap() error { return e.Fault }
+
 // ErrInterrupted says that a signal ended a verb.
 var ErrInterrupted = errors.New("interrupted")
 

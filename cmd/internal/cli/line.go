@@ -29,7 +29,7 @@ type setting struct{ name, value string }
 func (l *line) takeArgs(args []string) error {
 	onlyWords := false // after "--"
 	for i, arg := range args {
-		switch isWord := onlyWords || !isFlag(arg); {
+		switch isWord := onlyWords || !IsFlag(arg); {
 		case isWord && l.commandIsNext():
 			l.command = args[i:]
 			return nil
@@ -74,11 +74,11 @@ func (l *line) takeFlag(arg string) (runs bool, err error) {
 	f, runs := l.p.lookupFlag(name)
 	switch {
 	case f == nil:
-		return false, Usagef("there is no flag -%s (%s)", name, l.helpCommand())
-	case !isSwitch(f) && !given:
+		return false, HintedError{Usagef("there is no flag -%s", name), l.helpCommand()}
+	case !IsSwitch(f) && !given:
 		l.pending = name
 		return false, nil
-	case !isSwitch(f):
+	case !IsSwitch(f):
 	case !given:
 		value = "true"
 	case !l.p.SwitchValues || runs || l.p.Flags.Lookup(name) != nil:
@@ -139,11 +139,11 @@ func (l *line) setFlags(v *Verb) error {
 
 		f := fs.Lookup(s.name)
 		if f == nil {
-			return Usagef("%s takes no -%s (%s help %s)", v.Name, s.name, l.p.Name, v.Name)
+			return HintedError{Usagef("%s takes no -%s", v.Name, s.name), l.p.Name + " help " + v.Name}
 		}
 
 		err := fs.Set(s.name, s.value)
-		if err != nil && isSwitch(f) {
+		if err != nil && IsSwitch(f) {
 			err = fmt.Errorf("%.40q is neither true nor false", s.value)
 		}
 		if err == nil && strings.TrimSpace(s.value) == "" {
@@ -151,6 +151,16 @@ func (l *line) setFlags(v *Verb) error {
 		}
 		if err != nil {
 			return Usagef("-%s: %v", s.name, err)
+		}
+	}
+	return nil
+}
+
+// LookupVerb returns the verb with a name, or nil.
+func (p *Program) LookupVerb(name string) *Verb {
+	for _, v := range p.allVerbs() {
+		if v.Name == name {
+			return v
 		}
 	}
 	return nil
@@ -176,10 +186,11 @@ func (p *Program) findVerb(name string) (*Verb, error) {
 	if len(near) > 0 {
 		hint = "is it " + strings.Join(near, ", or ") + "? See " + p.Name + " help"
 	}
-	return nil, Usagef("there is no verb %s (%s)", name, hint)
+	return nil, HintedError{Usagef("there is no verb %s", name), hint}
 }
 
-func isFlag(arg string) bool {
+// IsFlag reports whether an argument has the form of a flag.
+func IsFlag(arg string) bool {
 	if len(arg) < 2 || arg[0] != '-' {
 		return false
 	}
@@ -187,8 +198,8 @@ func isFlag(arg string) bool {
 	return err != nil
 }
 
-// isSwitch reports whether a flag needs no value.
-func isSwitch(f *flag.Flag) bool {
+// IsSwitch reports whether a flag needs no value.
+func IsSwitch(f *flag.Flag) bool {
 	b, ok := f.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }

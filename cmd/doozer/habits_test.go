@@ -1,0 +1,165 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+var update = flag.Bool("update", false, "write the tables of doc/other-tools.md")
+
+// adviceFor runs a command line, and returns its exit status and the command that its error names.
+func adviceFor(args ...string) (status int, advice string) {
+	var stderr bytes.Buffer
+	status = run(args, strings.NewReader(""), io.Discard, &stderr)
+	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), "; try: ")
+	return status, advice
+}
+
+// Each pattern fails, and names the command of its row. A shell then runs that command.
+func TestAdvisedCommandsWork(t *testing.T) {
+	testenv.SkipIfRace(t)
+	ctx, dir := t.Context(), t.TempDir()
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1})
+	for _, pair := range cluster.Admin.Env() {
+		name, value, _ := strings.Cut(pair, "=")
+		t.Setenv(name, value)
+	}
+	t.Setenv(steadyNodes, "1")
+	admin, err := cluster.Admin.Dial(ctx)
+	assert.Equal(t, nil, err)
+	defer admin.Close()
+	shell := func(command string) {
+		cmd := exec.CommandContext(ctx, "sh", "-ec", command)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		assert.Equal(t, nil, err, command, string(out))
+	}
+	shell(`doozer user add ann; doozer put /services/web/a x; echo '[{"key":"k","flags":0,"value":"dg=="}]' >kv.json`)
+
+	for _, tool := range habitTable() {
+		for i, h := range tool.habits {
+			top := fmt.Sprintf("/%s/%d", tool.tool, i)
+			rev, err := admin.Set(ctx, top+"/a", client.Missing, []byte("1"))
+			assert.Equal(t, nil, err)
+
+			path, script := top+"/a", "%s"
+			switch verb := advisedVerb(h.advice); {
+			case verb == "deldir", verb == "undo":
+				path, script = top, "%s -f" // there is no terminal
+			case verb == "watch":
+				script = "%s -r " + fmt.Sprint(rev) + " -exec sh -c 'exit 42' || test $? = 42"
+			case verb == "leader":
+				path, script = top+"/job", "doozer elect "+top+"/job me %s"
+			case verb == "add", verb == "session":
+				path = top + "/new"
+			case verb == "find", verb == "walk":
+				path, script = top, "%s >found; test -s found"
+			case strings.Contains(h.advice, "<path>/"):
+				path = top
+			}
+			fill := strings.NewReplacer("<path>", path, "<prefix>", top+"/", "<glob>", top+"/*", "<to>", top+"/b",
+				"<rev>", fmt.Sprint(rev), "<time>", "600", "<value>", "v", "<text>", "v", "<name>", "a", "<user>", "ann",
+				"<file>", "tree.snap", "<export>", "kv.json", "<login>", "ann:secret", anyCommand, "true",
+				"<address>", admin.Addr(), "<client-file>", os.Getenv("DOOZER_CLIENT_FILE")).Replace
+
+			want, wantStatus := fill((&guess{advice: h.advice}).command()), cli.ExitUsage
+			if h.after != nil {
+				wantStatus = exitStatus(h.after)
+			}
+			for _, pattern := range patternsOf(h.typed) {
+				if status, advice := adviceFor(strings.Fields(fill(pattern))...); status != wantStatus || fill(advice) != want {
+					t.Errorf("%s: status %d and %q, want %d and %q", pattern, status, advice, wantStatus, want)
+				}
+			}
+			shell(fmt.Sprintf(script, want))
+		}
+	}
+
+	t.Setenv("EDITOR", "true")
+	for _, pattern := range patternsOf(pathPatterns) {
+		fill := func(path string) string {
+			return strings.NewReplacer("<path>", path, "<files>", path, "<to>", "/b", "<rev>", "-1", "<file>", "-",
+				anyCommand, "true").Replace(pattern)
+		}
+		status, advice := adviceFor(strings.Fields(fill("app/a"))...)
+		if strings.Replace(advice, anyCommand, "true", 1) != "doozer "+fill("/app/a") {
+			t.Errorf("%s: status %d and %q", pattern, status, advice)
+		}
+	}
+}
+
+func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
+	addr := mustServe(t)
+	t.Setenv("DOOZER_URI", addr)
+	write(t, addr, "/d/a")
+	for line, want := range map[string]string{
+		"rm -r -f d/":                             "doozer deldir /d",
+		"rm -rf ":                                 "doozer deldir <path>",
+		"rm -r /d/*":                              "doozer deldir <path>",
+		"del /d --prefix --from-key":              "doozer deldir <path>",
+		"del /d --prefix=false":                   "",
+		"rm -r /d -a " + addr:                     "doozer -a " + addr + " deldir /d",
+		"-client-file staging rm -r /d":           "doozer -client-file staging deldir /d",
+		"rm -r /d -a ann:secret@" + addr:          "doozer -a <address> deldir /d",
+		"rm -r /d -a doozer:?sk=s&ca=" + addr:     "doozer -a <address> deldir /d",
+		"del /d --prefix --endpoints " + addr:     "doozer -a <address> status",
+		"kv put db/password secret":               "doozer put /db/password <value>",
+		"put -ttl 5 db/password -- -secret":       "doozer -ttl 5 put /db/password <value>",
+		"history /a;b":                            "doozer log <path>",
+		"snapshot save $(id)":                     "doozer-backup snapshot -o <file>",
+		"get  --prefix":                           "doozer walk '/**'",
+		"get -r 1 /":                              "doozer -r 1 walk '/**'",
+		"get /d/a -w json":                        "doozer get -o json /d/a",
+		"KEYS user:*":                             "doozer find '/user:*'",
+		"history":                                 "doozer log <path>",
+		"get /a;b":                                "",
+		"get -r 5":                                "",
+		"set /a 5 -z":                             "",
+		"put /a -x":                               "",
+		"log -user ann -limit x":                  "",
+		"lock -lease x /a curl --cacert=ca.pem /": "",
+	} {
+		if status, advice := adviceFor(strings.Split(line, " ")...); status == 0 || advice != want {
+			t.Errorf("%s: status %d and %q, want %q", line, status, advice, want)
+		}
+	}
+}
+
+func TestManualHasHabits(t *testing.T) {
+	const page = "../../doc/other-tools.md"
+	text, err := os.ReadFile(page)
+	assert.Equal(t, nil, err)
+
+	want, _, _ := strings.Cut(string(text), "\n## ")
+	for _, tool := range habitTable() {
+		want += fmt.Sprintf("\n## %s\n\n| instead of | type | note |\n|---|---|---|\n", tool.tool)
+		for _, h := range tool.habits {
+			typed := "`" + strings.Replace(patternsOf(h.typed)[0], " "+anyWords, "", 1) + "`"
+			if h.after == client.ErrIsDir {
+				typed += " of a directory"
+			}
+			want += fmt.Sprintf("| %s | `%s` | %s |\n", typed, (&guess{advice: h.advice}).command(), h.note)
+		}
+	}
+	if *update {
+		assert.Equal(t, nil, os.WriteFile(page, []byte(want), 0o644))
+		return
+	}
+	assert.T(t, slices.Equal(text, []byte(want)), `run "make man"`)
+}

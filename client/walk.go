@@ -50,8 +50,27 @@ func newFile(r *reply) File {
 // the next node has less history. Start again then.
 func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
-		for r, err := range c.listEntries(ctx, proto.Request_WALK, glob, opts) {
+		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob}, opts) {
 			if !yield(newFile(&r), err) {
+				return
+			}
+		}
+	}
+}
+
+// FileInfo is a file whose Value is nil.
+type FileInfo struct {
+	File
+	Len int // of the value, in bytes
+}
+
+// WalkInfo is [Client.Walk] without the values, which the node then need not send.
+func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[FileInfo, error] {
+	return func(yield func(FileInfo, error) bool) {
+		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob, noValues: true}, opts) {
+			f := FileInfo{newFile(&r), max(int(r.len), len(r.value))} // a node without pages sends the value
+			f.Value = nil
+			if !yield(f, err) {
 				return
 			}
 		}
@@ -63,7 +82,7 @@ func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter
 // file.
 func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		for r, err := range c.listEntries(ctx, proto.Request_GETDIR, dir, opts) {
+		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_GETDIR, path: dir}, opts) {
 			if !yield(r.path, err) {
 				return
 			}
@@ -73,19 +92,15 @@ func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) ite
 
 // listEntries returns the answers to a WALK or GETDIR. If the caller gave no revision, it chooses
 // one, and chooses again if the node does not have it.
-func (c *Client) listEntries(
-	ctx context.Context,
-	verb proto.Request_Verb,
-	path string,
-	opts []ReadOption,
-) iter.Seq2[reply, error] {
+func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadOption) iter.Seq2[reply, error] {
 	return func(yield func(reply, error) bool) {
 		for tries := 1; ; tries++ {
 			from := c.conns.currentCluster()
 			pinned, err := c.pinRevision(ctx, opts)
 			begun, fixed := false, hasRevision(opts)
 			if err == nil {
-				cur := &listCursor{verb: verb, path: path, opts: pinned, fixed: fixed}
+				cur := new(start)
+				cur.opts, cur.fixed = pinned, fixed
 				for r, failure := range c.replies(ctx, from, cur) {
 					if err = failure; err != nil {
 						break
@@ -101,7 +116,7 @@ func (c *Client) listEntries(
 				continue
 			}
 			if err != nil {
-				yield(reply{}, callError(verb, path, err))
+				yield(reply{}, callError(start.verb, start.path, err))
 			}
 			return
 		}
@@ -136,6 +151,9 @@ type listCursor struct {
 	noMove bool  // do not try other nodes for a lost history
 	seen   int32 // entries noted so far
 
+	noValues bool   // ask for a page, which continues after last. Nodes without pages use seen
+	last     string // the path of the latest entry
+
 	place  *int64 // in a queue: see selection
 	onDisk bool   // see selection
 }
@@ -146,12 +164,19 @@ func (l *listCursor) fillRequest(q *request) {
 	q.setOffset(l.seen)
 	q.setRead(l.opts)
 	q.msg.Place = l.place
+	if l.noValues {
+		q.msg.Page = &proto.Page{After: new(l.last), Parts: new(int32(proto.Page_FILES))}
+	}
 	if l.onDisk {
 		q.msg.Durable = &isTrue
 	}
 }
 
-func (l *listCursor) noteReply(*reply) bool {
+func (l *listCursor) noteReply(r *reply) bool {
+	if l.noValues && r.path == "" { // the first or last response of a page
+		return false
+	}
+	l.last = r.path
 	if l.place == nil { // the next node may be of a release that answers with the whole queue
 		l.seen++
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"strings"
@@ -34,7 +33,7 @@ var lsVerb = verb{
 			if strings.ContainsAny(path, "*?") {
 				return fmt.Errorf("ls %s: %w", path, &client.Error{Code: client.ErrBadPath.Code, Detail: "that is a glob"})
 			}
-			list, err := inv.readListing(ctx, path, *long || inv.format == inJSON)
+			list, err := inv.readListing(ctx, path)
 			if err == nil {
 				inv.printListing(list, *long)
 			}
@@ -53,7 +52,7 @@ type listEntry struct {
 }
 
 // readListing returns the entries of a directory at one revision, or the file at path.
-func (inv *invocation) readListing(ctx context.Context, path string, detailed bool) (list []listEntry, err error) {
+func (inv *invocation) readListing(ctx context.Context, path string) (list []listEntry, err error) {
 	_, at, err := inv.pinRevision(ctx)
 	if err != nil {
 		return nil, err
@@ -64,13 +63,13 @@ func (inv *invocation) readListing(ctx context.Context, path string, detailed bo
 	case rev == client.Missing:
 		return nil, fmt.Errorf("ls %s: %w", path, client.ErrNoEnt)
 	case rev != client.Dir:
-		files, err := inv.describeFiles(ctx, path, detailed, at)
+		files, err := inv.describeFiles(ctx, path, at)
 		e := files[path]
 		e.Name, e.Path = path, path
 		return []listEntry{e}, err
 	}
 
-	files, err := inv.describeFiles(ctx, dirPrefix(path)+"*", detailed, at)
+	files, err := inv.describeFiles(ctx, dirPrefix(path)+"*", at)
 	if err != nil {
 		return nil, err
 	}
@@ -85,29 +84,16 @@ func (inv *invocation) readListing(ctx context.Context, path string, detailed bo
 	return list, nil
 }
 
-// describeFiles returns the files that match a glob, by path. Unless detailed is set, the entries
-// can be empty, so that the node need not send the values.
+// describeFiles returns the files that match a glob, by path.
 func (inv *invocation) describeFiles(
-	ctx context.Context, glob string, detailed bool, at []client.ReadOption,
+	ctx context.Context, glob string, at []client.ReadOption,
 ) (map[string]listEntry, error) {
 	files := make(map[string]listEntry)
-	if !detailed {
-		page, err := inv.client.Search(ctx, client.Search{Glob: glob, NoValues: true}, at...)
-		if err == nil {
-			for _, f := range page.Files {
-				files[f.Path] = listEntry{}
-			}
-		}
-		if !errors.Is(err, client.ErrUnknownVerb) {
-			return files, err
-		}
-	}
-
-	for f, err := range inv.client.Walk(ctx, glob, at...) {
+	for f, err := range inv.client.WalkInfo(ctx, glob, at...) {
 		if err != nil {
 			return nil, err
 		}
-		details := entry{Rev: new(f.Rev), Len: new(len(f.Value)), JSON: origin.ToJSON(f.Fields)}
+		details := entry{Rev: new(f.Rev), Len: new(f.Len), JSON: origin.ToJSON(f.Fields)}
 		files[f.Path] = listEntry{entry: details, written: origin.Of(f.Fields)}
 	}
 	return files, nil

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -127,11 +129,12 @@ bytewise within each directory.
 }
 
 func findFiles(ctx context.Context, inv *invocation, args []string) error {
-	return inv.printWalk(ctx, args, inv.printFound)
+	files := inv.client.WalkInfo(ctx, globArg(args), inv.readOptions()...)
+	return printWalk(ctx, inv, args, files, func(f client.FileInfo) string { return f.Path }, inv.printFound)
 }
 
-func (inv *invocation) printFound(f client.File) error {
-	return inv.printLine(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))}, "%s", f.Path)
+func (inv *invocation) printFound(f client.FileInfo) error {
+	return inv.printLine(entry{Path: f.Path, Rev: &f.Rev, Len: &f.Len}, "%s", f.Path)
 }
 
 var walkVerb = verb{
@@ -153,7 +156,8 @@ that "doozer find" lists.
 }
 
 func printFiles(ctx context.Context, inv *invocation, args []string) error {
-	return inv.printWalk(ctx, args, func(f client.File) error {
+	files := inv.client.Walk(ctx, globArg(args), inv.readOptions()...)
+	return printWalk(ctx, inv, args, files, func(f client.File) string { return f.Path }, func(f client.File) error {
 		return inv.printFile(fmt.Sprintf("%s %d", inv.paint(pathColor, f.Path), f.Rev), f)
 	})
 }
@@ -162,15 +166,18 @@ func printFiles(ctx context.Context, inv *invocation, args []string) error {
 // which files to show. A program gets all of them.
 func (inv *invocation) hidesCtl(args []string) bool { return len(args) == 0 && inv.terminal }
 
-// printWalk calls print for the files that match the glob in args, or for every file.
-func (inv *invocation) printWalk(ctx context.Context, args []string, print func(client.File) error) error {
+// printWalk calls print for the files of a walk over the glob in args.
+func printWalk[F any](
+	ctx context.Context, inv *invocation, args []string,
+	files iter.Seq2[F, error], pathOf func(F) string, print func(F) error,
+) error {
 	hides, hidden, found := inv.hidesCtl(args), 0, false
-	for f, err := range inv.client.Walk(ctx, globArg(args), inv.readOptions()...) {
+	for f, err := range files {
 		if err != nil {
 			return err
 		}
 		found = true
-		if hides && ctl.Contains(f.Path) {
+		if hides && ctl.Contains(pathOf(f)) {
 			hidden++
 		} else if err := print(f); err != nil {
 			return err
@@ -213,40 +220,47 @@ var treeVerb = verb{
 }
 
 func drawTree(ctx context.Context, inv *invocation, args []string) error {
-	t, err := inv.readSubtree(ctx, argOr(args, 0, "/"))
+	t, err := inv.findSubtree(ctx, argOr(args, 0, "/"))
 	if err != nil {
 		return err
 	}
-	all := len(t.files)
+	var files []client.FileInfo
+	for f, err := range inv.client.WalkInfo(ctx, t.glob(), t.at...) {
+		if err != nil {
+			return nameRequest("tree "+t.path, err)
+		}
+		files = append(files, f)
+	}
+	all := len(files)
 	if inv.hidesCtl(args) {
-		t.leaveCtl()
+		files = slices.DeleteFunc(files, func(f client.FileInfo) bool { return ctl.Contains(f.Path) })
 	}
 
 	if inv.format == inJSON {
-		for _, f := range t.files {
+		for _, f := range files {
 			inv.printFound(f)
 		}
 	} else {
-		inv.drawSubtree(t)
+		inv.drawSubtree(t, files)
 	}
-	return inv.reportHidden(all-len(t.files), "doozer tree /")
+	return inv.reportHidden(all-len(files), "doozer tree /")
 }
 
 // drawSubtree draws files as a tree, and prints how many there are.
-func (inv *invocation) drawSubtree(t *subtree) {
+func (inv *invocation) drawSubtree(t *subtree, files []client.FileInfo) {
 	dirs := 0
 	if t.single {
 		inv.printf("%s\n", t.path)
 	} else {
 		inv.printf("%s\n", inv.paint(dirColor, t.path))
-		dirs = inv.drawDirectory(dirPrefix(t.path), "", t.files)
+		dirs = inv.drawDirectory(dirPrefix(t.path), "", files)
 	}
-	inv.printf("\n%s, %s\n", cli.Plural(dirs, "directory", "directories"), filesText(len(t.files)))
+	inv.printf("\n%s, %s\n", cli.Plural(dirs, "directory", "directories"), filesText(len(files)))
 }
 
 // drawDirectory draws the entries of a directory, and returns how many directories it has drawn.
 // files are all files below it, in order, so the files of one entry are neighbours.
-func (inv *invocation) drawDirectory(dir, indent string, files []client.File) (dirs int) {
+func (inv *invocation) drawDirectory(dir, indent string, files []client.FileInfo) (dirs int) {
 	for len(files) > 0 {
 		name, _, deeper := strings.Cut(files[0].Path[len(dir):], "/")
 		n := 1

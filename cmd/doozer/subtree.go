@@ -24,18 +24,19 @@ type subtree struct {
 	lives  map[string]life // of the files that are deleted at some time, by path: see readLives
 }
 
-// readSubtree reads the files at path, at the revision of -r or else the current one. It returns an
-// error if there are none, except for the root.
-func (inv *invocation) readSubtree(ctx context.Context, path string) (t *subtree, err error) {
+// findSubtree returns the subtree at path without its files, at the revision of -r or else the
+// current one. It returns an error if there are none, except for the root.
+func (inv *invocation) findSubtree(ctx context.Context, path string) (t *subtree, err error) {
 	t = &subtree{path: path}
 	if t.rev, t.at, err = inv.pinRevision(ctx); err != nil {
 		return nil, err
 	}
 
-	switch exists, err := t.readFiles(ctx, inv.client); {
+	switch _, rev, err := inv.client.Stat(ctx, path, t.at...); {
 	case err != nil:
 		return nil, nameRequest(inv.verb.name+" "+path, err)
-	case exists || path == "/":
+	case rev != client.Missing || path == "/":
+		t.single = rev > 0
 		return t, nil
 	case inv.rev != nil:
 		return nil, fmt.Errorf("%s %s: %w as of revision %d", inv.verb.name, path, client.ErrNoEnt, t.rev)
@@ -55,30 +56,20 @@ func (inv *invocation) pinRevision(ctx context.Context) (rev int64, at []client.
 	return rev, at, err
 }
 
-// readToCopy is readSubtree for a copy: without /ctl, and with the lives of the files.
+// readToCopy reads a subtree for a copy: without /ctl, and with the lives of the files.
 func (inv *invocation) readToCopy(ctx context.Context, path string) (*subtree, error) {
-	t, err := inv.readSubtree(ctx, path)
+	t, err := inv.findSubtree(ctx, path)
 	if err != nil {
 		return nil, err
 	}
-	t.leaveCtl()
-	return t, inv.readLives(ctx, t)
-}
-
-// readFiles reads the files, and reports whether the path exists.
-func (t *subtree) readFiles(ctx context.Context, c *client.Client) (exists bool, err error) {
-	_, rev, err := c.Stat(ctx, t.path, t.at...)
-	if err != nil || rev == client.Missing {
-		return false, err
-	}
-	t.single = rev > 0
-	for f, err := range c.Walk(ctx, t.glob(), t.at...) {
+	for f, err := range inv.client.Walk(ctx, t.glob(), t.at...) {
 		if err != nil {
-			return false, err
+			return nil, nameRequest(inv.verb.name+" "+path, err)
 		}
 		t.files = append(t.files, f)
 	}
-	return true, nil
+	t.leaveCtl()
+	return t, inv.readLives(ctx, t)
 }
 
 func (t *subtree) glob() string {

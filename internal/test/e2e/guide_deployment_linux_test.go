@@ -34,7 +34,7 @@ func TestDeploymentGuide(t *testing.T) {
 	dir, front := t.TempDir(), freeAddr(t)
 	extendLeases(t, startGuideCluster(t, "guide-deployment.md", dir))
 	block := func(marker string) string { return printed.Block(t, "guide-deployment.md", marker) }
-	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m")
+	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m", "-t 5", "-t ${LIMIT:-300}")
 	shell := func(marker string, env ...string) *process {
 		cmd := exec.Command("sh", "-ec", adapted.Replace(block(marker)))
 		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "HOST=127.0.0.1"), env...)
@@ -64,7 +64,7 @@ func TestDeploymentGuide(t *testing.T) {
 	}
 	listed, errs, _ := runs(t, []string{asCaller}, "", "doozer", "find", "/services/web/*")
 	assert.Equal(t, 2, strings.Count(listed, "/services/web/"), listed, errs)
-	shell("doozer template", asCaller)
+	proxy := shell("doozer template", asCaller)
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	call := func() error {
 		answer, err := web.Get("http://" + front)
@@ -135,6 +135,15 @@ func TestDeploymentGuide(t *testing.T) {
 	assert.Equal(t, nil, call())
 	assert.T(t, caller.Alive())
 	t.Logf("requests by the mirror, and by each caller of nginx: %d", progress())
+
+	// The proxy restarts while it cannot reach the cluster.
+	stop()
+	calling.Wait()
+	proxy.Stop()
+	stopNginx(t, dir)
+	poll.Until(t, "nginx has stopped", func() bool { return call() != nil })
+	shell("doozer template", "DOOZER_URI="+freeAddr(t), "LIMIT=0.1")
+	poll.UntilNil(t, "nginx has its last servers", call)
 }
 
 // drained returns a condition: a server has logged no request while each caller has made 60. With

@@ -135,7 +135,7 @@ func (s *site) startTemplatedNginx(t *testing.T) (front string) {
 	template := printed.Block(t, "guide-deployment.md", "listen 8001", "8001", front)
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { stopNginx(t, dir) })
-	cmd := exec.Command("sh", "-ec", printed.Block(t, "guide-deployment.md", "doozer template"))
+	cmd := exec.Command("sh", "-ec", printed.Block(t, "guide-deployment.md", "doozer template", "-t 5", "-t 300"))
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), s.User.Env()...)
 	startCommand(t, "proxy.sh", cmd)
 	return front

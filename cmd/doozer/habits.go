@@ -125,7 +125,7 @@ func habitTable() []toolHabits {
 				typed:  "expire <path> <time> | setex <path> <time> <value> | set <path> <value> ex <time>",
 				advice: "doozer put -ttl <time> <path> <value>", note: noteTTL,
 			},
-			{typed: "monitor", advice: "doozer watch"},
+			{typed: "monitor", advice: "doozer watch /**"},
 			{typed: "ping | info", advice: "doozer status"},
 		}},
 		{"Unix", []habit{

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
@@ -78,7 +77,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 				"<file>", "tree.snap", "<export>", "kv.json", "<login>", "ann:secret", anyCommand, "true",
 				"<address>", admin.Addr(), "<client-file>", os.Getenv("DOOZER_CLIENT_FILE")).Replace
 
-			want, wantStatus := fill((&guess{advice: h.advice}).command()), cli.ExitUsage
+			want, wantStatus := (&guess{advice: fill(h.advice)}).command(), cli.ExitUsage
 			if h.after != nil {
 				wantStatus = exitStatus(h.after)
 			}
@@ -161,5 +160,5 @@ func TestManualHasHabits(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(page, []byte(want), 0o644))
 		return
 	}
-	assert.T(t, slices.Equal(text, []byte(want)), `run "make man"`)
+	assert.T(t, string(text) == want, `run "make man"`)
 }

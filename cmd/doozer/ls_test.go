@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -47,7 +48,8 @@ func TestListingsLeaveValuesAtNode(t *testing.T) {
 			return meteredConn{conn, &received, 1500}, err
 		}
 		status, _ := inv.run(append(strings.Fields(line), "-a", addr))
-		assert.Equal(t, []int{0, files}, []int{status, strings.Count(out.String(), fmt.Sprint(size))}, line)
+		lengths := regexp.MustCompile(fmt.Sprintf(`\b%d\b`, size)).FindAllString(out.String(), -1)
+		assert.Equal(t, []int{0, files}, []int{status, len(lengths)}, line)
 		require.Less(t, 1500, received.Load(), line)
 		require.Less(t, received.Load(), size, line)
 	}

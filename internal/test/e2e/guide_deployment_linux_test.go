@@ -141,7 +141,10 @@ func TestDeploymentGuide(t *testing.T) {
 	calling.Wait()
 	proxy.Stop()
 	stopNginx(t, dir)
-	poll.Until(t, "nginx has stopped", func() bool { return call() != nil })
+	poll.Until(t, "nginx has stopped", func() bool {
+		_, err := os.Stat(dir + "/nginx.pid")
+		return err != nil && call() != nil
+	})
 	shell("doozer template", "DOOZER_URI="+freeAddr(t), "LIMIT=0.1")
 	poll.UntilNil(t, "nginx has its last servers", call)
 }

@@ -53,7 +53,7 @@ func TestTellsServiceManager(t *testing.T) {
 
 	assert.Equal(t, "READY=1", next())
 	line := next()
-	assert.T(t, strings.HasPrefix(line, "STATUS=well: 1 member works, and the loss of 1 member stops writes; ") &&
+	assert.T(t, strings.HasPrefix(line, "STATUS=well: 1 member works (fault tolerance needs 3); ") &&
 		strings.Contains(line, ". This is a member of cluster local at 127.0.0.1:"), line)
 	assert.Equal(t, "WATCHDOG=1", next())
 	assert.Equal(t, "WATCHDOG=1", next())

@@ -57,17 +57,17 @@ var situations = []struct {
 }{
 	{3, func(*Facts) {}, "well none: 3 members work, and the cluster survives the loss of 1 member; " +
 		"the journals are up to date; the backup is up to date"},
-	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works, " +
-		"and the loss of 1 member stops writes; there are no journals; no backup has reported"},
+	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works " +
+		"(fault tolerance needs 3); there are no journals; no backup has reported"},
 
 	{3, func(f *Facts) { silenceMembers(f, 2) },
-		"at risk silent: c:1 (C) is unreachable, and the loss of 1 member stops writes"},
+		"at risk silent: c:1 (C) is unreachable, but the cluster still has quorum; one more failure would stop writes"},
 	{5, func(f *Facts) {
 		f.Status.Members[1].HeardMS, f.Status.Members[1].Suspect, f.Addrs["B"] = -1, true, "unknown"
 	},
-		"at risk silent: B is unreachable, and the cluster survives the loss of 1 member"},
+		"at risk silent: B is unreachable, but the cluster still has quorum, and can lose 1 more member"},
 	{15, func(f *Facts) { silenceMembers(f, 1, 2, 3, 4, 5, 6, 7) }, "at risk silent: b:1 (B), c:1 (C), d:1 (D), " +
-		"e:1 (E), f:1 (F), and 2 more are unreachable, and the loss of 1 member stops writes"},
+		"e:1 (E), f:1 (F), and 2 more are unreachable, but the cluster still has quorum; one more failure would stop writes"},
 	{3, func(f *Facts) { f.Status.Members[1].Links, f.Status.Members[2].Links = 2, 2 },
 		"at risk cut: b:1 (B), c:1 (C) are cut off from other members"},
 	{3, func(f *Facts) { f.Status.Hears = hearing{"A": {"B", "C"}, "B": {"A"}, "C": {"A", "B"}} },
@@ -95,7 +95,7 @@ var situations = []struct {
 		"at risk slow: b:1 (B) is slow; the client cron@10.0.0.7 causes most of the load"},
 	{2, func(f *Facts) { f.Status.Members[1].Applied = MaxLag + 1 }, "at risk lag: a:1 (A) is far behind the others"},
 	{3, func(f *Facts) { f.Slots = append(f.Slots, Slot{"3", ""}, Slot{"4", "TYPO"}) },
-		"at risk slot: slots 3, 4 have no node, and the cluster survives the loss of 1 member"},
+		"at risk slot: slots 3, 4 have no node, but the cluster still has quorum, and can lose 1 more member"},
 
 	{3, func(f *Facts) { // nothing can report without a majority
 		silenceMembers(f, 1, 2)
@@ -109,7 +109,7 @@ var situations = []struct {
 		"at risk journal-behind: a:1 (journal J) is more than 60 s behind"},
 	{3, func(f *Facts) { f.Status.Recovery.BehindMS++; silenceMembers(f, 2) },
 		"down not-durable: changes do not reach a quorum of the journals, so writes are not acknowledged " +
-			"| at risk silent: c:1 (C) is unreachable, and the loss of 1 member stops writes"},
+			"| at risk silent: c:1 (C) is unreachable, but the cluster still has quorum; one more failure would stop writes"},
 	{3, func(f *Facts) { f.Status.Recovery.BehindMS, f.Status.Recovery.Mode = 60_001, proto.ModeFast },
 		"at risk not-durable: changes do not reach a quorum of the journals, so a power cut loses them"},
 	{3, func(f *Facts) { f.Status.Recovery.Own.Problem = "no space\xff" },

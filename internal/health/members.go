@@ -82,12 +82,24 @@ func (f Facts) names(ids ...string) (names []string) {
 
 func isSilent(m proto.MemberStatus) bool { return !IsHeard(m) }
 
-// describeMargin says what the loss of further members does.
+// describeMargin follows a fault of members. It begins with the quorum, so that the fault does not
+// read as an outage.
 func (f Facts) describeMargin() string {
 	if n := margin(f.Status); n > 0 {
-		return "the cluster survives the loss of " + count(n, "member")
+		return "the cluster still has quorum, and can lose " + count(n, "more member")
 	}
-	return "the loss of 1 member stops writes"
+	return "the cluster still has quorum; one more failure would stop writes"
+}
+
+// describeTolerance says how many members a cluster without a fault can lose.
+func (f Facts) describeTolerance() string {
+	switch n := margin(f.Status); {
+	case n > 0:
+		return ", and the cluster survives the loss of " + count(n, "member")
+	case len(f.Status.Members) < 3:
+		return " (fault tolerance needs 3)"
+	}
+	return ""
 }
 
 func (f Facts) noMajority() Finding {
@@ -121,7 +133,7 @@ func (f Facts) silentMembers() Finding {
 			addrs = append(addrs, f.Addrs[m.ID])
 		}
 	}
-	return Finding{AtRisk, causeSilent, subject(silent, "is", "are") + " unreachable, and " + f.describeMargin(),
+	return Finding{AtRisk, causeSilent, subject(silent, "is", "are") + " unreachable, but " + f.describeMargin(),
 		f.unlessInConflict(addrs,
 			"Start the node, or repair its network. "+
 				"If it is permanently lost, replace it, or run doozer members remove")}
@@ -176,14 +188,14 @@ func (f Facts) emptySlots() Finding {
 		return Finding{}
 	}
 	return Finding{AtRisk, causeSlot,
-		byNumber(len(empty), "slot ", "slots ") + subject(empty, "has", "have") + " no node, and " + f.describeMargin(),
+		byNumber(len(empty), "slot ", "slots ") + subject(empty, "has", "have") + " no node, but " + f.describeMargin(),
 		"Start a node, or remove the slot with doozer members remove"}
 }
 
 // well describes a cluster without a fault, and says what protects its data.
 func (f Facts) well() Finding {
 	n, r := len(f.Status.Members), recoveryOf(f.Status)
-	clauses := []string{count(n, "member") + byNumber(n, " works", " work") + ", and " + f.describeMargin()}
+	clauses := []string{count(n, "member") + byNumber(n, " works", " work") + f.describeTolerance()}
 	if r.On {
 		clauses = append(clauses, "the journals are up to date")
 	} else {

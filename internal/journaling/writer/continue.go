@@ -194,7 +194,7 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) er
 	name, _ := f.j.Cluster()
 	f.who.setCluster(name, id, rev)
 	f.state.setCluster(name, id, rev)
-	f.log.Info("continues with the successor of its cluster", "id", id, "rev", rev, "files", len(rec.Changes))
+	f.log.Info("continuing with the recovered cluster", "id", id, "rev", rev, "files", len(rec.Changes))
 	return nil
 }
 

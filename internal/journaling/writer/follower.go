@@ -198,7 +198,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 		return nil, fmt.Errorf("%w: %w", errStopped, err)
 	}
 
-	f.log.Info("begins with a snapshot", "cluster", head.Cluster, "id", head.Id, "rev", rev)
+	f.log.Info("copying a snapshot of the cluster", "cluster", head.Cluster, "id", head.Id, "rev", rev)
 	f.who.setCluster(head.Cluster, head.Id, rev)
 	f.who.addRoot(cluster.Root)
 	f.state.setCluster(head.Cluster, head.Id, 0)

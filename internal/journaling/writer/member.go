@@ -75,7 +75,7 @@ func (m *member) run(ctx context.Context, cfg *Config) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	return m.runWith(ctx, work, cfg, func(ctx context.Context) error {
-		m.log.Info("following the local node", "journal", m.saved.journal, "dir", m.dir, "after", m.j.Rev())
+		m.log.Info("opened the journal", "journal", m.saved.journal, "dir", m.dir, "after", m.j.Rev())
 		if cfg.parent != nil {
 			return cfg.parent.followNode(m)
 		}
@@ -187,7 +187,7 @@ func (m *member) followNode(ctx, work context.Context) error {
 	if after == 0 {
 		m.state.update(func(h *status.Journal) { h.Durable = 0 }) // a retry must not watch from there
 	}
-	m.log.Info("follows the node", "node", m.c.Addr(), "after", after)
+	m.log.Info("the journal is connected to its node", "node", m.c.Addr(), "after", after)
 	var beside sync.WaitGroup
 	defer m.saved.connected.Store(false)
 	defer beside.Wait()

@@ -110,7 +110,7 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 	if err != nil { // else the last status would look like that of a journal that works
 		f.state.markFailing(status.Watch, err)
 	}
-	f.log.Info("ends", "durable", f.j.Rev())
+	f.log.Info("stopped saving changes", "durable", f.j.Rev())
 	return err
 }
 

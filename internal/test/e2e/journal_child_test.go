@@ -176,7 +176,7 @@ func TestOwnJournalTakesOver(t *testing.T) {
 	child := n.writer()
 	for i := range 2 {
 		own := startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", n.dir, "-a", n.addr)
-		own.logged(t, `msg="follows the node"`)
+		own.logged(t, `msg="the journal is connected to its node"`)
 		n.saved("/a", fmt.Sprint(i))
 		assert.Equal(t, own.Cmd.Process.Pid, n.writer())
 
@@ -196,7 +196,7 @@ func TestOwnJournalTakesOver(t *testing.T) {
 	n.Stop()
 
 	own := startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", n.dir, "-a", n.addr)
-	own.logged(t, "following the local node")
+	own.logged(t, "opened the journal")
 	next := start(t, "B", "-l", n.addr, "-w", "false", "-recover", n.dir)
 	_, err := next.AwaitNode(timed(t))
 	assert.Equal(t, nil, err)

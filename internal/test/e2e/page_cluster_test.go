@@ -60,7 +60,7 @@ func TestPageTellsOfCluster(t *testing.T) {
 	for _, n := range []*node{nodes[0], nodes[3]} {
 		assert.Equal(t, []string{nodes[2].id},
 			untilTold(t, n, "at risk: "+nodes[2].addr+" ("+nodes[2].id+") is unreachable, "+
-				"and the loss of 1 member stops writes."))
+				"but the cluster still has quorum; one more failure would stop writes."))
 	}
 
 	nodes[1].Kill()

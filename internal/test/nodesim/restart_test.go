@@ -45,7 +45,7 @@ func fetched(t *testing.T, log string) (bytes []int) {
 func expectNoCopy(t *testing.T, log string) {
 	t.Helper()
 	assert.Equal(t, []string(nil), matches(log, `(.*(copies the whole tree|sent a snapshot).*)`))
-	assert.Equal(t, []string(nil), matches(log, `(.*/journal .*begins with a snapshot.*)`))
+	assert.Equal(t, []string(nil), matches(log, `(.*/journal .*copying a snapshot.*)`))
 }
 
 // expectCopy checks that the node on c has copied the tree, and that its log has a reason.
@@ -105,7 +105,7 @@ func TestRecoveryDoesNotPause(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return at
 	}
-	took := timeOfLast("recovering the cluster") - timeOfLast("its journal, which it reads")
+	took := timeOfLast("recovering the cluster") - timeOfLast("its journal to load")
 	assert.T(t, took < 20*time.Millisecond, took)
 }
 

@@ -83,7 +83,7 @@ func (s *seeker) logOffer(o *offer) {
 	case o.tree == nil:
 		s.cfg.Log.Info("the journal is empty", "dir", s.cfg.Recover)
 	default:
-		s.cfg.Log.Info("this node can recover a tree",
+		s.cfg.Log.Info("this node has data from which the cluster can restart",
 			"cluster", o.state.Cluster, "rev", o.state.Rev, "journal", o.journal)
 	}
 	s.logShortHistory(o)

@@ -42,7 +42,7 @@ func retryDelay(took time.Duration) time.Duration {
 }
 
 // readsJournal is the reason to wait while the journal is read.
-const readsJournal = "its journal, which it reads"
+const readsJournal = "its journal to load"
 
 // update begins to read the journal if that is necessary, and returns the progress.
 func (r *offerReader) update(ctx context.Context) ownState {

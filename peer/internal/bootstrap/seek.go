@@ -145,7 +145,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			rest = time.Millisecond
 			if next.Pause > 0 && !s.lone {
 				rest, news = next.Pause, nil
-				why = proto.Wait{Cause: proto.ReasonStarting, For: health.ForMoment + "all are there"}
+				why = proto.Wait{Cause: proto.ReasonStarting, For: health.ForMoment + "the nodes are about to start the cluster"}
 			}
 		case recovery.StartFound:
 			if me := s.me.Load(); s.cfg.Restore != nil {

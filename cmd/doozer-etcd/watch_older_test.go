@@ -238,7 +238,7 @@ func TestUserWatchesFromBeforeFirstKey(t *testing.T) {
 	secret, err := rights.NewSecret("1", rootSecret)
 	assert.Equal(t, nil, err)
 	_, err = admin.Set(ctx, rights.FilePath("gateway"), client.Missing,
-		[]byte(secret.String()+"\nwrite /etcd/**\nread /ctl/etcd/**\n"))
+		[]byte(secret.String()+"\nwrite /etcd/**\n"))
 	assert.Equal(t, nil, err)
 
 	for _, uri := range []string{uri, strings.Replace(uri, "sk=", "sk=gateway:", 1)} {

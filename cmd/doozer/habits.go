@@ -138,7 +138,7 @@ func habitTable() []toolHabits {
 			{typed: "list <path> | dir <path>", advice: "doozer ls <path>"},
 			{typed: "find <path> -name=<name>", advice: "doozer find <path>/**<name>"},
 			{
-				typed:  "grep <text> <path> | grep -r <text> <path> | search <text> <path>",
+				typed:  "grep -r <text> <path> | grep <text> <path> | search <text> <path>",
 				advice: "doozer walk -o json <path>/**", note: "pipe the files to grep, one a line",
 			},
 			{

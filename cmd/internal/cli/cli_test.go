@@ -107,7 +107,8 @@ func TestWrongLines(t *testing.T) {
 		"x":              "there is no verb x (prog help lists them)",
 	} {
 		_, errs, err := run(line)
-		assert.Equal(t, UsageError(want), err, line)
+		assert.T(t, errors.As(err, new(UsageError)), line)
+		assert.Equal(t, want, err.Error(), line)
 		assert.Equal(t, "", errs, line)
 	}
 }

@@ -36,10 +36,10 @@ func (e Tick) applyTo(m *Machine) {
 	transfer := int(time.Duration(e.ValueBytes) * time.Second / SlowestRate / tick)
 	switch {
 	case h.suspended:
-	case !h.pinged && h.silent >= pingTicks+m.pace.stretch:
+	case !h.pinged && h.silent >= m.pace.ticksUntilPing():
 		h.pinged = true
 		m.emit(Ping{l.id})
-	case h.silent >= suspectTicks+2*m.pace.stretch+transfer:
+	case h.silent >= m.pace.ticksUntilSuspect()+transfer:
 		h.suspended = true
 		m.emit(Suspend{l.id, time.Duration(h.silent) * tick})
 		if l == m.current {
@@ -60,7 +60,7 @@ func (m *Machine) askRegularly(h *health, needsProgress bool) {
 	if checks && !proven {
 		m.emit(CheckQuorum{})
 	}
-	switch crowded := m.pace.spread > 0 && !needsProgress; {
+	switch crowded := m.pace.isCrowded() && !needsProgress; {
 	case crowded && checks:
 		m.emit(AskProgress{WithRenewal: proven})
 	case !crowded && !checks && h.ticks%TicksPerKeepalive == 0:

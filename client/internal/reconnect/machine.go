@@ -267,14 +267,8 @@ func (m *Machine) loseCurrent(why Reason) {
 		return
 	}
 	m.book.noteFailure(m.now, m.current)
-	spread := m.pace.spread
-	if why == Lost {
-		spread /= lossSpreadDivisor
-	}
-	spread = min(spread, m.cfg.MaxBackoff)
 	if m.cfg.GiveUp > 0 {
 		m.giveUpAt = min(m.giveUpAt, m.after(m.cfg.GiveUp))
-		spread = min(spread, m.cfg.GiveUp/4) // watches must not give up for this pause
 	}
 
 	rounds := 0
@@ -282,7 +276,7 @@ func (m *Machine) loseCurrent(why Reason) {
 		rounds = m.shortLinks
 	}
 	pause := m.jitter(Backoff(rounds, FirstBackoff, m.cfg.MaxBackoff))
-	m.addReason(why, max(m.upTo(LossJitter), pause), spread)
+	m.addReason(why, max(m.upTo(LossJitter), pause), m.pace.spreadAfterLoss(why, m.cfg))
 	m.search.rounds = rounds
 }
 
@@ -318,7 +312,7 @@ func (CallRefused) applyTo(m *Machine) {
 		m.emit(Stay{pause})
 		return
 	}
-	m.stayAt = min(m.stayAt, m.now+MoveWait+m.pace.spread/2)
+	m.stayAt = min(m.stayAt, m.now+m.pace.waitOfRefusedCall())
 	if !why.blocksCalls() {
 		m.addReason(Refused, 0, 0)
 	}
@@ -342,7 +336,7 @@ func (CallWaits) applyTo(m *Machine) {
 
 func (NodeLeaves) applyTo(m *Machine) {
 	if !m.cfg.Pinned && m.search.reason() < Leaving {
-		m.addReason(Leaving, 0, LeaveJitter+m.pace.spread)
+		m.addReason(Leaving, 0, m.pace.spreadOfLeaving())
 	}
 }
 
@@ -359,11 +353,8 @@ func (e RenewalLate) applyTo(m *Machine) {
 		}
 	}
 	if s.reasons&Late == 0 && !s.reason().blocksCalls() {
-		spread := m.pace.spread
-		if e.Left > 0 {
-			spread = min(spread, e.Left*2/3)
-		}
-		m.addReason(Late, m.limitDelay(spread/3), spread*2/3) // a busy node may still answer
+		pause, spread := m.pace.delaysWhenLate(e.Left)
+		m.addReason(Late, m.limitDelay(pause), spread)
 	}
 }
 
@@ -376,7 +367,9 @@ func (m *Machine) useLink(winner *link) {
 		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
 	}
 	for _, l := range m.links {
-		if l == m.current && why != Far || l != winner && l.isBusy() && m.now-l.since >= Stagger {
+		abandoned := l == m.current && why != Far
+		outrun := l != winner && l.isBusy() && m.now-l.since >= Stagger
+		if abandoned || outrun {
 			m.book.noteFailure(m.now, l)
 		}
 	}

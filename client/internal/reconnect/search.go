@@ -121,7 +121,7 @@ func (m *Machine) removeReasons(gone Reason) {
 	s := &m.search
 	if s.reasons&gone&(Late|Silent|Lost) != 0 {
 		// The node now works off the renewals of a crowd, so late ones are no sign of a fault.
-		pause := Backoff(m.lateness.countSearch(m.now), Stagger+m.pace.patience, MaxStay)
+		pause := m.pace.pauseAfterTrouble(m.lateness.countSearch(m.now))
 		m.lateness.pauseFor(m.now, m.jitter(pause))
 	}
 	if s.reasons &^= gone; s.reasons == 0 {
@@ -205,7 +205,7 @@ func (m *Machine) beginHandshake(l *link) {
 	case why == Start && !m.cfg.Patient:
 		limit = ConnectLimit
 	case m.book.mayBalance(l.addr):
-		limit = Backoff(m.search.timeouts+1, 2*m.limitDelay(ConnectLimit/2)+m.pace.patience, AttemptLimit)
+		limit = m.pace.limitAtBalancer(m.search.timeouts, 2*m.limitDelay(ConnectLimit/2))
 	}
 	l.admitted, l.proved, l.limit = Admitted{}, Proved{}, limit
 	m.setPhase(l, handshaking)
@@ -243,7 +243,7 @@ func (m *Machine) bestSpare() (best *link, at Time) {
 		if !l.isAttempt() || l.admitted.Link == 0 {
 			continue
 		}
-		at = min(at, max(l.since, m.search.begun)+SpareWait+m.pace.patience)
+		at = min(at, max(l.since, m.search.begun)+m.pace.waitBeforeSpare())
 		if best == nil || best.admitted.Foreign && (!l.admitted.Foreign || l.proved.Quorum) {
 			best = l
 		}
@@ -271,8 +271,7 @@ func (m *Machine) endRound() {
 	case repeats:
 		m.reportRound()
 		s.rounds++
-		pause := Backoff(s.rounds, FirstBackoff+m.pace.spread, m.cfg.MaxBackoff)
-		pause = m.jitter(m.limitDelay(pause + 2*min(pause, m.pace.rest/2)))
+		pause := m.jitter(m.limitDelay(m.pace.pauseAfterRound(s.rounds, m.cfg.MaxBackoff)))
 		pause = max(pause-(m.now-s.roundBegun), 1) // the round's own waits count
 		s.stage, s.at, s.hasAskedAll = pausing, m.after(pause), true
 		s.earliest = s.at

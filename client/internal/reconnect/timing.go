@@ -120,3 +120,60 @@ func paceFor(hint time.Duration) pace {
 		stretch:   min(int(4*spread/time.Second), maxStretch),
 	}
 }
+
+// isCrowded reports whether the node has enough clients to send a hint.
+func (p pace) isCrowded() bool { return p.spread > 0 }
+
+// ticksUntilPing is the silence after which a node is asked for an answer.
+func (p pace) ticksUntilPing() int { return pingTicks + p.stretch }
+
+// ticksUntilSuspect is the silence after which a connection is suspect.
+func (p pace) ticksUntilSuspect() int { return suspectTicks + 2*p.stretch }
+
+// spreadAfterLoss is the time over which clients begin a search for the reason Lost or Silent.
+func (p pace) spreadAfterLoss(why Reason, cfg Config) time.Duration {
+	spread := p.spread
+	if why == Lost {
+		spread /= lossSpreadDivisor
+	}
+	if cfg.GiveUp > 0 {
+		spread = min(spread, cfg.GiveUp/4) // watches must not give up for this pause
+	}
+	return min(spread, cfg.MaxBackoff)
+}
+
+// spreadOfLeaving is the time over which clients leave a node that is about to stop.
+func (p pace) spreadOfLeaving() time.Duration { return LeaveJitter + p.spread }
+
+// delaysWhenLate returns the fixed and the random delay of a search for a late renewal, since a busy
+// node may still answer. left is the rest of the lease.
+func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
+	whole := p.spread
+	if left > 0 {
+		whole = min(whole, left*2/3)
+	}
+	return whole / 3, whole * 2 / 3
+}
+
+// pauseAfterTrouble is how long a late renewal begins no search, after so many searches in a row.
+func (p pace) pauseAfterTrouble(searches int) time.Duration {
+	return Backoff(searches, Stagger+p.patience, MaxStay)
+}
+
+// pauseAfterRound is the longest time from the begin of a failed round to that of the next one.
+func (p pace) pauseAfterRound(rounds int, maxBackoff time.Duration) time.Duration {
+	pause := Backoff(rounds, FirstBackoff+p.spread, maxBackoff)
+	return pause + 2*min(pause, p.rest/2)
+}
+
+// waitOfRefusedCall is how long a refused call waits for a better node.
+func (p pace) waitOfRefusedCall() time.Duration { return MoveWait + p.spread/2 }
+
+// waitBeforeSpare is how long a client looks for a better node than its second choice.
+func (p pace) waitBeforeSpare() time.Duration { return SpareWait + p.patience }
+
+// limitAtBalancer limits a handshake at a load balancer, after so many have timed out. first is the
+// first limit without a crowd.
+func (p pace) limitAtBalancer(timeouts int, first time.Duration) time.Duration {
+	return Backoff(timeouts+1, first+p.patience, AttemptLimit)
+}

@@ -83,9 +83,7 @@ func (b *addressBook) noteFailure(now Time, l *link) {
 	}
 	maps.DeleteFunc(b.avoidUntil, func(_ string, until Time) bool { return until <= now })
 	b.avoidUntil[l.addr] = now + AvoidFor
-	if addr, ok := b.Found[l.admitted.Node]; ok {
-		b.avoidUntil[addr] = now + AvoidFor
-	}
+	b.avoidUntil[cmp.Or(b.Found[l.admitted.Node], l.addr)] = now + AvoidFor
 }
 
 // allFailed reports whether each address has failed lately.

@@ -33,4 +33,5 @@
 //	addresses.go  the known addresses, and their order
 //	health.go     the regular checks of a connection
 //	renewal.go    when a session is renewed
+//	testdata      a scenario for each condition, with its rule: see TestScenarios
 package reconnect

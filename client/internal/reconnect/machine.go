@@ -347,10 +347,8 @@ func (e RenewalLate) applyTo(m *Machine) {
 	s := &m.search
 	if e.Within > 0 {
 		s.within, s.urgentUntil = e.Within, m.now+2*e.Within
-		if s.stage == pausing || s.stage == waiting {
-			s.at = min(s.at, m.now+e.Within)
-			s.earliest = min(s.earliest, s.at)
-		}
+		s.at = min(s.at, m.now+e.Within)
+		s.earliest = min(s.earliest, s.at)
 	}
 	if s.reasons&Late == 0 && !s.reason().blocksCalls() {
 		pause, spread := m.pace.delaysWhenLate(e.Left)
@@ -366,20 +364,18 @@ func (m *Machine) useLink(winner *link) {
 	if why == Refused { // the first move is free, so one call can ask three nodes
 		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
 	}
+	m.setPhase(winner, inUse)
 	for _, l := range m.links {
 		abandoned := l == m.current && why != Far
-		outrun := l != winner && l.isBusy() && m.now-l.since >= Stagger
+		outrun := l.isBusy() && m.now-l.since >= Stagger
 		if abandoned || outrun {
 			m.book.noteFailure(m.now, l)
 		}
 	}
 
-	if m.current.phase == inUse {
-		m.setPhase(m.current, draining)
-		m.current.lingers = why == Late && m.cfg.Keepalive > 0
-	}
+	m.setPhase(m.current, draining) // without effect if it has ended, and so has left m.links
+	m.current.lingers = why == Late && m.cfg.Keepalive > 0
 	m.emit(Use{winner.id, why, m.current.lingers})
-	m.setPhase(winner, inUse)
 	m.current, m.giveUpAt, m.stayAt, m.measures = winner, Never, Never, 0
 	m.removeReasons(m.search.reasons)
 	m.planMeasure()

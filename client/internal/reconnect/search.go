@@ -84,11 +84,7 @@ type search struct {
 // reason returns the reason that counts, or 0.
 func (s *search) reason() Reason { return Reason(uint(1) << bits.Len8(uint8(s.reasons)) >> 1) }
 
-func (s *search) noteTried(addr string) {
-	if !slices.Contains(s.tried, addr) {
-		s.tried = append(s.tried, addr)
-	}
-}
+func (s *search) noteTried(addr string) { s.tried = append(s.tried, addr) }
 
 // limitDelay shortens a delay while a session is about to lose its locks.
 func (m *Machine) limitDelay(d time.Duration) time.Duration {
@@ -145,7 +141,7 @@ func (m *Machine) stepSearch() bool {
 		return false
 	case s.stage == pausing:
 		s.tried, s.roundBegun = nil, m.now
-		if m.state.Serves() && !s.reason().blocksCalls() && s.rounds == 0 {
+		if !s.reason().blocksCalls() && s.rounds == 0 {
 			m.emit(AskProgress{}) // the next node may have started a moment ago, with no earlier history
 		}
 	}

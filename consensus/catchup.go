@@ -1,5 +1,7 @@
 package consensus
 
+import "slices"
+
 // catchUp is the part of a Machine with the node that sends it what it lacks.
 type catchUp struct {
 	source       *node
@@ -60,11 +62,15 @@ func (m *Machine) requestStream() {
 }
 
 // sourceServes reports whether x can remain the source: this node hears it, and either got
-// something new lately or lacks nothing that others have.
+// something new lately or lacks nothing that others have. A sick one remains only for lack of
+// another member.
 func (m *Machine) sourceServes(x *node) bool {
 	wait := max(int64(m.cfg.Fill), m.detector.RepeatWait())
 	silent := m.now-m.progressAt > wait && m.now-m.catchUp.sourceAt > wait && m.isBehind()
-	return x.IsHeard() && m.trustsValuesOf(x) && !silent
+	hasBetter := x.IsSick() && slices.ContainsFunc(m.currentConfig().nodes, func(y *node) bool {
+		return y != m.self && y.IsHealthy() && !y.IsSick()
+	})
+	return x.IsHeard() && m.trustsValuesOf(x) && !silent && !hasBetter
 }
 
 // trustsValuesOf reports whether this node accepts values that x says it learned. It never accepts

@@ -99,13 +99,16 @@ func (m *Machine) fillStalled() {
 
 // fillTimeout returns how long s may stay unlearned before this node fills it. The first healthy
 // member waits for the owner, and each further one also for a round of those before it.
+//
+// A sick member comes long after all others. Usually only its own log is stuck, and its slow round
+// would defeat a healthy member's write.
 func (m *Machine) fillTimeout(s int64) int64 {
 	c, turn := m.configs.at(s), int64(0)
 	for _, x := range c.nodes {
 		if x == m.self {
 			break
 		}
-		if x != c.owner(s) && x.IsHealthy() {
+		if x != c.owner(s) && x.IsHealthy() && !x.IsSick() {
 			turn++
 		}
 	}
@@ -113,7 +116,11 @@ func (m *Machine) fillTimeout(s int64) int64 {
 	if m.isAppliedElsewhere(s) {
 		turn += 4 // another node has it, and requestStream asks for it
 	}
-	return c.owner(s).OwnerWait() + turn*m.detector.RoundWait()
+	wait := c.owner(s).OwnerWait() + turn*m.detector.RoundWait()
+	if m.self.IsSick() {
+		wait += m.detector.LastingTime()
+	}
+	return wait
 }
 
 // isAppliedElsewhere reports whether a member that this node hears has applied s.

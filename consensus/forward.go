@@ -19,6 +19,7 @@ type forwards struct {
 	waitsSince int64               // when writesTo was to change, and mutations were under way; or 0
 	via        *node               // the member to which a follower forwards them
 	lastNum    int64               // the number of the last one
+	asDelayer  int64               // how many were forwarded because of delaysOthers
 	open       map[int64]*proposal // those without an answer, by their numbers
 	bytes      int64               // of the mutations in open
 	awaited    []*proposal         // applied by the other node, and not yet by this one
@@ -81,6 +82,9 @@ func (m *Machine) writesUnderWay() bool {
 func (m *Machine) forward(p *proposal, x *node) bool {
 	if m.forwards.bytes > 0 && m.forwards.bytes+int64(len(p.value)) > m.cfg.MaxInflight {
 		return false
+	}
+	if m.delaysOthers() {
+		m.forwards.asDelayer++
 	}
 	m.forwards.lastNum++
 	p.via, p.viaNum = x, m.forwards.lastNum

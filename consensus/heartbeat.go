@@ -96,7 +96,8 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 	}
 	x.applied = msg.Lo
 	paces := detector.Paces{Low: msg.VRound, High: msg.Round}
-	x.SetReport(detector.Report{Hears: msg.IDs, Paces: paces, Deaf: msg.Value, OutsideWindow: msg.Flag})
+	troubles := detector.DecodeTroubles(msg.Value)
+	x.SetReport(detector.Report{Hears: msg.IDs, Paces: paces, OutsideWindow: msg.Flag, Troubles: troubles})
 	if m.trustsValuesOf(x) { // a follower's read may wait for an entry that only a cut-off member knows
 		m.noteUse(min(msg.Hi, m.win.hi+m.cfg.Alpha), x) // a higher use is reported again later
 	}
@@ -109,6 +110,10 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 	m.joinBeatOf(x)
 }
 
+// NoteSyncs says how many nanoseconds n further syncs of this node's journal took together. A
+// member whose disk is far slower than those of a quorum is sick.
+func (m *Machine) NoteSyncs(n, took int64) { m.detector.NoteSyncs(n, took) }
+
 // sendBeat queues a heartbeat for x.
 func (m *Machine) sendBeat(x *node) {
 	x.wantBeat, x.beatAt = false, m.now
@@ -119,7 +124,7 @@ func (m *Machine) sendBeat(x *node) {
 			Lo:     m.applied,
 			Hi:     m.highestInUse,
 			IDs:    report.Hears,
-			Value:  report.Deaf,
+			Value:  report.Troubles.Encode(),
 			VRound: report.Paces.Low,
 			Round:  report.Paces.High,
 			Flag:   m.highestInUse > m.win.hi,

@@ -13,6 +13,8 @@ type Info struct {
 	Followers      []MemberInfo // registered nodes with a link to this one that are not members at any known seqn
 	Contradictions int64        // received values that differ from the learned ones: must be 0
 	SlowNetwork    bool         // even the nearest quorum answers late, so the timeouts are longer
+	Forwarded      int64        // mutations that this node forwarded as a slow or remote member
+	Strained       bool         // a member is sick, or has been slower than the others for seconds, as under a full load
 }
 
 // MemberInfo is what a Machine knows about a member at the next seqn, or about a follower.
@@ -21,7 +23,7 @@ type MemberInfo struct {
 	Heard   int64 // when its last message arrived; for this node: now
 	Links   int   // members with a two-way link to it, and itself; for a follower: the members that it hears
 	Suspect bool
-	Slow    bool  // it has answered later than its RTT explains for a while, and the others do not wait for it
+	Slow    bool  // it is sick: a quorum finds it repeatedly late, and does not wait for it
 	Answer  int64 // how long it usually takes to answer; 0: unknown
 	Applied int64 // from its latest heartbeat
 }
@@ -33,14 +35,16 @@ func (m *Machine) Info() Info {
 		Now: m.now, Applied: m.applied, Use: m.highestInUse,
 		Member: c.self >= 0, Writable: !m.isFollower(),
 		Quorum: quorum(c), Contradictions: m.contradictions, SlowNetwork: m.detector.IsNetworkSlow(),
+		Forwarded: m.forwards.asDelayer,
 	}
 
 	for _, x := range c.nodes {
 		mi := MemberInfo{ID: x.id, Heard: x.HeardAt(), Links: x.CountLinks(), Suspect: x.IsSuspect(),
-			Slow: x.IsLastinglySlow(), Answer: x.RTT().Usual, Applied: x.applied}
+			Slow: x.IsSick(), Answer: x.RTT().Usual, Applied: x.applied}
 		if x == m.self {
 			mi.Heard, mi.Applied = m.now, m.applied
 		}
+		info.Strained = info.Strained || x.IsLastinglySlow()
 		info.Members = append(info.Members, mi)
 	}
 

@@ -51,7 +51,7 @@ const (
 	// Beat is the heartbeat. Lo: applied; Hi: the highest use that the sender knows;
 	// IDs: the members that it hears; Flag: Hi is beyond its window; Num: the time of
 	// the sender's clock, if it requests a read lease; the same as a negative number
-	// if it requests only an answer. VRound, Round, Value: Paces and Deaf of detector.Report.
+	// if it requests only an answer. VRound, Round, Value: Paces and Troubles of detector.Report.
 	Beat
 	// Ask requests the receiver's highestVoted. Num: the question.
 	Ask

@@ -85,11 +85,16 @@ func (m *Machine) skipTarget() int64 {
 // the others would wait for it than for another one, it skips further than that one. So the latter
 // can use a slot ahead of use without waiting for the former. If a member that skips so far dies,
 // its skips last until the others have filled its slots (TestDeathsBetweenRegions).
+//
+// A sick member's next skips may take seconds, so it skips as far as a dead one's slots are filled.
+// That uses no revisions while it forwards its writes, and half a window once it has recovered.
 func (m *Machine) slotsAhead() int64 {
 	n := int64(len(m.configs[len(m.configs)-1].nodes))
 	switch {
 	case m.isRemote() && m.writesMuch():
 		return 0 // it nominates what others forward, and each such write would leap over the skips
+	case m.self.IsSick() && !m.writesMuch():
+		return m.cfg.Alpha / 2
 	case m.self.AwaitedBy() == 0:
 		if n <= 2 || m.proposals.queue.len() > 0 || m.votedSince <= n+1 {
 			return 0

@@ -110,7 +110,7 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 		c.mustEnd(member, 1, OK)
 		assert.T(t, c.ms[member].forwards.writesTo != c.ms[member].self, member)
 
-		c.pass(3 * time.Second)
+		c.pass(30 * time.Second) // it was sick
 		assert.T(t, c.mayRead(member), member)
 		assert.Equal(t, detector.Quick, c.ms[at].byID[member].Pace())
 		c.propose(member, 2)
@@ -118,6 +118,17 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 		c.mustEnd(member, 2, OK)
 		assert.T(t, c.ms[member].forwards.writesTo == c.ms[member].self, member)
 	}
+}
+
+func TestSickMemberFillsLast(t *testing.T) {
+	c := newCluster(t, 4096, "a", "b", "c")
+	c.measureWrites("b", 4*time.Second, c.stutter("a"))
+	sick, last := c.ms["a"], c.ms["c"]
+	assert.T(t, sick.self.IsSick())
+
+	s := c.ms["b"].nextSlot()
+	assert.Equal(t, int64(DefaultFill), last.fillTimeout(s))
+	assert.T(t, sick.fillTimeout(s) > int64(2*time.Second), sick.fillTimeout(s))
 }
 
 // TestDistantMembers: a write needs the way to the nearest majority and back, at each of three
@@ -284,6 +295,7 @@ func TestReadLeaseReturnsAfterLoad(t *testing.T) {
 		c.overload(t, c.stutter("b"))
 		c.passApart(200*time.Millisecond, atOnce, func() {})
 		c.passApart(time.Second, atOnce, func() { assert.T(t, c.mayRead("b"), "no read lease at", c.now) })
+		c.pass(8 * time.Second) // more frequent episodes would make it sick
 	}
 }
 

@@ -55,7 +55,9 @@ func slowMemberShows(t *testing.T) {
 	}
 
 	speedUp()
-	writeFor(15 * time.Second)
+	writeFor(10 * time.Second)
+	assert.Equal(t, []string{slow.ID}, slowMembers(t, quick[0]), "it is remembered")
+	time.Sleep(30 * time.Second)
 	assert.T(t, !slices.ContainsFunc(nodes, func(r *running) bool { return len(slowMembers(t, r)) > 0 }))
 	for _, r := range quick {
 		assert.Equal(t, 1, r.logs.count("a slow member has recovered"), r.Started.Addr)

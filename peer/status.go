@@ -53,6 +53,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		Hears:    l.machine.Hearing(),
 
 		SlowNetwork: info.SlowNetwork,
+		Forwarded:   info.Forwarded,
 	}
 
 	for _, m := range info.Members {

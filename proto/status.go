@@ -65,6 +65,10 @@ type Status struct {
 	Restarting []string `json:"restarting,omitempty"`
 	// even this member's nearest quorum answers late; never set up to release 1.3.0
 	SlowNetwork bool `json:"slow_network,omitempty"`
+
+	// Forwarded counts the writes that this member has passed to another one since its start, because
+	// its own entries would have delayed the others.
+	Forwarded int64 `json:"forwarded,omitempty"`
 	// the port of the node's HTTP API; 0 if it has none
 	HTTPPort int `json:"http_port,omitempty"`
 	// the certificates of the CAs that the node trusts, as PEM; none without TLS, or above 32 KiB
@@ -143,9 +147,8 @@ type MemberStatus struct {
 	Suspect bool   `json:"suspect"`  // the others do not wait for it
 	Applied int64  `json:"applied"`  // its last reported value
 
-	// Slow says that it answers later than its distance explains, as the members that this node
-	// hears agree. Writes at the other members do not wait for it; those of its own clients take
-	// longer.
+	// Slow says that it is sick: a quorum finds its answers or its journal repeatedly late. Writes
+	// at the other members do not wait for it; those of its own clients take longer.
 	Slow bool `json:"slow"`
 
 	// how long it usually takes to answer this node, in microseconds; 0 if this node does not

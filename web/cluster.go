@@ -44,7 +44,7 @@ type nodeInfo struct {
 	Member  bool   `json:"member"`
 	Alive   bool   `json:"alive"`
 	Suspect bool   `json:"suspect"` // this node treats it as failed
-	Slow    bool   `json:"slow"`    // it answers later than its distance explains
+	Slow    bool   `json:"slow"`    // see proto.MemberStatus.Slow
 	// how long it usually takes to answer this node, in microseconds; 0 if this node does not
 	// measure it
 	AnswerUS int64 `json:"answer_us"`

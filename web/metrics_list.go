@@ -118,7 +118,7 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 			"1 for a member that this node treats as failed: unreachable, partitioned, or far behind.",
 			boolMetric(m.Suspect), labels...)
 		gauge(to, "member_slow",
-			"1 for a member that answers later than its distance explains. Writes do not wait for it, but its own clients do.",
+			"1 for a member that a quorum finds repeatedly late. Writes do not wait for it, but its own clients do.",
 			boolMetric(m.Slow), labels...)
 		gauge(to, "member_answer_seconds",
 			"Typical round-trip time from this node to a member; 0 for the node itself, and at a follower, which "+

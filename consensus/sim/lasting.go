@@ -65,6 +65,12 @@ func (c *Cluster) beginLastingFaults() (serving []*node) {
 		}
 	}
 
+	if chance(c.rand, 0.2) { // the quorum may need a member that is still remembered as sick
+		cure := c.stallNode(serving[0])
+		c.run(c.now+5000*ms, nil)
+		cure()
+	}
+
 	c.between(0, pick(c.rand, 0, onsetSpan), c.slowNetwork)
 	for _, n := range minority {
 		c.between(0, pick(c.rand, 0, onsetSpan), func() {
@@ -114,10 +120,12 @@ func (c *Cluster) slowLink(a, b int, l lag) {
 	c.net.paths[a][b].lag, c.net.paths[b][a].lag = l, l
 }
 
-// breakNode kills n, isolates it in one direction or both, or cuts some of its paths. The rest of
-// those can make it a bridge, or leave it a quorum of its own.
+// breakNode kills n, makes it sick, isolates it in one direction or both, or cuts some of its paths.
+// The rest of those can make it a bridge, or leave it a quorum of its own.
 func (c *Cluster) breakNode(n *node) {
-	switch kind := c.rand.IntN(8); {
+	switch kind := c.rand.IntN(9); {
+	case kind == 8:
+		c.stallNode(n)
 	case kind < 2:
 		c.killNode(n, kind == 0)
 	case kind < 5:

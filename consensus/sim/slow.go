@@ -52,6 +52,22 @@ func (c *Cluster) stutterNode(n *node) (undo func()) {
 		func() func() { return c.pauseNode(n) })
 }
 
+// stallNode stops a node, or cuts it off, again and again, for long enough to make it suspect.
+func (c *Cluster) stallNode(n *node) (undo func()) {
+	lasts := func() int64 { return span(c.rand, c.p.Fill/2, 8*c.p.Fill) }
+	return c.alternate(n, lasts, lasts, func() func() {
+		if chance(c.rand, 0.7) {
+			return c.pauseNode(n)
+		}
+		cuts := c.isolateNode(n, true, true)
+		return func() {
+			for _, undo := range cuts {
+				undo()
+			}
+		}
+	})
+}
+
 // swayNode lets a node change between quick and slow. Each lasts about as long as the others take
 // to notice it.
 func (c *Cluster) swayNode(n *node) (undo func()) {

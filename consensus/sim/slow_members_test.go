@@ -219,7 +219,7 @@ func TestSlowMembersClients(t *testing.T) {
 		}
 
 		busy = false
-		h.advance(t, 3*time.Second)
+		h.advance(t, 30*time.Second) // it was sick
 		t.Logf("%d writes at member %d", done, slow)
 		assert.Equal(t, 0, lost)
 		h.checkQuick(t, slow, alone)

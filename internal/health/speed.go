@@ -87,5 +87,5 @@ func (f Facts) slowMembers() Finding {
 			"Run doozer clients, and throttle or stop that client. If the member stays slow, check its machine"}
 	}
 	return Finding{AtRisk, causeSlow, why,
-		"Look for a busy client with doozer clients, then for CPU load, swapping and packet loss on the machine"}
+		"Look for a busy client with doozer clients, then for CPU load, swapping, packet loss and a slow disk on the machine"}
 }

@@ -33,6 +33,9 @@ type Detector struct {
 	pausedAt int64 // when this node's last pause ended
 	idle     bool  // this node has no work, so its heartbeats are rarer
 
+	lateSyncs   int64 // the late time of this node's journal
+	periodBegun int64 // the present period of each lateTime
+
 	self   *Peer
 	peers  []*Peer  // with self, in the order in which they became known
 	groups []*Group // the first one is in force
@@ -71,7 +74,12 @@ type Peer struct {
 	trips      roundTrips
 	rating     rating // by this node's measurements
 
+	late      lateTime
+	lateSyncs int64 // the highest Report.LateSyncs so far
+	complaint complaint
+
 	// Computed by updateLiveness.
+	sick          bool
 	partitioned   bool
 	partitionedAt int64
 	pace          Pace
@@ -95,13 +103,8 @@ func (g *Group) Suspects() uint64 { return g.suspects }
 
 func (g *Group) quorum() int { return len(g.members)/2 + 1 }
 
-// Report is what a heartbeat says about its sender's view.
-type Report struct {
-	Hears         []string // the other members that the sender hears
-	Paces         Paces    // of those members
-	Deaf          []byte   // the indexes of those that do not hear the sender; empty up to release 1.3.0
-	OutsideWindow bool     // the sender knows of use beyond its window, because it was paused
-}
+// minority returns how many members a quorum can do without.
+func (g *Group) minority() int { return max(0, len(g.members)-g.quorum()) }
 
 // New returns a detector that knows only its own node. The caller has to call SetGroups next.
 func New(cfg Config) *Detector {
@@ -128,6 +131,9 @@ func (d *Detector) RemovePeer(gone *Peer) {
 // SetGroups sets the members: first those in force, then those of each change that is under way.
 func (d *Detector) SetGroups(groups []*Group) {
 	d.groups = groups
+	for _, p := range d.peers {
+		p.sick = false // it may no longer be a member
+	}
 	d.updateLiveness()
 }
 
@@ -182,18 +188,8 @@ func (p *Peer) NoteAnswer(sentAt int64) {
 	p.answeredTo = max(p.answeredTo, sentAt)
 	if p.d.now != p.d.pausedAt {
 		p.trips.add(p.d.now - sentAt)
+		p.late.addAnswer(p.answerDue(sentAt), p.d.now)
 	}
-}
-
-// SetReport takes the report in a heartbeat of p.
-func (p *Peer) SetReport(r Report) {
-	old := &p.report
-	sameLinks := slices.Equal(old.Hears, r.Hears) && slices.Equal(old.Deaf, r.Deaf)
-	if sameLinks && old.OutsideWindow == r.OutsideWindow && old.Paces == r.Paces {
-		return
-	}
-	p.report = Report{slices.Clone(r.Hears), r.Paces, slices.Clone(r.Deaf), r.OutsideWindow}
-	p.d.updateLiveness()
 }
 
 // ReviewHearing lists the members that this node hears, and reports whether they have changed. Then
@@ -215,20 +211,6 @@ func (d *Detector) ReviewHearing() (changed bool) {
 		d.heardIDs = append(d.heardIDs, p.id)
 	}
 	return true
-}
-
-// OwnReport returns the report for this node's heartbeats. The caller knows OutsideWindow.
-func (d *Detector) OwnReport() Report { return d.own }
-
-// composeReport reports what this node knows about the members that it hears.
-func (d *Detector) composeReport() {
-	d.own = Report{Hears: d.heardIDs}
-	for i, p := range d.heard {
-		d.own.Paces = d.own.Paces.with(i, p.rating.pace)
-		if p.isDeaf() {
-			d.own.Deaf = append(d.own.Deaf, byte(i))
-		}
-	}
 }
 
 // isMember reports whether p is in any group.

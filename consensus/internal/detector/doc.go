@@ -24,6 +24,10 @@
 //	awaited      it is far from a member that writes      also, x gets no read lease
 //	slow         its median RTT exceeds that limit, and   also, x forwards its writes if that
 //	             its base RTT does not explain it         lasts for 2.2 s
+//	sick         a quorum finds it repeatedly late, and   x is slow, and forwards at once; it skips
+//	             four times as much as the others; or     half a window ahead, and fills last; its
+//	             did so within its clean time             paces of others do not count; clients and
+//	                                                      followers leave it; status calls it slow
 //	outlying     a majority reports it as far, awaited    nodes prefer to forward their writes
 //	             or slow                                  to other members
 //	distant      the base RTT to its own nearest quorum   x shares its votes, and sends fewer
@@ -56,8 +60,9 @@
 //
 // # Files
 //
-//   - detector.go: the inputs
+//   - detector.go, report.go: the inputs, and what heartbeats report
 //   - liveness.go: silent, suspect and partitioned members
 //   - round_trips.go, pace.go: the measurements, and far and slow members
+//   - sickness.go: late time, complaints and sick members
 //   - network.go, timeouts.go: the delays of the most prompt quorum, and how long to wait
 package detector

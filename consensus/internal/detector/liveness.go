@@ -114,6 +114,7 @@ func (d *Detector) updateLiveness() {
 		}
 	}
 
+	d.updateSickness()
 	for _, g := range d.groups {
 		g.updatePaces()
 	}

@@ -40,10 +40,14 @@ func (s Paces) with(i int, p Pace) Paces {
 func (p *Peer) Pace() Pace { return p.pace }
 
 // PaceOf returns how p rates q, by p's last heartbeat or this node's own measurements. It returns
-// Quick if p is silent.
+// Quick if p is silent or sick: a sick member's own stops make the others look slow.
 func (p *Peer) PaceOf(q *Peer) Pace {
 	switch {
-	case p == q || !p.IsHeard():
+	case p == q || p.sick:
+		return Quick
+	case q.sick:
+		return Slow
+	case !p.IsHeard():
 		return Quick
 	case p == p.d.self:
 		return q.rating.pace
@@ -66,7 +70,7 @@ func (p *Peer) MayBeFar() bool {
 // IsLastinglySlow reports whether p has been slow for so long that its slowness was measured more
 // than once. A busy machine can make a healthy member look slow for a moment.
 func (p *Peer) IsLastinglySlow() bool {
-	return p.slowSince > 0 && p.d.now-p.slowSince > p.d.LastingTime()
+	return p.sick || (p.slowSince > 0 && p.d.now-p.slowSince > p.d.LastingTime())
 }
 
 // IsRemote reports whether this node is so far from the others that they should not wait for its
@@ -93,6 +97,7 @@ func (d *Detector) Judge(load Load) {
 		}
 	}
 
+	d.reviewComplaints()
 	d.composeReport()
 	d.updateLiveness()
 	for _, p := range d.peers {

@@ -27,7 +27,8 @@ func loadBugs() ([]planted.Group, error) {
 	groups := []planted.Group{{Part: "Control", Bugs: []planted.Bug{{Name: "none"}}}}
 	for _, file := range []string{
 		"words", "agreement", "coordinators", "proposals", "skips", "liveness",
-		"membership", "reads", "holds", "read_leases", "paces", "distances", "slow_networks", "retirement", "store",
+		"membership", "reads", "holds", "read_leases", "paces", "distances", "slow_networks", "sickness",
+		"retirement", "store",
 	} {
 		path := "bugs/" + file + ".txt"
 		text, err := bugFiles.ReadFile(path)

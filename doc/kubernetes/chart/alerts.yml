@@ -219,7 +219,7 @@ groups:
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
             {{ . | first | label "cure" }}
-            {{- else -}} look for a busy client, then for CPU load, swapping and packet loss on its machine {{- end }}
+            {{- else -}} look for a busy client, then for CPU load, swapping, packet loss and a slow disk on its machine {{- end }}
 
       - alert: DoozerNoMargin
         expr: doozerd_members_heard == doozerd_quorum_members and doozerd_members > 1

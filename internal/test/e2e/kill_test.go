@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -29,24 +28,13 @@ func survivorsKnow(t *testing.T, l *load, nodes []*node) {
 		if len(ws) == 0 {
 			continue
 		}
-		for range 200 { // a node looks for slow members twice a second
-			if n.lookedSlow() {
-				break
-			}
-			pause(10 * time.Millisecond)
-		}
 		report := t.Errorf
-		if n.lookedSlow() {
+		if s, err := n.c.Status(timed(t)); err == nil && s.Forwarded > 0 {
 			report = t.Logf
 		}
 		report("%s did not know what became of %d writes; it gave up the first one at %s, after %v",
 			n.Name, len(ws), ws[0].at.Format(time.StampMilli), ms(ws[0].at.Sub(ws[0].sent)))
 	}
-}
-
-// lookedSlow reports whether a node has logged that it is a slow member itself.
-func (n *node) lookedSlow() bool {
-	return strings.Contains(n.Stderr.String(), " self=true\n")
 }
 
 // At full load a kill causes no longer pause than otherwise, and nothing is lost. That includes the

@@ -20,10 +20,9 @@ type Turn struct {
 // TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has
 // links with a majority.
 func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
-	at.First = true
+	at.First, at.HasSlow = true, info.Strained
 	for _, m := range info.Members {
 		at.First = at.First && m.ID >= self
-		at.HasSlow = at.HasSlow || m.Slow
 		if m.Links >= info.Quorum {
 			at.Healthy++
 		}

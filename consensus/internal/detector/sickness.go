@@ -1,0 +1,177 @@
+package detector
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A member that stalls for a fifth of the time has a healthy median, and still sets the p99 of all
+// writes. So each member adds up the time for which it waited for late answers of each other one.
+// It complains about a member that costs far more of that time than its most prompt quorum does. A
+// member is sick while a quorum complains about it.
+//
+// Only an answer adds late time, so a dead member is not sick, and a restarted one has a new id.
+
+const (
+	latePeriods = 8 // of CalmFills each: the late time of the last 9 s counts
+	lateFactor  = 4 // a member may be late for so many times as long as the most prompt quorum
+	lostPackets = 8 // and for so many base RTTs, since a healthy long link loses a packet at times
+
+	// A complaint ends after a clean time, which doubles with each relapse.
+	minCleanFills = 288 // 20 s
+	maxCleanFills = 16 * minCleanFills
+)
+
+// lateTime is the time for which a member was late, in each of the recent periods.
+type lateTime struct {
+	periods   [latePeriods]int64 // the present one comes first
+	countedTo int64              // answers that are late at the same time count once
+}
+
+// addAnswer counts an answer that arrives now, if it was due earlier.
+func (t *lateTime) addAnswer(due, now int64) {
+	if due < now {
+		t.periods[0] += now - max(due, t.countedTo)
+		t.countedTo = now
+	}
+}
+
+func (t *lateTime) beginPeriod() {
+	copy(t.periods[1:], t.periods[:])
+	t.periods[0] = 0
+}
+
+func (t *lateTime) total() (sum int64) {
+	for _, late := range t.periods {
+		sum += late
+	}
+	return sum
+}
+
+// repeated returns the total without the worst two periods in a row. Those may hold a single pause,
+// and the backlog after it.
+func (t *lateTime) repeated() int64 {
+	var worst int64
+	for i := 1; i < latePeriods; i++ {
+		worst = max(worst, t.periods[i-1]+t.periods[i])
+	}
+	return t.total() - worst
+}
+
+// complaint is this node's memory that a member was repeatedly late.
+type complaint struct {
+	renewedAt int64 // when the member was last found late
+	cleanTime int64 // for which the complaint lasts from then on
+}
+
+func (c *complaint) lasts(now int64) bool { return now < c.renewedAt+c.cleanTime }
+
+func (c *complaint) renew(now, fill int64) {
+	switch wellFor := now - c.renewedAt - c.cleanTime; {
+	case c.cleanTime == 0 || wellFor > maxCleanFills*fill:
+		c.cleanTime = minCleanFills * fill
+	case wellFor >= 0:
+		c.cleanTime = min(2*c.cleanTime, maxCleanFills*fill)
+	}
+	c.renewedAt = now
+}
+
+// IsSick reports whether a quorum of the members complains about p.
+func (p *Peer) IsSick() bool { return p.sick }
+
+// NoteSyncs says how long n further syncs of this node's journal took together. The part above fill
+// for each counts as late time. Other members cannot measure it, so heartbeats report it.
+func (d *Detector) NoteSyncs(n, took int64) { d.lateSyncs += max(0, took-n*d.fill) }
+
+// answerDue returns when p's answer to a heartbeat is late.
+func (p *Peer) answerDue(sentAt int64) int64 {
+	return sentAt + p.trips.Base + p.trips.Base/8 + p.d.fill/paceMargin
+}
+
+// reviewComplaints compares the late time of each member with that of the most prompt quorum. The
+// least limit is 1 % of the time, from which on a member shows in the p99. Half of the limit renews
+// a complaint, so that a member near it has one long episode.
+func (d *Detector) reviewComplaints() {
+	if d.now-d.periodBegun >= CalmFills*d.fill {
+		d.periodBegun = d.now
+		for _, p := range d.peers {
+			p.late.beginPeriod()
+		}
+	}
+
+	usual, ok := d.lateTimeOfQuorum()
+	if !ok {
+		return
+	}
+	for _, p := range d.groups[0].members {
+		limit := d.fill + lostPackets*p.trips.Base + lateFactor*usual
+		if p.complaint.lasts(d.now) {
+			limit /= 2
+		}
+		if p.late.repeated() > limit {
+			p.complaint.renew(d.now, d.fill)
+		}
+	}
+}
+
+// lateTimeOfQuorum returns the late time of the last member that this node needs for a quorum.
+func (d *Detector) lateTimeOfQuorum() (late int64, ok bool) {
+	var buf [MaxMembers]int64
+	times, g := buf[:0], d.groups[0]
+	for _, p := range g.members {
+		if p.trips.enough() && !p.IsSuspect() {
+			times = append(times, p.late.total())
+		}
+	}
+
+	others := g.quorum() - 1
+	if others == 0 || len(times) < others {
+		return 0, false
+	}
+	slices.Sort(times)
+	return times[others-1], true
+}
+
+// listComplaints returns the members about which this node complains, in the order of their ids.
+// They are at most a minority: the latest complaints replace older ones.
+func (d *Detector) listComplaints() (ids []string) {
+	var late []*Peer
+	g := d.groups[0]
+	for _, p := range g.members {
+		if p.complaint.lasts(d.now) {
+			late = append(late, p)
+		}
+	}
+
+	slices.SortStableFunc(late, func(p, q *Peer) int { return cmp.Compare(q.complaint.renewedAt, p.complaint.renewedAt) })
+	for _, p := range late[:min(len(late), g.minority())] {
+		ids = append(ids, p.id)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// updateSickness finds the members about which a quorum complains, and at most a minority. The last
+// report of a silent member counts while its link lasts, since a sick node often hears no other one.
+func (d *Detector) updateSickness() {
+	g, found := d.groups[0], 0
+	for _, q := range g.members {
+		complaints := 0
+		for _, p := range g.members {
+			if p.complainsOf(q) {
+				complaints++
+			}
+		}
+		q.sick = complaints >= g.quorum() && found < g.minority()
+		if q.sick {
+			found++
+		}
+	}
+}
+
+func (p *Peer) complainsOf(q *Peer) bool {
+	if p == p.d.self {
+		return slices.Contains(p.d.own.Complaints, q.id)
+	}
+	return p.linked && slices.Contains(p.report.Complaints, q.id)
+}

@@ -1,0 +1,114 @@
+package detector
+
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// stall delays the answers of the members for a time, after which they all arrive.
+func (d trio) stall(millis int64, members ...*Peer) {
+	links, begun := []link{prompt, prompt}, d.now
+	for _, p := range members {
+		links[p.id[0]-'b'] = dead
+	}
+	d.pass(millis, links...)
+	for _, p := range members {
+		for at := begun; at < d.now; at += 10 * ms {
+			p.NoteAnswer(at)
+		}
+	}
+}
+
+func (d trio) stutter(seconds int, members ...*Peer) {
+	for range 4 * seconds {
+		d.pass(200, prompt, prompt)
+		d.stall(50, members...)
+	}
+}
+
+func (d trio) secondsUntilForgiven() (n int) {
+	for ; d.own.Complaints != nil; n++ {
+		d.pass(1000, prompt, prompt)
+	}
+	return n
+}
+
+func TestOnePauseIsNoSickness(t *testing.T) {
+	for before := int64(1000); before < 2200; before += 100 {
+		d := newTrio()
+		d.pass(before, prompt, prompt)
+		d.stall(5000, d.c)
+		d.stutter(1, d.c) // its backlog
+		d.pass(10_000, prompt, prompt)
+		assert.Equal(t, []string(nil), d.own.Complaints, before)
+	}
+}
+
+func TestNoComplaintIfAllAreLate(t *testing.T) {
+	d := newTrio()
+	d.stutter(20, d.b, d.c)
+	assert.Equal(t, []string(nil), d.own.Complaints)
+}
+
+func TestCleanTimeDoublesWithEachRelapse(t *testing.T) {
+	d := newTrio()
+	check := func(clean int) {
+		d.stutter(10, d.c)
+		took := d.secondsUntilForgiven() // the late time itself counts for about 6 s more
+		assert.T(t, took > clean+3 && took < clean+9, took, clean)
+	}
+	for _, clean := range []int{20, 40, 81, 161, 323, 323} {
+		check(clean)
+	}
+	d.pass(330_000, prompt, prompt)
+	check(20)
+}
+
+func TestSicknessNeedsAQuorum(t *testing.T) {
+	d := newTrio()
+	d.stutter(4, d.c)
+	assert.Equal(t, []string{"c"}, d.own.Complaints)
+	assert.T(t, !d.c.IsSick(), "the link alone may be bad")
+
+	d.b.SetReport(Report{Hears: []string{"a", "c"}, Troubles: Troubles{Complaints: []string{"c"}}})
+	d.c.SetReport(Report{Hears: []string{"a", "b"}, Paces: Paces{}.with(0, Slow).with(1, Awaited)})
+	assert.T(t, d.c.IsSick())
+	assert.Equal(t, []Pace{Quick, Quick, Slow}, []Pace{d.self.Pace(), d.b.Pace(), d.c.Pace()})
+
+	d.b.SetLinked(false)
+	assert.T(t, !d.c.IsSick(), "the quorum needs it")
+}
+
+func TestAtMostAMinorityIsSick(t *testing.T) {
+	d := newTrio()
+	d.stutter(4, d.b)
+	d.stutter(12, d.c)
+	assert.Equal(t, []string{"c"}, d.own.Complaints)
+
+	d.b.SetReport(Report{Troubles: Troubles{Complaints: []string{"a", "c"}}})
+	d.c.SetReport(Report{Troubles: Troubles{Complaints: []string{"a"}}})
+	assert.T(t, d.self.IsSick() != d.c.IsSick())
+}
+
+func TestSlowDiskIsSickness(t *testing.T) {
+	for took, want := range map[[2]int64][]string{{1, 200}: {"c"}, {1, 30}: nil, {150, 200}: nil} {
+		d, others := newTrio(), []trio{newTrio(), newTrio()}
+		for range 5 {
+			for i, other := range others {
+				other.NoteSyncs(3, 3*took[i]*ms)
+				other.Judge(Load{})
+				d.peers[1+i].SetReport(Report{Hears: []string{"a"}, Troubles: other.own.Troubles})
+			}
+			d.pass(1000, prompt, prompt)
+		}
+		assert.Equal(t, want, d.own.Complaints, took)
+	}
+}
+
+func TestTroublesSurviveTheWire(t *testing.T) {
+	for _, sent := range []Troubles{{}, {Deaf: []byte{0, 63}}, {[]byte{1}, 1<<40 - 1, []string{"a", "é"}}} {
+		assert.Equal(t, sent, DecodeTroubles(sent.Encode()))
+	}
+	assert.Equal(t, Troubles{Deaf: []byte{1}}, DecodeTroubles([]byte{1, separator, 0x80}))
+}

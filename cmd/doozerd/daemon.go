@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 )
@@ -118,6 +119,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 // garbage collection until the node has its tree, or until resume is called.
 func (d *daemon) useJournal(life context.Context, backup child.Program) (resume func()) {
 	d.journal = status.NewMonitor(d.cfg.Recover)
+	d.journal.IsLocked = journal.Locked
 	go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
 	d.cfg.OwnJournal = d.journal.State
 	d.cfg.OldFiles = child.NewPastReader(d.cfg.Recover, backup)

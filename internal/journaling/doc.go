@@ -75,8 +75,8 @@
 //   - The writer saves its lag and its errors in status.json each second (writer/reports.go:
 //     publishStatus), and the node reads that file in a goroutine of its own (status/monitor.go:
 //     Follow). If that read hangs for 10 s, the node says that the disk does not answer. If the
-//     file is 10 s old, it says when the writer last wrote it (status/monitor.go: State,
-//     readOwnJournal). The node stays ready, but the cluster is "at risk"
+//     file is 10 s old, or the writer has ended, it says when that last wrote it (status/monitor.go:
+//     State, readOwnJournal, noteEnd). The node stays ready, but the cluster is "at risk"
 //     (internal/health/storage.go: failedJournals).
 //   - A node is not ready until its journal has saved something since the start
 //     (status/recovery_text.go: WhyUnsaved).

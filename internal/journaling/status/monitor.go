@@ -19,6 +19,9 @@ import (
 // reads the disk, so a node stays alive when the disk of its journal hangs. All goroutines can use
 // it.
 type Monitor struct {
+	// IsLocked, if set before Follow, returns false only if no program has the journal open.
+	IsLocked func(dir string) bool
+
 	dir     string
 	latest  atomic.Pointer[reading]
 	failure atomic.Value // a string: why the program that this one has started does not write the journal; "": it does
@@ -29,8 +32,10 @@ type Monitor struct {
 type reading struct {
 	at         time.Time
 	state      proto.OwnJournal
-	noSnapshot bool   // see Journal.NoSnapshot
-	ownFault   string // the part of state.Problem that the start of a node does not explain
+	noSnapshot bool      // see Journal.NoSnapshot
+	ownFault   string    // the part of state.Problem that the start of a node does not explain
+	updated    time.Time // the last sign of the program
+	hasEnded   bool      // the program has said so
 }
 
 // NewMonitor returns a Monitor for the journal in a folder. The caller runs Follow.
@@ -83,8 +88,33 @@ func (m *Monitor) isStarting() bool {
 // Follow reads the state each second until ctx ends. It can hang longer than that.
 func (m *Monitor) Follow(ctx context.Context) {
 	for more := true; more; more = wait.Sleep(ctx, time.Second) {
-		m.latest.Store(readOwnJournal(fsenv.Of(ctx), m.dir))
+		r := readOwnJournal(fsenv.Of(ctx), m.dir)
+		m.noteEnd(r)
+		m.latest.Store(r)
 	}
+}
+
+// overdue is the age of a status at which its writer may have been killed. The lock alone is no
+// proof, because some shared file systems do not show it.
+const overdue = 1200 * time.Millisecond
+
+// noteEnd adds to a reading that the journal's program has ended, if so.
+func (m *Monitor) noteEnd(r *reading) {
+	if r.updated.IsZero() {
+		return
+	}
+	wasKilled := r.at.Sub(r.updated) > overdue && m.IsLocked != nil && !m.IsLocked(m.dir)
+	if !r.hasEnded && !wasKilled {
+		return
+	}
+	r.state.Problem = cmp.Or(r.state.Problem, describeLastSign(r.updated))
+	if r.updated.UnixNano() > m.started.Load() {
+		r.ownFault = r.state.Problem
+	}
+}
+
+func describeLastSign(at time.Time) string {
+	return "the last sign of its program was at " + at.UTC().Format(time.DateTime) + " UTC"
 }
 
 // State returns the latest state at once. If Follow has hung for staleForNode, the problem is that
@@ -122,14 +152,14 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	case s.Updated.IsZero():
 		j.Problem = "it has not begun"
 	case time.Since(s.Updated) >= staleForNode:
-		j.Problem = "the last sign of its program was at " + s.Updated.UTC().Format(time.DateTime) + " UTC"
+		j.Problem = describeLastSign(s.Updated)
 	}
 
 	_, j.Free, _ = fsys.Space(dir) // 0 stands for unknown
 	own := maps.Clone(s.Errors)
 	delete(own, Cluster)
 	delete(own, Watch)
-	return &reading{at, j, s.lacksSnapshot(), joinErrors(own)}
+	return &reading{at, j, s.lacksSnapshot(), joinErrors(own), s.Updated, s.PID == 0}
 }
 
 func joinErrors(errs map[Component]string) string {

@@ -74,7 +74,7 @@ func TestErrorsFromBeforeTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMonitor(t.TempDir())
 		save := func() {
-			j := Journal{Updated: time.Now(), Errors: map[Component]string{Cluster: "refused", Watch: "refused"}}
+			j := Journal{PID: 1, Updated: time.Now(), Errors: map[Component]string{Cluster: "refused", Watch: "refused"}}
 			assert.Equal(t, nil, j.Save(fsenv.OS{}, m.dir))
 			time.Sleep(1500 * time.Millisecond)
 		}
@@ -121,4 +121,30 @@ func TestReadingFromBeforeTheStart(t *testing.T) {
 			assert.NotEqual(t, want, m.State().Problem)
 		}
 	})
+}
+
+// The end of the program shows within two readings, also just after the node's start.
+func TestEndOfTheProgram(t *testing.T) {
+	for name, c := range map[string]struct {
+		pid             int
+		isLocked, fails bool
+		age             time.Duration
+	}{
+		"it has exited":                 {pid: 0, isLocked: true, fails: true},
+		"it was killed":                 {pid: 1, fails: true},
+		"it is only late":               {pid: 1, isLocked: true},
+		"it ended with an earlier node": {pid: 0, age: time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := NewMonitor(t.TempDir())
+			m.IsLocked = func(string) bool { return c.isLocked }
+			m.NoteStart()
+			go m.Follow(t.Context())
+			time.Sleep(time.Second / 2)
+			j := Journal{PID: c.pid, Updated: time.Now().Add(-c.age)}
+			assert.Equal(t, nil, j.Save(fsenv.OS{}, m.dir))
+			time.Sleep(2 * time.Second)
+			assert.Equal(t, c.fails, m.State().Problem != "", name)
+		})
+	}
 }

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -84,6 +86,7 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 			fs.StringVar(&cfg.report, "report", "",
 				"report the saved revision to this `path`, below "+reportDir)
 			fs.StringVar(&cfg.node, "node", "", "like -member, with -d, -a and TLS from this doozerd settings `file`")
+			check := fs.Bool("check", false, "only check the flags, and write nothing")
 			fs.StringVar(&cfg.childLog, "child", "", "internal: doozerd's log level and `format`")
 			return func(ctx context.Context, e *env, args []string) error {
 				if cfg.node != "" {
@@ -111,10 +114,28 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 				if err := cfg.validate(); err != nil {
 					return err
 				}
+				if *check {
+					return cfg.checkListen()
+				}
 				return cfg.runWriter(ctx, e.errs)
 			}
 		},
 	}
+}
+
+// checkListen returns an error if the metrics could not be served. A writer that runs may have the port.
+func (cfg *runConfig) checkListen() error {
+	if cfg.listen == "" {
+		return nil
+	}
+	l, err := net.Listen("tcp", cfg.listen)
+	switch {
+	case err == nil:
+		return l.Close()
+	case errors.Is(err, syscall.EADDRINUSE) && journal.Locked(cfg.dir):
+		return nil
+	}
+	return fmt.Errorf("-listen: %w", err)
 }
 
 // runWriter writes the journal, and logs to errs.

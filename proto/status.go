@@ -77,6 +77,15 @@ type Status struct {
 	Rotations map[string]Rotation `json:"rotations,omitempty"`
 	// what the client that has asked may do
 	Rights Rights `json:"rights,omitempty"`
+	// nil if the node has no settings file; 1.3.0 does not send it either
+	Settings *SettingsStatus `json:"settings,omitempty"`
+}
+
+// SettingsStatus compares the files of a node with the settings that it runs with.
+type SettingsStatus struct {
+	Pending []string `json:"pending,omitempty"` // the names of the settings that a restart would change
+	Invalid bool     `json:"invalid,omitempty"` // the node's release could not start with the files
+	Unknown bool     `json:"unknown,omitempty"` // it has not read them in time
 }
 
 // Rotation says how far a node is in a rotation of the secrets and the CA. It is zero outside of one.

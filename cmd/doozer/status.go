@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -44,10 +45,36 @@ var statusVerb = verb{
 - "recovery is on" means that the cluster is persistent.
 - -o json has each node's full report in "says".
 - Exit status 127: no quorum. The list can be stale.
+- It names each node whose settings on disk differ from those that it runs with.
+
+With -wait or -may-stop, it prints only a verdict, also with -o json. It exits
+with 0 for yes, and with 124 if -t passes first, which is 1m by default. Both
+need each remaining member to answer, and its journal to sync during the call.
+
+    $ doozer status -may-stop a && ssh a sudo systemctl restart doozerd
+    yes: a may stop
 `,
 	setup: func(fs *flag.FlagSet) action {
 		long := fs.Bool("long", false, "print ids, revisions, leases, quotas and all details of the journals")
-		return func(ctx context.Context, inv *invocation, _ []string) error { return showStatus(ctx, inv, *long) }
+		waits := fs.Bool("wait", false, "wait until the whole cluster is well, with one release and no pending restart")
+		var stopping string
+		fs.Func("may-stop", "wait only until the other members are a working quorum without this `node`: "+
+			"an address, a host or an id", func(word string) error {
+			if stopping != "" || word == "" {
+				return errors.New("name exactly one node")
+			}
+			stopping = word
+			return nil
+		})
+		return func(ctx context.Context, inv *invocation, _ []string) error {
+			switch {
+			case !*waits && stopping == "":
+				return showStatus(ctx, inv, *long)
+			case *long, *waits && stopping != "":
+				return usageError("give only one of -long, -wait and -may-stop")
+			}
+			return inv.awaitClearance(ctx, stopping)
+		}
 	},
 }
 
@@ -67,6 +94,7 @@ func showStatus(ctx context.Context, inv *invocation, long bool) error {
 	} else {
 		inv.reportFaults(verdict)
 	}
+	inv.reportPendingSettings(cl)
 	if inv.showsVerdict() && !long {
 		inv.printGlance(cl)
 	} else {

@@ -43,6 +43,23 @@ func (inv *invocation) reportFaults(v health.Verdict) {
 	inv.report("steps: %s", v[0].Steps())
 }
 
+// reportPendingSettings names the nodes that do not run with their settings on disk.
+func (inv *invocation) reportPendingSettings(cl *cluster) {
+	lines := ""
+	for _, st := range cl.statuses() {
+		switch why := cli.PrintableText(health.PendingSettings(st)); {
+		case why == "":
+		case inv.showsVerdict():
+			lines += why + "\n"
+		default:
+			inv.report("%s", why)
+		}
+	}
+	if lines != "" {
+		inv.printf("%s\n", wrapLines(lines))
+	}
+}
+
 // showsVerdict reports whether the output is for a person. Scripts parse the other forms.
 func (inv *invocation) showsVerdict() bool { return inv.terminal && inv.format != inJSON }
 

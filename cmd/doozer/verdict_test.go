@@ -40,3 +40,10 @@ func TestVerdictThroughTunnel(t *testing.T) {
 	assert.Equal(t, health.Well, health.Assess(cl.facts(memberThatHears("A", 0, 3, 3).Says)).State())
 	assert.Equal(t, "unreachable", health.Assess(cl.facts(nil))[0].Cause.Name)
 }
+
+// A mistyped name must not pass for a node that the quorum does not need.
+func TestUnknownNodeMayNotStop(t *testing.T) {
+	cl := &cluster{nodes: []*node{memberThatHears("A", 0, 0, 0)}}
+	found := cl.verifyStop(cl.facts(nil), new(health.Syncs), "elsewhere")
+	assert.Equal(t, health.ObstacleUnknownNode, found[0].Cause)
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// This file has "doozer status -wait" and "-may-stop". Package health has their rules.
+
+const (
+	clearanceLimit = time.Minute            // without -t
+	clearancePause = 500 * time.Millisecond // between two surveys
+	clearanceQuiet = 5 * time.Second        // until the first note. A healthy cluster passes sooner
+)
+
+// clearance is the answer to a script.
+type clearance struct {
+	OK        bool              `json:"ok"`
+	State     health.State      `json:"state"`
+	Obstacles []health.Obstacle `json:"obstacles"`
+}
+
+// awaitClearance waits until the nodes at an address or host may stop, or for "" until the whole
+// cluster is healthy. It prints the verdict.
+func (inv *invocation) awaitClearance(ctx context.Context, stopping string) error {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(inv.limit, clearanceLimit))
+	defer cancel()
+
+	var syncs health.Syncs
+	var noted []health.Obstacle
+	last := clearance{State: health.Down, Obstacles: health.VerifyCluster(health.Facts{}, &syncs)}
+	for begun := time.Now(); ; {
+		next, err := inv.surveyClearance(ctx, &syncs, stopping)
+		if end, _ := ctx.Deadline(); time.Until(end) <= 0 { // this survey would blame healthy nodes
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if last = next; last.OK || !wait.Sleep(ctx, clearancePause) {
+			break
+		}
+		if time.Since(begun) >= clearanceQuiet && !slices.Equal(noted, last.Obstacles) {
+			noted = last.Obstacles
+			inv.report("waiting: %s", cli.PrintableText(noted[0].Why))
+		}
+	}
+
+	if err := inv.printClearance(last, stopping); err != nil || last.OK {
+		return err
+	}
+	return lateError(context.DeadlineExceeded)
+}
+
+// surveyClearance asks all nodes once. It returns only errors that waiting cannot fix.
+func (inv *invocation) surveyClearance(ctx context.Context, syncs *health.Syncs, stopping string) (clearance, error) {
+	var cl *cluster
+	err := inv.connect(ctx, false) // each time, since a recovery may have replaced the cluster
+	if err == nil {
+		defer inv.hangUp()
+		cl, err = inv.surveyAll(ctx)
+	}
+	var facts health.Facts
+	switch {
+	case errors.Is(err, client.ErrPermission), errors.As(err, new(usageError)):
+		return clearance{}, err
+	case err != nil:
+		facts = inv.factsOfOutage(ctx)
+	default:
+		facts = cl.facts(nil)
+	}
+	syncs.Observe(facts, time.Now())
+
+	var found []health.Obstacle
+	if err == nil && stopping != "" {
+		found = cl.verifyStop(facts, syncs, stopping)
+	} else {
+		found = health.VerifyCluster(facts, syncs)
+	}
+	if err != nil && facts.Waiting == nil {
+		found[0].Why += ": " + cli.OneLine(err)
+	}
+	return clearance{len(found) == 0, health.Assess(facts).State(), append([]health.Obstacle{}, found...)}, nil
+}
+
+// verifyStop is health.VerifyStop for the node with an id, or all nodes at an address or host.
+func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word string) []health.Obstacle {
+	var ids []string
+	for _, n := range cl.nodes {
+		if n.ID == word || n.isAt(word) {
+			ids = append(ids, n.ID)
+		}
+	}
+	if ids == nil { // it may be a member under another name
+		why := "no node is at " + quotedWord(word) + "; the members are " + cl.listMemberAddrs()
+		return []health.Obstacle{{Cause: health.ObstacleUnknownNode, Why: why}}
+	}
+	return health.VerifyStop(facts, syncs, ids)
+}
+
+func (inv *invocation) printClearance(c clearance, stopping string) error {
+	switch {
+	case inv.format == inJSON:
+		return inv.printJSON(c)
+	case c.OK && stopping != "":
+		return inv.printf("yes: %s may stop\n", quotedWord(stopping))
+	case c.OK:
+		return inv.printf("yes: the cluster is well\n")
+	}
+	for _, o := range c.Obstacles {
+		inv.printf("no: %s\n", cli.PrintableText(o.Why))
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ha/doozer/proto"
+)
+
+// This file decides whether a script may continue. Assess reports the faults that nodes have seen,
+// which can take a minute. A script needs evidence that there is none.
+
+// Obstacle is a reason why a script has to wait.
+type Obstacle struct {
+	Cause string `json:"cause"` // that of a Finding, or one of the following
+	Why   string `json:"why"`
+}
+
+// The causes that only obstacles have.
+const (
+	ObstacleUnknownNode = "unknown-node"
+	obstacleNeeded      = "needed"
+	obstacleChanging    = "changing"
+	obstacleUnsynced    = "unsynced"
+	obstacleSettings    = "settings"
+	obstacleReleases    = "releases"
+)
+
+// obstacles is a list without duplicates.
+type obstacles []Obstacle
+
+func (all *obstacles) add(cause, why string) {
+	if o := (Obstacle{cause, why}); !slices.Contains(*all, o) {
+		*all = append(*all, o)
+	}
+}
+
+// VerifyCluster returns nil only if the whole cluster is healthy, and no change is under way.
+func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
+	var found obstacles
+	for _, finding := range Assess(f) {
+		if finding.State != Well {
+			found.add(finding.Name, finding.Why)
+		}
+	}
+	if f.Status == nil {
+		return found
+	}
+
+	found.checkMembers(f, syncs, nil)
+	versions := make(map[string]bool)
+	for _, n := range f.nodes() {
+		found.checkNode(n, syncs)
+		if n.Etcd != nil && !n.Etcd.Serves && n.Etcd.Problem == "" {
+			found.add(obstacleChanging, "etcd's port at "+name(n.Addr, n.ID)+" is starting")
+		}
+		if why := PendingSettings(n); why != "" {
+			found.add(obstacleSettings, why)
+		}
+		if n.Settings != nil && n.Settings.Unknown {
+			found.add(obstacleSettings, n.Addr+" cannot read its settings in time")
+		}
+		versions[n.Version] = true
+	}
+	if len(versions) > 1 {
+		found.add(obstacleReleases, "the nodes run different releases: "+list(slices.Collect(maps.Keys(versions)), ", "))
+	}
+	return found
+}
+
+// VerifyStop returns nil only if the nodes with some ids may stop: all other members answer, hear
+// each other, sync, and are a quorum. No other fault counts, because the restart may be its fix.
+func VerifyStop(f Facts, syncs *Syncs, stopping []string) []Obstacle {
+	if f.Status == nil {
+		return VerifyCluster(f, syncs)
+	}
+	var found obstacles
+	found.checkMembers(f, syncs, stopping)
+	return found
+}
+
+// checkMembers checks the members that stay. During a change of members their lists differ, so each
+// list has to pass.
+func (all *obstacles) checkMembers(f Facts, syncs *Syncs, stopping []string) {
+	f = f.withBestView()
+	for _, view := range f.nodes() {
+		if stays := view.Member && !slices.Contains(stopping, view.ID); stays || view == f.Status {
+			all.checkQuorum(f, view, syncs, stopping)
+			all.checkJournals(f, view, syncs, stopping)
+		}
+	}
+}
+
+// checkQuorum checks the members in one node's view.
+func (all *obstacles) checkQuorum(f Facts, view *proto.Status, syncs *Syncs, stopping []string) {
+	nodes, h := f.nodes(), f.mergeHearing()
+	staying := 0
+	var answering []string
+	for _, m := range view.Members {
+		if slices.Contains(stopping, m.ID) {
+			continue
+		}
+		staying++
+		i := slices.IndexFunc(nodes, func(n *proto.Status) bool { return n.ID == m.ID })
+		if i < 0 {
+			all.add(causeSilent.Name, name(f.Addrs[m.ID], m.ID)+" does not answer")
+			continue
+		}
+		all.checkNode(nodes[i], syncs)
+		for _, other := range answering {
+			if h.isBroken(m.ID, other) {
+				all.add(causeCut.Name, list(f.names(m.ID, other), " and ")+" are cut off from each other")
+			}
+		}
+		answering = append(answering, m.ID)
+	}
+	if staying < view.Quorum {
+		all.add(obstacleNeeded, fmt.Sprintf("%s would remain, and a quorum is %d", count(staying, "member"), view.Quorum))
+	}
+}
+
+// checkJournals checks the journals that count in one node's view. One can count without a member.
+func (all *obstacles) checkJournals(f Facts, view *proto.Status, syncs *Syncs, stopping []string) {
+	journals, working := recoveryOf(view).Journals, 0
+	for _, j := range journals {
+		if slices.ContainsFunc(f.nodes(), func(n *proto.Status) bool {
+			return recoveryOf(n).Journal == j.ID && syncs.hasSynced(n.ID) && !slices.Contains(stopping, n.ID)
+		}) {
+			working++
+		}
+	}
+	if isExplained := len(*all) > 0; !isExplained && len(journals) > 0 && working <= len(journals)/2 {
+		all.add(obstacleNeeded, fmt.Sprintf("%d of %s would remain, which is no quorum", working, count(len(journals), "journal")))
+	}
+}
+
+// checkNode checks that a node which has answered makes progress, and will continue to.
+func (all *obstacles) checkNode(n *proto.Status, syncs *Syncs) {
+	switch who, r := name(n.Addr, n.ID), recoveryOf(n); {
+	case n.Leaving:
+		all.add(obstacleChanging, who+" is shutting down")
+	case n.Joining:
+		all.add(obstacleChanging, who+" is becoming a member")
+	case r.Closed != "":
+		all.add(causeWaits.Name, r.Closed)
+	case syncs.hasSynced(n.ID):
+	case r.Own == nil && r.Journal == "":
+		all.add(obstacleUnsynced, who+" has applied no new change")
+	default:
+		all.add(obstacleUnsynced, "the journal of "+who+" has synced no new change")
+	}
+}
+
+// PendingSettings says how a node's files differ from the settings that it runs with, or returns "".
+//
+// That is no Finding: scripts change the files of all nodes, and then wait for Well before each restart.
+func PendingSettings(st *proto.Status) string {
+	switch s := st.Settings; {
+	case s == nil:
+	case s.Invalid:
+		return st.Addr + " could not restart with its settings on disk: run doozerd -check there"
+	case len(s.Pending) > 0:
+		return st.Addr + " needs a restart, because settings on disk have changed: " + list(s.Pending, ", ")
+	}
+	return ""
+}

@@ -75,6 +75,9 @@ type Config struct {
 	// OwnJournal, if not nil, returns the state of this journal, for the node's status.
 	OwnJournal func() *proto.OwnJournal
 
+	// Settings, if not nil, compares the node's files with its settings, for the node's status.
+	Settings func() *proto.SettingsStatus
+
 	// HTTPPort is the port of the HTTP API, for the node's status; 0: none.
 	HTTPPort int
 

@@ -27,6 +27,9 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	if n.cfg.Etcd != nil {
 		s.Etcd = n.cfg.Etcd()
 	}
+	if n.cfg.Settings != nil {
+		s.Settings = n.cfg.Settings()
+	}
 	if !s.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}

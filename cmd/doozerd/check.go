@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -37,6 +38,11 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 
+	if path, _ := filepath.Abs(opt.file); path == packageFile(setup.SettingsFile) {
+		if err := checkJournalUnit(ctx, opt.peer.Recover); err != nil {
+			return err
+		}
+	}
 	return checkNode(ctx, opt, doozerdListens(ctx, opt.peer.Addr, opt.tls), log)
 }
 

@@ -22,8 +22,8 @@ import (
 // joinVerb installs a cluster file on this machine. It plans, checks, and only then writes.
 type joinVerb struct {
 	setup.Request
-	dir                               string
-	backup, noStart, dryRun, exitCode bool
+	dir                                    string
+	backup, noStart, dryRun, exitCode, due bool
 
 	cluster *setup.Cluster
 	machine *setup.Machine
@@ -45,6 +45,8 @@ func (v *joinVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.BoolVar(&v.dryRun, "dry-run", false, "check and print the changes, but write and start nothing")
 	fs.BoolVar(&v.dryRun, "n", false, "alias of -dry-run")
 	fs.BoolVar(&v.exitCode, "exit-code", false, "exit with 3 if a file changes, and with 0 only if none does")
+	fs.BoolVar(&v.due, "due", false, `for scripts: print only what systemctl has to do, such as "restart doozerd". `+
+		"If nothing is due, wait until the service is ready, or fail")
 	fs.BoolVar(&v.Force, "force", false, "install a file that lacks this machine's secrets or CA, undoes a rotation, "+
 		"or turns off TLS or authentication")
 	return cli.Topic{Title: "Join a machine", Items: cli.FlagItems(fs), Text: `    doozerd join [flags] <cluster file, or - for standard input>
@@ -52,7 +54,7 @@ func (v *joinVerb) describe(fs *flag.FlagSet) cli.Topic {
 Checks that the node can start with the file, installs the settings, secrets and
 CA in /etc/doozer, and starts the service of the package. If it refuses, it
 changes no file. Repeat it after a change of the file: it prints the changes,
-and whether they need a restart. It never restarts a service.
+and whether they or earlier ones need a restart. It never restarts a service.
 `}
 }
 
@@ -62,8 +64,13 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 		return cli.UsageError(`give the file of "doozerd init", or - for standard input`)
 	case v.backup && (v.Advertise+v.HTTP != "" || v.Follower):
 		return cli.UsageError("-advertise, -http and -follower are for a node, and not for -backup")
+	case v.due && (v.dir != "" || v.dryRun || v.noStart):
+		return cli.UsageError("-due needs the service, so it does not go together with -dir, -dry-run or -no-start")
 	}
 	v.console = console{stdout, stderr}
+	if v.due {
+		v.out = stderr
+	}
 	plan, err := v.makePlan(ctx, args[0])
 	if err = cmp.Or(context.Cause(ctx), err); err != nil { // a signal cuts the checks short
 		return fmt.Errorf("%w\nNothing was changed: see doozer help doc/production.md#if-join-refuses", err)
@@ -80,13 +87,18 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 		fmt.Fprintf(v.out, "The backup does not need %s, which has the CA's key: keep it on another machine.\n", args[0])
 	}
 
-	if plan.Effect != setup.Restart && v.runsWithOtherSecrets(ctx) {
-		fmt.Fprintln(v.out, "The node still runs with the secrets from before an earlier join. A restart is needed.")
-	}
-
-	if v.dir != "" {
+	pending, err := v.reportPending(ctx, plan.Effect)
+	switch {
+	case v.dir != "":
 		err = v.printStart(ctx)
-	} else if !v.dryRun {
+	case v.dryRun: // it also works without systemd
+		err = nil
+	case err != nil:
+	case v.due:
+		var answer string
+		answer, err = v.answerDue(ctx, pending)
+		fmt.Fprint(stdout, answer)
+	default:
 		err = v.runService(ctx, plan, changed)
 	}
 	if err == nil && v.exitCode && len(changed) > 0 {
@@ -153,11 +165,7 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string) {
 	for _, change := range plan.Changes {
 		fmt.Fprintln(v.out, "-", cli.PrintableText(change))
 	}
-	fmt.Fprintln(v.out, map[setup.Effect]string{
-		setup.NoRestart: "No restart is needed.",
-		setup.Reload:    "A reload or a restart is needed.",
-		setup.Restart:   "A restart is needed.",
-	}[plan.Effect])
+	fmt.Fprintln(v.out, describeEffect(plan.Effect))
 }
 
 // printStart prints the command that starts what was installed in a folder.

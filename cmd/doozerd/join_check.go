@@ -42,6 +42,9 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 	staged := *opt
 	staged.tls.CA, staged.caKey = cmp.Or(copies[opt.tls.CA], opt.tls.CA), cmp.Or(copies[opt.caKey], opt.caKey)
 	err = errors.Join(v.checkPorts(ctx, opt), checkNode(ctx, &staged, true, log))
+	if v.dir == "" {
+		err = errors.Join(err, checkJournalUnit(ctx, opt.peer.Recover))
+	}
 	if err != nil {
 		const cannot = "the node could not start: "
 		text := cannot + strings.ReplaceAll(err.Error(), "\n", "\n"+cannot)
@@ -161,15 +164,6 @@ func askOwnNode(ctx context.Context, m *setup.Machine, addr string) *client.Stat
 func (v *joinVerb) isRunning(ctx context.Context) bool {
 	m := v.machine
 	return m.MayHaveNode() && (journal.InUse(m.DataDir) || !v.backup && doozerdListens(ctx, m.Listens(), nodeTLS(m)))
-}
-
-// runsWithOtherSecrets reports whether the machine's node answers, and lacks a step of a rotation.
-func (v *joinVerb) runsWithOtherSecrets(ctx context.Context) bool {
-	if v.backup || !v.isRunning(ctx) {
-		return false
-	}
-	st := askOwnNode(ctx, v.machine, v.machine.Listens())
-	return st != nil && errors.Is(v.cluster.CheckNode(st), setup.ErrOtherSecrets)
 }
 
 // askNewPeers returns the HTTP ports of the peers that are new to an installed node, if they answer.

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -26,29 +24,21 @@ const (
 	joinJournals     = 10 * time.Second       // for the first reports of the journals
 )
 
-// systemctl runs that program, and returns its output.
-func systemctl(ctx context.Context, args ...string) (string, error) {
-	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, "systemctl", args...)
-	cmd.Stdout, cmd.Stderr = &out, &out
-	err := children.Start(cmd)
-	if err == nil {
-		err = children.Wait(cmd)
+// unit returns the name of the machine's service.
+func (v *joinVerb) unit() string {
+	if v.backup {
+		return backupUnit
 	}
-	text := strings.TrimSpace(out.String())
-	if err != nil {
-		return text, fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, text)
-	}
-	return text, nil
+	return nodeUnit
 }
 
 // runService starts the service of an installed plan, and waits for it.
 func (v *joinVerb) runService(ctx context.Context, plan *setup.Plan, changed []string) error {
-	unit, await := "doozerd", v.awaitNode
+	await := v.awaitNode
 	if v.backup {
-		unit, await = "doozer-backup", v.awaitBackup
+		await = v.awaitBackup
 	}
-	if started, err := v.startService(ctx, unit, plan.Effect, changed); !started {
+	if started, err := v.startService(ctx, v.unit(), plan.Effect, changed); !started {
 		return err
 	}
 	if err := v.machine.Read(v.backup); err != nil {
@@ -87,7 +77,7 @@ func (v *joinVerb) awaitNode(ctx context.Context) error {
 	addr, listens := v.machine.Addr(), v.machine.Listens()
 	others := slices.DeleteFunc(slices.Clone(v.cluster.Peers), func(peer string) bool { return peer == addr })
 	v.warnOfOtherCAs(ctx, others)
-	return v.awaitService(ctx, "doozerd", func(isActive bool) string {
+	return v.awaitService(ctx, nodeUnit, func(isActive bool) string {
 		if isActive && v.hasQuorum(ctx) {
 			v.awaitJournals(ctx)
 			return `The node serves. "sudo doozer status" shows the cluster.`
@@ -140,7 +130,7 @@ func hasJournalProblem(ctx context.Context, cfg client.Config, addr string) bool
 
 // awaitBackup waits until the backup has the tree, unless the cluster does not serve.
 func (v *joinVerb) awaitBackup(ctx context.Context) error {
-	return v.awaitService(ctx, "doozer-backup", func(isActive bool) string {
+	return v.awaitService(ctx, backupUnit, func(isActive bool) string {
 		switch {
 		case isActive:
 			return "The backup has the tree on disk, and follows the cluster."

@@ -94,6 +94,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportCheck(stdout, stderr, checkStart(ctx, opt, log))
 	}
 
+	if opt.file != "" {
+		opt.peer.Settings = newStoredSettings(args, opt, level).status
+	}
 	defer keepSettings(args, opt, level, log)()
 	switch err := runNode(ctx, opt, log); {
 	case err == nil:

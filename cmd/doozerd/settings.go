@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/settings"
@@ -137,15 +135,8 @@ func reloadSettings(args []string, begun *options, level *slog.LevelVar, log *sl
 	}
 
 	level.Set(now.level)
-	var later []string
-	for _, name := range slices.Sorted(maps.Keys(now.values)) {
-		if !settings.NodeRow(name).Has(settings.Reloads) && now.values[name] != begun.values[name] {
-			later = append(later, name)
-		}
-	}
-
 	log.Info("reloaded the settings", "loglevel", now.level)
-	if len(later) > 0 {
+	if later := changedSettings(begun, now, settings.Reloads); len(later) > 0 {
 		log.Warn("some settings take effect only after a restart", "settings", later)
 	}
 }

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/journal"
+)
+
+// This file inspects the services of the package.
+
+const (
+	nodeUnit    = "doozerd"
+	journalUnit = "doozer-journal"
+	backupUnit  = "doozer-backup"
+
+	journalFlagsFile = "journal" // next to the settings
+)
+
+// packageFile returns the path of one of the package's settings files.
+func packageFile(name string) string { return filepath.Join(filepath.Dir(secrets.UnitFile), name) }
+
+// outputOf runs a program, and returns what it has printed.
+func outputOf(ctx context.Context, program string, args ...string) (string, error) {
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := children.Start(cmd)
+	if err == nil {
+		err = children.Wait(cmd)
+	}
+	return strings.TrimSpace(out.String()), err
+}
+
+// systemctl runs that program, and returns its output.
+func systemctl(ctx context.Context, args ...string) (string, error) {
+	text, err := outputOf(ctx, "systemctl", args...)
+	if err != nil {
+		return text, fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, text)
+	}
+	return text, nil
+}
+
+// showUnit returns the properties of a service, by their names.
+func showUnit(ctx context.Context, unit string) (map[string]string, error) {
+	text, err := systemctl(ctx, "show", unit)
+	properties := make(map[string]string)
+	for _, line := range textfile.Lines(text) {
+		name, value, _ := strings.Cut(line, "=")
+		properties[name] = value
+	}
+	return properties, err
+}
+
+// changedSinceStart returns the files that are newer than the process of a service, if it has one.
+// It goes by ctime, because a package gives its files the mtime of their build.
+func changedSinceStart(ctx context.Context, unit string, files []string) (newer []string, err error) {
+	shown, err := showUnit(ctx, unit)
+	if err != nil || shown["MainPID"] == "0" {
+		return nil, err
+	}
+	var uptime unix.Timespec // the time of day may have been wrong at the start
+	micros, err := strconv.ParseInt(shown["ExecMainStartTimestampMonotonic"], 10, 64)
+	now := time.Now()
+	if err = errors.Join(err, unix.ClockGettime(unix.CLOCK_MONOTONIC, &uptime)); err != nil {
+		return nil, fmt.Errorf("the start time of %s: %w", unit, err)
+	}
+	started := now.Add(time.Duration(micros)*time.Microsecond - time.Duration(uptime.Nano()))
+
+	for _, path := range files {
+		var info unix.Stat_t
+		if unix.Stat(path, &info) == nil && time.Unix(info.Ctim.Unix()).After(started) {
+			newer = append(newer, path)
+		}
+	}
+	return newer, nil
+}
+
+// checkJournalUnit returns the reasons why the package's service could not write a journal to dir.
+func checkJournalUnit(ctx context.Context, dir string) error {
+	shown, err := showUnit(ctx, journalUnit)
+	if dir == "" || err != nil || shown["LoadState"] != "loaded" { // systemd runs no journal here
+		return nil
+	}
+	if !journal.InUse(dir) {
+		err = checkSandbox(shown, dir)
+	}
+	return errors.Join(err, checkJournalFlags(ctx, dir))
+}
+
+// checkSandbox returns an error if a service with some properties cannot write to dir.
+func checkSandbox(shown map[string]string, dir string) error {
+	const steps = "see doozer help doc/maintenance.md#another-data-directory"
+	covers := func(path string) bool { return isWithin(dir, strings.TrimLeft(path, "-+")) }
+	isState := func(name string) bool { return covers("/var/lib/" + name) }
+	hasOwnMounts := shown["BindPaths"]+shown["RootDirectory"] != "" // it sees other files than this process
+	if hasOwnMounts || slices.ContainsFunc(strings.Fields(shown["StateDirectory"]), isState) {
+		return nil
+	}
+
+	writable := shown["ReadWritePaths"]
+	isListed := slices.ContainsFunc(strings.Fields(writable), covers) || strings.Contains(writable, strconv.Quote(dir))
+	var info unix.Stat_t
+	err := unix.Stat(dir, &info)
+	isForRoot := err == nil && info.Uid == 0 && info.Mode&0o022 == 0
+	switch {
+	case shown["ProtectHome"] == "yes" && slices.ContainsFunc([]string{"/home", "/root"}, covers):
+		return fmt.Errorf("-data-dir: ProtectHome= hides %s from %s.service: choose a directory elsewhere", dir, journalUnit)
+	case shown["ProtectSystem"] == "strict" && !isListed:
+		return fmt.Errorf("-data-dir: %s is read-only for %s.service: add it to ReadWritePaths=; %s", dir, journalUnit, steps)
+	case shown["User"] == "doozer" && isForRoot:
+		return fmt.Errorf("-data-dir: only root can write to %s: mount its disk, or give it to the user doozer; %s", dir, steps)
+	case errors.Is(err, os.ErrNotExist) && slices.Contains(strings.Fields(writable), dir):
+		return fmt.Errorf("-data-dir: %s.service cannot create %s; %s", journalUnit, dir, steps)
+	}
+	return nil
+}
+
+// isWithin reports whether a path is in a folder, as they are written or without symbolic links.
+func isWithin(path, folder string) bool {
+	hasPrefix := func(path, folder string) bool {
+		rest, err := filepath.Rel(folder, path)
+		return err == nil && filepath.IsLocal(rest)
+	}
+	realPath, noPath := filepath.EvalSymlinks(path)
+	realFolder, noFolder := filepath.EvalSymlinks(folder)
+	return hasPrefix(path, folder) || (noPath == nil && noFolder == nil && hasPrefix(realPath, realFolder))
+}
+
+// checkJournalFlags returns an error if the journal's program refuses JOURNAL_FLAGS. Flags with
+// quotes or escapes are left to the same check in the service, where systemd splits them.
+func checkJournalFlags(ctx context.Context, dir string) error {
+	path, flags := packageFile(journalFlagsFile), ""
+	text, _ := textfile.Read(path) // the file is optional
+	for _, line := range textfile.Lines(text) {
+		if f, _ := textfile.CutField(line); f.Name == "JOURNAL_FLAGS" {
+			flags = f.Value
+		}
+	}
+	if flags == "" || strings.ContainsAny(flags, `"'\`) {
+		return nil
+	}
+	program, err := findBackup()
+	if err != nil {
+		return err
+	}
+	args := append([]string{"run", "-check", "-member", "-a", "127.0.0.1", "-d", dir}, strings.Fields(flags)...)
+	if said, err := outputOf(ctx, program, args...); err != nil {
+		return fmt.Errorf("%s: JOURNAL_FLAGS: %w: %s", path, err, said)
+	}
+	return nil
+}

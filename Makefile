@@ -57,7 +57,7 @@ CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
-$(ALL_PARTS) vet-darwin soak fuzz recipes: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+$(ALL_PARTS) vet-darwin soak fuzz recipes maintenance: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The latest release. It has the exported names of all earlier ones, since each passed `make api`.
 RELEASED := 47c1ac86
@@ -89,7 +89,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin vet-darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof recipes recipe-tools robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product chaos-program run test test-rest test-all tools lint unit kubernetes darwin vet-darwin soak fuzz vuln browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers bench-regions profile scale etcd-proof recipes recipe-tools robustness etcd-robustness packages maintenance pack image static release version man manifests proto clean
 
 all: build
 
@@ -305,6 +305,16 @@ scale: build
 packages: TRIM =
 packages: pack
 	$(GO) $(TEST) -count=1 ./internal/release -packages ../../bin/packages
+
+# Take a cluster of the latest release through an upgrade, bad settings, a rotation and a reboot, under systemd and as root.
+maintenance: export NO_SKIP = 1
+maintenance: pack bin/$(RELEASED)
+	$(GO) $(TEST) -count=1 -v ./internal/release -run TestMaintenance -packages ../../bin/packages -released ../../bin/$(RELEASED)
+
+# The packages of that release, as its own Makefile builds them.
+bin/$(RELEASED):
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git clone -q --shared . "$$source" && \
+	git -C "$$source" checkout -q $(RELEASED) && make -C "$$source" pack && mkdir -p bin && mv "$$source/bin/packages" $@
 
 # Build the packages of a release. For another architecture: GOARCH=arm64 make pack.
 pack: static

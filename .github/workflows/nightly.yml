@@ -50,3 +50,19 @@ jobs:
         run: chown -R root:root . "$HOME"
       - run: make recipe-tools
       - run: make recipes
+
+  maintenance:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init # the test boots systemd in namespaces
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # it builds the latest release
+          persist-credentials: false
+      - name: Give the clone and the caches to root
+        run: chown -R root:root . "$HOME"
+      - run: apt-get update && apt-get install -y --no-install-recommends curl etcd-client iproute2 systemd
+      - run: make maintenance

@@ -29,16 +29,18 @@ const (
 	home     = "/home/ann"
 )
 
+var nodeHosts = []string{firstHost, "10.0.0.2", "10.0.0.3"}
+
 // bootHosts boots 10.0.0.1 and the following hosts. The first one has the bridge.
-func bootHosts(t *testing.T, n int) hosts {
+func bootHosts(t *testing.T, n int, debs []string) hosts {
 	t.Helper()
-	first := bootWith(t, "doozer")
+	first := bootWith(t, debs)
 	testenv.NeedsTool(t, "ip", "setpriv", "curl")
 	first.mustRun("sh", "-ec", "ip link add lan type bridge; ip addr add 10.0.0.1/24 dev lan; ip link set lan up")
 	first.mustRun("install", "-d", "-o", operator, "-g", operator, home)
 	all := map[string]*booted{firstHost: first}
 	for i := 2; i <= n; i++ {
-		b, addr, link := bootWith(t, "doozer"), fmt.Sprint("10.0.0.", i), fmt.Sprint("to", i)
+		b, addr, link := bootWith(t, debs), fmt.Sprint("10.0.0.", i), fmt.Sprint("to", i)
 		says(t, "nsenter", "--target", first.pid, "--net",
 			"ip", "link", "add", link, "type", "veth", "peer", "name", "lan", "netns", b.pid)
 		first.mustRun("ip", "link", "set", link, "master", "lan", "up")
@@ -106,7 +108,7 @@ func guideCommands(t *testing.T, from, to string) (lines []string) {
 
 // The guide leads from the installed package to a user's first write in at most 8 commands.
 func TestSetupUnderSystemd(t *testing.T) {
-	h := bootHosts(t, 4)
+	h := bootHosts(t, 4, debsIn(t, *packages, "doozer"))
 	h.at["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
 	lines := guideCommands(t, "Start", "Backup and alerts")
 	assert.T(t, len(lines) <= 8, lines)
@@ -140,9 +142,10 @@ func TestSetupUnderSystemd(t *testing.T) {
 	h.expect(true, guideCommands(t, "Backup and alerts", "If join refuses")[0], "has the tree on disk")
 	assert.T(t, !strings.Contains(h.at["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
 	h.expect(true, "ssh 10.0.0.4 sudo doozer get /web/greeting <prod.cluster", "hello")
+	h.checkDailyChanges(t)
 
 	for _, signal := range []string{"STOP", "KILL"} { // all nodes lose their memory together
-		for _, addr := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+		for _, addr := range nodeHosts {
 			h.at[addr].mustRun("systemctl", "kill", "--kill-who=main", "--signal="+signal, "doozerd")
 		}
 	}

@@ -24,29 +24,34 @@ import (
 
 // booted is a systemd that runs as process 1 of its namespaces, with the packages installed.
 type booted struct {
-	t   *testing.T
-	pid string
+	t        *testing.T
+	pid      string
+	powerOff func()
 }
 
 // boot starts a systemd that ends with the test.
 func boot(t *testing.T) *booted {
 	t.Helper()
-	return bootWith(t, names...)
+	return bootWith(t, debsIn(t, *packages, names...))
 }
 
-// bootWith is like boot, with only some of the packages.
-func bootWith(t *testing.T, names ...string) *booted {
+// debsIn returns the paths of some packages in a folder.
+func debsIn(t *testing.T, folder string, names ...string) (debs []string) {
+	t.Helper()
+	for _, name := range names {
+		deb, err := filepath.Abs(filepath.Join(folder, filepath.Base(made(t, name, "deb"))))
+		assert.Equal(t, nil, err)
+		debs = append(debs, deb)
+	}
+	return debs
+}
+
+// bootWith is like boot, with other packages.
+func bootWith(t *testing.T, debs []string) *booted {
 	t.Helper()
 	args := []string{
 		"--mount", "--propagation=private", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child",
 		"testdata/boot.sh", t.TempDir(),
-	}
-
-	var debs []string
-	for _, name := range names {
-		deb, err := filepath.Abs(made(t, name, "deb"))
-		assert.Equal(t, nil, err)
-		debs = append(debs, deb)
 	}
 
 	testenv.NeedsTool(t, "systemctl", "dpkg", "unshare", "nsenter")
@@ -65,12 +70,11 @@ func bootWith(t *testing.T, names ...string) *booted {
 		_ = cmd.Wait() // the test kills it
 	}()
 
-	t.Cleanup(func() {
+	b := &booted{t: t, powerOff: func() {
 		_ = cmd.Process.Kill()
 		<-ended
-	})
-
-	b := &booted{t: t}
+	}}
+	t.Cleanup(b.powerOff)
 	b.until("systemd has booted", func() bool {
 		select {
 		case <-ended:
@@ -115,6 +119,9 @@ func removeCgroup(t *testing.T, path string) {
 		}
 	}
 }
+
+// path returns where the test finds one of the machine's files.
+func (b *booted) path(inside string) string { return "/proc/" + b.pid + "/root" + inside }
 
 // run runs a command in the namespaces of that systemd.
 func (b *booted) run(args ...string) (output string, err error) {

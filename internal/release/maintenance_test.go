@@ -1,0 +1,219 @@
+//go:build linux
+
+package release
+
+import (
+	"flag"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/printed"
+	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+var released = flag.String("released", "", "the folder with the packages of the latest release (make maintenance)")
+
+// roll runs the manual's script, and checks on which hosts it restarts a service: "41" is 10.0.0.4,
+// and then 10.0.0.1. A function stands in for ssh and sudo, and runs hook after each command.
+func (h hosts) roll(succeeds bool, restarts, hook string) string {
+	first := h.at[firstHost]
+	t := first.t
+	t.Helper()
+	script := "on() { case $1 in\n"
+	for addr, b := range h.at {
+		script += fmt.Sprintf("%s) shift; %s \"$@\";;\n", addr, strings.Join(b.command().Args, " "))
+	}
+	script += `*) return 255;; esac; }
+		ssh() { echo "$ ssh $*" >&2; to=$1; shift 2; on "$to" sh -c "$*" || return; ` + hook + "\n}\n"
+
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+printed.Block(t, "maintenance.md", "-may-stop"))
+	cmd.Dir = first.path(home)
+	out, err := cmd.CombinedOutput()
+	t.Logf("$ ./roll\n%s", out)
+	assert.Equal(t, succeeds, err == nil, err)
+	got := ""
+	for _, found := range regexp.MustCompile(`(?m)^\$ ssh 10.0.0.(\d) .* restart `).FindAllSubmatch(out, -1) {
+		got += string(found[1])
+	}
+	assert.Equal(t, restarts, got)
+	return string(out)
+}
+
+// probe is a hook that uses the cluster.
+const probe = "on " + firstHost + " env -C " + home + " sh probe.sh >&2 </dev/null"
+
+// The manual's script takes a cluster of the latest release through an upgrade, bad settings and a
+// rotation, and its clients notice nothing. Then the hosts return without their disks.
+func TestMaintenanceUnderSystemd(t *testing.T) {
+	if *released == "" {
+		t.Skip("make maintenance")
+	}
+	testenv.NeedsTool(t, "etcdctl")
+	h := bootHosts(t, 4, debsIn(t, *released, names...))
+	h.expect(true, "doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3 && echo etcd = :2379 >>prod.cluster", "")
+	for _, addr := range nodeHosts {
+		h.expect(true, "ssh "+addr+" sudo doozerd join - <prod.cluster", "")
+	}
+	h.expect(true, "ssh 10.0.0.4 sudo doozerd join -backup - <prod.cluster", "has the tree on disk")
+	h.startClients(t)
+
+	for _, change := range []func(*testing.T){h.upgrade, h.tryBadSettings, h.rotate} {
+		change(t)
+		h.roll(true, "", probe)
+		h.expect(true, "sudo doozer status -wait -t 3m", "yes")
+		h.checkClients(t)
+	}
+	h.rebootWithoutDisks(t)
+}
+
+// The commands by which an operator keeps clients and monitors up to date.
+const (
+	refreshCAs     = "sudo doozer client-file refresh web.client && cp /etc/doozer/ca.pem new && mv new ca.pem"
+	refreshMonitor = "sed -n 's/^DOOZER_METRICS_SECRET *= *//p' prod.cluster >metrics-secret"
+)
+
+// background runs a command in a service that is never restarted. Its output goes to <unit>.out.
+func (h hosts) background(unit, command string) {
+	h.at[firstHost].mustRun("systemd-run", "--unit", unit, "--working-directory", home,
+		"sh", "-c", fmt.Sprintf("exec %s >%s.out 2>%[2]s.log", command, unit))
+}
+
+// startClients starts a session and a watch of each API, as a restricted user.
+func (h hosts) startClients(t *testing.T) {
+	dir := h.at[firstHost].path(home)
+	assert.Equal(t, nil, testenv.BuildProgramsIn("../../cmd/doozer-etcd/proof", dir, "./holder"))
+	says(t, "cp", "testdata/probe.sh", dir)
+	h.expect(true, "sudo doozer user add web write '/web/**' write '/etcd/.web.**' -save web.client", "")
+	h.expect(true, refreshCAs+" && sed -n 's/^secret = //p' web.client >login && touch written", "")
+	h.expect(true, refreshMonitor+" && echo https://"+strings.Join(nodeHosts, ":2379,https://")+":2379 >endpoints", "")
+	h.await("sudo doozer status | grep -c 'port at .* serves'", "3")
+
+	rev := strings.TrimSpace(h.at[firstHost].mustRun("doozer", "rev"))
+	h.background("watch", "doozer -client-file web.client watch -r "+rev+" /web/n")
+	h.background("lock", "doozer -client-file web.client lock /web/lock sh -c 'echo locked; sleep infinity'")
+	h.background("holder", "./holder `cat endpoints login` ca.pem /web/n")
+	h.await("cat lock.out holder.out", "locked\nwatching\n")
+}
+
+// checkClients checks that the sessions last, and that each watch has seen each write once.
+func (h hosts) checkClients(t *testing.T) {
+	h.expect(true, "tail *.log", "")
+	for _, unit := range []string{"watch", "lock", "holder"} {
+		assert.Equal(t, "ActiveState=active", h.at[firstHost].showUnit(unit, "ActiveState"), unit)
+	}
+	for _, file := range []string{"watch.out", "holder.out"} {
+		h.await("grep '^[0-9]' "+file+" | cmp - written && echo same", "same")
+	}
+	h.expect(true, "wc -l written", "")
+}
+
+// upgrade installs this release. The operator interrupts the script twice.
+func (h hosts) upgrade(t *testing.T) {
+	for _, b := range h.at {
+		for _, deb := range debsIn(t, *packages, names...) {
+			says(t, "cp", deb, b.path("/packages"))
+			b.mustRun("dpkg", "--no-triggers", "-i", "/packages/"+filepath.Base(deb))
+		}
+	}
+	h.roll(false, "41", probe+`; case $* in *"-may-stop 10.0.0.2") exit 130;; esac`)
+	h.expect(false, "sudo doozer status -wait -t 10", "different releases")
+	h.roll(false, "2", probe+`; case $* in *restart*) exit 130;; esac`)
+	h.roll(true, "3", probe)
+	h.expect(true, "echo bootstrap-once = true >>prod.cluster", "")
+}
+
+// tryBadSettings tries a setting that join refuses, and one that fails only after the restart.
+func (h hosts) tryBadSettings(t *testing.T) {
+	h.expect(true, "cp prod.cluster good.cluster && echo hist = 0 >>prod.cluster", "")
+	require.Contains(t, h.roll(false, "", probe), "-hist")
+
+	h.background("squatter", "systemd-socket-activate --accept -l 2380 /bin/true")
+	h.await("cat squatter.log", "Listening")
+	h.expect(true, "sed s/:2379/:2380/ good.cluster >prod.cluster", "")
+	require.Contains(t, h.roll(false, "1", probe), "not ready")
+	h.at["10.0.0.2"].mustRun("grep", "-x", "etcd = :2379", "/etc/doozer/doozerd.conf")
+
+	h.expect(true, "cp good.cluster prod.cluster", "")
+	h.roll(true, "1", probe)
+}
+
+// rotate replaces the secrets and the CA.
+func (h hosts) rotate(*testing.T) {
+	h.expect(true, "sudo cp /etc/doozer/client old.client", "")
+	h.expect(true, "doozerd rotate begin prod.cluster", "")
+	h.roll(true, "4123", probe)
+	h.expect(true, refreshCAs+" && doozer client-file refresh old.client", "")
+
+	h.expect(true, "doozerd rotate -yes switch prod.cluster", "")
+	h.roll(true, "", probe)
+
+	h.expect(true, "doozerd rotate -yes finish prod.cluster && "+refreshMonitor, "")
+	h.roll(true, "4123", probe)
+	h.expect(true, refreshCAs, "")
+	h.expect(true, "doozerd rotate finish prod.cluster", "no rotation is under way")
+	h.expect(false, "sudo doozer -client-file old.client rev", "permission denied")
+}
+
+// rebootWithoutDisks cuts the power. The hosts boot again with their settings, but with empty mount
+// points in place of their data.
+func (h hosts) rebootWithoutDisks(t *testing.T) {
+	h.expect(true, "sudo doozer put /before kept", "")
+	saved := t.TempDir() + "/"
+	for _, addr := range nodeHosts {
+		h.at[addr].mustRun("systemctl", "kill", "--kill-who=main", "--signal=STOP", "doozerd", "doozer-journal")
+	}
+	for addr, b := range h.at {
+		b.mustRun("tar", "-C", "/", "-cf", "/saved.tar", "--ignore-failed-read", "etc/doozer", "etc/systemd/system",
+			home[1:]+"/prod.cluster", "var/lib/doozer-journal", "--transform", "s,^var/lib/doozer-journal,disk,")
+		says(t, "cp", b.path("/saved.tar"), saved+addr)
+		b.powerOff()
+	}
+
+	h = bootHosts(t, len(nodeHosts), debsIn(t, *packages, names...))
+	for addr, b := range h.at {
+		says(t, "cp", saved+addr, b.path("/saved.tar"))
+		b.mustRun("sh", "-ec", "tar -C / -xf /saved.tar; systemctl daemon-reload; systemctl --no-block start multi-user.target")
+	}
+	h.await("sudo doozer status", "no node has data")
+	for addr := range h.at {
+		h.expect(true, "ssh "+addr+" sudo doozerd join -no-start - <prod.cluster", "nothing has changed")
+	}
+	h.expect(false, "sudo doozer status -wait -t 10", "no node has data")
+
+	for _, b := range h.at {
+		b.mustRun("sh", "-ec", "systemctl stop doozerd doozer-journal; mount --bind /disk /var/lib/doozer-journal; "+
+			"systemctl --no-block start doozerd")
+	}
+	h.await("sudo doozer get /before", "kept")
+}
+
+// checkDailyChanges needs a cluster whose file has a new loglevel.
+func (h hosts) checkDailyChanges(t *testing.T) {
+	h.await("sudo doozer status", "10.0.0.1:8046 needs a restart, because settings on disk have changed: loglevel")
+	h.expect(true, "sudo doozerd join -exit-code prod.cluster", "Changed since it started")
+	h.expect(true, printed.Block(t, "upgrade.md", "full-addr", "sleep 7", "true"), "")
+
+	// A typing error stops the second journal, so the first node is needed.
+	second := h.at["10.0.0.2"]
+	second.mustRun("sh", "-c", "echo JOURNAL_FLAGS=-keep-ago 1h >/etc/doozer/journal")
+	const check = "ssh 10.0.0.2 sudo doozerd -check -config /etc/doozer/doozerd.conf <prod.cluster"
+	h.expect(false, check, "-keep-ago")
+	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "-keep-ago")
+	h.expect(false, "ssh 10.0.0.2 sudo systemctl restart doozer-journal <prod.cluster", "failed")
+	h.expect(false, "sudo doozer status -may-stop 10.0.0.1 -t 4", "no: ")
+	second.mustRun("sh", "-c", "echo JOURNAL_FLAGS=-keep-age 1h >/etc/doozer/journal; systemctl restart doozer-journal")
+
+	second.mustRun("sed", "-i", "/^data-dir/c data-dir = /srv/doozer", "/etc/doozer/doozerd.conf")
+	h.expect(false, check, "ReadWritePaths=")
+	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "#another-data-directory")
+	second.mustRun("sh", "-ec", printed.Block(t, "maintenance.md", "ReadWritePaths"))
+	h.roll(true, "2", "")
+	second.mustRun("ls", "/srv/doozer/id")
+}

@@ -163,6 +163,7 @@ func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 	for i, task := range append(tasks, then) {
 		fmt.Fprintf(&b, "%d. %s\n", i+1, task)
 	}
+	b.WriteString("\nOne script does the joins and restarts: doozer help doc/maintenance.md#rolling-restart\n")
 	return b.String()
 }
 

@@ -45,6 +45,7 @@ type clients struct {
 	quotas    quotaGuard
 	reads     handleTable[[]server.Reader]
 	latency   latencyBatch      // of the writes that ended in this turn
+	finished  time.Time         // when they ended
 	spare     [][]server.Reader // empty buffers
 
 	// Each connection that got an answer in this turn writes its output once, at the end of the
@@ -168,7 +169,6 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 		c.openBytes -= p.size
 		c.large.open -= p.large
 		c.quotas.release(p.adds)
-		c.latency.add(now - p.since)
 		if p.from != nil {
 			c.queue.finish(p.from)
 		}
@@ -181,7 +181,7 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 				return
 			}
 		}
-		c.complete(p.to, p.tag, d.Seqn, err)
+		c.completeTimed(&p, d.Seqn, err, now-p.since)
 		return
 	}
 
@@ -220,6 +220,21 @@ func errorOfDone(d *consensus.Done) error {
 func (c *clients) complete(to server.Completer, tag uint64, seqn int64, err error) {
 	to.Complete(tag, seqn, err)
 	c.markForFlush(to)
+}
+
+// completeTimed is complete for a write that consensus has finished. It counts the latency, unless
+// the client has to wait longer.
+func (c *clients) completeTimed(p *openProposal, seqn int64, err error, took int64) {
+	counted := false
+	if to, ok := p.to.(server.TimedCompleter); ok {
+		counted = to.CompleteTimed(p.tag, seqn, err, c.finished, time.Duration(took))
+	} else {
+		p.to.Complete(p.tag, seqn, err)
+	}
+	if !counted {
+		c.latency.add(took)
+	}
+	c.markForFlush(p.to)
 }
 
 func (c *clients) answerReads(rs []server.Reader, err error) {

@@ -149,6 +149,7 @@ func (l *loop) applyEntries() (size int) {
 func (l *loop) answerClients() {
 	if len(l.out.Done) > 0 {
 		now := max(l.now, l.node.now()) // a node alone answers a write in the turn that takes it, so l.now is too early
+		l.clients.finished = time.Now()
 		for i := range l.out.Done {
 			l.clients.finish(now, &l.out.Done[i])
 		}

@@ -46,22 +46,31 @@ func (w waiter) await(ctx context.Context) (rev int64, err error) {
 	}
 }
 
-// Write proposes a mutation, and waits until it is applied here. It returns the revision.
-func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return n.writeFrom(ctx, gateRights, mutation, nil)
+// untimedWaiter waits for a write whose caller counts the latency.
+type untimedWaiter struct{ waiter }
+
+// CompleteTimed implements server.TimedCompleter.
+func (w untimedWaiter) CompleteTimed(tag uint64, seqn int64, err error, _ time.Time, _ time.Duration) bool {
+	w.Complete(tag, seqn, err)
+	return true
 }
 
-// writeFrom is Write from one gate on. who is nil for a client that may write everything.
-func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte, who *rights.Login) (int64, error) {
+// Write proposes a mutation, and waits until it is applied here. It returns the revision.
+func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error) {
+	return n.writeFrom(ctx, gateRights, mutation)
+}
+
+// writeFrom is Write from one gate on.
+func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte) (int64, error) {
 	w := newWaiter()
-	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who)}})
+	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w}})
 	n.Hurry()
 	return w.await(ctx)
 }
 
 // WriteChecked is Write for a mutation that package membership has checked, or made itself.
 func (n *node) WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return n.writeFrom(ctx, afterMemberGate, mutation, nil)
+	return n.writeFrom(ctx, afterMemberGate, mutation)
 }
 
 // CatchUp waits until this node's store shows all changes that any node has acknowledged.
@@ -161,13 +170,16 @@ func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err err
 
 // CommitAs is Commit for a client that may not write everything. It returns rights.ErrDenied, or a
 // *store.StepError with it, if the client may not write this. The caller need not check the rights
-// before.
+// before. It counts the latency in Started.Counts itself, after its wait for the disks.
 func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error) {
-	return l.node.writeFrom(ctx, gateRights, mutation, who)
+	w := untimedWaiter{newWaiter()}
+	l.node.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who)}})
+	l.node.Hurry()
+	return w.await(ctx)
 }
 
 // CommitGathered is CommitAs for a write that may wait for others, up to some time. Writes that are
-// proposed together cost less.
+// proposed together cost less. The node counts their latency.
 func (l *Local) CommitGathered(
 	ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration,
 ) (rev int64, err error) {

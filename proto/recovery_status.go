@@ -86,6 +86,8 @@ type OwnJournal struct {
 	Version  string `json:"version,omitempty"` // of the program; "": an earlier release
 	Problem  string `json:"problem,omitempty"` // why it is not written now
 
+	Syncs SyncTimes `json:"syncs,omitzero"` // zero up to release 1.3.0
+
 	Verification
 }
 

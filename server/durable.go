@@ -23,17 +23,18 @@ type delayedWrites struct {
 
 type delayedWrite struct {
 	api.DiskWait
-	slot int32
+	slot  int32
+	limit time.Duration // the latency of the write at its deadline
 }
 
 // delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. If err
-// is not nil, the store has refused the write.
-func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
+// is not nil, the store has refused the write. It has taken some time until now.
+func (c *conn) delayWriteLocked(i int32, rev int64, err error, now time.Time, took time.Duration) bool {
 	s := &c.requests.all[i]
 	if c.closed || s.silent {
 		return false
 	}
-	wait, waits := api.BeginDiskWait(c.cfg.Durable, s.need, rev, err)
+	wait, waits := api.BeginDiskWait(c.cfg.Durable, s.need, rev, err, now)
 	if !waits {
 		return false
 	}
@@ -46,7 +47,7 @@ func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
 		at--
 	}
 
-	h.writes = slices.Insert(h.writes, at, delayedWrite{DiskWait: wait, slot: i})
+	h.writes = slices.Insert(h.writes, at, delayedWrite{DiskWait: wait, slot: i, limit: took + c.cfg.Durable.WriteLimit})
 	if at == 0 {
 		c.answerDurableLocked()
 	}
@@ -66,13 +67,17 @@ func (c *conn) answerDurable() {
 func (c *conn) answerDurableLocked() {
 	h, t := &c.delayed, c.cfg.Durable
 	t.Remove(&h.waiter)
+	var now time.Time // read once for all answers
 	for {
 		durable, byDefault := t.Rev(), t.ByDefault()
 		h.writes = slices.DeleteFunc(h.writes, func(w delayedWrite) bool {
 			if w.Until > durable && (w.InBothModes() || t.ByDefault()) {
 				return false
 			}
-			c.answerWriteLocked(&w, true)
+			if now.IsZero() {
+				now = time.Now()
+			}
+			c.answerWriteLocked(&w, true, now)
 			return true
 		})
 		if len(h.writes) == 0 {
@@ -92,7 +97,8 @@ func (c *conn) answerDurableLocked() {
 }
 
 // answerWriteLocked answers a delayed write, which is durable or has waited for too long.
-func (c *conn) answerWriteLocked(w *delayedWrite, inTime bool) {
+func (c *conn) answerWriteLocked(w *delayedWrite, inTime bool, now time.Time) {
+	c.cfg.Counts.Writes.Add(w.limit-w.Deadline.Sub(now), 1)
 	r := reply{flags: valid | done, rev: w.Rev, err: w.Err}
 	switch {
 	case !inTime:
@@ -130,7 +136,7 @@ func (c *conn) expireDelayed() {
 		if w.Deadline.After(now) {
 			return false
 		}
-		c.answerWriteLocked(&w, false)
+		c.answerWriteLocked(&w, false, now)
 		return true
 	})
 	if len(h.writes) > 0 {
@@ -143,6 +149,9 @@ func (c *conn) expireDelayed() {
 // dropDelayedWritesLocked forgets the delayed writes of a connection that ends.
 func (c *conn) dropDelayedWritesLocked() {
 	h := &c.delayed
+	for _, w := range h.writes { // clients give up on the slowest writes
+		c.cfg.Counts.Writes.Add(w.limit-time.Until(w.Deadline), 1)
+	}
 	h.writes = nil
 	if h.limit == nil {
 		return

@@ -43,6 +43,14 @@ type Completer interface {
 	Flush()
 }
 
+// TimedCompleter is a Completer whose client may have to wait for the disks, too.
+type TimedCompleter interface {
+	Completer
+	// CompleteTimed replaces the call of Complete for a write that has taken some time until now. If
+	// it returns true, it counts the latency of the write, and the node does not.
+	CompleteTimed(tag uint64, seqn int64, err error, now time.Time, took time.Duration) (counts bool)
+}
+
 // Reader waits for a read point. It is called as a Completer is.
 type Reader interface {
 	// ReadReady reports that from now on the store's view is linearizable for reads that arrived

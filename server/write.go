@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 	"unsafe"
 
 	"github.com/ha/doozer/internal/api"
@@ -181,6 +182,11 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 
 // Complete answers a write.
 func (c *conn) Complete(tag uint64, seqn int64, err error) {
+	c.CompleteTimed(tag, seqn, err, time.Now(), 0)
+}
+
+// CompleteTimed answers a write. It counts the latency if the answer waits for the disks.
+func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, took time.Duration) (counts bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := int32(tag)
@@ -191,12 +197,13 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 		err = writeError(c.requests.all[i].verb, err)
 	} else if c.requests.all[i].delayed {
 		c.delayCheckinLocked(i)
-		return
+		return false
 	}
-	if c.cfg.Durable.IsOn() && c.delayWriteLocked(i, seqn, err) {
-		return
+	if c.cfg.Durable.IsOn() && c.delayWriteLocked(i, seqn, err, now, took) {
+		return true
 	}
 	c.finishLocked(i, &reply{flags: valid | done, rev: seqn, err: err})
+	return false
 }
 
 // writeError returns the error of a write as its client knows it: with the number of a step only if

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 
@@ -194,4 +195,15 @@ func TestLocksAreDurable(t *testing.T) {
 			assert.T(t, got.status == http.StatusAccepted && strings.Contains(got.body, `"held":false`), got.body)
 		})
 	}
+}
+
+func TestLatencyIncludesTheDisks(t *testing.T) {
+	n, counts := newJournaled(t), new(tally.Counters)
+	n.disk.WriteLimit = 50 * time.Millisecond
+	_, url := start(t, Config{Store: n.Store, Node: n, Counts: counts})
+	n.set(ctl.Journals, "J")
+	n.update()
+	assert.Equal(t, http.StatusGatewayTimeout, call(t, "PUT", url+"/v1/files/a?durable=1", "x").status)
+	got := counts.Writes.Load()
+	assert.T(t, got.N() == 1 && got.Sum >= n.disk.WriteLimit, got)
 }

@@ -183,12 +183,16 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		return 0, rights.ErrDenied
 	}
 
+	began := time.Now()
 	rev, err = commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
 	if err != nil && api.IsRefusal(err) {
 		rq.refusedPath = audit.RefusedPath(mutation, err)
 	}
-	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err); waits {
+	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err, time.Now()); waits {
 		err = rq.awaitDurable(&wait)
+	}
+	if rq.mayWait == 0 { // the node counts a gathered renewal, without its deliberate wait
+		rq.cfg.Counts.Writes.Add(time.Since(began), 1)
 	}
 	if err != nil && rq.ctx.Err() != nil {
 		err = api.ErrOutcomeUnknown

@@ -36,5 +36,12 @@ func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 			Name: "doozerd_own_journal_repairs_total",
 			Help: "Snapshots requested because the newest tree in this node's journal was damaged.",
 		}, func() float64 { return float64(state().Repairs) }),
+		prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+			desc := prometheus.NewDesc("doozerd_own_journal_sync_duration_seconds",
+				"Time that this node's journal takes to write and fsync a batch; absent while it reports none.", nil, nil)
+			if syncs := state().Syncs; syncs.N() > 0 { // zeros after an unreadable status would look like a reset
+				to <- prometheus.MustNewConstHistogram(desc, syncs.N(), syncs.Seconds, syncs.Cumulative())
+			}
+		}),
 	}
 }

@@ -15,6 +15,7 @@ import (
 func TestJournalMetrics(t *testing.T) {
 	own := &proto.OwnJournal{Rev: 77, Free: 5e9}
 	own.Verification = proto.Verification{Verified: time.Unix(900, 0), Oldest: 7, Damaged: 2, Repairs: 3}
+	own.Syncs.Add(time.Second / 2)
 	list, err := os.ReadFile("../../doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
 	r := prometheus.NewRegistry()
@@ -24,7 +25,8 @@ func TestJournalMetrics(t *testing.T) {
 		assert.Equal(t, nil, err)
 		all := make(map[string]float64)
 		for _, f := range families {
-			all[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue() + f.GetMetric()[0].GetCounter().GetValue()
+			all[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue() + f.GetMetric()[0].GetCounter().GetValue() +
+				f.GetMetric()[0].GetHistogram().GetSampleSum()
 			line := f.GetName() + " " + strings.ToLower(f.GetType().String()) + " " + f.GetHelp() + "\n"
 			assert.T(t, strings.Contains(string(list), line), "doc/prometheus/metrics.txt lacks", line)
 		}
@@ -42,6 +44,7 @@ func TestJournalMetrics(t *testing.T) {
 		"doozerd_own_journal_oldest_timestamp_seconds":   0,
 		"doozerd_own_journal_damaged_parts":              2,
 		"doozerd_own_journal_repairs_total":              3,
+		"doozerd_own_journal_sync_duration_seconds":      0.5,
 	}, values())
 	own.Problem = "full"
 	assert.Equal(t, 0.0, values()["doozerd_own_journal_working"])

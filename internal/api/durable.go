@@ -54,11 +54,13 @@ type DiskWait struct {
 	Deadline time.Time // or until then: see LateError
 }
 
-// BeginDiskWait returns the wait of a write that has just ended with revision rev and the result
+// BeginDiskWait returns the wait of a write that has ended now, with revision rev and the result
 // err. It returns false if the client may have its answer at once. A write that used no revision
 // never waits. In the durable mode a refused write waits, too, because its error shows the state
 // that it is about.
-func BeginDiskWait(t *durable.Tracker, need durable.Need, rev int64, err error) (w DiskWait, waits bool) {
+func BeginDiskWait(
+	t *durable.Tracker, need durable.Need, rev int64, err error, now time.Time,
+) (w DiskWait, waits bool) {
 	if rev <= 0 || !t.IsOn() || !t.MustWait(need, err) {
 		return DiskWait{}, false
 	}
@@ -67,7 +69,7 @@ func BeginDiskWait(t *durable.Tracker, need durable.Need, rev int64, err error) 
 		Err:      err,
 		Need:     need,
 		Until:    t.NeededRev(rev, err != nil),
-		Deadline: time.Now().Add(t.WriteLimit),
+		Deadline: now.Add(t.WriteLimit),
 	}, true
 }
 

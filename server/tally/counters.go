@@ -50,7 +50,7 @@ type Counters struct {
 	Dropped        atomic.Int64  // messages to other nodes that the network did not accept
 
 	// Writes has the duration of the writes of this node and its clients, from the iteration of the
-	// node's loop that took a write to the one that answered it.
+	// node's loop that took a write to its answer. That includes the wait for the disks.
 	Writes Histogram
 
 	// Reads has the duration of linearizable reads, measured for one in eight batches.

@@ -66,6 +66,8 @@ type Journal struct {
 	// acknowledged writes that this backup has, and its cluster lacks
 	Loss proto.Loss `json:"loss,omitzero"`
 
+	Syncs proto.SyncTimes `json:"syncs,omitzero"`
+
 	proto.Verification
 }
 

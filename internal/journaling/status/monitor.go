@@ -145,7 +145,7 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	}
 
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
-	j.Verification = s.Verification
+	j.Verification, j.Syncs = s.Verification, s.Syncs
 	switch {
 	case len(s.Errors) > 0:
 		j.Problem = joinErrors(s.Errors)

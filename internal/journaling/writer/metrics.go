@@ -19,7 +19,6 @@ type metrics struct {
 	gaps      prometheus.Counter
 	snapshots prometheus.Counter
 	repairs   prometheus.Counter
-	commits   prometheus.Histogram
 }
 
 const namespace = "doozer_backup"
@@ -36,11 +35,14 @@ func newMetrics(s *state) *metrics {
 			"Times that changes were missing, so that a snapshot was fetched from the cluster."),
 		snapshots: counter("snapshots_total", "Snapshots saved."),
 		repairs:   counter("repairs_total", "Snapshots requested because the newest tree was damaged."),
-		commits: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "commit_duration_seconds",
-			Help: "Time to make a batch durable.", Buckets: prometheus.ExponentialBuckets(0.0002, 2, 16)}),
 	}
+	commits := prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		desc := prometheus.NewDesc(namespace+"_commit_duration_seconds", "Time to make a batch durable.", nil, nil)
+		syncs := s.get(time.Now()).Syncs
+		to <- prometheus.MustNewConstHistogram(desc, syncs.N(), syncs.Seconds, syncs.Cumulative())
+	})
 
-	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.repairs, m.commits,
+	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.repairs, commits,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	for i, g := range gaugesOf(status.Journal{}) {
 		m.addGauge(g.name, g.help, nil, func() float64 { return gaugesOf(s.get(time.Now()))[i].value })

@@ -137,7 +137,7 @@ func (s *state) updateLag(at time.Time) {
 func (s *state) countCommit(records, bytes int, took time.Duration) {
 	s.m.records.Add(float64(records))
 	s.m.bytes.Add(float64(bytes))
-	s.m.commits.Observe(took.Seconds())
+	s.update(func(h *status.Journal) { h.Syncs.Add(took) })
 }
 
 // addSnapshot counts a new snapshot.

@@ -48,6 +48,26 @@ func (j *Journal) SaveDiscarded() (path string, err error) {
 	})
 }
 
+// SaveDistrusted is SaveDiscarded for a journal that no longer counts because of ExpectRev. It does
+// nothing if that snapshot exists.
+func (j *Journal) SaveDistrusted() (path string, err error) {
+	_, id := j.Cluster()
+	path = filepath.Join(j.dir, discardedName(id, j.Rev())+".snap")
+	if _, err := j.disk.FS().Stat(path); err == nil {
+		return path, nil
+	}
+
+	a, err := j.disk.Read(j.dir)
+	if err != nil {
+		return "", err
+	}
+	tree, err := a.At(j.Rev(), nil)
+	if err != nil {
+		return "", err
+	}
+	return path, j.disk.SaveSnapshotAs(path, j.cfg.Mode, tree.Head, tree.Match(store.MustCompileGlob("/**")))
+}
+
 // Replace begins the journal again with a snapshot of any revision, and removes its other files.
 // After a power cut or an error, the journal has either all old files or only that snapshot.
 func (j *Journal) Replace(h *Head, files iter.Seq2[store.File, error]) error {

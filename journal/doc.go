@@ -37,7 +37,7 @@
 //   - durable: a revision that was durable, with a checksum. It shows whether the end of a segment
 //     is missing.
 //   - superseded-by: the node's note that a forced quorum has superseded its cluster.
-//   - discarded-*.snap: a tree that the node has given up for another cluster. No reader uses it.
+//   - discarded-*.snap: a tree that the node has given up for another one. No reader uses it.
 //   - ages.json: how long the tool has run, and when each snapshot appeared.
 //   - keep.less: an empty file. The journal has the lower default limits of a member's journal.
 //   - reserve: holds space for a recovery, in the journal of a member. Its content means nothing.

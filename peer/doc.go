@@ -13,7 +13,7 @@
 //     writes, and asks the members before it reads.
 //   - Upkeep. Each node writes a pulse. The members remove nodes that have ended (package
 //     membership). They end sessions that were not renewed, and delete their files (package
-//     sessions). All this uses ordinary writes.
+//     sessions). All this uses ordinary writes. The nodes also compare their trees (trees.go).
 //   - Stop. A node gives up its slot (package membership), and has its clients move to other nodes
 //     (move_clients.go). With journals, it keeps the slot (retire.go). Its phases are in
 //     lifecycle.go.

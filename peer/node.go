@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/checkup"
+	"github.com/ha/doozer/peer/internal/compare"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -64,6 +65,8 @@ type node struct {
 	audit        audit.Log
 	faults       atomic.Pointer[checkup.Faults] // see checkMembers
 	journals     otherJournals
+	trees        *compare.Comparer
+	unconfirmed  atomic.Bool // see recordUnconfirmed
 
 	parkedForLocks  parkedWrites // until the cluster grants locks: see awaitGrants
 	parkedForFormat parkedWrites // until the tree has a higher format: see awaitFormat
@@ -101,6 +104,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
 		contacts:    newContacts(),
+		trees:       compare.New(me, st, cfg.Log),
 		copies:      snapshot.NewCopies(now),
 		lost:        lineage.LostIn(st.View()), // it changes only between two clusters
 	}
@@ -268,8 +272,8 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	switch {
 	case hello.Clients:
 		n.sendLoad(conn, req)
-	case hello.Want == handshake.NoLink && n.cfg.OwnJournal != nil:
-		n.sendJournal(conn)
+	case hello.Want == handshake.NoLink:
+		n.answerQuestion(conn)
 	case hello.Want != "" && hello.Want != n.me.ID:
 		// It wants the node that was here before. The answer shows that this is another one.
 	case hello.Snapshot:
@@ -277,6 +281,29 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 		n.sendSnapshot(conn, hello)
 	default:
 		n.readLink(newLink(conn, hello, hello.Addr, false))
+	}
+}
+
+// answerQuestion serves the request that can follow a hello for no link. Most callers have wanted
+// only the hello, and close the connection.
+func (n *node) answerQuestion(conn *proto.Conn) {
+	limit := time.AfterFunc(handshake.Timeout, func() { conn.Close() })
+	defer limit.Stop()
+	var req proto.Request
+	if handshake.ReadMessage(conn, &req) != nil {
+		return
+	}
+
+	var err error
+	switch verb := req.GetVerb(); {
+	case verb == proto.Request_STATUS && n.cfg.OwnJournal != nil:
+		err = n.sendJournal(conn, &req)
+	case verb == compare.Verb:
+		limit.Stop()
+		err = n.trees.Answer(n.life.ctx, conn, req.Value)
+	}
+	if err != nil {
+		n.cfg.Log.Debug("cannot answer a node", "verb", req.GetVerb(), "to", conn.RemoteAddr(), "err", err)
 	}
 }
 

@@ -89,18 +89,11 @@ func (n *node) askJournal(ctx context.Context, addr string) (id string, journal 
 	return hello.Id, journal, err
 }
 
-// sendJournal answers askJournal. Other callers have wanted only the hello, and close the connection.
-func (n *node) sendJournal(conn *proto.Conn) {
-	defer time.AfterFunc(handshake.Timeout, func() { conn.Close() }).Stop()
-	var req proto.Request
-	if handshake.ReadMessage(conn, &req) != nil || req.GetVerb() != proto.Request_STATUS {
-		return
-	}
+// sendJournal answers askJournal.
+func (n *node) sendJournal(conn *proto.Conn, req *proto.Request) error {
 	report, err := json.Marshal(n.cfg.OwnJournal())
-	if err == nil {
-		err = handshake.Respond(conn, &req, &proto.Response{Value: report})
-	}
 	if err != nil {
-		n.cfg.Log.Debug("cannot report the state of the journal", "to", conn.RemoteAddr(), "err", err)
+		return err
 	}
+	return handshake.Respond(conn, req, &proto.Response{Value: report})
 }

@@ -74,6 +74,7 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 		findings = in.start.Findings
+		findings.Unconfirmed = in.node.unconfirmed.Load()
 		findings.Founded = findings.Founded && !in.node.isServing()
 		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy != nil {
 			findings.SupersededBy = decided.supersededBy
@@ -169,6 +170,7 @@ func openInstance(
 	}
 
 	n := in.node
+	n.unconfirmed.Store(in.start.Unconfirmed)
 	in.past = past.New(n.st, cfg.OldFiles)
 	srv := server.Config{
 		Node:    n,
@@ -239,6 +241,7 @@ func (in *instance) serve(ctx context.Context) error {
 		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
 		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
+		n.onceServing(n.compareTrees), n.onceServing(n.recordUnconfirmed),
 		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses),
 		n.onceServing(n.refreshSuperseder), n.remoteErrors.Run, in.tlsErrors.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })

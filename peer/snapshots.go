@@ -21,6 +21,10 @@ import (
 
 // sendSnapshot sends a snapshot to the node that has sent hello.
 func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
+	if !hello.Offered && n.trees.Withholds(hello.Id) { // a recovery has no other source
+		n.remoteErrors.Warn("refused a snapshot for now: this node's tree differs from the majority's", "to", hello.Addr)
+		return
+	}
 	switch err := n.copies.Begin(); {
 	case errors.Is(err, snapshot.ErrTooMany):
 		n.remoteErrors.Warn("refused a snapshot: too many are being sent", "to", conn.RemoteAddr())

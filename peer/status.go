@@ -54,6 +54,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		Proposed: l.clients.open.n,
 		Recovery: recovery,
 		Hears:    l.machine.Hearing(),
+		Trees:    l.treeStatus(info.Contradictions),
 
 		SlowNetwork: info.SlowNetwork,
 		Forwarded:   info.Forwarded,

@@ -69,6 +69,9 @@ type Status struct {
 	// Forwarded counts the writes that this member has passed to another one since its start, because
 	// its own entries would have delayed the others.
 	Forwarded int64 `json:"forwarded,omitempty"`
+
+	// whether the nodes have the same tree; zero up to release 1.3.0
+	Trees TreeStatus `json:"trees,omitzero"`
 	// the port of the node's HTTP API; 0 if it has none
 	HTTPPort int `json:"http_port,omitempty"`
 	// the certificates of the CAs that the node trusts, as PEM; none without TLS, or above 32 KiB

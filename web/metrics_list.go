@@ -58,6 +58,8 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "revision", "Revision of the latest change.", st.Rev)
 	gauge(to, "applied_revision", "Revision up to which this node has applied the log.", st.Applied)
 	gauge(to, "first_kept_revision", "Lowest revision that can still be read.", st.FirstKept)
+	gauge(to, "compared_revision", "Revision at which this node last compared its tree with others; 0 before that.",
+		st.Trees.Compared)
 	gauge(to, "lag_revisions", "Revisions that this node is behind the most advanced member.",
 		health.NewestRev(st)-st.Applied)
 
@@ -164,7 +166,7 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 	counter(to, "messages_dropped_total", "Messages to other nodes dropped because the connection was too slow.",
 		c.Dropped.Load())
 	histogram(to, "write_duration_seconds",
-		"Write latency at this node, over TCP and HTTP, including the node's own writes; 0 with a single member.",
+		"Write latency at this node, over TCP and HTTP, including the wait for the disks and the node's own writes.",
 		c.Writes.Load())
 	histogram(to, "read_duration_seconds",
 		"Latency of linearizable reads, over TCP and HTTP, sampled for one in eight batches.",

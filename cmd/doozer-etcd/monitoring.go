@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -154,7 +155,7 @@ func (s *server) addHealth(mux *http.ServeMux) {
 	local, majority := healthCheck{"serializable_read", read(client.Local())}, healthCheck{"linearizable_read", read()}
 	s.addChecks(mux, "/livez", false, local)
 	s.addChecks(mux, "/readyz", true, local, majority,
-		healthCheck{"data_corruption", always}, healthCheck{"non_learner", always})
+		healthCheck{"data_corruption", s.checkTree}, healthCheck{"non_learner", always})
 
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
@@ -170,6 +171,19 @@ func (s *server) addHealth(mux *http.ServeMux) {
 		}
 		writeJSON(w, code, map[string]string{"health": health, "reason": reason})
 	})
+}
+
+// checkTree fails if the node that this server uses has another tree than a majority of the members.
+// A node that does not answer fails the other checks.
+func (s *server) checkTree(ctx context.Context) error {
+	c, err := s.client()
+	if err != nil {
+		return nil
+	}
+	if st, err := c.Status(ctx); err == nil && st.Trees.IsOdd(st.ID) {
+		return errors.New("alarm activated: CORRUPT: the node's tree differs from the majority's; run doozer status")
+	}
+	return nil
 }
 
 // addChecks answers the result of all checks at a path, and that of each one below it. If they need

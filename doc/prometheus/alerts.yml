@@ -57,9 +57,39 @@ groups:
             {{ . | first | label "cure" }}
             {{- else -}} Run doozer status {{- end }}
 
+      # Clusters that have never met. A node that has missed a recovery has another id too, but no quorum.
+      - alert: DoozerMixedClusters
+        expr: |
+          count by (job) (
+            count by (job, id) (doozerd_cluster_info and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members))
+          ) > 1
+          unless on (job) doozerd_health_info{cause="conflict"}
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          steps: doozer help doc/recover.md#the-addresses-lead-to-different-clusters
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-addresses-lead-to-different-clusters
+          summary: "the nodes of the job {{ $labels.job }} serve {{ $value }} different clusters, and clients may write to any of them"
+          cure: "find them in doozerd_cluster_info, and stop the nodes of the wrong one. If they are meant to be separate, give each its own job"
+
+      - alert: DoozerTreesDiffer
+        expr: max by (job, cause) (doozerd_health_info{cause=~"differs|unconfirmed|contradiction"})
+        labels: {severity: critical}
+        annotations:
+          steps: doozer help doc/recover.md#the-trees-differ
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-trees-differ
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} at risk: {{ $labels.cause }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Run doozer status {{- end }}
+
       # The causes that have no alert of their own below.
       - alert: DoozerAtRisk
-        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"conflict|not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
+        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"conflict|differs|unconfirmed|contradiction|not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -355,6 +385,17 @@ groups:
           runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
           summary: "p99 write latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           cure: "if only one node reports this, it may be slow. Otherwise run doozer clients, and check the members' CPUs and disks. For distant members, raise the threshold"
+
+      # Writes do not show one slow disk of three, and the renewals of many sessions can hide slow writes.
+      - alert: DoozerDiskSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(doozerd_own_journal_sync_duration_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/troubleshooting.md#one-machine-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
+          summary: "p99 fsync latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          cure: "look for other load on that disk with iostat -x 1, and for used-up burst credit. Each write waits for a quorum of the disks"
 
       - alert: DoozerRequestsFail
         expr: sum by (job, instance) (rate(doozerd_request_errors_total{error=~"no quorum|outcome unknown"}[5m])) > 0

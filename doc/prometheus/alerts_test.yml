@@ -164,3 +164,19 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname=~"Doozer(Journal|Backup)(Damaged|Unverified)"})
         eval_time: 80m
         exp_samples: [{labels: '{alertname="DoozerBackupUnverified"}', value: 1}]
+
+  - name: a node that has missed a recovery is no second cluster, until it has a quorum
+    interval: 1m
+    input_series:
+      - {series: 'doozerd_cluster_info{job="doozer", instance="a", id="new"}', values: 1x20}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 2x20}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x20}
+      - {series: 'doozerd_cluster_info{job="doozer", instance="b", id="old"}', values: 1x20}
+      - {series: 'doozerd_members_heard{job="doozer", instance="b"}', values: 1x10 2x9}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="b"}', values: 2x20}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: DoozerMixedClusters, exp_alerts: []}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="DoozerMixedClusters", alertstate="firing"})
+        eval_time: 13m
+        exp_samples: [{labels: "{}", value: 1}]

@@ -74,6 +74,10 @@ const NoDeletion = "none"
 // registers as /<path> is not listed there.
 const Unhealthy = Dir + "/unhealthy"
 
+// Unconfirmed is a directory of reports, which an operator deletes. Unconfirmed/<id> has the address
+// of a node that gave up a differing tree, though no majority of the members was against it.
+const Unconfirmed = Dir + "/unconfirmed"
+
 // Files about recovery.
 const (
 	Recovery = Dir + "/recovery" // the directory

@@ -17,6 +17,9 @@ var (
 	causeNoMajority    = Cause{"no-majority", "quorum-is-lost"}
 	causeNotDurable    = Cause{"not-durable", "writes-are-not-saved"}
 	causeConflict      = Cause{"conflict", "two-clusters-have-met"}
+	causeDiffers       = Cause{"differs", "the-trees-differ"}
+	causeUnconfirmed   = Cause{"unconfirmed", "a-node-has-given-up-its-tree"}
+	causeContradiction = Cause{"contradiction", "a-log-entry-has-two-values"}
 	causeStuck         = Cause{"stuck", "a-node-is-stuck"}
 	causeCertificate   = Cause{"certificate", "a-certificate-expires"}
 	causeRotation      = Cause{"rotation", "a-rotation-is-unfinished"}

@@ -107,10 +107,12 @@ func Assess(f Facts) Verdict {
 		return collect(f.certificates(), waiting([]Wait{own}))
 	case !HearsMajority(f.Status):
 		// Journals and backups cannot report without a majority, so their silence means nothing.
-		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.mixedClusters(), f.failedJournals())
+		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.mixedClusters(), f.failedJournals(),
+			f.differingTrees(), f.unconfirmedTrees(), f.contradictions())
 	}
 
 	found := collect(f.conflicts(), f.mixedClusters(), f.certificates(),
+		f.differingTrees(), f.unconfirmedTrees(), f.contradictions(),
 		f.notDurable(), f.slowNetwork(),
 		f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(), f.failedLookups(),
 		f.lostWrites(), f.emptySlots(), f.failedJournals(),

@@ -60,6 +60,18 @@ var situations = []struct {
 	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works " +
 		"(fault tolerance needs 3); there are no journals; no backup has reported"},
 
+	{3, func(f *Facts) {
+		f.Status.Trees.Odd, f.Others = []proto.NodeName{{ID: "B", Addr: "b:1"}}, []*proto.Status{f.Status}
+	}, "at risk differs: the trees differ: b:1 (B) has other data than the majority"},
+	{3, func(f *Facts) {
+		f.Status.Trees.Disputed = []proto.NodeName{{ID: "B", Addr: "b:1"}, {ID: "A", Addr: "a:1"}}
+	},
+		"at risk differs: the trees differ: no majority confirms the data of a:1 (A) or b:1 (B)"},
+	{3, func(f *Facts) { f.Status.Trees.Unconfirmed = []proto.NodeName{{ID: "B", Addr: "b:1"}} },
+		"at risk unconfirmed: b:1 (B) has given up a differing tree that may have been the right one"},
+	{3, func(f *Facts) { f.Status.Trees.Contradictions = 1 },
+		"at risk contradiction: a:1 (A) has received two values for one log entry"},
+
 	{3, func(f *Facts) { silenceMembers(f, 2) },
 		"at risk silent: c:1 (C) is unreachable, but the cluster still has quorum; one more failure would stop writes"},
 	{5, func(f *Facts) {
@@ -226,10 +238,12 @@ func TestReadFacts(t *testing.T) {
 // While the condition of a critical alert holds, the cluster is not well.
 func TestCriticalAlertsAreInTheVerdict(t *testing.T) {
 	conditions := map[string]func(*Facts){
-		"DoozerDown":        func(f *Facts) { *f = Facts{} },
-		"DoozerNoQuorum":    func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[2].Suspect = true, true },
-		"DoozerNotDurable":  func(f *Facts) { f.Status.Recovery.BehindMS, f.Status.Recovery.Mode = 60_001, "" },
-		"DoozerTwoClusters": func(f *Facts) { f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1"}} },
+		"DoozerDown":          func(f *Facts) { *f = Facts{} },
+		"DoozerNoQuorum":      func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[2].Suspect = true, true },
+		"DoozerNotDurable":    func(f *Facts) { f.Status.Recovery.BehindMS, f.Status.Recovery.Mode = 60_001, "" },
+		"DoozerTwoClusters":   func(f *Facts) { f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1"}} },
+		"DoozerTreesDiffer":   func(f *Facts) { f.Status.Trees.Odd = []proto.NodeName{{ID: "B"}} },
+		"DoozerMixedClusters": func(f *Facts) { f.Clusters = map[string][]string{"X": {"a:1"}, "Y": {"b:1"}} },
 
 		// No node can see these.
 		"DoozerNoTargets":     nil,

@@ -323,8 +323,21 @@ func TestWrongJournalCrossesNoRecovery(t *testing.T) {
 	_, end, err := fakenode.ServeAt(l, server.Config{Store: n.Store, Journal: id, JournalWrongUpTo: 1000})
 	assert.Equal(t, nil, err)
 	defer end()
+
+	// It does not begin again before it has saved its tree.
 	disk.Intercept(func(c memdisk.Call) error {
-		if c.Op == memdisk.Create && strings.Contains(c.Path, ".snap") {
+		if c.Op == memdisk.Create && strings.Contains(c.Path, "discarded-") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	err = Run(fsenv.With(t.Context(), disk.Start()), *memberConfig(memoryDir, l.Addr().String()))
+	assert.T(t, errors.Is(err, syscall.ENOSPC), err)
+	_, err = d.LoadLatest(memoryDir)
+	assert.T(t, errors.Is(err, journal.ErrLost), err)
+
+	disk.Intercept(func(c memdisk.Call) error {
+		if c.Op == memdisk.Create && strings.Contains(c.Path, ".snap") && !strings.Contains(c.Path, "discarded-") {
 			return syscall.EIO
 		}
 		return nil

@@ -257,7 +257,8 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 }
 
 // distrustJournal makes the journal count for no recovery until it has a later snapshot. It returns
-// an error while the node has no later revision.
+// an error while the node has no later revision, or the journal's tree is not saved: that can be the
+// last right copy.
 func (m *member) distrustJournal(ctx context.Context) error {
 	end := m.j.Rev()
 	if err := m.j.ExpectRev(end + 1); err != nil {
@@ -270,8 +271,17 @@ func (m *member) distrustJournal(ctx context.Context) error {
 	if rev <= end {
 		return fmt.Errorf("the journal differs from the cluster, and waits for a revision after %d", end)
 	}
+
+	var saved string
+	err = m.runLong(func() (err error) {
+		saved, err = m.j.SaveDistrusted()
+		return err
+	})
+	if err != nil && !isJournalDefect(err) {
+		return fmt.Errorf("%w: save the journal's tree, which differs from the cluster's: %w", errStopped, err)
+	}
 	m.log.Warn("the node has found another tree in the journal than the cluster has; it begins again with a snapshot",
-		"has", end)
+		"has", end, "saved", saved, "err", err)
 	return nil
 }
 

@@ -48,7 +48,7 @@
 //   - All nodes, all journals and the backup have the same files at the last revision.
 //   - The whole trees of all nodes are equal, with sessions that were renewed during all faults. The
 //     journals and the backup have that tree, too, and no renewal (renewals.go).
-//   - No node has found a wrong digest when it started from its journal (restart.go).
+//   - No node has reported a differing journal or tree, or a contradiction (restart.go).
 //   - In a random scenario, no node has asked for a person or reported a conflict (reports.go).
 //
 // Other checks are steps. They are about the times of changes (times.go), watches from an old

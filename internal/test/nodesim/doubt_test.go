@@ -92,7 +92,7 @@ func withRivalsIn(t *testing.T, l layout, test func(*rivals)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
 		r := &rivals{world: newWorld(on(l), 0), t: t, granted: make(chan grantSeen, 1)}
-		defer r.close()
+		defer r.closeAndCheck(t)
 		r.must(r.begin())
 		r.load.close()
 

@@ -21,7 +21,7 @@ func inFastMode(t *testing.T, test func(t *testing.T, w *world, do func(...step)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
 		w := newWorld(on(layout{members: 3, fast: true}), 0)
-		defer w.close()
+		defer w.closeAndCheck(t)
 		assert.Equal(t, nil, w.begin())
 		w.load.stop()
 		test(t, w, func(steps ...step) {

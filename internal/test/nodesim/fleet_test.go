@@ -105,7 +105,7 @@ func withFleet(t *testing.T, test func(t *testing.T, w *world, f *fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
 		w, f := newWorld(on(three), 0), new(fleet)
-		defer w.close()
+		defer w.closeAndCheck(t)
 		defer func() {
 			for _, c := range f.clients {
 				c.Close()

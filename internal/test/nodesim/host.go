@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/store"
 )
 
 // host is a machine with a disk, and with one service: a node, or the backup. As systemd does, the
@@ -30,7 +31,8 @@ type host struct {
 	interruptAfter time.Duration // see interruptCommand; 0: never
 	congestion     congestion
 
-	readsFailed atomic.Bool // the disk has had read errors
+	readsFailed atomic.Bool                 // the disk has had read errors
+	tree        atomic.Pointer[store.Store] // of the latest node that has served
 
 	mu      sync.Mutex
 	enabled bool     // the service is to run

@@ -38,7 +38,7 @@ func runIdle(t *testing.T, seed uint64) {
 		time.Sleep(time.Until(firstDay))
 		l := layout{members: drawMembers(rand.New(rand.NewPCG(seed, 1))), fast: seed%4 == 1, ledger: true}
 		c := idleCluster{&rivals{world: newWorld(on(l), seed), t: t, seed: seed}}
-		defer c.close()
+		defer c.closeAndCheck(t)
 		c.must(c.begin())
 		c.load.close()
 		c.doSteps(mark.on(""))

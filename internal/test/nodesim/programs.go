@@ -31,7 +31,10 @@ func (h *host) runNode(p *process) error {
 func (h *host) runNodeWith(p *process, cfg peer.Config) error {
 	cfg.Log = p.log
 	cfg.Waiting = func(whom string) { h.noteWait(p, whom) }
-	cfg.Ready = func(peer.Started) { h.setProblem(p, "") }
+	cfg.Ready = func(s peer.Started) {
+		h.setProblem(p, "")
+		h.tree.Store(s.Store)
+	}
 	if cfg.Recover == "" {
 		return peer.Run(p.ctx, cfg)
 	}

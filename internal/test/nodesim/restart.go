@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/test/kit/difflog"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/store"
@@ -130,14 +131,11 @@ func (h *host) useRestore(cfg *peer.Config) {
 	}
 }
 
-// checkDigests returns an error if a node has found that its journal and the changes since then
-// give another tree than the cluster has. It copies the tree then, so no client notices. But only a
-// forged journal may cause that.
+// checkDigests returns an error if a node has reported that its journal, its tree or a log entry
+// differs from that of another node. Only a forged journal may cause that.
 func checkDigests(log string, steps []step) error {
-	_, line, found := strings.Cut(log, "the journal differs from the cluster")
-	if !found || has(steps, forgeJournal) {
-		return nil
+	if line := difflog.Find(log); line != "" && !has(steps, forgeJournal) {
+		return errors.New("a node reports a difference: " + line)
 	}
-	line, _, _ = strings.Cut(line, "\n")
-	return errors.New("a journal differs from the cluster" + line)
+	return nil
 }

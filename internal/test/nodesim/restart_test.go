@@ -149,7 +149,7 @@ func TestJournalFromBeforeRestore(t *testing.T) {
 		s := on(three, seconds(1), cutPower.on("abc"), restoreJournal.on("a"), start.on("a"), expectServing.on("a"),
 			start.on("c"), expectDecision.on("c"), settleFor.on("a"), expectServing.on("c"))
 		w := newWorld(s, 0)
-		defer w.close()
+		defer w.closeAndCheck(t)
 		assert.Equal(t, nil, w.begin())
 		for _, next := range s.steps {
 			assert.Equal(t, nil, w.do(next), next)

@@ -21,7 +21,7 @@ func TestNoWatchCrossesRestore(t *testing.T) {
 			start.on("c"), settleFor.on("a"), expectServing.on("bc"), seconds(5), expectTooLate.on("abc"),
 			cutPower.on("abc"), start.on("abc"), expectServing.on("abc"), expectTooLate.on("abc"))
 		w := newWorld(s, 0)
-		defer w.close()
+		defer w.closeAndCheck(t)
 		assert.Equal(t, nil, w.begin())
 		for _, next := range s.steps {
 			assert.Equal(t, nil, w.do(next), next)

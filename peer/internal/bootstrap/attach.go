@@ -85,7 +85,7 @@ func attachTo(
 	if err := cfg.checkReads(ctx, me, addr); err != nil {
 		return nil, err
 	}
-	err = own.fetch(cfg, func(base *store.Store, build snapshot.Builder) (err error) {
+	err = own.fetch(cfg, addr, func(base *store.Store, build snapshot.Builder) (err error) {
 		s, err = snapshot.Fetch(ctx, addr, me, 0, base, build)
 		return err
 	})

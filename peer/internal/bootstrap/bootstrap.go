@@ -3,7 +3,7 @@
 //
 //   - another node of the cluster (attach.go)
 //   - the journal or the memory of this node, with the later changes from another node, if that
-//     confirms them as an earlier state of its tree (own_tree.go)
+//     confirms them as an earlier state of its tree (own_tree.go; dispute.go if it does not)
 //   - a node of the cluster for which this process has given up its tree (rejoin.go)
 //   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in
 //     founding.go)
@@ -76,6 +76,10 @@ type Findings struct {
 	// WrongUpTo is not 0 if the node's own tree has turned out to differ from the cluster's. A
 	// journal that ends at this revision or before it must not be continued.
 	WrongUpTo int64
+
+	// Unconfirmed says that the node has given up that tree without a majority against it, and has
+	// not recorded this in the cluster yet.
+	Unconfirmed bool
 
 	// Discards is not 0 if the node gives up the tree in its journal. It is the revision at which
 	// the cluster of that tree began.

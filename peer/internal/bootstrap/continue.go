@@ -194,7 +194,8 @@ func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.
 	if from.ID == me.ID {
 		return own.st, nil
 	}
-	err = own.fetch(s.cfg, func(base *store.Store, build snapshot.Builder) (err error) {
+	own.yields = true // no other node may have the latest writes
+	err = own.fetch(s.cfg, from.Addr, func(base *store.Store, build snapshot.Builder) (err error) {
 		st, err = snapshot.FetchOffered(ctx, from.Addr, me, base, build)
 		return err
 	})

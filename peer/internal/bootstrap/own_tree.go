@@ -5,9 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,6 +24,8 @@ type ownTree struct {
 	st       *store.Store // nil: there is none, or it is of no use
 	release  func()       // drops all other references to st
 	findings *Findings    // of the node; set if st is
+	dispute  *dispute     // of the node; set if st is
+	yields   bool         // it gives way to a tree that differs
 }
 
 // giveUp logs why the node copies all files, and frees the memory of its own tree for them.
@@ -34,40 +39,81 @@ func (own *ownTree) giveUp(log *slog.Logger, why string) {
 
 func logWholeCopy(log *slog.Logger, why string) { log.Info("copies the whole tree", "why", why) }
 
-// fetch calls fetchFrom with the node's tree as the base. If the changes since then give a wrong
-// result, it calls fetchFrom again without a base, and sets Findings.WrongUpTo. It also does
-// without a base after a failed attempt to undo dropped revisions. For a large tree, that can take
-// longer than the sender waits, each time.
-func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build snapshot.Builder) error) error {
-	undoes := false
+// attach gets the cluster's tree from one of the nodes at addrs. If the tree of one differs from
+// this node's, it asks the others, and fails until one agrees or the dispute is lost.
+func (own *ownTree) attach(
+	ctx context.Context, cfg *Config, me *handshake.Identity, addrs []string,
+) (*snapshot.State, error) {
+	if unasked := slices.DeleteFunc(slices.Clone(addrs), own.dispute.has); len(unasked) > 0 {
+		s, err := attachOnce(ctx, cfg, me, unasked, own)
+		if err == nil || !own.dispute.isOpen() {
+			return s, err
+		}
+	}
+	if !own.dispute.isLost(me.Times.Longest()) {
+		return nil, &waitError{proto.ReasonStarting,
+			"its tree differs from that of " + strings.Join(own.dispute.against, ", ") + ", so it asks the other members"}
+	}
+	own.yields = true
+	return attachOnce(ctx, cfg, me, addrs, own)
+}
+
+// fetch calls fetchFrom, which asks the node at addr, with this node's tree as the base. If the
+// changes since then give a wrong result and the tree yields, it calls fetchFrom again without a
+// base. It also does so after a failed attempt to undo dropped revisions. For a large tree, that can
+// take longer than the sender waits, each time.
+func (own *ownTree) fetch(
+	cfg *Config, addr string, fetchFrom func(base *store.Store, build snapshot.Builder) error,
+) error {
+	var undoes, isWhole bool
+	var rev int64
 	build := func(t *snapshot.Tree) (*store.Store, error) {
-		if !t.IsWhole() {
+		isWhole, rev = t.IsWhole(), t.Applied
+		if !isWhole {
 			undoes = t.Undoes(own.st)
-			st, err := t.Replay(cfg.Limits, own.st)
-			if errors.Is(err, snapshot.ErrWrongBase) && own.findings != nil {
-				own.findings.WrongUpTo = max(own.findings.WrongUpTo, t.Applied)
-			}
-			return st, err
+			return t.Replay(cfg.Limits, own.st)
 		}
 		own.giveUp(cfg.Log, t.WhyWhole())
 		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
 	}
 
-	switch err := fetchFrom(own.st, build); {
+	err := fetchFrom(own.st, build)
+	switch {
 	case errors.Is(err, snapshot.ErrWrongBase):
-		cfg.Log.Warn("the journal differs from the cluster; check the disk and the memory", "err", err)
-		own.giveUp(cfg.Log, snapshot.ErrWrongBase.Error())
+		cfg.Log.Warn("the journal differs from the tree of another node", "addr", addr, "err", err)
+		own.dispute.note(addr, rev, own.st.View())
+		if own.yields {
+			own.giveUp(cfg.Log, snapshot.ErrWrongBase.Error())
+			err = fetchFrom(nil, build)
+		}
 	case err != nil && undoes:
 		own.giveUp(cfg.Log, err.Error())
-	default:
-		return err
+		err = fetchFrom(nil, build)
 	}
-	return fetchFrom(nil, build)
+	if err == nil && isWhole {
+		own.noteReplaced(cfg.Log)
+	}
+	return err
+}
+
+// noteReplaced sets the findings after a copy of all files, if the node's own tree was in dispute.
+func (own *ownTree) noteReplaced(log *slog.Logger) {
+	d := own.dispute
+	if d == nil || !d.isOpen() {
+		return
+	}
+	own.findings.WrongUpTo = max(own.findings.WrongUpTo, d.upTo)
+	if d.isOutvoted() {
+		log.Warn("the journal differs from the cluster; check the disk and the memory", "against", d.against)
+		return
+	}
+	own.findings.Unconfirmed = true
+	log.Error("gave up a differing tree that may have been the right one", "against", d.against)
 }
 
 // ownTree returns the tree that this node offers, if it has read one.
 func (s *seeker) ownTree() *ownTree {
-	own := &ownTree{release: s.releaseOffer, findings: &s.findings}
+	own := &ownTree{release: s.releaseOffer, findings: &s.findings, dispute: &s.dispute}
 	if o := s.reader.current; o != nil {
 		own.st = o.tree
 	}

@@ -69,7 +69,7 @@ func TestFailedUndoLeadsToWholeCopy(t *testing.T) {
 
 		for rev, want := range map[int64]error{5: io.EOF, 6: nil} {
 			own := ownTree{st: treeAt(rev), release: func() {}, findings: new(Findings)}
-			err := own.fetch(&Config{Log: slog.New(slog.DiscardHandler)}, func(base *store.Store, build snapshot.Builder) error {
+			err := own.fetch(&Config{Log: slog.New(slog.DiscardHandler)}, "a:1", func(base *store.Store, build snapshot.Builder) error {
 				assert.Equal(t, nil, fetchOfferOf(ctx, recovered, base, build))
 				if base != nil {
 					return io.EOF

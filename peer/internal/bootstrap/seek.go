@@ -46,6 +46,8 @@ type seeker struct {
 	answer         func() // lets this node answer others from now on
 
 	findings Findings // so far
+	dispute  dispute
+	failing  time.Time // since when takeTree fails; zero: it is not the next step
 
 	// For recoveries.
 	reader  *offerReader
@@ -132,6 +134,9 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		own.turns = s.turns.Turns(time.Now(), repliesOf(now), recovery.LimitsFor(s.me.Load().Times.Longest()))
 		next := decideNext(own, len(s.seeds), before, now)
 		s.turns.NoteStep(next)
+		if next.Kind != recovery.StartAttach {
+			s.failing = time.Time{}
+		}
 		before = now
 		if !next.IsRecovering() {
 			s.ready = time.Time{}
@@ -251,7 +256,8 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 
 	var late <-chan time.Time
 	joins, isLate := false, false
-	for len(missing) > 0 && (!isLate || !joins && lacksKnown(before, missing)) {
+	needsFarSources := !s.failing.IsZero() && time.Since(s.failing) > handshake.Timeout
+	for len(missing) > 0 && (!isLate || needsFarSources || (!joins && lacksKnown(before, missing))) {
 		select {
 		case a := <-answers:
 			round[a.i] = a.seedReply
@@ -396,9 +402,10 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 	s.setStage(proto.Stage_TAKING)
 	addrs := s.prepareOwnTree(ctx, next.AttachTo, round)
 	o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
-		return attachOnce(ctx, s.cfg, s.me.Load(), addrs, s.ownTree())
+		return s.ownTree().attach(ctx, s.cfg, s.me.Load(), addrs)
 	})
 	if err != nil {
+		s.failing = cmp.Or(s.failing, time.Now())
 		s.setStage(proto.Stage_NONE)
 	}
 	return o, err

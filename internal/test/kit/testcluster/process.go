@@ -28,6 +28,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/difflog"
 )
 
 // stopTime limits the wait for a process to end or to stand still after a signal. Only a process
@@ -44,6 +46,7 @@ type Process struct {
 	Name           string    // for messages
 	Cmd            *exec.Cmd // its ProcessState is set once the process has ended
 	Stdout, Stderr *Output   // nil if the command had another writer
+	MayDiffer      bool      // the test makes trees differ
 
 	ended chan struct{}
 	node  atomic.Pointer[Node]
@@ -160,10 +163,13 @@ func (p *Process) Await(ctx context.Context, condition string, done func() bool)
 }
 
 // Crashed returns an error if the log contains a stack trace or a panic, also one that the program
-// survived.
+// survived. A report of differing trees counts too, unless MayDiffer is set.
 func (p *Process) Crashed() error {
 	if log := p.Stderr.String(); strings.Contains(log, "goroutine ") || strings.Contains(log, "panic") {
 		return fmt.Errorf("%s crashed: %s", p.Name, p.Stderr.Tail())
+	}
+	if line := difflog.Find(p.Stderr.String()); line != "" && !p.MayDiffer {
+		return fmt.Errorf("%s reports a difference: %s", p.Name, line)
 	}
 	return nil
 }

@@ -1,0 +1,146 @@
+package nodesim
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/difflog"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
+)
+
+// closeAndCheck closes a world that run has not made, and fails if a node has reported a difference.
+func (w *world) closeAndCheck(t *testing.T) {
+	w.close()
+	if err := checkDigests(w.log.String(), nil); err != nil {
+		t.Error(err)
+	}
+}
+
+// flipped is a cluster whose node on a has a flipped bit in its memory.
+type flipped struct{ *rivals }
+
+const flippedFile, rightValue, wrongValue = "/sim/flipped", "good", "food"
+
+func TestDifferingTree(t *testing.T) {
+	for name, script := range map[string]func(flipped){
+		"is named until its node restarts": func(c flipped) {
+			time.Sleep(20 * time.Second)
+			c.expectReports("abc", "a", "")
+			c.doSteps(restarted("a")...)
+			time.Sleep(5 * time.Second)
+			c.expectReports("abc", "", "")
+			c.expectValue("abc", rightValue)
+		},
+		"does not outvote a journal": func(c flipped) {
+			c.doSteps(delayLinks.on("c").by(200 * time.Millisecond))
+			c.doSteps(restarted("b")...)
+			c.expectValue("bc", rightValue)
+			c.expect(strings.Contains(c.log.String(), "so it asks the other members"), "the far member was not needed")
+		},
+		"does not reach an empty disk": func(c flipped) {
+			time.Sleep(20 * time.Second)
+			c.doSteps(emptyDisk.on("b"), start.on("b"), expectWhole.on(""))
+			c.expectValue("bc", rightValue)
+		},
+		"wins without a second opinion": func(c flipped) {
+			c.doSteps(kill.on("b"), cutLink.on("bc"), start.on("b"), seconds(12), reconnect.on(""), expectWhole.on(""))
+			c.expectValue("b", wrongValue)
+			c.expectSavedTree('b')
+			c.doSteps(restarted("cb")...)
+			c.expectSavedTree('c')
+			c.expectReports("abc", "", "b")
+			for report, err := range c.admin.Walk(c.t.Context(), ctl.Unconfirmed+"/*") {
+				c.must(err)
+				c.must(c.admin.Del(c.t.Context(), report.Path, client.Clobber))
+			}
+			time.Sleep(time.Second)
+			c.expectReports("abc", "", "")
+		},
+		"in the newest journal stops no recovery": func(c flipped) {
+			c.doSteps(pauseJournal.on("b"), mark.on(""), cutPower.on("abc"), forgeJournal.on("a"), start.on("ab"),
+				expectServing.on("ab"))
+			time.Sleep(time.Second)
+			c.expectReports("ab", "", "b")
+			c.expectSavedTree('b')
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { runFlipped(t, script) })
+		})
+	}
+}
+
+func runFlipped(t *testing.T, script func(flipped)) {
+	time.Sleep(time.Until(firstDay))
+	c := flipped{&rivals{world: newWorld(on(layout{members: 3, ledger: true}), 0), t: t}}
+	defer c.close()
+	defer func() {
+		if t.Failed() {
+			t.Log(c.log)
+		}
+	}()
+	c.must(c.begin())
+	c.load.close()
+	_, err := c.write(flippedFile, rightValue)
+	c.must(err)
+	time.Sleep(5 * time.Second) // the first comparison is over, and the second one is far
+
+	value, _ := c.hosts['a'].tree.Load().View().Get(flippedFile)
+	copy(value, wrongValue)
+	script(c)
+	c.expect(difflog.Find(c.log.String()) != "", "no log has the difference")
+}
+
+func (c flipped) expectValue(hosts, want string) {
+	c.t.Helper()
+	for _, name := range hosts {
+		value, _ := c.hosts[name].tree.Load().View().Get(flippedFile)
+		c.expect(string(value) == want, fmt.Sprintf("%c has the value %q; want %q", name, value, want))
+	}
+}
+
+// expectReports checks which hosts the nodes on some hosts name in their status.
+func (c flipped) expectReports(hosts, odd, unconfirmed string) {
+	c.t.Helper()
+	names := func(nodes []proto.NodeName, want string) bool {
+		return slices.EqualFunc(nodes, []rune(want), func(n proto.NodeName, h rune) bool { return n.Addr == addrOf(h) })
+	}
+	for _, name := range hosts {
+		c.must(c.ask(c.hosts[name], func(ctx context.Context, cl *client.Client) error {
+			st, err := cl.Status(ctx)
+			if err != nil {
+				return err
+			}
+			if s := st.Trees; !names(s.Odd, odd) || !names(s.Unconfirmed, unconfirmed) || s.Disputed != nil {
+				return fmt.Errorf("%c reports the trees as %+v", name, s)
+			}
+			return nil
+		}))
+	}
+}
+
+func (c flipped) expectSavedTree(name rune) {
+	c.t.Helper()
+	saved := matches(c.log.String(), string(name)+`/journal .* saved=(\S*discarded-\S+)`)
+	c.expect(len(saved) > 0, "a tree is not saved")
+	c.must(c.hosts[name].withJournal(func(d journal.Disk, _ *journal.Archive) error {
+		b, err := d.FS().ReadFile(saved[0])
+		c.must(err)
+		path := filepath.Join(c.t.TempDir(), "saved.snap")
+		c.must(os.WriteFile(path, b, 0o600))
+		tree, err := journal.LoadSnapshot(path)
+		c.must(err)
+		c.expect(string(tree.Files[flippedFile].Value) == rightValue, "the saved tree lacks the value")
+		return nil
+	}))
+}

@@ -1,0 +1,91 @@
+package compare
+
+import (
+	"slices"
+
+	"github.com/ha/doozer/proto"
+)
+
+// round is the result of one comparison. It is part of the peer protocol, as JSON.
+type round struct {
+	Rev    int64  `json:"rev"`
+	Quorum int    `json:"quorum"` // of the members
+	Votes  []vote `json:"votes"`  // of the nodes that have answered
+}
+
+// vote is the digest of one node.
+type vote struct {
+	proto.NodeName
+	Member bool   `json:"member"`
+	Digest uint32 `json:"digest"`
+}
+
+// majority returns the digest of a quorum of the members. A single member outvotes no follower.
+func (r round) majority() (digest uint32, ok bool) {
+	members := make(map[uint32]int)
+	for _, v := range r.Votes {
+		if v.Member {
+			members[v.Digest]++
+		}
+		if members[v.Digest] >= max(2, r.Quorum) {
+			return v.Digest, true
+		}
+	}
+	return 0, false
+}
+
+func (r round) has(n proto.NodeName) bool {
+	return slices.ContainsFunc(r.Votes, func(v vote) bool { return v.ID == n.ID })
+}
+
+// judge returns what is known after a round. A node stays under suspicion until a round clears it,
+// so a finding does not end because some node has not answered.
+func judge(before proto.TreeStatus, r round) proto.TreeStatus {
+	if len(r.Votes) < 2 || r.Rev < before.Compared {
+		return before
+	}
+	next := before
+	next.Compared = r.Rev
+
+	right, hasMajority := r.majority()
+	agree := !slices.ContainsFunc(r.Votes, func(v vote) bool { return v.Digest != r.Votes[0].Digest })
+	absent := without(before.Disputed, r.has)
+	switch {
+	case hasMajority:
+		next.Odd, next.Disputed = without(before.Odd, r.has), absent
+		for _, v := range r.Votes {
+			if v.Digest != right {
+				next.Odd = append(next.Odd, v.NodeName)
+			}
+		}
+	case !agree:
+		next.Disputed = absent
+		for _, v := range r.Votes {
+			next.Disputed = append(next.Disputed, v.NodeName)
+		}
+	case absent == nil:
+		next.Disputed = nil
+	}
+	return next
+}
+
+// forget drops the nodes that have ended. Their successors have new ids, and trees of their own.
+func forget(s proto.TreeStatus, hasEnded func(proto.NodeName) bool) proto.TreeStatus {
+	s.Odd = without(s.Odd, hasEnded)
+	left := without(s.Disputed, hasEnded)
+	if len(left) == 1 && len(s.Disputed) > 1 { // it may never have another node to compare with
+		left = nil
+	}
+	s.Disputed = left
+	return s
+}
+
+// without returns a new list, or nil.
+func without(nodes []proto.NodeName, drop func(proto.NodeName) bool) (left []proto.NodeName) {
+	for _, n := range nodes {
+		if !drop(n) {
+			left = append(left, n)
+		}
+	}
+	return left
+}

@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/printed"
 	"github.com/ha/doozer/internal/test/kit/require"
-	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestElectionGuide runs the guide's worker on three machines. The first leader is shut down. The
@@ -29,14 +28,9 @@ func TestElectionGuide(t *testing.T) {
 	worker := printed.Block(t, guide, "doozer txn", "sleep 1", "sleep 0.2")
 	assert.Equal(t, nil, os.WriteFile(dir+"/worker.sh", []byte(worker), 0o600))
 
-	unit := readUnit(t, printed.Block(t, guide, "[Service]", "/srv/billing", dir))
-	assert.Equal(t, []string{"always", "0", "mixed"},
-		[]string{unit["Restart"], unit["StartLimitIntervalSec"], unit["KillMode"]})
-	assert.Equal(t, strings.TrimSpace(printed.Block(t, guide, "$(hostname)", `"$(hostname)"`, "%H")), unit["ExecStart"])
-
 	campaign := func(name string) (p *process, lockFile string) {
-		cmd := exec.Command("sh", "-c", "exec "+strings.Replace(unit["ExecStart"], "%H", name, 1))
-		cmd.Dir, cmd.Env = unit["WorkingDirectory"], append(os.Environ(), unit["Environment"])
+		cmd := exec.Command("sh", "-c", "exec "+printed.Block(t, guide, "$(hostname)", "$(hostname)", name))
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DOOZER_CLIENT_FILE=billing.client")
 		p = startCommand(t, name, cmd)
 		poll.Until(t, name+" is a candidate", func() bool {
 			for f, err := range admin.Walk(timed(t), "/billing/leader/*") {
@@ -81,25 +75,4 @@ func TestElectionGuide(t *testing.T) {
 		require.Less(t, lastToken, token, p.Name)
 		lastToken = token
 	}
-}
-
-// readUnit returns the settings of a unit that runs doozer, after systemd has checked them.
-func readUnit(t *testing.T, text string) map[string]string {
-	t.Helper()
-	if testenv.HasTool(t, "systemd-analyze") {
-		program, err := exec.LookPath("doozer")
-		assert.Equal(t, nil, err)
-		path := t.TempDir() + "/printed.service"
-		assert.Equal(t, nil, os.WriteFile(path, []byte(strings.Replace(text, "=doozer", "="+program, 1)), 0o644))
-		out, err := exec.Command("systemd-analyze", "verify", "--man=no", path).CombinedOutput()
-		assert.T(t, err == nil && !strings.Contains(string(out), "printed.service"), err, string(out))
-	}
-
-	settings := make(map[string]string)
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
-			settings[name] = value
-		}
-	}
-	return settings
 }

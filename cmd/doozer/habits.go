@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/client"
@@ -33,10 +34,20 @@ const (
 func habitTable() []toolHabits {
 	return []toolHabits{
 		{"etcdctl", []habit{
+			// These come first, because other advice would lose the choice of the cluster.
+			{
+				typed:  "--endpoints=<urls> ... | -http-addr=<urls> ... | -server=<urls> ...",
+				advice: "doozer -a <address> status", note: "-a names the nodes, whose port is 8046 by default",
+			},
+			{
+				typed:  "--cacert=<ca> ... | --user=<login> ... | --password=<value> ... | -token=<value> ...",
+				advice: "doozer -client-file <client-file> status", note: "a client file has the CA and the secret",
+			},
 			{typed: "get <prefix> --prefix", advice: "doozer walk <prefix>**"},
 			{typed: "get <prefix> --prefix --keys-only | get <prefix> --keys-only", advice: "doozer find <prefix>**"},
 			{typed: "get <path> --print-value-only | get <path> -raw", advice: "doozer get -o raw <path>"},
 			{typed: "get <prefix> --prefix --print-value-only", advice: "doozer walk -o raw <prefix>**"},
+			{typed: "get <prefix> --prefix -w=json", advice: "doozer walk -o json <prefix>**"},
 			{typed: "get <path> --rev=<rev>", advice: "doozer get -r <rev> <path>"},
 			{
 				typed:  "get <path> -w=json | get <path> --write-out=json | get <path> -json",
@@ -54,31 +65,26 @@ func habitTable() []toolHabits {
 				typed:  "lease keep-alive <id>",
 				advice: "doozer session -set <path>=<value> <command...>", note: "a session lasts while its command runs",
 			},
+			{typed: "lease timetolive <id>", advice: "doozer stat <path>"},
+			{typed: "lease revoke <id>", advice: "doozer rm <path>", note: "a TTL belongs to one file"},
 			{typed: "lease list", advice: "doozer sessions"},
 			{typed: "elect --listen <path> | elect -l <path>", advice: "doozer leader <path>"},
 			{typed: "member list | members list", advice: "doozer members"},
 			{typed: "member add ... | member remove ...", advice: "doozer help members"},
 			{typed: "endpoint health | endpoint status | alarm list | health | cluster ...", advice: "doozer status"},
 			{typed: "snapshot save <file> | backup <file>", advice: "doozer-backup snapshot -o <file>"},
-			{typed: "snapshot restore ...", advice: "doozer help doc/recover.md#restore-from-a-backup"},
+			{typed: "snapshot restore ... | snapshot status ...", advice: "doozer help doc/recover.md#restore-from-a-backup"},
 			{
 				typed:  "compaction ... | compact ... | defrag",
 				advice: "doozer help doc/data-model.md#history", note: "nodes trim their history themselves",
 			},
 			{typed: "check perf", advice: "doozer help bench"},
-			{typed: "role list | users | groups", advice: "doozer user list"},
+			{typed: "role list | users | groups | group", advice: "doozer user list"},
 			{typed: "role add <name> | group add <name>", advice: "doozer user add @<name>"},
 			{typed: "user get <user>", advice: "doozer user list <user>"},
 			{typed: "user grant-role <user> <name>", advice: "doozer user join @<name> <user>"},
+			{typed: "user passwd <user>", advice: "doozer user secret <user>", note: "the old secret works until you remove it"},
 			{typed: "user delete <user>", advice: "doozer user remove <user>"},
-			{
-				typed:  "--endpoints=<urls> ... | -http-addr=<urls> ... | -server=<urls> ...",
-				advice: "doozer -a <address> status", note: "-a names the nodes, whose port is 8046 by default",
-			},
-			{
-				typed:  "--cacert=<ca> ... | --user=<login> ... | --password=<value> ... | -token=<value> ...",
-				advice: "doozer -client-file <client-file> status", note: "a client file has the CA and the secret",
-			},
 		}},
 		{"consul", []habit{
 			{typed: "kv get <path>", advice: "doozer get -o raw <path>"},
@@ -178,16 +184,17 @@ const pathPatterns = "get <path> | put <path> <value> | ls <path> | edit <path> 
 // patternsOf splits a list of patterns.
 func patternsOf(typed string) []string { return strings.Split(typed, " | ") }
 
-// otherVerbs returns the verb here for each first word of a habit. That is the hint for a command
-// that fits no pattern, and for "doozer help cat".
+// otherVerbs returns the verb here for each habit that is a single word. That is the hint for a
+// command that fits no pattern, and for "doozer help cat".
 func otherVerbs() map[string]string {
 	others := make(map[string]string)
 	for _, t := range habitTable() {
 		for _, h := range t.habits {
 			for _, pattern := range patternsOf(h.typed) {
-				name, _, _ := strings.Cut(pattern, " ")
-				if here := advisedVerb(h.advice); others[name] == "" && here != "help" {
-					others[name] = here
+				words, flags := splitPattern(pattern)
+				isOneWord := len(flags) == 0 && !slices.ContainsFunc(words[1:], isLiteral)
+				if here := advisedVerb(h.advice); isOneWord && here != "help" {
+					others[words[0]] = here
 				}
 			}
 		}

@@ -116,7 +116,7 @@ func matchPattern(p *cli.Program, pattern, advice string, args []string) (g *gue
 		case want != "" && g.takeWord(want, arg):
 			words = words[1:]
 		default:
-			ok = false
+			ok = g.isVague && want == "" // it can be the value of an unknown flag
 		}
 		if !ok {
 			return nil, false

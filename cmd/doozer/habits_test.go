@@ -126,6 +126,8 @@ func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
 		"get -r 1 /":                              "doozer -r 1 walk '/**'",
 		"get /d/a -w json":                        "doozer get -o json /d/a",
 		"KEYS user:*":                             "doozer find '/user:*'",
+		"member list -w table":                    "doozer members",
+		"get /d --prefix --limit 5":               "doozer walk '<prefix>**'",
 		"history":                                 "doozer log <path>",
 		"get /a;b":                                "",
 		"get -r 5":                                "",

@@ -38,6 +38,8 @@
 //     is missing.
 //   - superseded-by: the node's note that a forced quorum has superseded its cluster.
 //   - discarded-*.snap: a tree that the node has given up for another one. No reader uses it.
+//   - discarded-*: a folder with the journal's files from before that.
+//   - may-bootstrap: an empty file. A node with -bootstrap-once may found an empty cluster.
 //   - ages.json: how long the tool has run, and when each snapshot appeared.
 //   - keep.less: an empty file. The journal has the lower default limits of a member's journal.
 //   - reserve: holds space for a recovery, in the journal of a member. Its content means nothing.

@@ -101,6 +101,11 @@ type Config struct {
 	// /ctl/recovery/durable changes the mode later. Without journals, all clusters are like this.
 	FastWrites bool
 
+	// BootstrapOnce lets the node take part in founding an empty cluster only while the folder Recover
+	// has the file BootstrapPermit. So nodes whose disks are all missing wait for an operator. The node
+	// deletes that file once it is in a cluster.
+	BootstrapOnce bool
+
 	// AttachTimeout is how long the node tries the addresses in Attach while none answers.
 	AttachTimeout time.Duration
 
@@ -319,6 +324,8 @@ func (cfg *Config) validate() error {
 		return fmt.Errorf("attach timeout: %v is negative", cfg.AttachTimeout)
 	case cfg.Members < 0 || cfg.Members > consensus.MaxMembers:
 		return fmt.Errorf("members: %d is not within 1 and %d", cfg.Members, consensus.MaxMembers)
+	case cfg.BootstrapOnce && cfg.Recover == "" && (cfg.usesSeeds() || len(cfg.Attach) == 0):
+		return errors.New("bootstrap-once: a node that can bootstrap a cluster needs a data directory for it")
 	case cfg.Alpha < 64:
 		return fmt.Errorf("alpha: %d is less than 64", cfg.Alpha)
 	}
@@ -350,6 +357,9 @@ func (cfg *Config) checkRecover() error {
 	return nil
 }
 
+// BootstrapPermit is the name of a file: see Config.BootstrapOnce.
+const BootstrapPermit = bootstrap.PermitName
+
 // bootstrap returns the part of cfg that says where the node gets its tree from.
 func (cfg *Config) bootstrap() *bootstrap.Config {
 	return &bootstrap.Config{
@@ -362,6 +372,7 @@ func (cfg *Config) bootstrap() *bootstrap.Config {
 		Restore:       (*bootstrap.Restore)(cfg.Restore),
 		Recover:       cfg.Recover,
 		FastWrites:    cfg.FastWrites,
+		Once:          cfg.BootstrapOnce,
 		ReadersEnd:    cfg.readersEnd(),
 		OpenReads:     cfg.OpenReads,
 		Command:       cfg.Command,

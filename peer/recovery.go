@@ -304,3 +304,17 @@ func (n *node) awaitTree(ctx context.Context, glob string, holds func() bool) (o
 func (n *node) keepAnnouncing(ctx context.Context) {
 	n.cfg.bootstrap().KeepAnnouncing(ctx, n.me, n.st, n.clusterInfo)
 }
+
+// removePermit removes BootstrapPermit as soon as the cluster would survive a power cut.
+func (n *node) removePermit(ctx context.Context) {
+	isSaved := func() bool {
+		v := n.st.View()
+		return recovery.Durable(v) > 0 || !recovery.IsOn(v)
+	}
+	if n.cfg.Recover == "" || !n.awaitTree(ctx, ctl.Recovery+"/**", isSaved) {
+		return
+	}
+	if err := n.cfg.bootstrap().RemovePermit(ctx); err != nil {
+		n.cfg.Log.Warn("cannot delete the file that allows an empty cluster", "err", err)
+	}
+}

@@ -358,6 +358,7 @@ type Decision struct {
 	Force         *TreeState             `protobuf:"bytes,4,opt,name=force,proto3" json:"force,omitempty"`          // it continues without a majority, from this state or a newer one
 	Supersede     bool                   `protobuf:"varint,5,opt,name=supersede,proto3" json:"supersede,omitempty"` // with force: the new cluster supersedes the members that take no part
 	Overrule      bool                   `protobuf:"varint,6,opt,name=overrule,proto3" json:"overrule,omitempty"`   // the decision settles a conflict, so the node gives up that tree with quorum, too
+	Raise         bool                   `protobuf:"varint,7,opt,name=raise,proto3" json:"raise,omitempty"`         // with overrule: it takes only the tree of a recovery from that one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -430,6 +431,13 @@ func (x *Decision) GetSupersede() bool {
 func (x *Decision) GetOverrule() bool {
 	if x != nil {
 		return x.Overrule
+	}
+	return false
+}
+
+func (x *Decision) GetRaise() bool {
+	if x != nil {
+		return x.Raise
 	}
 	return false
 }
@@ -507,6 +515,8 @@ type Offer struct {
 	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                                   // the addresses of the nodes that the sender knows; older releases send none
 	SupersededBy  []byte                 `protobuf:"bytes,8,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"` // the line of a cluster that has superseded one of the sender's, as in TreeState
 	Declares      bool                   `protobuf:"varint,9,opt,name=declares,proto3" json:"declares,omitempty"`                            // the sender knows Decision.supersede and Decision.overrule
+	AwaitsData    bool                   `protobuf:"varint,10,opt,name=awaits_data,json=awaitsData,proto3" json:"awaits_data,omitempty"`     // no empty cluster may be founded with the sender
+	RaiseAbove    int64                  `protobuf:"varint,11,opt,name=raise_above,json=raiseAbove,proto3" json:"raise_above,omitempty"`     // the sender's cluster has yet to pass this revision, by Decision.raise; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -604,6 +614,20 @@ func (x *Offer) GetDeclares() bool {
 	return false
 }
 
+func (x *Offer) GetAwaitsData() bool {
+	if x != nil {
+		return x.AwaitsData
+	}
+	return false
+}
+
+func (x *Offer) GetRaiseAbove() int64 {
+	if x != nil {
+		return x.RaiseAbove
+	}
+	return 0
+}
+
 // TreeState identifies a state of the tree. package recovery explains the fields.
 type TreeState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -620,6 +644,7 @@ type TreeState struct {
 	Digest        string                 `protobuf:"bytes,11,opt,name=digest,proto3" json:"digest,omitempty"`
 	Claimed       bool                   `protobuf:"varint,12,opt,name=claimed,proto3" json:"claimed,omitempty"`
 	Written       int64                  `protobuf:"varint,13,opt,name=written,proto3" json:"written,omitempty"` // 0: unknown
+	Files         int64                  `protobuf:"varint,14,opt,name=files,proto3" json:"files,omitempty"`     // 0: unknown; -1: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,6 +766,13 @@ func (x *TreeState) GetClaimed() bool {
 func (x *TreeState) GetWritten() int64 {
 	if x != nil {
 		return x.Written
+	}
+	return 0
+}
+
+func (x *TreeState) GetFiles() int64 {
+	if x != nil {
+		return x.Files
 	}
 	return 0
 }
@@ -1597,18 +1629,19 @@ const file_peer_proto_rawDesc = "" +
 	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04time\x18) \x01(\x03R\x04time\x12,\n" +
 	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\x12\x18\n" +
-	"\aclients\x182 \x01(\bR\aclients\"\xb3\x01\n" +
+	"\aclients\x182 \x01(\bR\aclients\"\xc9\x01\n" +
 	"\bDecision\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x12\n" +
 	"\x04tree\x18\x02 \x01(\tR\x04tree\x12\x16\n" +
 	"\x06follow\x18\x03 \x01(\tR\x06follow\x12'\n" +
 	"\x05force\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05force\x12\x1c\n" +
 	"\tsupersede\x18\x05 \x01(\bR\tsupersede\x12\x1a\n" +
-	"\boverrule\x18\x06 \x01(\bR\boverrule\"N\n" +
+	"\boverrule\x18\x06 \x01(\bR\boverrule\x12\x14\n" +
+	"\x05raise\x18\a \x01(\bR\x05raise\"N\n" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x03R\x03rev\x12\x1a\n" +
-	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\x84\x02\n" +
+	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\xc6\x02\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +
@@ -1619,7 +1652,12 @@ const file_peer_proto_rawDesc = "" +
 	"first_kept\x18\x06 \x01(\x03R\tfirstKept\x12\x14\n" +
 	"\x05known\x18\a \x03(\tR\x05known\x12#\n" +
 	"\rsuperseded_by\x18\b \x01(\fR\fsupersededBy\x12\x1a\n" +
-	"\bdeclares\x18\t \x01(\bR\bdeclares\"\xb4\x02\n" +
+	"\bdeclares\x18\t \x01(\bR\bdeclares\x12\x1f\n" +
+	"\vawaits_data\x18\n" +
+	" \x01(\bR\n" +
+	"awaitsData\x12\x1f\n" +
+	"\vraise_above\x18\v \x01(\x03R\n" +
+	"raiseAbove\"\xca\x02\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1634,7 +1672,8 @@ const file_peer_proto_rawDesc = "" +
 	" \x01(\fR\x04line\x12\x16\n" +
 	"\x06digest\x18\v \x01(\tR\x06digest\x12\x18\n" +
 	"\aclaimed\x18\f \x01(\bR\aclaimed\x12\x18\n" +
-	"\awritten\x18\r \x01(\x03R\awritten\"\xb9\x01\n" +
+	"\awritten\x18\r \x01(\x03R\awritten\x12\x14\n" +
+	"\x05files\x18\x0e \x01(\x03R\x05files\"\xb9\x01\n" +
 	"\x03Msg\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02lo\x18\x02 \x01(\x03R\x02lo\x12\x12\n" +

@@ -334,6 +334,16 @@ func (m *Decision) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Raise {
+		i--
+		if m.Raise {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Overrule {
 		i--
 		if m.Overrule {
@@ -468,6 +478,21 @@ func (m *Offer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RaiseAbove != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RaiseAbove))
+		i--
+		dAtA[i] = 0x58
+	}
+	if m.AwaitsData {
+		i--
+		if m.AwaitsData {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Declares {
 		i--
 		if m.Declares {
@@ -571,6 +596,11 @@ func (m *TreeState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Files != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Files))
+		i--
+		dAtA[i] = 0x70
 	}
 	if m.Written != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Written))
@@ -1565,6 +1595,9 @@ func (m *Decision) SizeVT() (n int) {
 	if m.Overrule {
 		n += 2
 	}
+	if m.Raise {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1627,6 +1660,12 @@ func (m *Offer) SizeVT() (n int) {
 	if m.Declares {
 		n += 2
 	}
+	if m.AwaitsData {
+		n += 2
+	}
+	if m.RaiseAbove != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.RaiseAbove))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1686,6 +1725,9 @@ func (m *TreeState) SizeVT() (n int) {
 	}
 	if m.Written != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Written))
+	}
+	if m.Files != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Files))
 	}
 	n += len(m.unknownFields)
 	return n

@@ -30,6 +30,9 @@ type RecoveryStatus struct {
 	Conflicts []Conflict `json:"conflicts,omitempty"` // that this node has with others now
 
 	Losses []Loss `json:"losses,omitempty"` // that backups report now
+
+	// The other side of a split brain has used this revision, and this cluster is not above it yet.
+	RaiseAbove int64 `json:"raise_above,omitempty"`
 }
 
 // Loss says that a backup has acknowledged writes which the cluster lacks.
@@ -47,6 +50,10 @@ type Conflict struct {
 	Own     string `json:"own"`              // the id of this node's cluster
 	Serves  bool   `json:"serves,omitempty"` // the other cluster has quorum
 	Loss    bool   `json:"loss,omitempty"`   // the other node has writes that a recovery of this cluster has lost
+
+	// The numbers of files outside of /ctl; 0: unknown; -1: none.
+	Files    int64 `json:"files,omitempty"`
+	OwnFiles int64 `json:"own_files,omitempty"`
 
 	// The following fields are set if both clusters descend from one, without a restore.
 	Parted     int64 `json:"parted,omitempty"`      // the last revision that both have

@@ -84,7 +84,7 @@ func program() *cli.Program {
 const about = `To set up a durable cluster with TLS and secrets, describe it once, and join
 each machine. See "doozerd init -h" and "doozerd join -h":
 
-    doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3
+    doozerd init -bootstrap-once prod 10.0.0.1 10.0.0.2 10.0.0.3
     ssh 10.0.0.1 sudo doozerd join - <prod.cluster
 
 Later, "doozerd cluster-file" on a node writes that file again, and "doozerd

@@ -19,11 +19,14 @@ import (
 type initVerb struct {
 	path     string
 	httpPort int
+	once     bool
 }
 
 func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.path, "o", "", "the `file` to write (default: <name>.cluster)")
 	fs.IntVar(&v.httpPort, "http-port", setup.DefaultHTTPPort, "the `port` of the web UI. Further nodes on one host take the next ports")
+	fs.BoolVar(&v.once, "bootstrap-once", false,
+		"for production: nodes whose disks are all missing wait for an operator, and begin no empty cluster")
 	return cli.Topic{Title: "Describe a cluster", Items: cli.FlagItems(fs), Text: `    doozerd init [flags] <name> <address>...
 
 Writes a private cluster file with the settings, fresh secrets and a new CA. It
@@ -36,14 +39,18 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 	if len(args) < 2 {
 		return cli.UsageError("give a name and the addresses, as in: doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3")
 	}
-	text, err := setup.NewText(args[0], args[1:], v.httpPort)
+	var switches []string
+	if v.once {
+		switches = append(switches, "bootstrap-once")
+	}
+	text, err := setup.NewText(args[0], args[1:], v.httpPort, switches...)
 	if err != nil {
 		return cli.UsageError(err.Error())
 	}
 	path := cmp.Or(v.path, args[0]+".cluster")
 	c, err := parseCluster(path, text)
 	if err == nil {
-		_, err = buildOptions(c.Args())
+		_, err = buildOptions(append(c.Args(), "-data-dir=data")) // join gives each node one
 	}
 	if err != nil {
 		return cli.UsageError(err.Error())

@@ -113,6 +113,10 @@ const (
 	// Claimed stops a cluster of one until an operator decides: see Claim.
 	Claimed = Recovery + "/claimed"
 
+	// Above has the highest revision that the other side of a split brain is known to have used.
+	// Recoveries begin above it, and keep this file.
+	Above = Recovery + "/above"
+
 	// Inherited says which revisions the latest restore has kept: see Inheritance. Recoveries keep
 	// this file.
 	Inherited = Recovery + "/inherited"

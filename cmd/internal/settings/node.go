@@ -64,6 +64,7 @@ func NodeTopics() []Topic {
 			{Name: "b", Traits: TiesMachine | EmptyIsValue},
 			{Name: "data-dir", Alias: "recover", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
 			{Name: "journal-socket", Scope: OftenLocal, Traits: IsPath},
+			{Name: "bootstrap-once", Traits: OnlyAtStart},
 			{Name: "fast-writes"},
 			{Name: "prefer"},
 			{Name: "secrets", Scope: PerMachine, Traits: IsPath | FindsNode | TiesMachine},

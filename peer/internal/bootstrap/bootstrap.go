@@ -6,7 +6,7 @@
 //     confirms them as an earlier state of its tree (own_tree.go; dispute.go if it does not)
 //   - a node of the cluster for which this process has given up its tree (rejoin.go)
 //   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in
-//     founding.go)
+//     founding.go and permit.go)
 //   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go
 //     decides, offer.go has what this node can contribute, and recovered_tree.go makes the first
 //     tree of the cluster that continues
@@ -51,6 +51,7 @@ type Config struct {
 	Claim           *journal.Claim  // of that journal, for as long as this process runs nodes
 	Memory          *store.Store    // the tree of this process from before it gave up its cluster; nil: none
 	Rejoin          *recovery.State // of the cluster for which a node without MeetsOthers gave up; nil: none
+	Once            bool            // peer.Config.BootstrapOnce: see permit.go
 	FastWrites      bool            // a new cluster begins in the fast mode
 	ReadersEnd      time.Duration   // how long a member may read from memory after a majority of the others has ended
 	Command         string

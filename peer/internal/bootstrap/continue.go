@@ -45,6 +45,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 
 	// It has no state while the journal is read.
 	offer := &proto.Offer{Known: s.knownAddrs(), Declares: true, SupersededBy: ctl.FormatLine(s.findings.SupersededBy)}
+	offer.AwaitsData = s.cfg.awaitsData(ctx)
 	switch {
 	case o != nil:
 		offer.Highest, offer.Time, offer.State = o.highest, o.time, handshake.EncodeState(o.state)

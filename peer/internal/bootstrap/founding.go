@@ -72,6 +72,8 @@ func decideFounding(self string, before, now []seedReply) recovery.StartStep {
 		return recovery.StartStep{Kind: recovery.StartAttach, AttachTo: withTree}
 	case missing != nil:
 		return waitFor(strings.Join(missing, "; "))
+	case withoutPermit(now) != nil:
+		return waitForData(withoutPermit(now))
 	case now[0].ID != self:
 		return waitFor(now[0].Addr + ": it is the first one, and founds the cluster")
 	case !slices.EqualFunc(before, now, sameNode):

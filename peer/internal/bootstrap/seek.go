@@ -190,6 +190,9 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 // answer these commands. That needs an offer of this node, and a node without a tree that has data.
 func (s *seeker) explainWait(obstacle recovery.Obstacle, own ownState, round []seedReply) waitReason {
 	r := waitReason{Obstacle: obstacle}
+	if obstacle.Cause == proto.ReasonNeedsDecision {
+		s.answer() // so that the status of a node without seeds has the reason, too
+	}
 	if !own.state.hasOffer() || !recovery.HasData(repliesOf(round)) {
 		r.Rivals, r.CanForce = nil, false
 		return r

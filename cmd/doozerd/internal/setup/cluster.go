@@ -68,7 +68,7 @@ members = %d
 http-port = %d
 `
 
-const clusterText = clusterHead + `
+const clusterText = clusterHead + `%s
 DOOZER_RWSECRET=%s
 DOOZER_ROSECRET=%s
 DOOZER_METRICS_SECRET=%s
@@ -76,7 +76,8 @@ DOOZER_METRICS_SECRET=%s
 %s%s`
 
 // NewText returns the text of a cluster file with fresh secrets and a new CA. Parse checks it.
-func NewText(name string, addrs []string, httpPort int) (string, error) {
+// switches are the names of settings to turn on.
+func NewText(name string, addrs []string, httpPort int, switches ...string) (string, error) {
 	if !clusterName.MatchString(name) || net.ParseIP(name) != nil {
 		return "", fmt.Errorf("%.40q is no name for a cluster: it comes before the addresses, and has only A-Z a-z 0-9 . - _",
 			name)
@@ -89,7 +90,11 @@ func NewText(name string, addrs []string, httpPort int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf(clusterText, name, strings.Join(peers, ", "), len(peers), httpPort,
+	further := ""
+	for _, name := range switches {
+		further += asSetting(name, "true") + "\n"
+	}
+	return fmt.Sprintf(clusterText, name, strings.Join(peers, ", "), len(peers), httpPort, further,
 		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 

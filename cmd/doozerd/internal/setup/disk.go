@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/peer"
 )
 
 // stagePrefix begins the names of temporary files.
@@ -56,6 +57,9 @@ func (m *Machine) orderWrites(p *Plan) []write {
 // disk changes nothing.
 func (m *Machine) Write(p *Plan) error {
 	err := cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)), m.createDataDir())
+	if err == nil && p.permit {
+		err = m.writePermit() // before the settings, after which no join is the first
+	}
 	if err != nil {
 		return err
 	}
@@ -132,6 +136,19 @@ func (m *Machine) createDataDir() error {
 	}
 	folder, _ := permissionsOf(m.Dir)
 	return os.Lchown(m.DataDir, folder.user, -1)
+}
+
+// writePermit lets the node take part in the bootstrap of an empty cluster.
+func (m *Machine) writePermit() error {
+	// O_EXCL follows no link that the node's user may have put there.
+	f, err := os.OpenFile(filepath.Join(m.DataDir, peer.BootstrapPermit), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err == nil {
+		err = f.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("bootstrap-once needs a writable data directory: %w. Nothing was changed", err)
+	}
+	return cli.SyncFolder(m.DataDir)
 }
 
 // permissions are the mode, the owner and the group of a file. An id of -1 is that of this process.

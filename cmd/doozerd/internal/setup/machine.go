@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -71,7 +72,9 @@ func (m *Machine) Read(isBackup bool) (err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	m.hasData = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+	m.hasData = slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() != "lost+found" && e.Name() != peer.BootstrapPermit
+	})
 	return cmp.Or(m.readSecrets(), m.readAuthorities())
 }
 

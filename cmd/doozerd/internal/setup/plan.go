@@ -42,7 +42,8 @@ type Plan struct {
 	Kept    []string // settings that stay, although an earlier cluster file may have set them
 	Warning string   // a line for each; "": none
 
-	texts map[string]string // by the names of the files
+	texts  map[string]string // by the names of the files
+	permit bool              // the data directory gets peer.BootstrapPermit
 }
 
 // Text returns the planned text of a file.
@@ -90,6 +91,7 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 		text = r.putInto(text)
 	}
 	p.texts[SettingsFile] = text
+	p.permit = next.isOn("bootstrap-once") && !m.MayHaveNode() && slices.Contains(c.Peers, addr)
 	if m.MayHaveNode() {
 		p.Effect = NoRestart
 		p.noteSettings(m.settings, next)

@@ -1,0 +1,58 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/peer/internal/recovery"
+)
+
+// A new data directory looks like the mount point of a missing disk. With Config.Once, a file in
+// the directory tells them apart: the permit. It is missing along with the disk, so the node needs no
+// state elsewhere. Each seed needs its permit, or else one new machine could hide the others' disks.
+
+// PermitName is the name of the permit.
+const PermitName = "may-bootstrap"
+
+func (cfg *Config) permitPath() string { return filepath.Join(cfg.Recover, PermitName) }
+
+// awaitsData reports whether no empty cluster may be founded with this node.
+func (cfg *Config) awaitsData(ctx context.Context) bool {
+	if !cfg.Once || cfg.Restore != nil {
+		return false
+	}
+	_, err := fsenv.Of(ctx).Stat(cfg.permitPath())
+	return err != nil
+}
+
+// RemovePermit removes the permit, if there is one. Otherwise a disk that is mounted over the
+// directory later would uncover the permit when it fails.
+func (cfg *Config) RemovePermit(ctx context.Context) error {
+	fsys := fsenv.Of(ctx)
+	if _, err := fsys.Stat(cfg.permitPath()); errors.Is(err, fs.ErrNotExist) {
+		return nil // Remove would fail on a read-only mount
+	}
+	return fsys.Remove(cfg.permitPath())
+}
+
+// withoutPermit returns the addresses of the nodes in a round that lack their permit.
+func withoutPermit(round []seedReply) (addrs []string) {
+	for _, w := range round {
+		if w.Offer.GetAwaitsData() {
+			addrs = append(addrs, w.Addr)
+		}
+	}
+	return addrs
+}
+
+// waitForData returns the step of a node whose seeds all answer without data. Those at addrs lack
+// their permit.
+func waitForData(addrs []string) recovery.StartStep {
+	return recovery.WaitFor(needsDecision("no node has data, and -bootstrap-once forbids an empty cluster; " +
+		"stop the nodes, mount their disks or restore a backup, and start them; only to begin without any data, " +
+		"create the file " + PermitName + " in the data directory of " + strings.Join(addrs, ", ")))
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/recoveryreport"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 func TestStatusNamesUncallableMember(t *testing.T) {
@@ -46,7 +47,7 @@ func TestJournalsOfOtherNodes(t *testing.T) {
 func TestLossOfBackupIsRecorded(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
-		_, err := r.node.setMembersFile(t.Context(), ctl.Last, []byte(`{"complete":true}`))
+		_, err := r.node.setMembersFile(t.Context(), ctl.Last, store.Clobber, []byte(`{"complete":true}`))
 		assert.Equal(t, nil, err)
 		_, err = r.dial(t).Set(t.Context(), "/ctl/backup/b.loss", client.Clobber, []byte(`{"rev":7,"snapshot":"/s"}`))
 		assert.Equal(t, nil, err)
@@ -54,7 +55,7 @@ func TestLossOfBackupIsRecorded(t *testing.T) {
 		poll.Until(t, "the record", func() bool { return recoveryreport.ReadRecovered(r.Store.View()).LostAt != nil })
 
 		clean := recoveryreport.FormatRecovered(&proto.Recovered{Complete: true, Rev: r.Store.View().Rev()})
-		_, err = r.node.setMembersFile(t.Context(), ctl.Last, clean)
+		_, err = r.node.setMembersFile(t.Context(), ctl.Last, store.Clobber, clean)
 		assert.Equal(t, nil, err)
 		time.Sleep(3 * checkup.Every)
 		later := r.node.recovery.Status()

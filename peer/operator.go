@@ -25,6 +25,17 @@ func Follow(ctx context.Context, cfg Config, cluster string, confirm func(plan s
 	return op.Follow(ctx, cluster)
 }
 
+// RaiseRevisions makes later revisions and fencing tokens higher than those of both sides of a split
+// brain that is settled. If they are not yet, the members recover their cluster, without a loss. The
+// arguments are as for Follow.
+func RaiseRevisions(ctx context.Context, cfg Config, confirm func(plan string) (bool, error)) error {
+	op, err := cfg.newOperator(confirm)
+	if err != nil {
+		return err
+	}
+	return op.RaiseRevisions(ctx)
+}
+
 // ForceQuorum continues a cluster that has lost a majority of its journals. A running node and all
 // survivors that it reaches become the only members, with the newest state among them. Writes that
 // only the other members had are lost. It refuses while a majority of the journals answers. The

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -238,7 +239,7 @@ func (n *node) stopForClaim(ctx context.Context, by recovery.Reply) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
 	claim := ctl.Claim{Cluster: recovery.ClusterOf(n.st.View()), By: by.State.Cluster, Addr: by.Addr}
-	rev, err := n.setMembersFile(ctx, ctl.Claimed, ctl.FormatClaim(claim))
+	rev, err := n.setMembersFile(ctx, ctl.Claimed, store.Clobber, ctl.FormatClaim(claim))
 	if err == nil {
 		err = n.durable.Await(ctx, rev)
 	}
@@ -253,6 +254,7 @@ func (n *node) stopForClaim(ctx context.Context, by recovery.Reply) {
 func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 	own, before := n.ownReply(), n.contacts.listConflicts()
 	var conflicts []proto.Conflict
+	var highest int64 // of related clusters; any other may be an installation of its own
 	for _, r := range replies {
 		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) && !n.servesNextTo(ctx, own, r) {
 			continue
@@ -262,6 +264,7 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		if parted, ok := lineage.Parting(own.State.Tip(), r.State.Tip()); ok {
 			c.Parted, c.Written, c.OwnWritten = parted, r.State.LastWrite(), recovery.WrittenIn(n.st.View())
 			c.Superseded = own.State.Supersedes(r.State)
+			highest = max(highest, r.State.Rev)
 		}
 		conflicts = append(conflicts, c)
 		if !slices.ContainsFunc(before, func(b proto.Conflict) bool {
@@ -276,6 +279,27 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		}
 	}
 	n.contacts.setConflicts(conflicts)
+	n.recordOtherRev(ctx, highest) // the operator may erase those nodes, so that they never follow
+}
+
+// recordGivenUp records the highest revision of the trees that this process has given up.
+func (in *instance) recordGivenUp(ctx context.Context) {
+	for !in.node.recordOtherRev(ctx, in.start.GivenUp) && wait.Sleep(ctx, meetEvery) {
+	}
+}
+
+// recordOtherRev ensures that the next recovery begins above a revision of another cluster, and
+// reports whether that has succeeded.
+func (n *node) recordOtherRev(ctx context.Context, rev int64) bool {
+	v := n.st.View()
+	if !recovery.NeedsNote(v, rev) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, meetEvery) // without quorum, the rounds have to go on
+	defer cancel()
+	_, read := v.Get(ctl.Above) // another node may write a higher one meanwhile
+	_, err := n.setMembersFile(ctx, ctl.Above, read, strconv.AppendInt(nil, rev, 10))
+	return err == nil
 }
 
 // servesNextTo reports whether this cluster still works although a later one has quorum. That shows
@@ -293,14 +317,14 @@ func (n *node) recordLoss(ctx context.Context, holder recovery.Reply) {
 	last.Complete = false
 	last.LostAt = &proto.RecoverSource{Addr: holder.Addr, Journal: holder.Journal, Rev: holder.State.Rev}
 
-	if _, err := n.setMembersFile(ctx, ctl.Last, recoveryreport.FormatRecovered(last)); err != nil {
+	if _, err := n.setMembersFile(ctx, ctl.Last, store.Clobber, recoveryreport.FormatRecovered(last)); err != nil {
 		n.remoteErrors.Warn("cannot record that a recovery has lost writes", "err", err)
 	}
 }
 
-// setMembersFile writes a file that clients may not write.
-func (n *node) setMembersFile(ctx context.Context, path string, value []byte) (rev int64, err error) {
-	steps := []store.Step{{Kind: store.Set, Path: path, Value: value, Rev: store.Clobber}}
+// setMembersFile writes a file that clients may not write, unless it has changed after rev.
+func (n *node) setMembersFile(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
+	steps := []store.Step{{Kind: store.Set, Path: path, Value: value, Rev: rev}}
 	n.wall.AddTime(n.st.View(), steps)
 	mutation, err := store.EncodeStep(&steps[0])
 	if err != nil {

@@ -243,7 +243,8 @@ func (in *instance) serve(ctx context.Context) error {
 		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
 		n.onceServing(n.compareTrees), n.onceServing(n.recordUnconfirmed),
 		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses),
-		n.onceServing(n.refreshSuperseder), n.removePermit, n.remoteErrors.Run, in.tlsErrors.Run} {
+		n.onceServing(n.refreshSuperseder), n.removePermit, n.onceServing(in.recordGivenUp),
+		n.remoteErrors.Run, in.tlsErrors.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 

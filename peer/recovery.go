@@ -137,8 +137,8 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 		state.Written = recovery.WrittenIn(n.st.View())
 	}
 	return &proto.Offer{
-		Quorum: quorum && !n.isFounding(), Member: member, Highest: n.st.View().Applied(),
-		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), Declares: true,
+		Quorum: quorum && !n.isFounding(), Member: member, Highest: recovery.HighestIn(n.st.View()),
+		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), Declares: true, RaiseAbove: recovery.RaiseAbove(v),
 		Known: slices.Concat([]string{n.me.Addr}, bootstrap.RegisteredAddrs(v), slices.Collect(maps.Keys(n.contacts.current()))),
 	}
 }

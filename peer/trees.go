@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // This file reports differences between trees. Package compare finds those between running nodes,
@@ -41,7 +42,7 @@ func (n *node) treeStatus(contradictions int64) proto.TreeStatus {
 // on wrong data by now, so the report has to outlast restarts.
 func (n *node) recordUnconfirmed(ctx context.Context) {
 	for n.unconfirmed.Load() {
-		_, err := n.setMembersFile(ctx, ctl.Unconfirmed+"/"+n.me.ID, []byte(n.me.Addr))
+		_, err := n.setMembersFile(ctx, ctl.Unconfirmed+"/"+n.me.ID, store.Clobber, []byte(n.me.Addr))
 		if err == nil {
 			n.unconfirmed.Store(false)
 			return

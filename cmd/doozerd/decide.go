@@ -33,21 +33,25 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.follow, "follow", "",
 		"after a split brain: make the running node with these settings join the cluster with this `id`. Asks, saves "+
 			"the node's own data as a snapshot, and exits")
-	fs.BoolVar(&opt.yes, "yes", false, "confirm -force-quorum or -follow")
+	fs.Bool("raise-revisions", false,
+		"after a split brain is settled: recover the running cluster, without a loss, above the revisions and fencing "+
+			"tokens of both sides. Asks, and exits")
+	fs.BoolVar(&opt.yes, "yes", false, "confirm -force-quorum, -follow or -raise-revisions")
 }
 
 // validateDecision checks the combinations of these flags with others.
 func (opt *options) validateDecision() error {
-	switch decides := opt.mode == modeFollow || opt.mode == modeForceQuorum; {
+	switch decides := opt.mode.decides(); {
 	case opt.supersede && opt.mode != modeForceQuorum:
 		return errors.New("-supersede needs -force-quorum")
 	case opt.reverse != "" && !opt.supersede:
 		return errors.New("-reverse needs -force-quorum -supersede")
 	case !decides && opt.yes:
-		return errors.New("-yes needs -force-quorum or -follow")
+		return errors.New("-yes needs -force-quorum, -follow or -raise-revisions")
 	case !decides:
 	case opt.peer.Recover == "":
-		return errors.New("-force-quorum and -follow need the settings of a node with a journal: give its -config, or its flags")
+		return errors.New("-force-quorum, -follow and -raise-revisions need the settings of a node with a journal: " +
+			"give its -config, or its flags")
 	}
 	return nil
 }
@@ -67,7 +71,7 @@ func refuseStoredDecisions(stored []settings.Setting) error {
 const supersedeQuestion = "If the lost members return, this cluster can supersede them: they stop serving, and keep their data.\n" +
 	"Answer y in a real outage, and n in a drill on a copied disk.\nSupersede the lost members?"
 
-// decide runs -follow or -force-quorum.
+// decide runs -follow, -force-quorum or -raise-revisions.
 func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 	cfg := opt.peer
 	if cfg.Keys, err = opt.openKeys(); err != nil {
@@ -92,6 +96,13 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 			return fmt.Errorf("-force-quorum: %w", err)
 		}
 		_, err = fmt.Fprintln(stdout, "The cluster serves. Start new nodes as usual, with empty journals.")
+		return err
+	}
+	if opt.mode == modeRaiseRevisions {
+		if err := peer.RaiseRevisions(ctx, cfg, confirm); err != nil {
+			return fmt.Errorf("-raise-revisions: %w", err)
+		}
+		_, err = fmt.Fprintln(stdout, "The cluster serves above all revisions that the node knows of.")
 		return err
 	}
 	if err := peer.Follow(ctx, cfg, opt.follow, confirm); err != nil {

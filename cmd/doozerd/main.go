@@ -76,7 +76,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportFailure(stderr, err, 1)
 	}
 
-	if opt.mode == modeFollow || opt.mode == modeForceQuorum {
+	if opt.mode.decides() {
 		if err := decide(ctx, opt, stdout); err != nil {
 			return reportFailure(stderr, err, 1)
 		}

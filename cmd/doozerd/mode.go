@@ -15,6 +15,7 @@ const (
 	modeRestoreJournal
 	modeForceQuorum
 	modeFollow
+	modeRaiseRevisions
 
 	// These need no settings: see ignoresSettings.
 	modeManual
@@ -26,6 +27,11 @@ const (
 // ignoresSettings reports whether the mode works despite wrong settings, and flags of other modes.
 func (m mode) ignoresSettings() bool { return m >= modeManual }
 
+// decides reports whether the mode is a command to the running node.
+func (m mode) decides() bool {
+	return m == modeForceQuorum || m == modeFollow || m == modeRaiseRevisions
+}
+
 // chooseMode returns the mode that the parsed flags select.
 func chooseMode(fs *flag.FlagSet) (chosen mode, err error) {
 	by := ""
@@ -35,7 +41,7 @@ func chooseMode(fs *flag.FlagSet) (chosen mode, err error) {
 	}{
 		{"v", modeVersion}, {"version", modeVersion}, {"alive", modeAlive}, {"check-secrets", modeCheckSecrets},
 		{"force-quorum", modeForceQuorum}, {"follow", modeFollow}, {"restore-journal", modeRestoreJournal},
-		{"check", modeCheck},
+		{"raise-revisions", modeRaiseRevisions}, {"check", modeCheck},
 	} {
 		switch f := fs.Lookup(s.flag); {
 		case strings.TrimSpace(f.Value.String()) == f.DefValue:

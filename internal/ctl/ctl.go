@@ -153,7 +153,7 @@ func FormatDurable(on bool) []byte {
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
 		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended, Line, Digest, Claimed,
-		Inherited,
+		Inherited, Above,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

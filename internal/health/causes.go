@@ -20,6 +20,7 @@ var (
 	causeDiffers       = Cause{"differs", "the-trees-differ"}
 	causeUnconfirmed   = Cause{"unconfirmed", "a-node-has-given-up-its-tree"}
 	causeContradiction = Cause{"contradiction", "a-log-entry-has-two-values"}
+	causeRevisions     = Cause{"revisions", "raise-the-revisions"}
 	causeStuck         = Cause{"stuck", "a-node-is-stuck"}
 	causeCertificate   = Cause{"certificate", "a-certificate-expires"}
 	causeRotation      = Cause{"rotation", "a-rotation-is-unfinished"}

@@ -84,3 +84,13 @@ func (f Facts) unlessInConflict(addrs []string, cure string) string {
 	}
 	return cure
 }
+
+// lowRevisions returns the finding about a cluster that is below the other side of a settled split brain.
+func (f Facts) lowRevisions() Finding {
+	if recoveryOf(f.Status).RaiseAbove == 0 || f.conflicts() != (Finding{}) {
+		return Finding{}
+	}
+	return Finding{AtRisk, causeRevisions,
+		"new revisions and fencing tokens are below those of the other side of a split brain",
+		"Run doozerd -raise-revisions on the machine of one member, with the node's settings. It loses no write"}
+}

@@ -28,3 +28,11 @@ func TestSplitBrainHasACommandForEitherSide(t *testing.T) {
 	found = fmt.Sprintf("%#v", f.conflicts())
 	assert.T(t, strings.Contains(found, "-supersede -reverse F on the machine of y:1"), found)
 }
+
+func TestRaiseIsAskedForAfterTheConflict(t *testing.T) {
+	f := healthy(3)
+	f.Status.Recovery.RaiseAbove = 5
+	assert.Equal(t, causeRevisions, Assess(f)[0].Cause)
+	f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "F"}}
+	assert.T(t, !strings.Contains(Assess(f).String(), "-raise-revisions"), Assess(f))
+}

@@ -115,7 +115,7 @@ func Assess(f Facts) Verdict {
 		f.differingTrees(), f.unconfirmedTrees(), f.contradictions(),
 		f.notDurable(), f.slowNetwork(),
 		f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(), f.failedLookups(),
-		f.lostWrites(), f.emptySlots(), f.failedJournals(),
+		f.lostWrites(), f.lowRevisions(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
 		f.lateBackups(), f.laggingNodes(), f.slowMembers())
 	if len(found) == 0 {

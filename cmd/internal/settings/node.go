@@ -76,6 +76,7 @@ func NodeTopics() []Topic {
 			{Name: "supersede", Scope: CommandLine},
 			{Name: "reverse", Scope: CommandLine},
 			{Name: "follow", Scope: CommandLine},
+			{Name: "raise-revisions", Scope: CommandLine},
 			{Name: "yes", Scope: CommandLine},
 			{Name: "restore-journal", Scope: OneRun, Traits: IsPath},
 			{Name: "restore-alone", Scope: OneRun},

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto"
 )
 
 // This file has the commands that a person types on a host.
@@ -114,7 +115,7 @@ func (h *host) follow(cluster string) error {
 }
 
 // settleFor types -follow for each node that runs, with the cluster of the winner. That changes
-// nothing at the nodes of this cluster.
+// nothing at the nodes of this cluster. Then it raises the revisions.
 func (w *world) settleFor(winner *host) error {
 	for _, name := range w.layout.withJournals() {
 		if !w.hosts[name].isEnabled() {
@@ -131,7 +132,24 @@ func (w *world) settleFor(winner *host) error {
 			return err
 		}
 	}
-	return nil
+	return w.expectAboveAll(winner)
+}
+
+// raiseIfAsked types "doozerd -raise-revisions" until the status on a host no longer asks for it.
+func (w *world) raiseIfAsked(h *host) error {
+	return w.eventually(func() error {
+		s, err := w.readRecovery(h)
+		if err != nil || s.RaiseAbove == 0 {
+			return err
+		}
+		if s.Mode == proto.ModeFast {
+			err = w.setMode(false)
+		}
+		err = errors.Join(err, h.runCommand("raise-revisions", func(ctx context.Context, cfg peer.Config) error {
+			return peer.RaiseRevisions(ctx, cfg, w.confirm)
+		}))
+		return errors.Join(fmt.Errorf("the revisions stay below %d", s.RaiseAbove), err)
+	})
 }
 
 // forceQuorum types "doozerd -force-quorum" on some hosts at the same time. It repeats that until

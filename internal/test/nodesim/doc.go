@@ -83,7 +83,8 @@
 //   - Once a loss can be known, no status says that no write is missing.
 //   - A disk that had the last copy of a write still has it in the end (disks.go).
 //   - A superseded site stops for good, and the backup does not return to it (schedule_sites.go).
-//   - After the commands the cluster is whole, and the conflict has ended.
+//   - After the commands the cluster is whole, the conflict has ended, and the revisions are above
+//     those of both sides.
 //
 // # What is not modeled
 //

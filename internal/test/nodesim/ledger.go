@@ -163,6 +163,23 @@ func (l *ledger) checkOrder() error {
 	return nil
 }
 
+// expectAboveAll does what the status on a host asks for after a split brain. The next write then
+// has to be above those of both sides, whatever the waivers are.
+func (w *world) expectAboveAll(h *host) error {
+	if err := errors.Join(w.expectLedger(h), w.raiseIfAsked(h)); err != nil {
+		return err
+	}
+	return w.eventually(func() error {
+		return w.ask(h, func(ctx context.Context, c *client.Client) error {
+			rev, err := c.Rev(ctx)
+			if i := slices.IndexFunc(w.ledger.receipts, func(r receipt) bool { return r.rev > rev }); err == nil && i >= 0 {
+				return fmt.Errorf("the revisions stay below %v", w.ledger.receipts[i])
+			}
+			return err
+		})
+	})
+}
+
 // closeLedger does the last checks of an incident. The cluster is whole, and the load has ended.
 func (w *world) closeLedger() error {
 	for _, name := range w.layout.withNodes() {

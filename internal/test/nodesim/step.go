@@ -147,6 +147,7 @@ const (
 	supersede        action = "force a superseding quorum on" // the same
 	interruptCommand action = "interrupt the next command on" // by a power cut, after a time
 	settleFor        action = "let all nodes follow the cluster of"
+	raiseRevisions   action = "raise the revisions, if status asks, on"
 
 	keepClientsFrom action = "let the ledger's clients avoid only"
 
@@ -462,6 +463,8 @@ func (w *world) doInIncident(h *host, s step) error {
 		h.interruptAfter = s.time
 	case settleFor:
 		return w.settleFor(h)
+	case raiseRevisions:
+		return w.expectAboveAll(h)
 	case noteHeld:
 		return h.noteHeldFiles()
 

@@ -1,6 +1,10 @@
 package nodesim
 
-import "testing"
+import (
+	"slices"
+	"testing"
+	"time"
+)
 
 // Only b reaches the forced cluster, and the others have quorum without it.
 func TestStoppedMemberTellsItsPeers(t *testing.T) {
@@ -10,5 +14,27 @@ func TestStoppedMemberTellsItsPeers(t *testing.T) {
 		then(expectDecision.on("bcde"), reconnect.on(""), settleFor.on("a"))
 	if o := runLogged(t, s, 0); o.failure != nil {
 		t.Fatal(describe(s, 0, o))
+	}
+}
+
+// The side that is given up has the higher revisions. In a split, its clock is ahead, too.
+func TestRevisionsRiseAboveBothSides(t *testing.T) {
+	split := []step{allowSplit.on("abc"), cutLink.on("ab"), cutLink.on("ac"), sleep(reportTime), supersede.on("a"),
+		cutPower.on("bc"), setClock.on("bc").by(time.Hour), start.on("bc"), expectLedger.on("bc"), sleep(reportTime),
+		setClock.on("bc").by(0),
+		reconnect.on(""), expectDecision.on("bc"), expectConflict.on("a")}
+	for name, steps := range map[string][]step{
+		"follows": slices.Concat(split, []step{settleFor.on("a")}),
+		"unrelated": {allowSplit.on("abc"), emptyDisk.on("a"), cutLink.on("ab"), cutLink.on("ac"), start.on("a"),
+			sleep(reportTime), reconnect.on(""), expectDecision.on("a"), settleFor.on("b")},
+		"erased": slices.Concat(split, []step{emptyDisk.on("bc"), start.on("bc"), expectLedger.on("abc"),
+			sleep(reportTime), raiseRevisions.on("b")}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := on(layout{members: 3, ledger: true, founderAlone: name == "unrelated"}, steps...)
+			if o := runLogged(t, s, 0); o.failure != nil {
+				t.Fatal(describe(s, 0, o))
+			}
+		})
 	}
 }

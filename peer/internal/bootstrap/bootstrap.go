@@ -86,6 +86,9 @@ type Findings struct {
 	// the cluster of that tree began.
 	Discards int64
 
+	// GivenUp is the highest revision of the trees that the process has given up. See ctl.Above.
+	GivenUp int64
+
 	// Founded says that the process has had its turn as a founder, and has not served since.
 	Founded bool
 }

@@ -37,8 +37,12 @@ func (s *seeker) takeDecision(d *proto.Decision) {
 	if d.Force != nil {
 		next.Force = new(handshake.DecodeState(d.Force))
 	}
+	if d.Raise {
+		next.Raise = d.Tree
+	}
 	if before := s.decided.Swap(next); before == nil || time.Since(before.at) > decisionLife {
-		s.cfg.Log.Warn("an operator has decided", "follow", d.Follow, "force_quorum", d.Force != nil, "supersede", d.Supersede)
+		s.cfg.Log.Warn("an operator has decided", "follow", d.Follow, "force_quorum", d.Force != nil,
+			"supersede", d.Supersede, "raise_revisions", d.Raise)
 	}
 }
 
@@ -87,6 +91,9 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 		return nil, &waitError{proto.ReasonNeedsDecision, "the cluster " + next.Cluster + " lacks data of this node"}
 	case recovery.Discarding:
 		s.findings.Discards = inJournal
+		if own.State.Durable > 0 { // otherwise no client has seen its revisions
+			s.findings.GivenUp = max(s.findings.GivenUp, own.State.Rev)
+		}
 		s.cfg.Log.Warn("follows another cluster, whose tree replaces that of this node",
 			"cluster", recovery.ClusterOf(v), "had", own.State.Cluster, "rev", own.State.Rev)
 	}

@@ -69,7 +69,7 @@ func (o *offer) addTree(st *store.Store, at int64) {
 		return
 	}
 	v := st.View()
-	o.highest = max(o.highest, v.Applied())
+	o.highest = max(o.highest, recovery.HighestIn(v))
 	s := recovery.StateOf(v)
 	s.MayLack, s.Written = isDoubtfulRecovery(v), recovery.WrittenIn(v)
 	if len(s.Groups) == 0 {

@@ -120,6 +120,37 @@ func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	return op.carryOut(ctx, s, plan.Survivors)
 }
 
+// RaiseRevisions recovers the node's cluster above the revisions of the other side of a split brain.
+// It does nothing if the cluster is above them.
+func (op Operator) RaiseRevisions(ctx context.Context) error {
+	s, err := op.surveyNodes(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := recovery.PlanRaise(s.own, s.replies)
+	if err != nil || nodes == nil {
+		return err
+	}
+
+	plan := fmt.Sprintf("The cluster %s is at revision %d, and the other side of a split brain has used %d.\n"+
+		"The members will recover it above that. Clients wait while they read their journals.\n"+
+		"No write is lost. Files keep their revisions, and locks their tokens.\n",
+		s.own.State.Cluster, s.own.State.Rev, s.own.RaiseAbove)
+	if err := op.confirmPlan(s, plan, nodes); err != nil {
+		return err
+	}
+
+	// The person may have taken long, and the cluster stops only if it can still recover.
+	if s, err = op.surveyNodes(ctx); err != nil {
+		return err
+	}
+	if nodes, err = recovery.PlanRaise(s.own, s.replies); err != nil || nodes == nil {
+		return err
+	}
+	s.own.Decision = recovery.Decision{Raise: s.byAddr[s.own.Addr].Tree, Overrule: true}
+	return op.carryOut(ctx, s, nodes)
+}
+
 // describeState says what a node has.
 func describeState(r recovery.Reply) string {
 	text := fmt.Sprintf("revision %d of the cluster %s", r.State.Rev, r.State.Cluster)
@@ -183,7 +214,7 @@ func (op Operator) carryOut(ctx context.Context, s *survey, nodes []recovery.Rep
 	defer cancel()
 	for _, r := range nodes {
 		d := &proto.Decision{Journal: r.Journal, Tree: s.byAddr[r.Addr].Tree,
-			Follow: decided.Follow, Supersede: decided.Supersede, Overrule: decided.Overrule}
+			Follow: decided.Follow, Supersede: decided.Supersede, Overrule: decided.Overrule, Raise: decided.Raise != ""}
 		if decided.Force != nil {
 			d.Force = handshake.EncodeState(*decided.Force)
 		}

@@ -230,6 +230,16 @@
 //     That also holds before the other cluster serves: the model loses a write otherwise.
 //     A survivor that the operator has confirmed needs no such proof.
 //
+// # Raising the revisions
+//
+// The side of a split brain that is given up can have the higher revisions, and so fencing tokens. A
+// node writes the highest one to ctl.Above when it follows, or meets a related cluster in a conflict.
+// Each offer of that tree includes it in Highest, so every recovery begins above it (raise.go).
+//
+// An operator's command causes such a recovery: the members give up their trees, and take none of the
+// same cluster while the command lasts. For the rules above that is a restart of these members, so it
+// needs no further argument. The command refuses the fast mode, where a recovery can lose writes.
+//
 // # Progress
 //
 // A group is added only if a majority of its journals has just reported: from then on, writes and

@@ -31,6 +31,9 @@ type Decision struct {
 	// the journals that the operator has seen, all of which have to take part.
 	Force *State
 
+	// With Overrule: the id of the node's cluster, which is to be recovered although it could go on.
+	Raise string
+
 	Supersede bool // with Force: the new cluster supersedes the members that take no part
 	Overrule  bool // the decision settles a conflict, so it holds although the node's cluster could go on
 }

@@ -132,6 +132,7 @@ type Reply struct {
 	Taking  bool   // it has read its journal, and is about to found or join a cluster
 
 	SupersededBy lineage.Line // of the cluster for which the node has stopped; nil: none
+	RaiseAbove   int64        // of its tree: see the function of this name. Older releases send none
 
 	// Only in the reply of a node to itself.
 	Decision Decision

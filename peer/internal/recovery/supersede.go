@@ -128,6 +128,9 @@ func (r Reply) Awaits(s State) bool {
 	switch d := r.Decision; {
 	case !d.Overrule:
 		return false
+	case d.Raise != "":
+		_, isRecovered := s.Line.ForkFrom(d.Raise)
+		return !isRecovered
 	case d.Force != nil:
 		return s.Line.Declared() < d.Force.Rev
 	}

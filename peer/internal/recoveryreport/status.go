@@ -38,6 +38,7 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 	}
 
 	s.BehindMS = behind(s.Durable).Milliseconds()
+	s.RaiseAbove = recovery.RaiseAbove(v)
 	addrs := addrsByJournal(v)
 	for _, id := range recovery.Union(groups) {
 		rev := recovery.SavedBy(v, id)

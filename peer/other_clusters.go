@@ -260,7 +260,7 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 			continue
 		}
 		c := proto.Conflict{Addr: r.Addr, Cluster: r.State.Cluster, Own: own.State.Cluster,
-			Serves: r.Quorum, Loss: r.ProvesLoss(own.State)}
+			Serves: r.Quorum, Loss: r.ProvesLoss(own.State), Files: r.State.Files, OwnFiles: recovery.FilesIn(n.st.View())}
 		if parted, ok := lineage.Parting(own.State.Tip(), r.State.Tip()); ok {
 			c.Parted, c.Written, c.OwnWritten = parted, r.State.LastWrite(), recovery.WrittenIn(n.st.View())
 			c.Superseded = own.State.Supersedes(r.State)
@@ -269,6 +269,7 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		conflicts = append(conflicts, c)
 		if !slices.ContainsFunc(before, func(b proto.Conflict) bool {
 			b.Written, b.OwnWritten = c.Written, c.OwnWritten // further writes are no news
+			b.Files, b.OwnFiles = c.Files, c.OwnFiles
 			return b == c
 		}) {
 			n.cfg.Log.Error("a node has the data of another cluster", "addr", c.Addr, "its_cluster", c.Cluster,

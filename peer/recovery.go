@@ -134,7 +134,7 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 
 	state := n.ownReply().State
 	if asker.Tree != "" && asker.Tree != recovery.ClusterOf(v) || len(n.contacts.listConflicts()) > 0 {
-		state.Written = recovery.WrittenIn(n.st.View())
+		state.Written, state.Files = recovery.WrittenIn(n.st.View()), recovery.FilesIn(v)
 	}
 	return &proto.Offer{
 		Quorum: quorum && !n.isFounding(), Member: member, Highest: recovery.HighestIn(n.st.View()),

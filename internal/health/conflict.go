@@ -12,7 +12,7 @@ import (
 // conflicts returns the finding about nodes that have the data of another cluster.
 func (f Facts) conflicts() Finding {
 	var clauses []string
-	cure := ""
+	cure, sides := "", ""
 	var split []proto.Conflict // with one cluster, as one cluster sees them
 	for _, n := range f.nodes() {
 		for _, c := range recoveryOf(n).Conflicts {
@@ -24,7 +24,9 @@ func (f Facts) conflicts() Finding {
 				split = append(split, c)
 			}
 			if cure == "" {
-				cure = howToFollow("this", c.Own, c.Addr)
+				cure = howToFollow("this", c.Own, c.Addr) + ". To keep that of " + c.Cluster +
+					", stop the nodes of this cluster, and check that their disks are mounted"
+				sides = status.DescribeSides(c)
 			}
 			if c.Serves && !HearsMajority(n) {
 				cure = howToFollow("the other", c.Cluster, n.Addr)
@@ -34,12 +36,11 @@ func (f Facts) conflicts() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	text := "two clusters have met: " + list(clauses, "; ")
 	if split != nil {
 		newest := slices.MaxFunc(split, func(a, b proto.Conflict) int { return cmp.Compare(a.Written, b.Written) })
-		text, cure = text+"; "+status.DescribeSides(newest), howToChoose(newest, split)
+		sides, cure = status.DescribeSides(newest), howToChoose(newest, split)
 	}
-	return Finding{AtRisk, causeConflict, text, cure}
+	return Finding{AtRisk, causeConflict, "two clusters have met: " + list(clauses, "; ") + "; " + sides, cure}
 }
 
 // howToChoose returns a command for either side of a split brain. split has the conflicts with the

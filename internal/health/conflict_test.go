@@ -18,7 +18,7 @@ func TestSplitBrainHasACommandForEitherSide(t *testing.T) {
 	}
 	found := fmt.Sprintf("%#v", f.conflicts())
 	for _, want := range []string{
-		"up to revision 10; after it, F has no writes of clients, and K has writes up to revision 15",
+		"up to revision 10; after it, F has no writes of clients, and K has writes of its own",
 		"that of F, run doozerd -follow F on the machine of x:1 and of y:1",
 		"that of K, run doozerd -force-quorum -supersede on the machine of y:1",
 	} {
@@ -35,4 +35,13 @@ func TestRaiseIsAskedForAfterTheConflict(t *testing.T) {
 	assert.Equal(t, causeRevisions, Assess(f)[0].Cause)
 	f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "F"}}
 	assert.T(t, !strings.Contains(Assess(f).String(), "-raise-revisions"), Assess(f))
+}
+
+func TestUnrelatedClustersShowWhatEachHas(t *testing.T) {
+	f := healthy(3)
+	f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "F", Files: 812, OwnFiles: -1}}
+	found := f.conflicts().String()
+	for _, want := range []string{"F has no files, and K has 100 to 999 files", "-follow F", "To keep that of K, stop"} {
+		assert.T(t, strings.Contains(found, want), want, found)
+	}
 }

@@ -143,9 +143,11 @@ var situations = []struct {
 		f.Others = []*proto.Status{{ID: "B", Addr: "b:1", Etcd: &proto.EtcdStatus{Problem: "it is in use"}}}
 	}, "at risk etcd: etcd's port at b:1 (B) does not work: it is in use"},
 	{3, func(f *Facts) {
-		f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "L", Loss: true}}
+		f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "L", Loss: true, OwnFiles: 10}}
 	}, "at risk conflict: two clusters have met: x:1 has data of the cluster K that this one (L) lacks: " +
-		"a recovery has lost durable changes"},
+		"a recovery has lost durable changes; L has 10 to 99 files, and K has an unknown number of files"},
+	{3, func(f *Facts) { f.Status.Recovery.RaiseAbove = 5 },
+		"at risk revisions: new revisions and fencing tokens are below those of the other side of a split brain"},
 
 	{3, func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[2].Suspect = true, true },
 		"at risk slow: b:1 (B), c:1 (C) are so slow that the others have no quorum"},

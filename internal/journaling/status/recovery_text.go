@@ -111,13 +111,17 @@ func DescribeConflict(c proto.Conflict) string {
 	return clause
 }
 
-// DescribeSides says what each side of a conflict has. c.Parted is set.
+// DescribeSides says what each side of a conflict has. Logs and metrics take each new text for
+// news, so it has no figure that changes with each write.
 func DescribeSides(c proto.Conflict) string {
+	if c.Parted == 0 {
+		return c.Own + " has " + describeFiles(c.OwnFiles) + ", and " + c.Cluster + " has " + describeFiles(c.Files)
+	}
 	side := func(cluster string, written int64) string {
 		if written <= c.Parted {
 			return cluster + " has no writes of clients"
 		}
-		return fmt.Sprintf("%s has writes up to revision %d", cluster, written)
+		return cluster + " has writes of its own"
 	}
 	text := fmt.Sprintf("both have the changes up to revision %d; after it, %s, and %s",
 		c.Parted, side(c.Own, c.OwnWritten), side(c.Cluster, c.Written))
@@ -125,6 +129,21 @@ func DescribeSides(c proto.Conflict) string {
 		text += "; " + c.Own + " supersedes " + c.Cluster
 	}
 	return text
+}
+
+// describeFiles returns the order of magnitude of proto.Conflict.Files.
+func describeFiles(files int64) string {
+	switch {
+	case files == 0:
+		return "an unknown number of files"
+	case files < 0:
+		return "no files"
+	}
+	least := int64(1)
+	for least <= files/10 {
+		least *= 10
+	}
+	return fmt.Sprintf("%d to %d files", least, 10*least-1)
 }
 
 // Awaited says for which members a node waits, as Lines does. It returns "" if there are none.

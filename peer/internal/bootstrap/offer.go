@@ -71,7 +71,7 @@ func (o *offer) addTree(st *store.Store, at int64) {
 	v := st.View()
 	o.highest = max(o.highest, recovery.HighestIn(v))
 	s := recovery.StateOf(v)
-	s.MayLack, s.Written = isDoubtfulRecovery(v), recovery.WrittenIn(v)
+	s.MayLack, s.Written, s.Files = isDoubtfulRecovery(v), recovery.WrittenIn(v), recovery.FilesIn(v)
 	if len(s.Groups) == 0 {
 		s.Groups = recovery.GroupsBefore(recovery.JournalsOf(v, slices.Collect(registry.Nodes(v))))
 	}

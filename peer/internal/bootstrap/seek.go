@@ -64,6 +64,7 @@ type seeker struct {
 
 	logged   atomic.Pointer[proto.Wait] // see latestWait
 	loggedAt time.Time
+	logLines int // reasons since loggedAt
 }
 
 // findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there.
@@ -215,19 +216,27 @@ func (s *seeker) news() <-chan struct{} {
 	return s.callers.wake
 }
 
-// logWait logs the reason to wait when it changes, and from time to time.
+// logWait reports the reason to wait when it changes, and from time to time. A reason can change in
+// each round, as when an error names a local port, so only a few in a row go to the log.
 func (s *seeker) logWait(why proto.Wait) {
 	before := s.latestWait()
-	if why.Cause == before.Cause && why.For == before.For && time.Since(s.loggedAt) < logEvery {
+	if time.Since(s.loggedAt) >= logEvery {
+		s.loggedAt, s.logLines = time.Now(), 0
+	} else if why.Cause == before.Cause && why.For == before.For {
 		return
 	}
 	s.logged.Store(&why)
-	s.loggedAt = time.Now()
 	s.cfg.reportWait(why)
-	s.cfg.Log.Info("waiting", "for", why.For)
+	s.logLines++
+	if s.logLines <= maxLogLines {
+		s.cfg.Log.Info("waiting", "for", why.For)
+	}
 }
 
-// latestWait returns the reason to wait that was logged last. Any goroutine may call it.
+// maxLogLines limits the lines about waiting within logEvery.
+const maxLogLines = 10
+
+// latestWait returns the reason to wait that was reported last. Any goroutine may call it.
 func (s *seeker) latestWait() proto.Wait {
 	return *cmp.Or(s.logged.Load(), new(health.ForOthers(health.ForCluster)))
 }

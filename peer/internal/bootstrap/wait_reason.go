@@ -184,10 +184,11 @@ func (r waitReason) describeRivals() proto.Wait {
 		"this node has the data of another cluster than %s: its own is %s, and theirs is %s; it keeps its data",
 		strings.Join(addrs, ", "), name, other.State.Cluster)}
 	parted, related := lineage.Parting(r.own.Tip(), other.State.Tip())
+	sides := proto.Conflict{Cluster: other.State.Cluster, Own: r.own.Cluster, Files: other.State.Files, OwnFiles: r.own.Files}
 	if related {
-		w.For += "; " + status.DescribeSides(proto.Conflict{Cluster: other.State.Cluster, Own: r.own.Cluster,
-			Parted: parted, Written: other.State.LastWrite(), OwnWritten: r.own.LastWrite()})
+		sides.Parted, sides.Written, sides.OwnWritten = parted, other.State.LastWrite(), r.own.LastWrite()
 	}
+	w.For += "; " + status.DescribeSides(sides)
 	if r.supersededBy.Supersedes(r.own.Tip()) {
 		w.For += "; " + r.own.Cluster + " is superseded"
 	}
@@ -202,6 +203,8 @@ func (r waitReason) describeRivals() proto.Wait {
 			"this saves the node's own as a snapshot and joins them: " + w.Commands[0]
 		if related {
 			r.offerDeclaration(&w)
+		} else {
+			w.For += "; if the data of this node is to count, stop those nodes, and check their disks"
 		}
 	}
 	return w

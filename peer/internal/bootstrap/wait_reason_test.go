@@ -4,9 +4,11 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -76,4 +78,19 @@ func testRefusalHasCauseOfWait(t *testing.T) {
 		assert.Equal(t, nil, handshake.ReadMessage(conn, &got))
 		assert.Equal(t, want, got.GetReason(), verb)
 	}
+}
+
+func TestChangingReasonDoesNotFloodLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := &seeker{cfg: &Config{Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		for i := range 100 {
+			s.logWait(proto.Wait{For: strconv.Itoa(i)})
+		}
+		assert.Equal(t, maxLogLines, strings.Count(log.String(), "\n"))
+		assert.Equal(t, "99", s.latestWait().For)
+		time.Sleep(logEvery)
+		s.logWait(s.latestWait())
+		assert.T(t, strings.HasSuffix(log.String(), "=99\n"), log.String())
+	})
 }

@@ -281,6 +281,7 @@ func EncodeState(s recovery.State) *proto.TreeState {
 		Digest:  s.Digest,
 		Claimed: s.Claimed,
 		Written: s.Written,
+		Files:   s.Files,
 	}
 	if len(s.Saved) > 0 {
 		for _, journal := range recovery.Union(s.Groups) {
@@ -308,6 +309,7 @@ func DecodeState(t *proto.TreeState) recovery.State {
 		Digest:  t.Digest,
 		Claimed: t.Claimed,
 		Written: t.Written,
+		Files:   t.Files,
 	}
 
 	for i, journal := range recovery.Union(s.Groups) {

@@ -78,6 +78,7 @@ type State struct {
 	Digest  string       // the content of ctl.Digest
 	Claimed bool         // the cluster has stopped, because another one lists its only member
 	Written int64        // no client has written after this revision; 0: unknown. See WrittenIn
+	Files   int64        // as in proto.Conflict. Only people read it
 }
 
 // Compare returns a positive number if s is newer than other, and a negative one if it is older. Of

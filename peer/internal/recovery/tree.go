@@ -268,3 +268,16 @@ func StatusOf(v store.View) Status {
 		Grants:        MayGrant(v),
 	}
 }
+
+// FilesIn returns State.Files for a tree.
+func FilesIn(v store.View) int64 {
+	files, _ := v.Totals()
+	v.Walk(store.MustCompileGlob(ctl.Dir+"/**"), func(string, []byte, int64) bool {
+		files--
+		return true
+	})
+	if files == 0 {
+		return -1
+	}
+	return int64(files)
+}

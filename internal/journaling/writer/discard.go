@@ -15,7 +15,8 @@ import (
 // decides by itself: see backup.go.
 
 // admitOwnNode returns errOtherCluster unless the journal can follow the connected node. If the node
-// has given up the journal's tree, it saves that as a snapshot, and begins the journal again.
+// has given up the journal's tree, it saves that as a snapshot, and begins the journal again. The old
+// files move to a folder, because only they show which changes the other cluster lacks.
 func (m *member) admitOwnNode(ctx context.Context) error {
 	read := func(path string) ([]byte, int64, error) { return m.c.Get(ctx, path, client.Local()) }
 	began := m.c.JournalDiscards()
@@ -36,7 +37,8 @@ func (m *member) admitOwnNode(ctx context.Context) error {
 		return err
 	}
 	sameRestore := !own.cluster.Recovered && own.digest != "" && own.digest == string(digest)
-	if own.isWhole && !sameRestore {
+	hasOwnData := own.isWhole && !sameRestore
+	if hasOwnData {
 		err = m.saveDiscarded()
 	}
 	var head *journal.Head
@@ -45,7 +47,7 @@ func (m *member) admitOwnNode(ctx context.Context) error {
 	}
 	if err == nil {
 		m.who.addRoot(next.Root)
-		err = m.replaceJournal(ctx, head, own.isDamaged())
+		err = m.replaceJournal(ctx, head, hasOwnData || own.isDamaged())
 	}
 	if err == nil || isOutage(err) || errors.Is(err, errStopped) {
 		return err

@@ -35,7 +35,7 @@ func (s *site) prepareDiscard(member bool, first int64) {
 func (s *site) expectDiscarded() (a *journal.Archive, written int64) {
 	s.t.Helper()
 	written = s.write(0, "S")
-	assert.Equal(s.t, []string{"last of A"}, s.discarded())
+	assert.Equal(s.t, []string{"last of A"}, slices.Compact(s.discarded()))
 	a, err := startOn(s.t, s.disk).Read(memoryDir)
 	assert.Equal(s.t, nil, err)
 	for finding, err := range a.Verify(nil) {
@@ -62,7 +62,7 @@ func TestMemberDiscards(t *testing.T) {
 			s.cfg.Keep.Bytes = 1
 			s.start()
 			assert.T(t, s.expect("S", "").Oldest > written, "want the history to be dropped")
-			assert.Equal(t, []string{"last of A"}, s.discarded())
+			assert.Equal(t, []string{"last of A", "last of A"}, s.discarded(), "want the old files, and a snapshot")
 		})
 	}
 	runAtSite(t, "while it runs", func(t *testing.T, s *site) {
@@ -134,7 +134,7 @@ func TestPowerCutAtEachStepOfDiscard(t *testing.T) {
 				_ = s.stop() // it has lost its disk
 
 				s.expectOldOrNew()
-				assert.T(t, more || len(s.discarded()) == 1, "want a cut at each step")
+				assert.T(t, more || len(slices.Compact(s.discarded())) == 1, "want a cut at each step")
 				s.start()
 				s.expectDiscarded()
 			})

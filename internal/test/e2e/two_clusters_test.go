@@ -119,6 +119,14 @@ func TestForceQuorum(t *testing.T) {
 		h.awaitStatus(t, "Durable changes are missing")
 		h.expectRun(t, 0, "/missed", "doozer-backup", "show", h.followAsLogged(t, i))
 		joined(t, h.c, serving(t, h.procs[i]))
+		poll.Until(t, "the changes that it has given up can be listed", func() bool {
+			kept, _ := filepath.Glob(filepath.Join(h.journal(i), "discarded-*[0-9]")) // the pattern is valid
+			if len(kept) != 1 {
+				return false
+			}
+			out, _, _ := runs(t, nil, "", "doozer-backup", "log", "-d", kept[0], "-clients", "-from", fmt.Sprint(rev))
+			return strings.Contains(out, "/missed")
+		})
 	}
 	assert.Equal(t, id, h.clusterID(t))
 }

@@ -75,7 +75,8 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	}
 
 	plan := fmt.Sprintf("The node at %s has %s.\nIt will give that up, and join the cluster %s of %s.\n"+
-		"Its journal saves the old tree first, as %s.\n", own.Addr, describeState(own), s.replies[i].State.Cluster, s.replies[i].Addr,
+		"Its journal saves the old tree first, as %s, and its changes in a folder next to that.\n",
+		own.Addr, describeState(own), s.replies[i].State.Cluster, s.replies[i].Addr,
 		journal.DiscardedPattern(op.Config.Recover))
 	if err := op.confirmPlan(s, plan, []recovery.Reply{own}); err != nil {
 		return err

@@ -70,6 +70,9 @@ func Parse(path, text string) (*File, error) {
 	f := &File{URLs: textfile.List(values["urls"]), Secret: values["secret"], OldSecret: values["old-secret"]}
 	f.text = text
 	for _, node := range textfile.List(values["nodes"]) {
+		if textfile.IsComment(node) {
+			break // its words are no hosts that should get the secret
+		}
 		f.Nodes = append(f.Nodes, hostport.WithPort(node, proto.DefaultPort))
 	}
 	f.CAs, _, err = secure.SplitPEM(path, commentLine.ReplaceAllString(text, ""))

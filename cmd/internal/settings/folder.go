@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 )
 
 // shellWord finds what only a shell replaces in a path.
@@ -35,4 +36,22 @@ func CheckNewFolder(path string) error {
 		return CheckLocal(path)
 	}
 	return fmt.Errorf("only a shell replaces %s in %s: write the whole path, as in /var/lib/doozer", word, path)
+}
+
+// upToComment matches a value up to what looks like a comment, and on to the next slash.
+var upToComment = regexp.MustCompile(`^(.*\s)?[#;][^/]*`)
+
+// checkComment returns an error if a setting would create a folder with a comment in its name.
+// literal is the value with its quotes, which make it a name. So does a folder that exists.
+func checkComment(s Setting, literal string) error {
+	named := upToComment.FindString(s.Value)
+	isQuoted := strings.TrimSpace(literal) != s.Value
+	if s.Flag != "data-dir" || named == "" || isQuoted {
+		return nil
+	}
+	if _, err := os.Lstat(named); err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %s: there is no folder %.200q: a comment needs a line of its own, and such a name needs quotes",
+		s.From, s.Flag, named)
 }

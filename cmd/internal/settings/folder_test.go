@@ -28,3 +28,22 @@ func TestRemoteFolderIsRefused(t *testing.T) {
 		assert.Equal(t, nil, CheckNewFolder(path), path)
 	}
 }
+
+// The journal's service has to refuse it too, or it would create the folder for the node.
+func TestCommentIsNoPartOfNewFolder(t *testing.T) {
+	t.Chdir(t.TempDir())
+	assert.Equal(t, nil, os.Mkdir("disk #1", 0o700))
+	for value, valid := range map[string]bool{
+		"data  # on the SSD": false, "data\t; was /srv": false, `"data" # SSD`: false, "# none": false, "disk #1/a # b": false,
+		"data#1": true, "disk #1": true, "disk #1/new": true, `"disk #2"`: true,
+	} {
+		for text, variable := range map[string]string{"data-dir = " + value: "", "": "P_DATA_DIR=" + value} {
+			fs, p := program(), Places{Prefix: "P_", Environ: []string{"P_CONFIG=conf", variable}, FileFlag: "config"}
+			fs.String("data-dir", "", "")
+			assert.Equal(t, nil, os.WriteFile("conf", []byte(text), 0o600))
+			_, ofNode := p.Read(fs)
+			_, ofJournal := p.ReadSome(fs, "conf")
+			assert.Equal(t, []bool{valid, valid}, []bool{ofNode == nil, ofJournal == nil}, text, variable)
+		}
+	}
+}

@@ -4,6 +4,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -101,14 +102,15 @@ func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 		switch {
 		case !ours || value == "" || isOfKubernetes(variable, value):
 		case flags[name] != "":
-			found = append(found, Setting{flags[name], value, variable})
+			s := Setting{flags[name], value, variable}
+			found, err = append(found, s), cmp.Or(err, checkComment(s, text))
 		case meantVariable(variable) != "":
 			return nil, fmt.Errorf("%s: there is no such setting: is it %s?", variable, meantVariable(variable))
 		default:
 			return nil, fmt.Errorf("%s: there is no such setting%s", variable, suggestName(p.Prefix, name, flags))
 		}
 	}
-	return p.dropShadowed(found), nil
+	return p.dropShadowed(found), err
 }
 
 // ReadSome returns the settings of another program that fs has, from its environment and the file
@@ -121,7 +123,8 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 
 	for i, line := range textfile.Lines(text) {
 		if f, ok := textfile.CutField(line); ok && fs.Lookup(f.Name) != nil {
-			found = append(found, Setting{MainName(fs.Lookup(f.Name)), f.Value, fmt.Sprintf("%s:%d", path, i+1)})
+			s := Setting{MainName(fs.Lookup(f.Name)), f.Value, fmt.Sprintf("%s:%d", path, i+1)}
+			found, err = append(found, s), cmp.Or(err, checkComment(s, f.Literal))
 		}
 	}
 
@@ -131,11 +134,12 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 		for _, pair := range p.Environ {
 			text, ok := strings.CutPrefix(pair, variable+"=")
 			if value := textfile.Value(text); ok && value != "" {
-				inEnviron = append(inEnviron, Setting{MainName(f), value, variable})
+				s := Setting{MainName(f), value, variable}
+				inEnviron, err = append(inEnviron, s), cmp.Or(err, checkComment(s, text))
 			}
 		}
 	})
-	return append(found, p.dropShadowed(inEnviron)...), nil // the last one counts
+	return append(found, p.dropShadowed(inEnviron)...), err // the last one counts
 }
 
 // variableName returns the end of the name of the variable for a flag.
@@ -164,7 +168,12 @@ func (p Places) ParseFile(fs *flag.FlagSet, path, text string) (found []Setting,
 			wrong = append(wrong,
 				fmt.Errorf("%s: there is no setting %.100q%s", from, f.Name, suggestName("", f.Name, flags)))
 		default:
-			found = append(found, Setting{flags[f.Name], f.Value, from})
+			s := Setting{flags[f.Name], f.Value, from}
+			if err := checkComment(s, f.Literal); err != nil {
+				wrong = append(wrong, err)
+			} else {
+				found = append(found, s)
+			}
 		}
 	}
 	return found, errors.Join(wrong...)

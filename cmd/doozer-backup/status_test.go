@@ -55,6 +55,11 @@ func TestStatusFile(t *testing.T) {
 	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
 	exit, _, errs = asked(t, dir, "-max-lag", "4s")
 	assert.T(t, exit == exitDamage && strings.Contains(errs, "behind for 5 s"), errs)
+
+	h.LastContact = h.Updated.Add(-time.Minute)
+	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
+	_, out, _ = asked(t, dir)
+	assert.T(t, strings.Contains(out, showTime(h.LastContact)+"\nlag        unknown revisions, 60.0 s since"), out)
 }
 
 // A status is of a tool that has the folder's lock.

@@ -60,6 +60,9 @@ type Journal struct {
 	Errors       map[Component]string `json:"errors"`        // of parts that fail now
 	Updated      time.Time            `json:"updated"`       // when all this was so
 
+	// of a backup that is cut off: when its cluster last answered. LagRevs is as of that time
+	LastContact time.Time `json:"last_contact,omitzero"`
+
 	// the error of Watch is ErrNoSnapshot
 	NoSnapshot bool `json:"no_snapshot,omitempty"`
 

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -148,4 +149,13 @@ func (m *serviceReporter) logError(err error) {
 	if err != nil {
 		m.log.Debug("cannot notify the service manager", "err", err)
 	}
+}
+
+// lastContact returns the latest time at which the cluster may have answered a backup that starts.
+func lastContact(cfg *Config) time.Time {
+	before, err := status.Read(cfg.storage.FS(), cfg.Dir)
+	if err != nil {
+		return time.Now()
+	}
+	return cmp.Or(before.LastContact, before.Updated, time.Now())
 }

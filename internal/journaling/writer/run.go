@@ -136,6 +136,9 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 	}
 	f.state.setCluster(f.who.name, f.who.place.ID, j.Rev())
 	f.state.readArchive(a)
+	if !cfg.Member {
+		f.state.contact = lastContact(cfg)
+	}
 	if cfg.failure != nil {
 		f.state.markFailing(status.Watch, cfg.failure)
 	}

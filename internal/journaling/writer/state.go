@@ -19,10 +19,11 @@ type state struct {
 
 	m *metrics
 
-	mu     sync.Mutex
-	now    status.Journal
-	behind time.Time // since when the durable revision is below what the cluster had; zero: it is not
-	wanted bool      // of the changes since the last report some are the cluster's users'
+	mu      sync.Mutex
+	now     status.Journal
+	behind  time.Time // since when the durable revision is below what the cluster had; zero: it is not
+	contact time.Time // of a backup: when the cluster last answered; zero for a member
+	wanted  bool      // of the changes since the last report some are the cluster's users'
 
 	dropped   droppedRevs
 	wholeFrom int64 // journal.Scrubbed.From of the latest pass
@@ -106,6 +107,9 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now.ClusterRev, s.now.Node = rev, node
+	if !s.contact.IsZero() {
+		s.contact = at
+	}
 	delete(s.now.Errors, status.Cluster)
 	s.updateLag(at)
 }
@@ -225,8 +229,15 @@ func (s *state) get(at time.Time) status.Journal {
 	if !s.behind.IsZero() {
 		now.LagSeconds = max(0, at.Sub(s.behind).Seconds())
 	}
+	fails := now.Errors[status.Cluster] != "" || now.Errors[status.Watch] != ""
+	if silence := at.Sub(s.contact); fails && !s.contact.IsZero() && silence > maxSilence {
+		now.LastContact, now.LagSeconds = s.contact.UTC(), max(now.LagSeconds, silence.Seconds())
+	}
 	return now
 }
+
+// maxSilence is the time without an answer after which a backup no longer knows its lag.
+const maxSilence = 5 * statusEvery
 
 // maxErrorText is the maximum length of an error in the status.
 const maxErrorText = 500

@@ -105,3 +105,17 @@ func TestGapsOfJournal(t *testing.T) {
 		assert.T(t, h.JournalGaps == want+1 && h.Gaps == 1, h)
 	}
 }
+
+func TestLagOfBackupThatIsCutOff(t *testing.T) {
+	s, at := newState("", ""), time.Now()
+	s.contact = at.Add(-time.Hour)
+	s.setDurable(100, nil)
+	s.setClusterRev(100, "n", at)
+	s.markFailing(status.Cluster, errors.New("no answer"))
+	h := s.get(at.Add(time.Minute))
+	assert.T(t, h.LagSeconds == 60 && h.LastContact.Equal(at), h)
+
+	s.setClusterRev(100, "n", at.Add(time.Minute))
+	h = s.get(at.Add(time.Minute))
+	assert.T(t, h.LagSeconds == 0 && h.LastContact.IsZero(), h)
+}

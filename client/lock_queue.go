@@ -203,6 +203,7 @@ func (s *Session) forgetEntry(path string) {
 func (p *queueEntry) deleteFile(ctx context.Context) error {
 	ctx, cancel := p.session.joinContext(ctx)
 	defer cancel()
+	p.session.noteLeaving(p.dir)
 	err := p.session.client.deleteSurely(ctx, p.file.Path)
 	if err != nil {
 		p.deleteInBackground()
@@ -216,6 +217,7 @@ func (p *queueEntry) deleteFile(ctx context.Context) error {
 // never again, so that ends when the file is gone, or with the session.
 func (p *queueEntry) deleteInBackground() {
 	if s := p.session; s.markUnwanted(p.file.Path) {
+		s.noteLeaving(p.dir)
 		s.startBackground(func() { s.deleteUntilGone(s.ctx, p.file.Path) })
 	}
 }

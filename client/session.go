@@ -83,6 +83,8 @@ type Session struct {
 
 	entries   map[string]bool // by path, at most MaxLocks: true while in use, false while being deleted
 	sweptDirs []sweptDir      // the oldest first, at most maxSwept
+	leftDirs  string          // a glob for the queues that it has left; "": none
+	cluster   *cluster        // see noteCluster
 }
 
 // NewSession creates a session with a random name. It lasts until Close is called, it is lost, or
@@ -104,6 +106,7 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		replan:    make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),
+		cluster:   c.conns.currentCluster(),
 
 		persistent:   persistent,
 		doubtChanged: make(chan struct{}),

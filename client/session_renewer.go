@@ -143,6 +143,7 @@ func (r *renewer) noteResult(done *renewal) {
 		}
 		r.open, r.failures, r.retryAt = slices.Delete(r.open, 0, at+1), 0, time.Time{}
 		r.latency = time.Since(done.sent)
+		r.noteCluster(done.conn.cluster)
 		r.endLateness()
 		return
 	}

@@ -23,6 +23,9 @@ type session struct {
 
 	PatienceMS int64 `json:"patience_ms,omitempty"` // see patienceFor
 	NotRenewed bool  `json:"not_renewed,omitempty"` // see leaseHeader
+
+	// Epoch changes with each recovery, after which a client looks for locks that have returned.
+	Epoch int64 `json:"epoch,omitempty"`
 }
 
 // patienceFor returns how long a client in doubt should wait for each node of a cluster with so
@@ -126,7 +129,10 @@ func (rq *request) commitSession(name string, rev int64, lease time.Duration, la
 func describeSession(v store.View, name string) session {
 	lease := api.LeaseOf(v, name)
 	sessions, _ := v.Stat(ctl.Sessions)
-	return session{Name: name, LeaseMS: lease.Milliseconds(), PatienceMS: patienceFor(sessions, lease).Milliseconds()}
+	_, epoch := v.Stat(ctl.Origin)
+	return session{
+		Name: name, LeaseMS: lease.Milliseconds(), PatienceMS: patienceFor(sessions, lease).Milliseconds(), Epoch: epoch,
+	}
 }
 
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if

@@ -180,6 +180,8 @@ func (d *goDriver) callElection(call string) (result string, err error) {
 	switch call {
 	case "campaign":
 		d.office, err = d.db.Election(d.dir+"boss").Campaign(d.ctx, d.session, []byte("me"))
+	case "resign":
+		err = d.office.Resign(d.ctx)
 	case "lock-other":
 		d.other, err = d.session.Lock(d.ctx, d.dir+"other")
 	case "held":

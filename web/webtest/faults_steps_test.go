@@ -253,6 +253,23 @@ func overwriteLock(tr *trial) error {
 	return err
 }
 
+// reviveLock brings the leader's file back after its release, as a forced quorum can.
+func reviveLock(release faultStep) faultStep {
+	return func(tr *trial) error {
+		link, err := tr.file(ctl.Links + tr.dir + "boss/*")
+		if err = errors.Join(err, release(tr)); err != nil {
+			return err
+		}
+		_, err = tr.admin.SetEphemeral(tr.ctx, strings.TrimPrefix(link.Path, ctl.Links), client.Missing, nil, string(link.Value))
+		return err
+	}
+}
+
+func restartNode(tr *trial) error {
+	tr.Kill(0)
+	return tr.Start(0)
+}
+
 func deleteSession(tr *trial) error {
 	link, err := tr.file(ctl.Links + tr.dir + "server")
 	if err != nil {

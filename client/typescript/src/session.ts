@@ -6,9 +6,11 @@ import { check, del, type Step } from "./steps.js";
 import { sleep, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, longestWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
+import { readFiles } from "./walk.js";
 
 const maxLooks = 20; // reads a second with which a session checks its locks, if it holds several
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
+const links = "/ctl/link"; // has a file for each file of a session
 const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
@@ -20,6 +22,7 @@ interface Granted {
   lease_ms: number;
   patience_ms?: number;
   not_renewed?: boolean;
+  epoch?: number;
 }
 
 /** The options of `Client.session`. */
@@ -48,6 +51,7 @@ export class Session<C extends Requester = Requester> {
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
   private readonly held = new Set<Lock>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
+  private leftLocks = ""; // a glob for the locks whose place this session has deleted
 
   private constructor(
     readonly client: C,
@@ -56,6 +60,7 @@ export class Session<C extends Requester = Requester> {
     private patience: number, // milliseconds over which hedges are spread, if the cluster has many sessions
     private renewed: Stopwatch,
     readonly persistent: boolean,
+    private epoch: number, // of the latest search for revived places
   ) {
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
@@ -73,7 +78,7 @@ export class Session<C extends Requester = Requester> {
     const begun = new Stopwatch();
     const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
-    return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false);
+    return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? 0);
   }
 
   /** Is aborted when the session has ended. */
@@ -176,7 +181,8 @@ export class Session<C extends Requester = Requester> {
   }
 
   /** Counts the answer to a renewal that has assumed a lease. Answers can come in any order. */
-  private noteAnswer(begun: Stopwatch, assumed: number, { lease_ms: lease, patience_ms = 0, not_renewed }: Granted): void {
+  private noteAnswer(begun: Stopwatch, assumed: number, { lease_ms: lease, patience_ms = 0, not_renewed, epoch = 0 }: Granted): void {
+    if (epoch !== this.epoch) void this.leaveRevivedPlaces(epoch);
     this.patience = patience_ms;
     this.client.nodes.crowd.hint = patience_ms;
     if (!not_renewed) {
@@ -267,6 +273,21 @@ export class Session<C extends Requester = Requester> {
     }
   }
 
+  /** After a recovery, deletes the places that are back: a forced quorum can lose the release of a lock. */
+  private async leaveRevivedPlaces(epoch: number): Promise<void> {
+    this.epoch = epoch;
+    if (this.leftLocks === "") return;
+    const name = `/${this.name}-http`;
+    try {
+      for (const link of (await readFiles(this.client, links + this.leftLocks + name, { signal: this.ended })).files) {
+        const path = link.path.slice(links.length, -name.length);
+        if (!this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
+      }
+    } catch (why) {
+      if (!(why instanceof Denied)) this.epoch = -1; // the next renewal repeats the search
+    }
+  }
+
   /** Returns a lock that is released as soon as the session is not alive: others may have it soon, so it is lost for good. */
   private hold(path: string, token: number, free: () => void): Lock<C> {
     const lock = new Lock(this, path, token, free);
@@ -333,6 +354,7 @@ export class Session<C extends Requester = Requester> {
     const rev = token || (await this.findPlace(path));
     if (rev === 0 && !this.unsaved.has(path)) return;
     this.unsaved.add(path);
+    this.leftLocks = widenGlob(this.leftLocks, path);
     try {
       await this.commitDurably(del(`${path}/${this.name}-http`, rev));
     } catch (why) {
@@ -372,6 +394,14 @@ export class Session<C extends Requester = Requester> {
       await this.client.ask("DELETE", "/v1/sessions/" + this.name, {}, { timeout: Math.min(this.lease, this.client.timeout) }).catch(ignoreFailure);
     }
   }
+}
+
+/** Returns a glob for a path, and for all that an earlier result matches. */
+function widenGlob(glob: string, path: string): string {
+  if (glob === "" || glob === path) return path;
+  let shared = 0;
+  while (glob[shared] === path[shared]) shared++;
+  return `${path.slice(0, path.lastIndexOf("/", shared - 1))}/**`;
 }
 
 const isRefusal = (why: unknown): boolean => why instanceof DoozerError && why.status >= 400 && why.status < 500;

@@ -27,6 +27,7 @@ log = logging.getLogger(__package__)
 MAX_LOOKS = 20  # reads a second with which a session checks its locks, if it holds several
 PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
+LINKS = "/ctl/link"  # has a file for each file of a session
 
 SessionState = Literal["alive", "in doubt", "ended"]
 
@@ -35,6 +36,13 @@ def _process_label() -> str:
     program = os.path.basename(sys.argv[0]) or "python"
     label = f"{program[:60]}[{os.getpid()}]@{socket.gethostname()[:60]}"
     return "".join(c if " " <= c <= "~" else "?" for c in label)
+
+
+def _widen_glob(glob: str, path: str) -> str:
+    """Return a glob for a path, and for all that an earlier result matches."""
+    if glob in ("", path):
+        return path
+    return os.path.commonprefix([glob, path]).rpartition("/")[0] + "/**"
 
 
 class BaseSession:
@@ -54,6 +62,8 @@ class BaseSession:
         self._jobs: list[Job] = []
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
         self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk
+        self._left_locks = ""  # a glob for the locks whose place this session has deleted
+        self._epoch = self._searched_epoch = 0  # of the latest renewal, and of the latest search for revived places
         self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
         self._lost_at = -inf  # when a doubt last cost the program its locks
@@ -83,6 +93,7 @@ class BaseSession:
             self._renewed = _now()
             told = (await self.client._nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
             self.name, self._lease = told["session"], told["lease_ms"] / 1000
+            self._epoch = self._searched_epoch = told.get("epoch", 0)
             self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
@@ -162,6 +173,7 @@ class BaseSession:
             with contextlib.suppress(DoozerError):  # the next turn tries again
                 await self._resolve_doubts()
                 await self._delete_places()
+                await self._find_revived_places()
 
     def _begin_watcher(self) -> None:
         with self._turn:
@@ -221,6 +233,7 @@ class BaseSession:
     def _note_answer(self, begun: float, assumed: float, told: dict[str, Any]) -> None:
         """Count the answer to a renewal that has assumed a lease. Answers can come in any order."""
         lease = told["lease_ms"] / 1000
+        self._epoch = told.get("epoch", 0)
         self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
         if not told.get("not_renewed"):
             is_latest = begun >= self._renewed and assumed == self._lease
@@ -401,6 +414,17 @@ class BaseSession:
                     if now - since > DOUBT:
                         del self._doubts[path]
 
+    async def _find_revived_places(self) -> None:
+        """After a recovery, mark the places for deletion that are back: a forced quorum can lose the release of a lock."""
+        epoch, name = self._epoch, f"/{self.name}-http"
+        if epoch != self._searched_epoch and self._left_locks:
+            with contextlib.suppress(Denied):  # then it may not delete them either
+                links = await self.client._walk(LINKS + self._left_locks + name)
+                with self._turn:
+                    for link in links.files:
+                        self._places.setdefault(link.path[len(LINKS) : -len(name)], 0)  # unless the program wants the lock
+        self._searched_epoch = epoch
+
     async def _find_place(self, path: str, timeout: float) -> int | None:
         """Return the token of this session's place in a queue, or None if it has none, or may not have one."""
         try:
@@ -426,6 +450,8 @@ class BaseSession:
         if rev is None and path not in self._unsaved:
             return
         self._unsaved.add(path)
+        with self._turn:
+            self._left_locks = _widen_glob(self._left_locks, path)
         try:
             await self._commit_durably(delete(f"{path}/{self.name}-http", MISSING if rev is None else rev or ANY), timeout)
         except Mismatch:  # another program has written the file

@@ -52,7 +52,7 @@ type conn struct {
 	id      string          // the node's id, once known
 	cluster *cluster        // the node's cluster; changed with mu held
 	ended   chan struct{}   // closed when err is set
-	wake    chan<- struct{} // gets a token when err or heard is set; may be nil
+	wake    chan<- struct{} // gets a token when err, heard or sick changes; may be nil
 	wg      sync.WaitGroup
 
 	file  *followedFile         // of the client
@@ -63,6 +63,7 @@ type conn struct {
 
 	hint        atomic.Pointer[reconnect.Hint] // the node's latest one, until the linkLoop takes it
 	heard       atomic.Bool                    // an answer has arrived since suspend
+	sick        atomic.Bool                    // the latest answer said that the node is sick
 	cutOff      atomic.Bool                    // the node did not reach a majority when it was asked last
 	quorumAsked atomic.Bool                    // a quorumCheck is open
 	progressDue atomic.Bool                    // the next renewal takes a progressQuery along
@@ -338,6 +339,10 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 	cluster.noteRev(a.Rev)
 	if c.silence != nil {
 		c.heard.Store(true)
+		notify(c.wake)
+	}
+	if c.sick.Load() != a.Sick {
+		c.sick.Store(a.Sick)
 		notify(c.wake)
 	}
 	p, ok := c.requests[a.Tag]

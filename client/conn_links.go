@@ -46,6 +46,7 @@ type link struct {
 	nc    net.Conn // from TCP's handshake until the next one begins
 	conn  *conn    // nil while a handshake owns it
 	about clusterFacts
+	sick  bool // as the machine knows it
 }
 
 func newLinkLoop(cm *connManager) *linkLoop {
@@ -227,6 +228,7 @@ func (lp *linkLoop) readSignals() {
 		case l.conn.heard.Swap(false):
 			lp.step(reconnect.Heard{Link: l.id})
 		}
+		lp.reportSickness(l)
 	}
 	if m := lp.requestedMove(); m != nil && m != lp.move {
 		lp.move = m
@@ -234,6 +236,14 @@ func (lp *linkLoop) readSignals() {
 	}
 	if callWaits {
 		lp.step(reconnect.CallWaits{})
+	}
+}
+
+// reportSickness tells the machine if the node of a link has become sick, or has recovered.
+func (lp *linkLoop) reportSickness(l *link) {
+	if l.conn != nil && l.conn.sick.Load() != l.sick {
+		l.sick = !l.sick
+		lp.step(reconnect.Sickness{Link: l.id, Sick: l.sick})
 	}
 }
 
@@ -311,6 +321,7 @@ func (lp *linkLoop) endProof(l *link, quorum bool) {
 		lp.failLink(l, l.conn.wrapError(err))
 		return
 	}
+	lp.reportSickness(l)
 	cur := lp.current.Load()
 	lp.step(reconnect.Proved{
 		Link: l.id, Quorum: quorum,

@@ -26,6 +26,7 @@ type fakeMember struct {
 	id     string                                   // its address, too
 	refuse bool                                     // refuse connections
 	mute   bool                                     // it reads, and answers nothing
+	sick   bool                                     // it marks its answers
 	answer func(q *proto.Request) []*proto.Response // nil: answers as a healthy, empty node
 	got    map[proto.Request_Verb]int
 	conns  []net.Conn
@@ -97,6 +98,9 @@ func (w *fakeCluster) serve(a *fakeMember, p *fakeNode) {
 		w.mu.Lock()
 		a.got[q.GetVerb()]++
 		rs := a.answers(q)
+		for _, r := range rs {
+			r.Sick = new(a.sick)
+		}
 		w.mu.Unlock()
 		for _, r := range rs {
 			if _, err := p.nc.Write(proto.AppendFrame(nil, r)); err != nil {

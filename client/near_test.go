@@ -294,3 +294,27 @@ func TestDialContextHasDeadline(t *testing.T) {
 		assert.Equal(t, 2, strings.Count(fmt.Sprint(err), "no answer within 5s"), err)
 	})
 }
+
+// An idle client learns of a sickness by its regular questions, and a new one in its handshake.
+func TestClientsAvoidSickNode(t *testing.T) {
+	withDistances(t, 1, 1, 1, func(t *testing.T, w *distantCluster) {
+		c := w.connect()
+		defer c.Close()
+		sick := dialedAddr(c)
+		w.do(sick, func(a *fakeMember) { a.sick = true })
+		time.Sleep(2 * DefaultKeepalive)
+		assert.NotEqual(t, sick, dialedAddr(c))
+		assert.Equal(t, 0, w.choices(50)[sick])
+	})
+}
+
+func TestClientsPreferSickNodeToFarOnes(t *testing.T) {
+	withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+		w.do("a:1", func(a *fakeMember) { a.sick = true })
+		c := w.connect()
+		defer c.Close()
+		time.Sleep(time.Minute)
+		assert.Equal(t, "a:1", dialedAddr(c))
+		assert.Equal(t, 0, w.got("b:1", proto.Request_SELF))
+	})
+}

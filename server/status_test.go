@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -43,4 +44,18 @@ func TestStatusAfterRead(t *testing.T) {
 	st, err := StatusAfterRead(t.Context(), status, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(0), st.LeaseMS)
+}
+
+// Clients take any response without the mark as a recovery, so errors have it too.
+func TestSickNodeMarksResponses(t *testing.T) {
+	var sick atomic.Bool
+	c := dial(t, start(t, func(cfg *Config) { cfg.Sick = &sick }))
+	for _, isSick := range []bool{false, true, false} {
+		sick.Store(isSick)
+		for _, path := range []string{"/a", "/ bad"} {
+			c.send(a(proto.Request_GET).path(path))
+			r := c.recv()
+			assert.Equal(t, []bool{isSick, isSick}, []bool{r.Sick != nil, r.GetSick()}, path)
+		}
+	}
 }

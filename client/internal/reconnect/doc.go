@@ -32,6 +32,7 @@
 //	survey.go     the choice of the next address, by near_rule.go
 //	addresses.go  the known addresses, and their order
 //	health.go     the regular checks of a connection
+//	sick.go       when the client leaves a sick node
 //	renewal.go    when a session is renewed
 //	testdata      a scenario for each condition, with its rule: see TestScenarios
 package reconnect

@@ -48,6 +48,13 @@ type (
 		InLongRead bool // a move would make a long read on the current link begin again
 	}
 
+	// Sickness says that the node of a link has begun or ceased to mark its answers as sick. For the
+	// answers of a handshake, it comes before Proved.
+	Sickness struct {
+		Link LinkID
+		Sick bool
+	}
+
 	// Ended says that a link has failed, or was closed.
 	Ended struct{ Link LinkID }
 
@@ -115,7 +122,8 @@ type (
 		Why  Reason
 
 		// KeepReads lets the link before also finish its reads. A slow transfer can be why a renewal
-		// is late, and would never end if each move began it again.
+		// is late, and would never end if each move began it again. And a sick node still
+		// serves, so leaving it must not fail a read whose revision the next node lacks.
 		KeepReads bool
 	}
 

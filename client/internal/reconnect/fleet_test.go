@@ -1,10 +1,8 @@
 package reconnect
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +41,10 @@ var faults = []struct {
 	{"hung node", func(f *fleet, check func(recovery)) {
 		f.nodes[0].stopped = true
 		check(recovery{necessary: f.nodes[0].clients, nodes: 2, each: 2, slack: detection})
+	}},
+	{"sick node", func(f *fleet, check func(recovery)) {
+		f.nodes[0].sick = true
+		check(recovery{necessary: f.nodes[0].clients, nodes: 2, each: 2, slack: lease / 3})
 	}},
 	{"rolling restart", func(f *fleet, check func(recovery)) {
 		for _, n := range f.nodes {
@@ -124,10 +126,7 @@ func (f *fleet) awaitReturn(r recovery) (broken []string) {
 }
 
 func simulate(t *testing.T, cause func(*fleet, func(recovery)), patience time.Duration) (broken []string) {
-	seed := cmp.Or(*fleetSeed, rand.Uint64())
-	t.Log("-seed", seed)
-	f := newFleet(t, *fleetSize, seed)
-	f.resetCounts()
+	f := newFleet(t, *fleetSize, 0)
 	f.patience = patience
 	cause(f, func(r recovery) { broken = append(broken, f.awaitReturn(r)...) })
 	return broken

@@ -28,7 +28,7 @@ type Config struct {
 	Keepalive, MaxBackoff, GiveUp time.Duration
 	Pinned, Patient               bool
 
-	AnyDistance bool // the client looks for no nearer node
+	AnyDistance bool // the client looks for no nearer node, and no healthier one
 }
 
 // phase says how far a link has come.
@@ -58,6 +58,9 @@ type link struct {
 	admitted Admitted // of the latest handshake, or zero
 	proved   Proved   // the same
 	health   health
+
+	sick         bool // see Sickness
+	sickSearches limiter
 }
 
 func (l *link) isAttempt() bool { return l.phase < inUse }
@@ -67,6 +70,9 @@ func (l *link) isBusy() bool { return l.phase < parked }
 
 // awaitsNode reports whether a node has accepted the attempt, and owes an answer.
 func (l *link) awaitsNode() bool { return l.phase == handshaking || l.phase == proving }
+
+// isAboutAsNear reports whether the link is at most NearMargin longer than another one.
+func (l *link) isAboutAsNear(other *link) bool { return l.distance <= other.distance+NearMargin }
 
 // expiry returns when the machine drops the link.
 func (l *link) expiry() Time {
@@ -101,6 +107,9 @@ type Machine struct {
 	measures   int  // how often it has done so at this node
 	shortLinks int  // connections in a row that ended before StableAfter
 
+	sickSearchAt Time // when a client at a sick node looks for a healthy one
+	sickMoves    moveHistory
+
 	refusals, lateness limiter // of the searches for these two reasons
 }
 
@@ -108,7 +117,7 @@ type Machine struct {
 func New(cfg Config, random *rand.Rand) *Machine {
 	m := &Machine{
 		cfg: cfg, random: random, state: Starting, current: &link{phase: ended},
-		giveUpAt: Never, stayAt: Never, measureAt: Never,
+		giveUpAt: Never, stayAt: Never, measureAt: Never, sickSearchAt: Never,
 	}
 	m.search.reasons = Start
 	return m
@@ -137,7 +146,7 @@ func (m *Machine) Deadline() Time {
 	if m.state == Closed {
 		return Never
 	}
-	at := m.measureAt
+	at := min(m.measureAt, m.sickSearchAt)
 	if m.state.Serves() {
 		at = min(at, m.stayAt)
 	} else if m.state != Failing {
@@ -186,6 +195,9 @@ func (m *Machine) runTimers() {
 		m.measureAt = Never
 		m.emit(Measure{})
 	}
+	if m.now >= m.sickSearchAt {
+		m.beginSickSearch()
+	}
 }
 
 func (Timer) applyTo(*Machine) {}
@@ -194,7 +206,8 @@ func (e Addresses) applyTo(m *Machine) { m.book.replaceAddrs(e) }
 
 func (e Hint) applyTo(m *Machine) {
 	// The hint of a node shrinks while its crowd leaves, although that crowd now queues at the others.
-	if m.search.reason() < Late || e.Spread > m.pace.spread {
+	crowdLeaves := m.search.reason() >= Late || m.current.sick
+	if !crowdLeaves || e.Spread > m.pace.spread {
 		m.pace = paceFor(e.Spread)
 	}
 }
@@ -230,6 +243,7 @@ func (e Proved) applyTo(m *Machine) {
 	switch l.proved = e; {
 	case !m.fitsReason(l):
 		m.dropLink(l)
+	case l.sick && m.search.reason() == Start: // it stays parked, as the second choice
 	case e.Quorum && !l.admitted.Foreign:
 		m.useLink(l)
 	}
@@ -287,7 +301,7 @@ func (e Heard) applyTo(m *Machine) {
 	m.current.health.noteHeard()
 	m.giveUpAt = Never
 	m.emit(Resume{})
-	m.removeReasons(^Leaving)
+	m.removeReasons(^(Leaving | Sick))
 }
 
 func (e Measured) applyTo(m *Machine) {
@@ -297,10 +311,13 @@ func (e Measured) applyTo(m *Machine) {
 	}
 }
 
+// choosesNode reports whether the client leaves a node that serves for a better one.
+func (m *Machine) choosesNode() bool { return !m.cfg.AnyDistance && !m.cfg.Pinned }
+
 // planMeasure sets when the client looks for a nearer node. No node can beat one within NearMargin.
 func (m *Machine) planMeasure() {
 	m.measureAt = Never
-	if m.current.distance > NearMargin && !m.cfg.AnyDistance && !m.cfg.Pinned {
+	if m.current.distance > NearMargin && m.choosesNode() {
 		m.measures++
 		m.measureAt = m.now + m.jitter(Backoff(m.measures, FirstStay, MaxStay)) + m.upTo(m.pace.spread)
 	}
@@ -364,6 +381,9 @@ func (m *Machine) useLink(winner *link) {
 	if why == Refused { // the first move is free, so one call can ask three nodes
 		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
 	}
+	if why == Sick {
+		m.noteSickMove(winner)
+	}
 	m.setPhase(winner, inUse)
 	for _, l := range m.links {
 		abandoned := l == m.current && why != Far
@@ -374,11 +394,12 @@ func (m *Machine) useLink(winner *link) {
 	}
 
 	m.setPhase(m.current, draining) // without effect if it has ended, and so has left m.links
-	m.current.lingers = why == Late && m.cfg.Keepalive > 0
+	m.current.lingers = (why == Late || why == Sick) && m.cfg.Keepalive > 0
 	m.emit(Use{winner.id, why, m.current.lingers})
 	m.current, m.giveUpAt, m.stayAt, m.measures = winner, Never, Never, 0
 	m.removeReasons(m.search.reasons)
 	m.planMeasure()
+	m.planSickSearch()
 }
 
 func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }

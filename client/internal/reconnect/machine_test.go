@@ -17,7 +17,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 	distance := time.Duration(r.IntN(3)) * 2 * NearMargin
 	events := []Event{
 		Connected{l.id, distance}, Admitted{l.id, l.addr, rarely()}, Proved{l.id, !rarely(), rarely(), rarely()},
-		Tick{Link: m.current.id}, Tick{Link: l.id}, Timer{},
+		Tick{Link: m.current.id}, Tick{Link: l.id}, Timer{}, Sickness{l.id, rarely()},
 	}
 	if rarely() && m.State() != Starting {
 		events = []Event{

@@ -1,6 +1,7 @@
 package reconnect
 
 import (
+	"cmp"
 	"container/heap"
 	"maps"
 	"math/rand/v2"
@@ -43,6 +44,8 @@ type fleet struct {
 	nodes   []*modelNode
 	clients []*modelClient
 
+	apart    time.Duration // what another region adds to a round trip
+	moves    int           // of all clients
 	computed int           // handshakes, by all nodes
 	patience time.Duration // if not 0, a planted bug: clients give a handshake up after it
 }
@@ -65,18 +68,21 @@ func (f *fleet) runFor(d time.Duration) {
 }
 
 // newFleet returns a fleet at rest, whose clients have started at the rate of one node.
-func newFleet(t *testing.T, size int, seed uint64) *fleet {
-	f := &fleet{t: t}
+func newFleet(t *testing.T, size int, apart time.Duration) *fleet {
+	seed := cmp.Or(*fleetSeed, rand.Uint64())
+	t.Log("-seed", seed)
+	f := &fleet{t: t, apart: apart}
 	found := make(map[string]string)
 	for _, name := range []string{"a", "b", "c"} {
 		f.nodes = append(f.nodes, &modelNode{fleet: f, name: name})
 		found[name] = name
 	}
 	random := rand.New(rand.NewPCG(seed, 0))
-	for range size {
+	for i := range size {
 		c := &modelClient{
 			fleet: f, links: make(map[LinkID]*modelLink), timerAt: Never, renewAt: Never,
 			machine: New(Config{Keepalive: keepalive, MaxBackoff: maxBackoff}, random),
+			home:    f.nodes[i%len(f.nodes)],
 		}
 		f.clients = append(f.clients, c)
 		f.after(handshakeCost, func() { c.step(Addresses{Found: found}) })
@@ -88,6 +94,7 @@ func newFleet(t *testing.T, size int, seed uint64) *fleet {
 		f.runFor(handshakeCost)
 	}
 	f.runFor(5 * time.Second)
+	f.resetCounts()
 	return f
 }
 
@@ -96,9 +103,11 @@ func newFleet(t *testing.T, size int, seed uint64) *fleet {
 type modelNode struct {
 	*fleet
 	name    string
-	refuses bool // new connections
-	stopped bool // its kernel still accepts them
-	waits   bool // for its cluster, after a start
+	refuses bool          // new connections
+	stopped bool          // its kernel still accepts them
+	waits   bool          // for its cluster, after a start
+	sick    bool          // it marks its answers
+	latency time.Duration // that load adds to each answer
 	clients int
 
 	queue   []*modelLink
@@ -162,13 +171,21 @@ type modelLink struct {
 	closed   bool
 	progress uint64
 	renewed  bool
+	sick     bool // the latest answer was marked
 
 	progressDue bool
 	renewal     Time // when the open one was sent, or 0
 }
 
+func (l *modelLink) distance() time.Duration {
+	if l.node == l.client.home {
+		return roundTrip
+	}
+	return roundTrip + l.node.apart
+}
+
 func (l *modelLink) ask(then func()) {
-	l.node.after(roundTrip, func() {
+	l.node.after(l.distance()+l.node.latency, func() {
 		l.node.whenRunning(func() {
 			if l.closed {
 				return
@@ -176,6 +193,10 @@ func (l *modelLink) ask(then func()) {
 			l.progress++
 			if l.client.machine.State() == Suspect {
 				l.client.step(Heard{l.id})
+			}
+			if l.sick != l.node.sick {
+				l.sick = l.node.sick
+				l.client.step(Sickness{l.id, l.sick})
 			}
 			then()
 		})
@@ -196,6 +217,7 @@ func (l *modelLink) logIn() {
 type modelClient struct {
 	*fleet
 	machine          *Machine
+	home             *modelNode // the node in its region
 	links            map[LinkID]*modelLink
 	current          *modelLink
 	timerAt, renewAt Time
@@ -232,16 +254,20 @@ func (c *modelClient) carryOut(action Action) {
 	case Connect:
 		n := c.nodes[a.Addr[0]-'a']
 		c.links[a.Link] = &modelLink{client: c, node: n, id: a.Link}
-		c.after(roundTrip, func() {
+		distance := c.links[a.Link].distance()
+		c.after(distance, func() {
 			if n.refuses {
 				c.step(Ended{a.Link})
 			} else {
-				c.step(Connected{a.Link, roundTrip})
+				c.step(Connected{a.Link, distance})
 			}
 		})
 	case Handshake:
 		c.beginHandshake(c.links[a.Link], a.Limit)
 	case Use:
+		if a.Why != Start {
+			c.moves++
+		}
 		c.current = c.links[a.Link]
 		c.current.used = true
 		c.current.node.clients++
@@ -334,5 +360,6 @@ func (c *modelClient) renew() {
 
 // isBack reports whether the client uses a node that works, and stays there.
 func (c *modelClient) isBack() bool {
-	return c.machine.State() == Ready && !c.current.node.stopped && !c.current.node.refuses
+	n := c.current.node
+	return c.machine.State() == Ready && !n.stopped && !n.refuses && !n.sick
 }

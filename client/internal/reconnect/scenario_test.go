@@ -193,6 +193,8 @@ func (p *player) parseLinkEvent(verb, name string) Event {
 		return Proved{id, !p.takeFlag("no-quorum"), p.takeFlag("no-history"), p.takeFlag("long-read")}
 	case "ended":
 		return Ended{id}
+	case "sick", "healthy":
+		return Sickness{id, verb == "sick"}
 	case "heard":
 		return Heard{id}
 	case "tick":

@@ -13,15 +13,17 @@ type Reason uint8
 // take another one if they find none.
 //
 //	         begins                       rounds                fits
-//	Far      by backoff, up to MaxStay    one                   a nearer node
+//	Far      by backoff, up to MaxStay    one                   a nearer, healthy node
+//	Sick     within the spread            one, then by backoff  a healthy node, about as near
 //	Refused  at once, or not at all       one                   another node, with the history
 //	Late     within the spread            until RenewalDone     a node without an open renewal
 //	Leaving  within the spread            one                   another node
 //	Silent   within it, or at a call      until Heard           any node
 //	Lost     in a third, or at a call     any number            any node
-//	Start    at once                      one, unless Patient   any node
+//	Start    at once                      one, unless Patient   any node, a sick one last
 const (
 	Far Reason = 1 << iota
+	Sick
 	Refused
 	Late
 	Leaving
@@ -35,6 +37,8 @@ func (r Reason) String() string {
 	switch r {
 	case Far:
 		return "another node is nearer"
+	case Sick:
+		return "the node is sick"
 	case Refused:
 		return "the node has refused a call"
 	case Late:
@@ -195,7 +199,7 @@ func (m *Machine) mayRedial() bool {
 func (m *Machine) beginHandshake(l *link) {
 	why, limit := m.search.reason(), AttemptLimit
 	switch {
-	case why == Far && !m.isNearer(l):
+	case !m.isNearEnough(l):
 		m.dropLink(l)
 		return
 	case why == Start && !m.cfg.Patient:
@@ -208,8 +212,15 @@ func (m *Machine) beginHandshake(l *link) {
 	m.emit(Handshake{l.id, limit})
 }
 
-func (m *Machine) isNearer(l *link) bool {
-	return l.addr != m.current.addr && l.distance+NearMargin < m.current.distance
+// isNearEnough reports whether the distance of a link fits the reason of the search.
+func (m *Machine) isNearEnough(l *link) bool {
+	switch m.search.reason() {
+	case Far:
+		return l.addr != m.current.addr && !m.current.isAboutAsNear(l)
+	case Sick:
+		return l.isAboutAsNear(m.current)
+	}
+	return true
 }
 
 // fitsReason reports whether a node is of use to the search, now or when it has quorum.
@@ -222,14 +233,17 @@ func (m *Machine) fitsReason(l *link) bool {
 		return false
 	case node == m.current.admitted.Node:
 		return why == Late
-	case why == Far:
-		return m.isNearer(l) && m.book.isRegistered(node) && !l.proved.InLongRead
+	case why == Far && l.proved.InLongRead:
+		return false
+	case why == Far, why == Sick:
+		return m.isNearEnough(l) && m.book.isRegistered(node) && !l.sick
 	}
 	return why != Refused || !l.proved.NoHistory
 }
 
 // bestSpare returns the second choice of a client without a connection, and when the client takes
-// it: a node without quorum, or else a node of another cluster. Without one the time is Never.
+// it: a sick node, or else one without quorum, or else one of another cluster. Without one the time
+// is Never.
 func (m *Machine) bestSpare() (best *link, at Time) {
 	at = Never
 	if !m.search.reason().blocksCalls() {
@@ -240,11 +254,18 @@ func (m *Machine) bestSpare() (best *link, at Time) {
 			continue
 		}
 		at = min(at, max(l.since, m.search.begun)+m.pace.waitBeforeSpare())
-		if best == nil || best.admitted.Foreign && (!l.admitted.Foreign || l.proved.Quorum) {
+		if best == nil || l.isBetterSpare(best) {
 			best = l
 		}
 	}
 	return best, at
+}
+
+func (l *link) isBetterSpare(other *link) bool {
+	if l.admitted.Foreign != other.admitted.Foreign {
+		return other.admitted.Foreign
+	}
+	return l.proved.Quorum
 }
 
 // endRound decides what follows when no address is left to try.

@@ -69,9 +69,13 @@ func (m *Machine) stepSurvey() bool {
 
 // tryWinner begins the handshake with the winner of the survey.
 func (m *Machine) tryWinner(winner *link) {
+	if sick := m.nearerSickNode(winner); sick != nil {
+		m.useLink(sick)
+		return
+	}
 	s := &m.search
 	s.noteTried(winner.addr)
-	if s.reason() == Far && !m.isNearer(winner) { // then no other node is
+	if !m.isNearEnough(winner) { // then no other node is
 		s.tried = m.book.allAddrs()
 	}
 	m.beginHandshake(winner)

@@ -33,6 +33,11 @@ const (
 	MaxStay   = 30 * time.Second // that pause doubles up to this
 	CalmAfter = 10 * time.Second // without a move after the pause, until the doubling starts again
 
+	// Moves from a sick node: see spreadOfSickness.
+	secondSickSpread = time.Minute
+	maxSickDelay     = 8 * time.Minute  // limits that spread, and the pause between searches that fail
+	sickMemory       = 20 * time.Minute // without a move, until the next one counts as the first
+
 	// NearMargin is how much farther than the nearest node an equally near one may be. It is above
 	// the round trip between zones, and below that between regions.
 	NearMargin = 6 * time.Millisecond
@@ -144,6 +149,13 @@ func (p pace) spreadAfterLoss(why Reason, cfg Config) time.Duration {
 
 // spreadOfLeaving is the time over which clients leave a node that is about to stop.
 func (p pace) spreadOfLeaving() time.Duration { return LeaveJitter + p.spread }
+
+// spreadOfSickness is the time over which clients leave a sick node, after so many recent moves from
+// others. If sickness follows a client, the load of its crowd may be the cause, and would make the next
+// node sick too. So such a crowd leaves slowly, and the rest stays once the node has recovered.
+func (p pace) spreadOfSickness(moves int) time.Duration {
+	return p.spreadOfLeaving() + Backoff(moves, secondSickSpread, maxSickDelay)
+}
 
 // delaysWhenLate returns the fixed and the random delay of a search for a late renewal, since a busy
 // node may still answer. left is the rest of the lease.

@@ -62,3 +62,22 @@ func (k *link) sendNews(now int64, news wire.News) {
 	k.frame = wire.Frame{}
 	k.conn.Flush()
 }
+
+// noteSyncs tells the failure detector how long the journal's new syncs took. The count begins again
+// with each start of the journal's program, and is 0 while its status cannot be read.
+func (l *loop) noteSyncs() {
+	if l.cfg.OwnJournal == nil {
+		return
+	}
+	journal := l.cfg.OwnJournal()
+	if journal == nil {
+		return
+	}
+
+	before := l.syncs
+	l.syncs = journal.Syncs
+	if before.N() > 0 && l.syncs.N() > before.N() {
+		took := (l.syncs.Seconds - before.Seconds) * float64(time.Second)
+		l.machine.NoteSyncs(int64(l.syncs.N()-before.N()), int64(took))
+	}
+}

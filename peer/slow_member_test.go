@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/proto"
 )
 
 // slowMembers returns the members that the status of a node calls slow.
@@ -62,4 +63,23 @@ func slowMemberShows(t *testing.T) {
 	for _, r := range quick {
 		assert.Equal(t, 1, r.logs.count("a slow member has recovered"), r.Started.Addr)
 	}
+}
+
+func TestSlowDiskShows(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		begun, took := time.Now(), []time.Duration{time.Millisecond, 30 * time.Millisecond, 200 * time.Millisecond}
+		nodes, _ := startOnHosts(t, 3, func(i int, cfg *Config) {
+			cfg.OwnJournal = func() *proto.OwnJournal {
+				var j proto.OwnJournal
+				for range time.Since(begun) / time.Second {
+					j.Syncs.Add(took[i])
+				}
+				return &j
+			}
+		})
+		time.Sleep(8 * time.Second)
+		for _, r := range nodes {
+			assert.Equal(t, []string{nodes[2].ID}, slowMembers(t, r))
+		}
+	})
 }

@@ -17,7 +17,7 @@ import (
 
 // startOnHosts starts three members, and then followers. Each node is a process on a host of its
 // own, which a test can pause or kill.
-func startOnHosts(t *testing.T, count int) (nodes []*running, processes []*memnet.Process) {
+func startOnHosts(t *testing.T, count int, changes ...func(int, *Config)) (nodes []*running, processes []*memnet.Process) {
 	network := virtual.Network(t)
 	for i := range count {
 		ip := fmt.Sprintf("10.0.0.%d", i+1)
@@ -27,6 +27,9 @@ func startOnHosts(t *testing.T, count int) (nodes []*running, processes []*memne
 			cfg.Members = 3
 		} else {
 			cfg.Attach = []string{nodes[0].Started.Addr}
+		}
+		for _, change := range changes {
+			change(i, &cfg)
 		}
 		processes = append(processes, network.AddHost(ip).Start())
 		r := startIn(netenv.With(t.Context(), processes[i]), t, cfg)

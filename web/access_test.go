@@ -251,7 +251,8 @@ var asked = []struct {
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},
 	{"GET /v1/openapi.json", "GET", "openapi.json", "", access.Read},
 	{"GET /v1/access", "GET", "access?path=/x", "", access.Read},
-	{"GET /v1/watch", "HEAD", "watch", "", access.Read}, // GET would not end
+	{"POST /v1/watches", "POST", "watches", watchList(), access.Read}, // it ends at once
+	{"GET /v1/watch", "HEAD", "watch", "", access.Read},               // GET would not end
 }
 
 // patterns returns the patterns of the server below /v1.

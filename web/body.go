@@ -102,6 +102,10 @@ func checkNoBody(verb proto.Request_Verb, r *http.Request) error {
 	switch verb {
 	case proto.Request_SET, proto.Request_TXN, proto.Request_ESET:
 		return nil
+	case proto.Request_WATCH:
+		if r.Method == http.MethodPost {
+			return nil
+		}
 	}
 
 	if r.Body == nil || r.Body == http.NoBody {

@@ -24,6 +24,7 @@ func ownLimits(streams int) *api.Limits {
 	files := api.OpenFiles()
 	return api.NewLimits(api.LimitsConfig{
 		HostClients: math.MaxInt,
+		Watches:     streams,
 		Unread:      ownUnread,
 		Requests:    api.PageFiles(files) + min(streams, math.MaxInt/2), // a stream is a request, too
 		Waits:       streams,

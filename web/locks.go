@@ -43,6 +43,8 @@ type lockState struct {
 	Token int64  `json:"token"` // the holder's fencing token; while the session waits, the one that it will have
 	// how many sessions come first, without those whose files the client may not read
 	Ahead int `json:"ahead,omitempty"`
+	// the first file of the queue, if it belongs to no session
+	Obstacle string `json:"obstacle,omitempty"`
 
 	seen int64 // the revision of this state
 }
@@ -131,7 +133,7 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 			return err
 		}
 	case before != "" && token <= 0:
-		return errLocked
+		return rq.whyLocked(v, lock)
 	}
 	if token > 0 {
 		return nil
@@ -169,6 +171,9 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 	}
 
 	state = lockState{Path: lock, Token: token, seen: v.Applied()}
+	if before != "" {
+		state.Obstacle = rq.findObstacle(v, lock)
+	}
 	v.LatestUpTo(token-1, lock, func(path string, _ int64) bool {
 		if rq.may(rights.Read, path) {
 			state.Ahead++
@@ -176,6 +181,26 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 		return true
 	})
 	return state, before == "", nil
+}
+
+// findObstacle returns the first file of a queue if the sender may read it, and it belongs to no
+// session. Nothing deletes such a file, so the lock never becomes free.
+func (rq *request) findObstacle(v store.View, lock string) (obstacle string) {
+	v.Oldest(lock, func(path string, _ int64) bool {
+		if _, link := v.Stat(ctl.Links + path); link <= 0 && rq.may(rights.Read, path) {
+			obstacle = path
+		}
+		return false
+	})
+	return obstacle
+}
+
+// whyLocked returns the error for a lock that is not free.
+func (rq *request) whyLocked(v store.View, lock string) error {
+	if file := rq.findObstacle(v, lock); file != "" {
+		return otherError(http.StatusLocked, file+" is in the way: a lock or an election needs a directory of its own")
+	}
+	return errLocked
 }
 
 // placeOf returns the revision of a file in the queue of a lock, and the path of the file before

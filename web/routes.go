@@ -47,6 +47,7 @@ func (s *Server) addRoutes() {
 		{"POST /v1/txn", proto.Request_TXN, (*request).serveTxn},
 		{"GET /v1/walk", proto.Request_WALK, (*request).serveWalk},
 		{"GET /v1/watch", proto.Request_WATCH, (*request).serveWatch},
+		{"POST /v1/watches", proto.Request_WATCH, withoutQuery((*request).serveWatches)},
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
 		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},

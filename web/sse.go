@@ -158,6 +158,12 @@ func (f *frames) addChange(kind string, id watchPosition, data []byte) {
 	}
 }
 
+// addPosition adds an event that has only an id.
+func (f *frames) addPosition(id watchPosition) {
+	f.borrow()
+	f.buf = append(id.appendTo(append(f.buf, "id: "...)), "\n\n"...)
+}
+
 // borrow takes a buffer from the pool, if there is none yet.
 func (f *frames) borrow() {
 	if f.buf == nil {

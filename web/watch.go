@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
-	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -32,31 +32,61 @@ func (rq *request) serveWatch() error {
 	if err := rq.limits.HandOver.Check(); err != nil {
 		return err
 	}
-	begin, err := rq.watchStart(glob, rev)
+	spec, err := rq.readWatchSpec(glob, rev)
 	if err != nil {
 		return err
 	}
-	if err := rq.checkReached(rq.ctx, max(begin.rev, begin.rules)); err != nil {
-		return err
-	}
-	if err := rq.checkSeen(begin); err != nil {
+	changes, release, err := rq.openWatch(rq.ctx, rq.who, spec)
+	if err != nil {
 		return err
 	}
 
-	watch, err := api.Watch(rq.cfg.Store, glob, begin.rev+1)
-	if err != nil {
-		return err
+	rq.w.Header().Set(positionHeader, spec.after.String())
+	if rq.isDirectory(glob) {
+		rq.w.Header().Set(directoryHeader, "1")
 	}
-	changes := sight.NewChanges(watch, glob, rq.who)
-	changes.SkipReceived(begin.rev+1, begin.part, rq.userAt(begin))
-	if err := rq.applyUntil(changes, begin); err != nil {
-		watch.Close()
-		return err
+	if check := rq.r.Header.Get(checkHeader); check != "" {
+		release()
+		return rq.acceptWatch(check)
 	}
-	w := &watchStream{Server: rq.Server, changes: changes, sent: begin, period: beatPeriod(rq.conns.count())}
+	w := &watchStream{Server: rq.Server, changes: changes, sent: spec.after, period: beatPeriod(rq.conns.count())}
 	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !glob.MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
-	return rq.serveDetached(w.run, watch.Close)
+	return rq.serveDetached(w.run, release)
+}
+
+const (
+	// checkHeader asks only whether a watch can begin, for a client that then adds it to a shared
+	// stream. Older nodes ignore the header and send the watch, so finding them costs no request.
+	checkHeader = "Doozer-Check"
+
+	// positionHeader has the position after which a watch begins. Only nodes that serve shared
+	// streams send it.
+	positionHeader = "Doozer-Position"
+
+	// directoryHeader says that a glob is the path of a directory, so it matches no file below that.
+	directoryHeader = "Doozer-Directory"
+)
+
+// acceptWatch answers a request with checkHeader, if the node has room for the watch.
+func (rq *request) acceptWatch(check string) error {
+	if check != "1" {
+		return badRequest("%s is %.40q, and can only be 1", checkHeader, check)
+	}
+	if err := rq.reserveWait(); err != nil {
+		return err
+	}
+	rq.w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (rq *request) isDirectory(glob store.Glob) bool {
+	path, ok := glob.Path()
+	if !ok {
+		return false
+	}
+	_, rev := rq.visible(rq.cfg.Store.View()).Stat(path)
+	return rev == store.Dir
 }
 
 // beatHeader has the milliseconds between two beats of a watch.
@@ -85,44 +115,26 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 // unknown parameters.
 const seenHeader = "Doozer-Seen"
 
-// checkSeen refuses a client that has received a change which a recovery has dropped. Without
-// seenHeader, the client may have received any change before the position where the watch begins.
-func (rq *request) checkSeen(begin watchPosition) error {
-	text := rq.r.Header.Get(seenHeader)
-	if text == "" {
-		return api.CheckSeen(rq.cfg.Store.View(), begin.lastRev())
-	}
-	rev, err := strconv.ParseUint(text, 10, 63)
-	if err != nil {
-		return badRequest("%s is %.40q, which is no revision", seenHeader, text)
-	}
-	return api.CheckSeen(rq.cfg.Store.View(), int64(rev))
-}
-
 // untilHeader names an event that ends a watch. Older nodes ignore it.
 const untilHeader = "Doozer-Until"
 
-// applyUntil makes a watch end as untilHeader asks.
-func (rq *request) applyUntil(changes *sight.Changes, begin watchPosition) error {
-	switch until := rq.r.Header.Get(untilHeader); until {
-	case "":
-		return nil
-	case "rights-change":
-		return changes.EndWithRights(rq.cfg.Store, begin.rev+1)
-	default:
-		return badRequest("%s is %.40q, and can only be rights-change", untilHeader, until)
+// readWatchSpec completes a watch from the headers. Without seenHeader, the client may have
+// received any change before the position where the watch begins.
+func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) {
+	after, err := rq.watchStart(glob, rev)
+	if err != nil {
+		return watchSpec{}, err
 	}
-}
-
-// userAt returns the rights by which a position counts changes.
-func (rq *request) userAt(p watchPosition) *rights.User {
-	if p.rules > 0 {
-		v, err := rq.cfg.Store.At(max(p.rules, p.rev+1))
-		if u := rights.UserIn(v, rq.who.Name()); err == nil && u.LatestRev() == p.rules {
-			return u
+	spec := watchSpec{glob: glob, after: after, seen: after.lastRev()}
+	if text := rq.r.Header.Get(seenHeader); text != "" {
+		seen, err := strconv.ParseUint(text, 10, 63)
+		if err != nil {
+			return spec, badRequest("%s is %.40q, which is no revision", seenHeader, text)
 		}
+		spec.seen = int64(seen)
 	}
-	return rq.who.User()
+	spec.endsWithRights, err = parseUntil(untilHeader, rq.r.Header.Get(untilHeader))
+	return spec, err
 }
 
 // watchStream sends the changes of a watch that the client may see, one event for each. It omits no
@@ -138,7 +150,7 @@ type watchStream struct {
 	beat   *time.Timer   // fires then
 
 	// durableBeats keeps revisions that a lossless recovery can drop out of the beats, since
-	// checkSeen would refuse them. A client with seenHeader gets the newest ones, which tell it that
+	// openWatch would refuse them. A client with seenHeader gets the newest ones, which tell it that
 	// its node has quorum.
 	durableBeats bool
 
@@ -191,19 +203,29 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 }
 
 func (w *watchStream) addChange(ev *store.Event) {
-	w.sent = watchPosition{rev: ev.Seqn}
-	if ev.More {
-		w.sent.rev--
-		w.sent.part, w.sent.rules = w.changes.Part()
-	}
+	w.sent = positionAfter(ev, w.changes)
+	w.encodeChange(&w.out, ev, w.sent)
+}
 
+// positionAfter returns the position after the change that was last received from a watch.
+func positionAfter(ev *store.Event, from *sight.Changes) watchPosition {
+	p := watchPosition{rev: ev.Seqn}
+	if ev.More {
+		p.rev--
+		p.part, p.rules = from.Part()
+	}
+	return p
+}
+
+// encodeChange adds the event of a change to a stream.
+func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition) {
 	kind := "set"
 	if ev.Del {
 		kind = "del"
 	}
-	data, err := w.encoded.encode(ev)
-	w.out.err = cmp.Or(w.out.err, err)
-	w.out.addChange(kind, w.sent, data)
+	data, err := s.encoded.encode(ev)
+	out.err = cmp.Or(out.err, err)
+	out.addChange(kind, id, data)
 }
 
 // AwaitShown implements sight.Receiver. Meanwhile it shows that the stream is alive.

@@ -65,8 +65,9 @@ type LimitsConfig struct {
 //
 // A new limit on watches, such as one for each user, needs these changes:
 //
-//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch and BeginWait. They skip
-//     whyNoWatch for vital watches, for pages, and for the first LimitsConfig.Waits requests.
+//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch, AdmitSharedWatch and
+//     BeginWait. They skip whyNoWatch for vital watches, for pages, and for the first
+//     LimitsConfig.Waits requests.
 //  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go
 //     and web/places.go. The user of a TCP connection can change, so each watch has to remember for
 //     whom it was counted.
@@ -87,7 +88,7 @@ type Limits struct {
 	mu      sync.Mutex
 	tcp     int // clients over TCP, without local; tcp <= most.Clients
 	local   int // clients over TCP in the places of localReserve
-	watches int // over TCP
+	watches int // over TCP, and those of AdmitSharedWatch
 	held    [places]int
 	hosts   map[netip.Addr]hostUse
 	pending [2]bounded.Set[Pending] // by Port
@@ -175,7 +176,7 @@ func (l *Limits) AdmitWatch(client Watcher) error {
 	return nil
 }
 
-// ReleaseWatch ends the count of a watch over TCP.
+// ReleaseWatch ends the count of a watch that AdmitWatch or AdmitSharedWatch has admitted.
 func (l *Limits) ReleaseWatch() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

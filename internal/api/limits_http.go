@@ -92,6 +92,18 @@ func (l *Limits) BeginWait(r *Request) error {
 	return nil
 }
 
+// AdmitSharedWatch counts a further watch of a request that waits. ReleaseWatch has to follow a nil
+// result.
+func (l *Limits) AdmitSharedWatch() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if why := l.whyNoWatch(); why != "" {
+		return l.refuse(errHTTPWatches, why)
+	}
+	l.watches++
+	return nil
+}
+
 // EndRequest frees the place of a request, if it has one. Its connection is pending again.
 func (l *Limits) EndRequest(r *Request) {
 	l.mu.Lock()

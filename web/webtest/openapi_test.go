@@ -109,8 +109,9 @@ func checkAnswer(t *testing.T, doc *openapi3.T, e *exchange) {
 		}
 	}
 
+	isStream := e.Header.Get("Content-Type") == "text/event-stream" // see checkEvent
 	answer := &openapi3filter.ResponseValidationInput{RequestValidationInput: in, Status: e.Status, Header: e.Header,
-		Options: &openapi3filter.Options{IncludeResponseStatus: true}}
+		Options: &openapi3filter.Options{IncludeResponseStatus: true, ExcludeResponseBody: isStream}}
 	if err := openapi3filter.ValidateResponse(t.Context(), answer.SetBodyBytes(e.Answer)); err != nil {
 		t.Errorf("%s: the answer to %s %s is not as documented: %v", e.Test, e.Method, e.URL, err)
 	}

@@ -1,0 +1,285 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/store"
+)
+
+// sharedStream sends the changes of many watches. Each watch has a goroutine, and they take turns
+// change by change. So neither a backlog nor a wait for the disks holds up another watch.
+type sharedStream struct {
+	*Server
+	who     *rights.Login
+	meter   *load.Meter
+	period  time.Duration // between two beats
+	watches []*sharedWatch
+
+	wake     chan struct{} // cap 1: the positions are due before the next beat
+	movedTo  atomic.Int64  // the revision at which they were last sent
+	sentAway atomic.Bool   // the stream ends with the next positions
+
+	mu    sync.Mutex // held during writes
+	out   frames
+	ended int // watches
+}
+
+// sharedWatch is a watch of a sharedStream. It is a sight.Receiver.
+type sharedWatch struct {
+	stream  *sharedStream
+	index   int // in the request
+	spec    watchSpec
+	awaited atomic.Int64 // the revision of the change that waits for the disks, or 0
+
+	// These need the mutex of the stream.
+	changes *sight.Changes // nil before the watch begins, and after its end
+	sent    watchPosition  // after the last change that the client has
+	isDue   bool           // it sends its position as soon as it is quiet
+}
+
+var errNoWatchLeft = errors.New("all watches have ended")
+
+// run sends until ctx ends, a write fails, or no watch is left.
+func (st *sharedStream) run(ctx context.Context, out frames) error {
+	st.out = out
+	st.limits.HandOver.Add(st)
+	defer st.limits.HandOver.Remove(st)
+	st.shared.Store(st, nil)
+	defer st.shared.Delete(st)
+
+	var watches sync.WaitGroup
+	defer watches.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	err := st.sendBeat()
+	for _, w := range st.watches {
+		watches.Go(func() { w.run(ctx, end) })
+	}
+
+	beat := time.NewTimer(st.period)
+	defer beat.Stop()
+	for err == nil && len(st.watches) > 0 {
+		select {
+		case <-beat.C:
+			err = st.sendBeat()
+			beat.Reset(st.period)
+		case <-st.wake:
+			err = st.sendPositions()
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	return err
+}
+
+// sendBeat sends the latest revision that the node can show, and the positions of the watches. A
+// client suspects its node if two beats have the same revision.
+func (st *sharedStream) sendBeat() error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	shown := st.cfg.Store.Offered()
+	for _, w := range st.watches {
+		if awaited := w.awaited.Load(); awaited > 0 {
+			shown = min(shown, awaited-1)
+		}
+	}
+	st.out.borrow()
+	st.out.buf = st.appendSickComment(st.out.buf)
+	st.out.addPosition(watchPosition{rev: shown})
+	st.addPositions()
+	return st.out.flush()
+}
+
+// sendPositions sends the positions between two beats. A stream that is sent away ends with them,
+// because the next node may have no earlier history. Its last event saves the client a handshake
+// at this node.
+func (st *sharedStream) sendPositions() error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	ends := st.sentAway.Load()
+	st.addPositions()
+	if ends {
+		return cmp.Or(st.out.sendEvent("leave", "", struct{}{}), errSentAway)
+	}
+	return st.out.flush()
+}
+
+func (st *sharedStream) addPositions() {
+	st.movedTo.Store(st.cfg.Store.Offered())
+	for _, w := range st.watches {
+		w.isDue = true
+		w.addPositionIfDue()
+	}
+}
+
+// SendAway implements api.Movable.
+func (st *sharedStream) SendAway() {
+	st.sentAway.Store(true)
+	st.askForPositions()
+}
+
+func (st *sharedStream) askForPositions() {
+	select {
+	case st.wake <- struct{}{}:
+	default:
+	}
+}
+
+// positionCheck is the time between two calls of keepPositions for each stream.
+const positionCheck = 250 * time.Millisecond
+
+// keepAllPositions checks the positions of all streams, until ctx ends.
+func (s *Server) keepAllPositions(ctx context.Context) {
+	for wait.Sleep(ctx, positionCheck) {
+		for st := range s.shared.Range {
+			st.(*sharedStream).keepPositions()
+		}
+	}
+}
+
+// keepPositions keeps the positions in the newest quarter of the history. A client reopens its
+// stream to add a watch, and under heavy load the history can be shorter than a beat.
+func (st *sharedStream) keepPositions() {
+	first, last := st.cfg.Store.FirstKept(), st.cfg.Store.Offered()
+	if last-st.movedTo.Load() > (last-first)/4 {
+		st.askForPositions()
+	}
+}
+
+// run sends the watch's changes, and then why it has ended. It calls endStream if that concerns
+// all watches.
+func (w *sharedWatch) run(ctx context.Context, endStream func(error)) {
+	st := w.stream
+	defer func() {
+		if why := recover(); why != nil {
+			st.logPanic("/v1/watches", why)
+			endStream(errPanic)
+		}
+	}()
+
+	why := w.follow(ctx)
+	isLoggedOut := access.LevelOf(st.who.User()) < access.Read // the client may have a newer secret
+	if ctx.Err() != nil || isLoggedOut {
+		endStream(why)
+	} else if err := w.sendEnd(why); err != nil {
+		endStream(err)
+	}
+}
+
+func (w *sharedWatch) follow(ctx context.Context) error {
+	st := w.stream
+	if w.index > 0 { // the request counts as the first watch
+		if err := st.limits.AdmitSharedWatch(); err != nil {
+			return err
+		}
+		defer st.limits.ReleaseWatch()
+		st.meter.Watches.Add(1)
+		defer st.meter.Watches.Add(-1)
+	}
+	changes, release, err := st.openWatch(ctx, st.who, w.spec)
+	if err != nil {
+		return err
+	}
+	defer release()
+
+	st.mu.Lock()
+	w.changes = changes
+	st.mu.Unlock()
+	for {
+		ev, err := changes.Receive(ctx, w, takeMax)
+		if err != nil {
+			return err
+		}
+		w.addChange(ev) // Receive returns the error of a failed write when it flushes
+	}
+}
+
+func (w *sharedWatch) addChange(ev *store.Event) {
+	st := w.stream
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	w.sent = positionAfter(ev, w.changes)
+	w.addIndex()
+	st.encodeChange(&st.out, ev, w.sent)
+}
+
+func (w *sharedWatch) sendEnd(why error) error {
+	st := w.stream
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	w.changes = nil
+	st.ended++
+	w.addIndex()
+	err := st.out.sendEvent("end", "", problemOf(why))
+	if st.ended == len(st.watches) {
+		return errNoWatchLeft
+	}
+	return err
+}
+
+// addIndex begins an event of this watch.
+func (w *sharedWatch) addIndex() {
+	out := &w.stream.out
+	out.borrow()
+	out.buf = append(strconv.AppendInt(append(out.buf, "watch: "...), int64(w.index), 10), '\n')
+}
+
+// addPositionIfDue moves the position of a quiet watch up to the revision that it is done with.
+func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
+	offered := w.stream.cfg.Store.Offered() // before Quiet
+	if !w.isDue || w.changes == nil || !w.changes.Quiet() {
+		return false
+	}
+	if offered > w.sent.rev {
+		w.sent = watchPosition{rev: offered}
+	}
+	w.isDue = false
+	w.addIndex()
+	w.stream.out.addPosition(w.sent)
+	return true
+}
+
+// AwaitShown implements sight.Receiver.
+func (w *sharedWatch) AwaitShown(ctx context.Context, ev *store.Event) error {
+	st := w.stream
+	defer w.awaited.Store(0)
+	for !st.durable.IsShown(ev.Path, ev.Seqn) {
+		w.awaited.Store(ev.Seqn)
+		if err := cmp.Or(ctx.Err(), w.Flush()); err != nil {
+			return err
+		}
+		st.diskWaits.await(ctx, st.durable, ev)
+	}
+	return nil
+}
+
+// Flush implements sight.Receiver.
+func (w *sharedWatch) Flush() error {
+	st := w.stream
+	st.keepPositions()
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.out.flush()
+}
+
+// Idle implements sight.Receiver.
+func (w *sharedWatch) Idle() (wake <-chan time.Time, err error) {
+	st := w.stream
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if w.addPositionIfDue() {
+		return nil, st.out.flush()
+	}
+	return nil, nil
+}

@@ -1,0 +1,84 @@
+package web
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/ha/doozer/internal/text/strictjson"
+	"github.com/ha/doozer/store"
+)
+
+// maxSharedWatches limits the watches of one stream, as for a TCP connection. A longer list is
+// refused.
+const maxSharedWatches = 1024
+
+// serveWatches serves many watches in one stream. The request has all their positions, so any node
+// can continue the stream, also behind a proxy.
+func (rq *request) serveWatches() error {
+	body, err := rq.readBody(store.LargestValue)
+	if err != nil {
+		return err
+	}
+	specs, err := parseWatches(body)
+	if err != nil {
+		return err
+	}
+	if err := rq.limits.HandOver.Check(); err != nil {
+		return err
+	}
+
+	st := &sharedStream{
+		Server: rq.Server, who: rq.who, meter: connOf(rq.r).meter(),
+		period: beatPeriod(rq.conns.count()), wake: make(chan struct{}, 1),
+	}
+	for i, spec := range specs {
+		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after})
+	}
+	rq.w.Header().Set(beatHeader, strconv.FormatInt(st.period.Milliseconds(), 10))
+	return rq.serveDetached(st.run, func() {})
+}
+
+// parseWatches reads a list of watches from JSON.
+func parseWatches(body []byte) (specs []watchSpec, err error) {
+	var objects []json.RawMessage
+	if err := strictjson.Read(body, map[string]any{"watches": &objects}); err != nil {
+		return nil, badRequest("the body is no list of watches: %v", err)
+	}
+	if objects == nil {
+		return nil, badRequest(`the body has no list "watches"`)
+	}
+	if len(objects) > maxSharedWatches {
+		return nil, badRequest("a stream has at most %d watches, not %d", maxSharedWatches, len(objects))
+	}
+
+	for i, object := range objects {
+		spec, err := parseWatch(object)
+		if err != nil {
+			return nil, badRequest("watch %d: %s", i, problemOf(err).Detail)
+		}
+		specs = append(specs, spec)
+	}
+	return specs, nil
+}
+
+func parseWatch(object []byte) (spec watchSpec, err error) {
+	var glob, after, until string
+	keys := map[string]any{"glob": &glob, "after": &after, "seen": &spec.seen, "until": &until}
+	if err := strictjson.Read(object, keys); err != nil {
+		return spec, err
+	}
+	if spec.seen < 0 {
+		return spec, fmt.Errorf("seen is %d, which is no revision", spec.seen)
+	}
+	spec.after, err = parsePosition(after)
+	if err != nil {
+		return spec, fmt.Errorf("after is %.40q, which is neither a revision nor the id of an event", after)
+	}
+
+	var badGlob error
+	spec.glob, badGlob = store.CompileGlob(glob)
+	spec.endsWithRights, err = parseUntil("until", until)
+	return spec, cmp.Or(badGlob, err)
+}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -119,8 +120,8 @@ func (r *relays) sendRefusal(conn net.Conn, answer string) {
 		if err != nil {
 			return
 		}
-		path = request.URL.Path
-		_, _ = io.Copy(io.Discard, request.Body) // the client may have left
+		path = strings.Replace(request.URL.Path, "/v1/watches", "/v1/watch", 1) // a client may use either
+		_, _ = io.Copy(io.Discard, request.Body)                                // the client may have left
 		_, _ = io.WriteString(conn, answer)
 	}
 	r.mu.Lock()

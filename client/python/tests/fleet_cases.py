@@ -156,6 +156,14 @@ def check_loading(node: Node, _: Path) -> None:
             assert texts(mirror) == node.files and len(node.requests) == requests, node.requests
 
 
+def check_beat_after_change(node: Node, _: Path) -> None:
+    """A beat with the id of the latest change is no sign of a node that is behind."""
+    with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
+        node.watches[-1].put(f": up to here\nid: {node.change('/m/a', '2')}\n\n")
+        mirror.wait(node.change("/m/a", "3"))
+        assert len(node.requests) == 2, node.requests
+
+
 def check_refused_watch(node: Node, _: Path) -> None:
     """A mirror is not returned without its watch."""
     node.refusals["/v1/watch"] = FULL
@@ -588,7 +596,7 @@ def main() -> None:
     copies += check_rejected_states, check_hidden_files, check_copy_survives, check_other_file
     if "ON_LOOP" not in globals():  # see on_loop.py
         copies += check_daemon, check_close_during_read, check_forked_worker
-    for check in (check_loading, check_refused_watch, check_watch_refused_later, check_rights, *copies):
+    for check in (check_loading, check_beat_after_change, check_refused_watch, check_watch_refused_later, check_rights, *copies):
         with Node() as node, tempfile.TemporaryDirectory() as folder:
             check(node, Path(folder, "copy.json"))
     print("all is well")

@@ -28,6 +28,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.state = state  # near, far or cut off
         self.asked: list[str] = []  # the paths, without those of probes
         self.probes = 0
+        self.is_sick = False
         self.events: queue.Queue[str] = queue.Queue()  # for the latest watch; "" ends it
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -48,12 +49,14 @@ class Answer(http.server.BaseHTTPRequestHandler):
             if node.state == "far":
                 self.rfile.read()
                 return
-        else:
+        elif path != "/v1/access":
             node.asked.append(path)
             time.sleep(0.01)  # so the answer does not show that the node is within the usual margin
         is_watch = path == "/v1/watch" and node.state != "cut off"
         self.send_response(503 if node.state == "cut off" else 200)
         self.send_header("Content-Type", "text/event-stream" if is_watch else "application/json")
+        if node.is_sick and path != "/readyz":
+            self.send_header("Doozer-Sick", "0")
         self.end_headers()
         if not is_watch:
             self.wfile.write(b'{"error": "OTHER", "rev": 5, "files": []}')
@@ -125,6 +128,29 @@ def check_way_back() -> None:
         assert (own.asked, next_nearest.asked, far.asked, mirror.problem) == (["/v1/watch"], ["/v1/watch"], [], None)
 
 
+def check_sick_node() -> None:
+    """A client stays at a sick node while the others are sick or far. Then it moves with its mirror, which notices nothing."""
+    own, sick, other = nodes = [Node("near"), Node("far"), Node("far")]
+    db, revs = doozer.Client([node.url for node in nodes], timeout=600), iter(range(6, 10_000))
+    choice = db.nodes.choice
+
+    def beat() -> None:
+        own.events.put(f": sick 0\n: up to here\nid: {next(revs)}\n\n")
+        choice._look_pause = 0.05
+        assert mirror.problem is None
+
+    with db.mirror("/*") as mirror:
+        own.is_sick = sick.is_sick = True
+        sick.state = other.state = "near"
+        choice._ring, choice._margin, choice._is_nearer = [0, 1, 2], 600, lambda _, node: node == 2
+        repeat(beat, until=lambda: other.probes > 3)
+        assert choice.first == 0 and not sick.asked and not other.asked
+        del choice._is_nearer
+        repeat(beat, until=lambda: other.asked)
+        db.walk("/*")
+        assert (sick.asked, other.asked) == ([], ["/v1/watch", "/v1/walk"])
+
+
 def check_late_answers() -> None:
     """A client stays at its node when that answers late, and another one is no quicker than it has been."""
     own, other = Node("near"), Node("far")
@@ -158,7 +184,7 @@ def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _choice.SURVEY_TIME = vars(sys.modules["doozer._nodes"])["SURVEY_TIME"] = 60
-    for check in (check_rule, check_first_request, check_no_probes, check_way_back, check_late_answers):
+    for check in (check_rule, check_first_request, check_no_probes, check_way_back, check_sick_node, check_late_answers):
         check()
     asyncio.run(check_close(), debug=False)  # that would report the skipped time
     print("all is well")

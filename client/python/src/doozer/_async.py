@@ -203,6 +203,7 @@ class AsyncClient(RegisteringClient, _Closing):
         async def close_all() -> None:
             await self._tasks.stop_jobs(OPEN_JOB)
             await asyncio.gather(*[opened.close() for opened in self._opened])
+            await self._sharing.settle()
             await self._tasks.stop_jobs(LOOK_JOB)
             await self._tasks.stop_jobs(HANDSHAKE_JOB)
             self._nodes.close_idle()
@@ -211,9 +212,9 @@ class AsyncClient(RegisteringClient, _Closing):
 
 
 class _Changes(_Closing):
-    """Changes for async for. They need no task: the reader's task receives them.
+    """Changes for async for.
 
-    Only within async with does the connection outlast a cancelled read. Otherwise nobody might close it, so the next read connects again.
+    Only within async with, or for other watches, does the stream outlast a cancelled read. Otherwise nobody might close it, so the next read connects again.
     No change is lost in either case.
     """
 
@@ -237,7 +238,8 @@ class _Changes(_Closing):
             change = await self._source._next()
         except BaseException:
             if not self._is_entered:
-                self._source._drop()
+                self._source._rest()
+                await self._source._client._sharing.settle()
             raise
         finally:
             self._is_read = False
@@ -249,6 +251,7 @@ class _Changes(_Closing):
         """End the changes, also for a task that waits for the next one."""
         self._source._interrupt()
         self._source._drop()
+        await self._source._client._sharing.settle()
         await asyncio.sleep(0)  # asyncio closes the socket in its next turn
 
     aclose = close  # for contextlib.aclosing

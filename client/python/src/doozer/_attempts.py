@@ -45,6 +45,7 @@ class Attempts:
     def __init__(self, runtime: Runtime, backoff: Backoff | None = None) -> None:
         self.backoff = backoff  # None: each request has pauses of its own
         self.in_background = False  # they continue a watch that has begun
+        self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
         self.abandoned = Flag(runtime)  # nothing more is sent
         self.connection: Connection | None = None  # that of the attempt which waits for its answer
         self.unanswered = 0  # attempts whose outcome is unknown: a node may still carry them out

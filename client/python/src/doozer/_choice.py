@@ -11,10 +11,12 @@ from typing import Callable
 from ._crowd import Crowd
 from ._runtime import Runtime, Work
 from ._survey import survey, try_to_spawn
-from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SURVEY_TIME
+from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SURVEY_TIME
 
 LOOK_JOB = "doozer-look"  # the name of the thread or task of such a look
 POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
+
+Question = Callable[[int, float], Work[bool]]  # to a node, within so many seconds
 
 
 class Choice:
@@ -23,12 +25,15 @@ class Choice:
     It has no lock, and each wait has a deadline. So it also works in a forked process, or in the next event loop.
     """
 
-    def __init__(self, runtime: Runtime, count: int, probe: Callable[[int], Work[bool]], confirm: Callable[[int, float], Work[bool]] | None, margin: float) -> None:
+    def __init__(self, runtime: Runtime, count: int, probe: Callable[[int], Work[bool]], confirm: Question | None, is_healthy: Question, margin: float) -> None:
         """A node is as near as another one if its probe takes at most margin seconds longer.
 
-        If a probe does not show that a node is ready, confirm asks the winner that, within so many seconds.
+        If a probe does not show that a node is ready, confirm asks the winner that. is_healthy precedes each move from a node that works.
         """
         self._runtime, self._probe, self._confirm, self._margin = runtime, probe, confirm, margin
+        self._is_healthy = is_healthy
+        self._sick: set[int] = set()  # by their latest answers
+        self._flees = False  # the next look is planned because the first node is sick
         self.crowd = Crowd()
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
@@ -82,7 +87,7 @@ class Choice:
     def begin_with(self, node: int) -> None:
         """Let requests begin with a node."""
         if node != self.first and node in self._ring:
-            self.first = node
+            self.first, self._flees = node, False
             self._plan_look(FIRST_LOOK)
 
     def note_failure(self, node: int) -> None:
@@ -98,17 +103,34 @@ class Choice:
         if took < self._margin:
             self._near.add(node)
 
-    def look_around(self) -> None:
-        """Look for a nearer node in the background, if the first one is far and the time for that has come."""
-        if self.first == self._winner and self.first in self._near:
+    def note_sickness(self, node: int, spread: float | None) -> None:
+        """Note that a node is sick, and that its clients should leave within spread seconds. None: it is healthy."""
+        if spread is None:
+            self._sick.discard(node)
+        else:
+            self._sick.add(node)
+        if node != self.first:
             return
-        if time.monotonic() >= self._look_at and self._quickest[self.first] > self._margin and len(self._ring) > 1:
-            self._plan_look(min(2 * self._look_pause, LAST_LOOK))
-            try_to_spawn(self._runtime, self._look(), LOOK_JOB)
+        if spread is not None and not self._flees:
+            self._look_pause, self._look_at = SICK_LOOK / 2, time.monotonic() + random.uniform(0, min(spread, LAST_LOOK))
+        self._flees = spread is not None
 
-    def is_too_far(self, node: int) -> bool:
-        """Return whether a watch should leave a node for the first one."""
-        return self.first == self._winner and self._is_nearer(self.first, node)
+    def is_sick(self, node: int) -> bool:
+        """Return whether a majority of the members called a node sick when it last answered."""
+        return node in self._sick
+
+    def look_around(self) -> None:
+        """Look for a better node in the background, if the first one is sick or far, and the time for that has come."""
+        is_near = (self.first == self._winner and self.first in self._near) or self._quickest[self.first] <= self._margin
+        if (self._flees or not is_near) and time.monotonic() >= self._look_at and len(self._ring) > 1:
+            self._plan_look(min(2 * self._look_pause, LAST_LOOK))
+            try_to_spawn(self._runtime, self._flee() if self._flees else self._look(), LOOK_JOB)
+
+    def should_leave(self, node: int) -> bool:
+        """Return whether a stream should leave a working node for the first one."""
+        if self.is_sick(self.first):
+            return False
+        return self.is_sick(node) or (self.first == self._winner and self._is_nearer(self.first, node))
 
     def _is_nearer(self, node: int, other: int) -> bool:
         return self._quickest[node] + self._margin < self._quickest[other]
@@ -117,9 +139,35 @@ class Choice:
         """Move only to a node that beats the best time of the first one. So answers that are late by chance soon stop causing moves."""
         first = self.first
         winner = await self._survey(len(self._ring) * SURVEY_TIME, in_use=first)
-        if winner is not None and self.first == first and (winner == first or self._is_nearer(winner, first)):
+        if winner == first == self.first:
             self._winner = winner
-            self.begin_with(winner)
+        elif winner is not None and self._is_nearer(winner, first):
+            await self._move_if_healthy(first, winner)
+
+    async def _flee(self) -> None:
+        """Move from a sick node to a healthy one that is about as near. Only such a one gets a handshake."""
+        sick, *others = self.order()
+        await self._measure([sick])
+        while self.first == sick and self._flees and (winner := await self._measure(others)) is not None:
+            if self._is_nearer(sick, winner):
+                return
+            if self._confirm is None or await self._confirm(winner, SURVEY_TIME + self.crowd.extra_time):
+                await self._move_if_healthy(sick, winner)
+            others.remove(winner)
+
+    async def _measure(self, nodes: list[int]) -> int | None:
+        """Return a near one of some nodes, and note its distance."""
+        found = await survey(self._runtime, self._probe, nodes, self._margin, SURVEY_TIME)
+        if found is None:
+            return None
+        winner, took = found
+        self._quickest[winner] = min(self._quickest[winner], took)
+        return winner
+
+    async def _move_if_healthy(self, old: int, new: int) -> None:
+        if await self._is_healthy(new, SURVEY_TIME + self.crowd.extra_time) and self.first == old:
+            self._winner = new
+            self.begin_with(new)
 
     async def _survey(self, timeout: float, in_use: int | None = None) -> int | None:
         """Return a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation."""

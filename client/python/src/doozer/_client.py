@@ -14,6 +14,7 @@ from ._errors import DoozerError, NotFound, error_of
 from ._nodes import Answer, Nodes, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
+from ._sharing import Sharing
 from ._values import ANY, Value, check_glob, condition, decode, encode, lifetime_text, value_in
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
@@ -98,6 +99,7 @@ class BaseClient:
         weakref.finalize(self, self._nodes.close_idle)
         self.timeout: float = timeout
         self._seen_changes: SeenChanges = SeenChanges()
+        self._sharing: Sharing = Sharing(self._nodes, runtime, timeout)
 
     async def _read_file(self, path: str, query: Query) -> tuple[Answer, int]:
         """Return the answer about a file, and the file's revision."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import socket
 import ssl
+from typing import Callable
 
 from ._lookup import Lookup
 from ._runtime import Connection
@@ -24,7 +25,7 @@ class BlockingConnection(Connection):
         self._socket = _connect(host, port, timeout)
         if tls is not None:
             try:
-                self._socket = tls.wrap_socket(self._socket, server_hostname=tls_name(host), do_handshake_on_connect=False)
+                self._socket = _wrap(self._socket, tls, tls_name(host))
             except BaseException:
                 self._socket.close()
                 raise
@@ -74,6 +75,14 @@ class BlockingConnection(Connection):
     def __del__(self) -> None:
         if hasattr(self, "_socket"):  # a watch that was not closed; otherwise there was no connection
             self.close()
+
+
+def _wrap(plain: socket.socket, tls: ssl.SSLContext, name: str) -> socket.socket:
+    """Add TLS to a socket. A context from before gevent has patched ssl can no longer make one, but gevent's socket can use it."""
+    if ssl.SSLSocket.__module__.startswith("gevent.") and not isinstance(tls, ssl.SSLContext):
+        patched: Callable[..., socket.socket] = ssl.SSLSocket
+        return patched(sock=plain, server_hostname=name, do_handshake_on_connect=False, _context=tls)
+    return tls.wrap_socket(plain, server_hostname=name, do_handshake_on_connect=False)
 
 
 def _connect(host: str, port: int, timeout: float) -> socket.socket:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import logging
 import ssl
 import string
 import time
@@ -12,6 +13,8 @@ from urllib.parse import quote, urlsplit
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
 from ._threads import Threads, run_blocking
+
+log = logging.getLogger(__package__)
 
 MAX_REASON = 500  # characters of a reason in the tree
 MAX_TEXT = 300  # bytes of an answer that are read, for the reason
@@ -124,7 +127,9 @@ class Health:
 class Monitor:
     """Checks a service in a job of its own, until it is closed."""
 
-    def __init__(self, check: HealthCheck, changed: Callable[[], None], runtime: Runtime) -> None:
+    def __init__(self, path: str, check: HealthCheck, changed: Callable[[], None], runtime: Runtime) -> None:
+        self._path = path
+        self._is_logged = False  # the log has said why the service is unhealthy
         self._health = Health(check)
         self._changed = changed
         self._runtime = runtime
@@ -149,6 +154,9 @@ class Monitor:
             before = self.reason
             self._health.note(await self._check_once(), time.monotonic())
             if self.reason != before:
+                if self.reason is not None and not self._is_logged and not self._closed.is_set:
+                    log.warning("%s is unhealthy, so it is not listed: %s", self._path, self.reason)
+                self._is_logged = self.reason is not None
                 self._changed()
             await self._closed.wait(self._health.pause())
 

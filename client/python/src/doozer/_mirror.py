@@ -163,6 +163,7 @@ class BaseMirror:
         except BaseException as why:
             if self._watch is not None:
                 self._watch._drop()
+                await self._client._sharing.settle()
             if isinstance(why, Denied) and self._saver is not None:
                 await self._saver.discard(why.cluster)
             raise
@@ -525,6 +526,7 @@ class BaseMirror:
             watch._interrupt()
         if self._job is not None:
             await self._job.stop()
+        await self._client._sharing.settle()
         if self._saver is not None:
             await self._saver.close()
 

@@ -21,18 +21,21 @@ from ._attempts import Attempts, Backoff
 from ._choice import Choice
 from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable, error_of
-from ._failover import FINAL, Failover, Failure
+from ._failover import Failover, Failure
 from ._http import Response, exchange
 from ._lookup import Lookup
 from ._pool import Lane, Pool
 from ._runtime import Connection, Flag, Runtime, Work
-from ._timeouts import BEAT, CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
+from ._stream import NoAnswer, Stream
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 Query = Mapping[str, Union[str, int, None]]
 T = TypeVar("T")
 
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
+WATCHES = "/v1/watches"
+CHECK = "Doozer-Check"  # with this header, only older nodes answer a watch with a stream
 
 _FORCED = "Doozer-Forced"  # requests repeat the greatest value of this header, so that a superseded cluster refuses them
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
@@ -87,9 +90,14 @@ class Request(NamedTuple):
     node: int | None = None  # the only one that gets the request: once, and with all the time
     secret: str | None = None  # of this attempt
 
+    @property
+    def keeps_connection(self) -> bool:
+        """Whether the answer is expected to occupy its connection for good."""
+        return self.is_stream and CHECK not in self.headers
+
     def lane_in(self, pool: Pool) -> Lane:
         """Return the lane in which the request takes its turn."""
-        if self.is_stream or self.query.get("wait"):
+        if self.keeps_connection or self.query.get("wait"):
             return pool.waits
         return pool.renewals if self.method == "PUT" and self.path.startswith("/v1/sessions/") else pool.requests
 
@@ -102,10 +110,6 @@ class Request(NamedTuple):
             return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
         wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0
         return wait + max(1.0, (self.timeout - wait) / 3)
-
-
-class NoAnswer(Exception):
-    """What came is not the answer of a node. Often a proxy says so that it has lost the node."""
 
 
 class Nodes:
@@ -132,10 +136,10 @@ class Nodes:
         self.user = "" if secret is None else user_of(secret_in(secret))
         if any(node.tls for node in self._nodes):  # handshakes are costly, so only the nearest node gets one
             self._trips = 1  # of a probe
-            self.choice = Choice(runtime, len(self._nodes), self._accepts, self._confirm, NEAR)
+            self.choice = Choice(runtime, len(self._nodes), self._accepts, self._confirm, self._is_healthy, NEAR)
         else:
             self._trips = 2  # TCP, and the request
-            self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, 2 * NEAR)
+            self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, self._is_healthy, 2 * NEAR)
         self.crowd = self.choice.crowd
         self.served_at = float("-inf")  # when a request last had a result
 
@@ -214,7 +218,7 @@ class Nodes:
         """Return an idle connection to a node, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
         pool = self._pool_of(index)
         try:
-            connection, is_fresh = pool.take(request.is_stream)
+            connection, is_fresh = pool.take(request.keeps_connection)
             if connection is not None and not is_fresh and not request.repeatable:
                 answer = await self._ping(index, connection, "/livez", timeout)
                 connection = connection if answer.frees_connection else None
@@ -269,14 +273,17 @@ class Nodes:
 
     async def _confirm(self, index: int, timeout: float) -> bool:
         """Return whether reads and writes work at a node. The next request can use the connection."""
-        pool = self._pool_of(index)
+        pool, turn = self._pool_of(index), Flag(self._runtime)
         try:
+            await pool.turns.enter(turn, timeout / 4)  # a renewal may have begun a handshake there
             answer = await self._ping(index, pool.take()[0] or await self._dial(index, timeout, timeout), "/readyz", timeout)
+            if answer.frees_connection:
+                await pool.keep(answer.connection)
+            return answer.status == 200
         except (OSError, http.client.HTTPException):
             return False
-        if answer.frees_connection:
-            await pool.keep(answer.connection)
-        return answer.status == 200
+        finally:
+            pool.turns.leave(turn)
 
     async def _is_ready(self, index: int) -> bool:
         """Return whether reads and writes work at a node without TLS. The answer needs no other node, so its time shows the distance."""
@@ -294,7 +301,22 @@ class Nodes:
             if connection is not None:
                 connection.close()
 
-    async def open(self, path: str, query: Query, headers: Mapping[str, str], timeout: float, silence: float, attempts: Attempts) -> Stream:
+    async def _is_healthy(self, index: int, timeout: float) -> bool:
+        """Return whether a node answers, and is not sick. Only a request with a secret learns that."""
+        try:
+            await self.ask("GET", "/v1/access", {"path": "/"}, timeout=timeout, node=index)
+        except DoozerError as why:
+            if isinstance(why, OUTAGES):
+                return False
+        return not self.choice.is_sick(index)
+
+    def note_sickness(self, index: int, told: str | None) -> None:
+        """Note what an answer or a beat says about its node: nothing, or over how many milliseconds the clients should leave."""
+        self.choice.note_sickness(index, int(told) / 1000 if told and told.isdecimal() else None)
+
+    async def open(
+        self, path: str, query: Query, headers: Mapping[str, str], timeout: float, silence: float, attempts: Attempts, body: bytes | None = None
+    ) -> Stream:
         """Return a stream of events from the first node that sends one within timeout seconds.
 
         Later reads from the stream fail if nothing comes for silence seconds.
@@ -302,15 +324,17 @@ class Nodes:
         sent, secret = self._latest_forced, self._secret
 
         async def begin(answer: Response, node: int) -> Stream:
-            if answer.headers.get_content_type() != "text/event-stream":
-                raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
             known = max(sent, answer.headers.get(_FORCED, ""))
             stream = Stream(answer, node, lambda: self._latest_forced > known, secret)
+            if stream.is_only_checked and stream.position:
+                return stream
+            if answer.headers.get_content_type() != "text/event-stream":
+                raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
             await stream.await_first()
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
 
-        return await self._send(Request("GET", path, query, headers, None, timeout, True, is_stream=True), begin, attempts)
+        return await self._send(Request("GET" if body is None else "POST", path, query, headers, body, timeout, True, is_stream=True), begin, attempts)
 
     async def ask(
         self,
@@ -415,11 +439,13 @@ class Nodes:
     async def _attempt(self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
         url, pool = self._nodes[index].url, self._pool_of(index)
-        lane, ticket = request.lane_in(pool), Flag(self._runtime)
+        lane, ticket, turn = request.lane_in(pool), Flag(self._runtime), Flag(self._runtime)
         share = request.timeout / min(3, len(self.choice.order()))  # so other nodes have time left
         connection: Connection | None = None
         begun = time.monotonic()
         try:
+            if attempts.queue_time:
+                await pool.turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
             is_admitted = await lane.enter(ticket, min(failover.end - begun, share, MAX_WAIT))
             failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
@@ -446,13 +472,14 @@ class Nodes:
             return Failure("not sent" if connection is None else "unknown", error)
         finally:
             lane.leave(ticket)
+            pool.turns.leave(turn)
 
     async def _exchange(
         self, index: int, connection: Connection, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts
     ) -> T | Failure:
         """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
         url, pool = self._nodes[index].url, self._pool_of(index)
-        headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.is_stream else "keep-alive", **request.headers}
+        headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
         if request.secret is not None:
             headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{request.secret}".encode()).decode())
         if forced := self._latest_forced:
@@ -467,6 +494,7 @@ class Nodes:
             answer = await exchange(connection, request.method, _target(request.path, request.query), headers, request.body)
             pool.answered_at = time.monotonic()
             self._note_forced(answer.headers.get(_FORCED, ""))
+            self.note_sickness(index, answer.headers.get("Doozer-Sick"))
             if answer.status // 100 != 2:
                 error = _error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
@@ -475,81 +503,16 @@ class Nodes:
             result = await read(answer, index)
             self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
             self.served_at = time.monotonic()
-            is_free, is_streaming = answer.frees_connection, request.is_stream
+            is_free, is_streaming = answer.frees_connection, request.is_stream and answer.status != 204
             attempts.unanswered -= 1
             return result
         finally:
             attempts.connection = None
             # After abandonment, another thread may be about to stop the connection.
-            if is_free and not request.is_stream and not attempts.abandoned.is_set:
+            if is_free and not is_streaming and not attempts.abandoned.is_set:
                 await pool.keep(connection)
             elif not is_streaming:
                 connection.close()
-
-
-class Stream:
-    """A stream of events. Each event has its fields. A comment can come with an id alone."""
-
-    def __init__(self, answer: Response, node: int, is_outdated: Callable[[], bool], secret: str | None = None) -> None:
-        self.secret = secret  # of the client, when the stream was requested
-        self._answer = answer
-        self._is_outdated = is_outdated  # its cluster may be superseded
-        self.node = node  # its index
-        named = answer.headers.get("Doozer-Beat-Ms", "")
-        self.beat = int(named) / 1000 if named.isdecimal() else BEAT  # seconds between two events at most
-        self._buffer = bytearray()
-        self._event: dict[str, str] = {}  # the fields so far
-        self._first: dict[str, str] | None = None
-
-    def allow_silence(self, seconds: float) -> None:
-        """Let next_event raise socket.timeout if nothing comes for so long. The stream stays usable then."""
-        self._answer.connection.silence = seconds
-
-    async def await_first(self) -> None:
-        """Wait for the first event, and keep it for next_event."""
-        first = await self._read_event()
-        if first is None or first.get("event") == "end" and final_error_in(first) is None:
-            raise NoAnswer("the stream has ended at once")
-        self._first = first
-
-    async def next_event(self) -> dict[str, str] | None:
-        """Return the next event, or None at the end. Cancellation loses nothing."""
-        if self._first is not None:
-            first, self._first = self._first, None
-            return first
-        event = await self._read_event()
-        return None if self._is_outdated() else event
-
-    async def _read_event(self) -> dict[str, str] | None:
-        while True:
-            while (end := self._buffer.find(b"\n")) < 0:
-                part = await self._answer.read_part()
-                if not part:
-                    return None
-                self._buffer += part
-            name, colon, value = self._buffer[:end].decode().rstrip("\r").partition(":")
-            del self._buffer[: end + 1]
-            if name:
-                self._event[name] = value.removeprefix(" ")
-            elif not colon:
-                event, self._event = self._event, {}
-                return event
-
-    def stop(self) -> None:
-        """Let a read in another thread or task end."""
-        self._answer.connection.stop()
-
-    def close(self) -> None:
-        self._answer.connection.close()
-
-
-def final_error_in(end: dict[str, str]) -> DoozerError | None:
-    """Return the error in the last event of a watch if all nodes would send it. Otherwise another node may continue the watch."""
-    try:
-        told = json.loads(end["data"])
-        return error_of(FINAL[told["reason"]], told["error"], str(told.get("detail", "")), told["reason"])
-    except (ValueError, KeyError, TypeError):
-        return None
 
 
 def _node(url: str, tls: ssl.SSLContext | None) -> Node:
@@ -590,6 +553,8 @@ def _error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError
     detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
     if answer.status >= 500:
         raise NoAnswer(detail)
+    if path == WATCHES:  # a proxy may allow only GET, or only the routes that it knows
+        return DoozerError(detail, "OTHER", answer.status) if answer.status in (401, 403, 404, 405, *_TOO_LARGE) else Unavailable(detail)
     if path.startswith("/v1/") and answer.status not in _TOO_LARGE:  # elsewhere, nodes send errors as text
         return Unavailable(detail)
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)

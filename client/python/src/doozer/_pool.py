@@ -64,6 +64,7 @@ class Pool:
         self.requests = Lane(LANE_WIDTH)
         self.renewals = Lane(LANE_WIDTH)  # so no amount of other work costs a session
         self.waits = Lane(inf)  # with a limit, those that wait for a lock could keep out the one whose turn it is
+        self.turns = Lane(1)  # see Attempts.queue_time
         self._idle: deque[tuple[float, Connection]] = deque()  # each with the end of its latest answer, the oldest first
         self._unfinished: deque[Connection] = deque()  # at most one, whose handshake has outlasted its request
         self._failed_dials = 0  # in a row

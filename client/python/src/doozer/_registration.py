@@ -79,7 +79,7 @@ class BaseRegistration:
         if health is not None:
             if not isinstance(health, HealthCheck):
                 raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
-            self._monitor = Monitor(health, self._wake.set, self._runtime)
+            self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
         try:
             if not background:
                 await self._write_first()
@@ -194,14 +194,15 @@ class BaseRegistration:
             await (self._repair() if self._rev else self._write())
         if self._watcher is None and self._written is not None:
             watch = BaseWatch(self.client, self._written[0], self._rev + 1)
+            watch._skip_check(self._rev)
             self._watcher = self._runtime.spawn(self._await_change(watch), "doozer-registration-watch"), watch
 
     async def _await_change(self, watch: BaseWatch) -> None:
-        """Ask for a repair when the file has changed, or may have. During an outage only the session sends requests."""
+        """Ask for a repair when the file has changed, or may have. A stream of its own waits for the session's renewals."""
         stopped = watch._attempts.abandoned
         try:
             while not stopped.is_set and await watch._advance() is None:
-                while watch._stream is None and not await stopped.wait(random.uniform(*RECONNECT_PAUSE)):
+                while watch._is_lost and not await stopped.wait(random.uniform(*RECONNECT_PAUSE)):
                     if self._session is not None and self._session._problem is None:
                         break
         except DoozerError as why:
@@ -217,6 +218,7 @@ class BaseRegistration:
         if watcher is not None:
             watcher[1]._interrupt()
             await watcher[0].stop()
+        await self.client._sharing.settle()
 
     async def _end(self) -> None:
         """End the jobs and the session. Each write checks the session, so none that is under way lists the server again."""

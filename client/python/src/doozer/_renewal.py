@@ -13,7 +13,7 @@ from ._errors import DoozerError
 from ._nodes import Nodes
 from ._runtime import Flag, Job, Runtime, Signal
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, LONGEST_ATTEMPT
+from ._timeouts import CLOCK_CHECK, LONGEST_ATTEMPT, QUEUE_TIME
 
 BALANCED = 3  # open renewals at an only address, which may be a load balancer
 
@@ -153,6 +153,8 @@ class Renewer:
         if step.action == "hedge" and self._is_balanced:
             self._nodes.close_idle()  # they may lead to the same dead machine
         renewal = _Renewal(node, Attempts(session._runtime))
+        if step.action == "send":
+            renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)
         self._jitter = random.random()
         renewal.job = try_to_spawn(session._runtime, self._send(renewal, max(lease, LONGEST_ATTEMPT)), "doozer-renewal")

@@ -99,6 +99,9 @@ class Job(Protocol):
 class Runtime(Protocol):
     """Threads, or asyncio."""
 
+    def scope(self) -> object:
+        """Return what identifies the process and the event loop of the caller. A job serves no other one."""
+
     def signal(self) -> Signal:
         """Return a new signal."""
 

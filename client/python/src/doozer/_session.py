@@ -9,12 +9,14 @@ import os
 import socket
 import sys
 import time
+from functools import partial
 from math import ceil, inf
 from typing import Any, Callable, Literal, NamedTuple, get_args
 
 from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
 from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
+from ._lock_guard import LockGuard
 from ._nodes import Query, file_url
 from ._renewal import Renewer, now as _now
 from ._runtime import Flag, Job
@@ -24,10 +26,11 @@ from ._values import ANY, MISSING, Value, encode, wait_limit, value_in
 
 log = logging.getLogger(__package__)
 
-MAX_LOOKS = 20  # reads a second with which a session checks its locks, if it holds several
+MAX_LOOKS = 20  # reads a second with which a session checks the locks that the shared stream does not carry
 PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
 LINKS = "/ctl/link"  # has a file for each file of a session
+TAKEN = "another session has the lock"
 
 SessionState = Literal["alive", "in doubt", "ended"]
 
@@ -43,6 +46,10 @@ def _widen_glob(glob: str, path: str) -> str:
     if glob in ("", path):
         return path
     return os.path.commonprefix([glob, path]).rpartition("/")[0] + "/**"
+
+
+def _why_locked(told: dict[str, Any]) -> str:
+    return f"{told['obstacle']} is in the way: a lock or an election needs a directory of its own" if "obstacle" in told else TAKEN
 
 
 class BaseSession:
@@ -169,7 +176,7 @@ class BaseSession:
         """Watch the held locks, and delete the places that are left."""
         while not await self._ended.wait(min(self._lease / 3, CLOCK_CHECK)):
             if self._held and (self._watcher is None or await self._watcher[0].join(0)):
-                self._begin_watcher()  # only now, so that a short lock costs no connection
+                self._begin_watcher()  # only now, so that a short lock costs no handshake
             with contextlib.suppress(DoozerError):  # the next turn tries again
                 await self._resolve_doubts()
                 await self._delete_places()
@@ -186,17 +193,47 @@ class BaseSession:
             job, attempts = self._watcher
             attempts.interrupt()
             await job.stop()
+            await self.client._sharing.settle()
 
     async def _watch_locks(self, attempts: Attempts) -> None:
-        """End each lock whose file another program deletes or writes. Several locks share one connection, and are read in turn."""
-        while self.alive and (held := self._held.copy()):
-            for path, token in held.items():
-                with contextlib.suppress(DoozerError):  # in an outage, the lease ends the lock
-                    holder = await read_leader(self.client, path, token if len(held) == 1 else None, attempts)
-                    if holder is None or holder.token != token:
-                        self._lose(path, token)
-                if await attempts.abandoned.wait(1 / min(len(held), MAX_LOOKS)):
-                    return
+        """End each lock whose file another program deletes or writes. Locks that the shared stream does not carry are read in turn."""
+        guards: dict[tuple[str, int], LockGuard] = {}
+        try:
+            while self.alive and not attempts.abandoned.is_set and (held := self._held.copy().items()):
+                if self.client._sharing.is_offered:
+                    guards.update({(path, token): self._guard(path, token, token) for path, token in held - guards.keys()})
+                for released in guards.keys() - held:
+                    guards.pop(released).leave()
+
+                unguarded = [lock for lock in held if lock not in guards or guards[lock].has_ended]
+                for path, token in unguarded:
+                    with contextlib.suppress(DoozerError):  # in an outage, the lease ends the lock
+                        if guard := await self._read_lock(path, token, attempts):
+                            guards[path, token] = guard
+                    await attempts.abandoned.wait(1 / min(len(unguarded), MAX_LOOKS))
+                if not unguarded:
+                    await attempts.abandoned.wait(CLOCK_CHECK)
+        finally:
+            for guard in guards.values():
+                guard.leave()
+
+    def _guard(self, path: str, token: int, after: int) -> LockGuard:
+        guard = LockGuard(f"{path}/{self.name}-http", token, after, partial(self._lose, path, token))
+        self.client._sharing.add(guard)
+        return guard
+
+    async def _read_lock(self, path: str, token: int, attempts: Attempts) -> LockGuard | None:
+        """End a lock that has another holder. Otherwise guard it from now on, or else wait a while for its loss if it is the only one."""
+        rev = 0
+        if self.client._sharing.is_offered:
+            query = {"glob": f"{path}/{self.name}-http"}
+            rev = (await self.client._nodes.ask("GET", "/v1/walk", query, timeout=self.client.timeout, attempts=attempts)).json()["rev"]
+        waits = not rev and len(self._held) == 1
+        holder = await read_leader(self.client, path, token if waits else None, attempts)
+        if holder is None or holder.token != token:
+            self._lose(path, token)
+            return None
+        return self._guard(path, token, rev) if rev else None
 
     def _lose(self, path: str, token: int) -> None:
         with self._turn:
@@ -326,22 +363,26 @@ class BaseSession:
     async def _await_lock(self, url: str, value: bytes, end: float, attempts: Attempts) -> int:
         """Wait for the lock in the cluster's queue, and return the token."""
         wait = int(max(0.0, min(WAIT, end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
-        cut = inf
+        cut, detail = inf, TAKEN
         while True:
             self._check()
             begun = _now()
-            why: DoozerError = Locked("another session has the lock", status=423)
+            why: DoozerError = Locked(detail, status=423)
             try:
                 query: Query = {"session": self.name, "wait": wait or None}
                 timeout = min(cut, wait + self.client.timeout)
                 told = (await self.client._nodes.ask("POST", url, query, value, timeout=timeout, attempts=attempts)).json()
                 if told["held"]:  # otherwise the session has a place in the queue, or the lock is not on disk yet
                     return int(told["token"])
+                before, detail = detail, _why_locked(told)
+                if detail not in (before, TAKEN):
+                    log.warning("%s", detail)
+                why = Locked(detail, status=423)
             except NotFound as lost:
                 if not attempts.abandoned.is_set:
                     await self._check_lost(lost)  # otherwise another program has deleted the place in the queue
-            except Locked:
-                pass
+            except Locked as refusal:
+                why, detail = refusal, refusal.detail
             except OUTAGES as problem:
                 if cut == inf:
                     why = problem

@@ -281,6 +281,12 @@ class Tasks(Runtime):
     def __init__(self) -> None:
         self._running: set[asyncio.Task[Any]] = set()  # the loop has only weak references to tasks
 
+    def scope(self) -> object:
+        try:
+            return os.getpid(), asyncio.get_running_loop()
+        except RuntimeError:
+            return None
+
     def signal(self) -> Signal:
         return _Signal()
 

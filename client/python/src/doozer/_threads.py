@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 import threading
 import time
@@ -45,6 +46,9 @@ class _Thread:
 
 class Threads(Runtime):
     """Runs each job in a thread. Nothing is ever cancelled."""
+
+    def scope(self) -> object:
+        return os.getpid()
 
     def signal(self) -> Signal:
         return _Signal()

@@ -12,6 +12,7 @@ MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node cl
 MAX_IDLE_FOR_WRITE = 0.5  # seconds after which a ping precedes a write: it finds a dead machine before anything is sent
 MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
+QUEUE_TIME = 1.0  # seconds that a renewal or a new watch waits for the connection of another one, at most
 
 # Requests
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
@@ -23,7 +24,8 @@ NEAR = 0.006  # seconds by which a round trip may be longer, for a node that cou
 SURVEY_TIME = 1.0  # seconds for a survey at most, and the least pause between two that follow failures
 AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
 FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
-LAST_LOOK = 30.0  # that pause doubles up to this
+SICK_LOOK = 1.0  # the same after a client at a sick node has found no healthy one
+LAST_LOOK = 30.0  # these pauses double up to this
 
 # Sessions; the parts of a lease are in _renewal.next_renewal_step
 CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept
@@ -34,4 +36,6 @@ DOUBT = 64.0  # seconds in which a node may still carry out a request whose answ
 # Watches
 BEAT = 10.0  # seconds between two beats of a watch, unless its node names a shorter time
 BEAT_MARGIN = 2.0  # seconds by which a beat may be late, and again after another request was answered
+BATCH_TIME = 0.2  # seconds for which a shared stream stays open before it reopens with new watches
+UNSHARED_TIME = 60.0  # seconds for which no watch joins a shared stream after a refusal
 RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first

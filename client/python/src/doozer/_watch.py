@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-import http.client
 import json
 import logging
-import socket
 import time
 from collections import deque
 from typing import Any, NamedTuple
 
-from ._attempts import Attempts, Backoff
+from ._attempts import Backoff
 from ._client import BaseClient
-from ._errors import OUTAGES, Denied, DoozerError, TooLate, Unavailable
-from ._nodes import Stream, final_error_in
-from ._timeouts import BEAT, BEAT_MARGIN
+from ._errors import OUTAGES, Denied, DoozerError, TooLate
+from ._inbox import Inbox
+from ._nodes import CHECK
+from ._resumer import Resumer
+from ._stream import Event, Stream, final_error_in
+from ._timeouts import BEAT, QUEUE_TIME
 from ._values import check_glob, value_in
 
 log = logging.getLogger(__package__)
@@ -30,34 +31,35 @@ class Change(NamedTuple):
     rev: int
 
 
-class BaseWatch:
-    """The logic of Watch and AsyncWatch."""
+class BaseWatch(Resumer):
+    """The logic of Watch and AsyncWatch.
+
+    Its events come from the client's shared stream. Where that cannot carry it, it has a stream of its own, and returns when it is up to date.
+    """
 
     def __init__(self, client: BaseClient, glob: str, rev: int | None, seen: int = 0, copy: Backoff | None = None) -> None:
         """With copy, the watch keeps a copy of the files up to date. It uses these pauses, and is too late when the user's rights change."""
         check_glob(glob)
-        self._client, self._glob, self._rev = client, glob, rev
+        super().__init__(client._nodes, client._runtime, copy or Backoff.of_watches(), glob, client.timeout)
+        self._client, self._sharing, self._rev = client, client._sharing, rev
         self._last = ""  # the position after the last event, from which any node can continue
         # the latest revision whose files or changes the program has: no node continues if it was lost
         self._seen = seen or client._seen_changes.before(rev)
-        self._until = {} if copy is None else {"Doozer-Until": "rights-change"}
-        self._backoff = copy or Backoff.of_watches()
-        self._attempts = Attempts(client._runtime, self._backoff)
+        self._until = "" if copy is None else "rights-change"
+        self._inbox: Inbox | None = None
+        self._shares = True  # without a stream or an inbox, it tries the shared stream next
         self._closed = False
         self.has_more = False  # the transaction of the latest change has more of them
-        self.problem: DoozerError | None = None  # why there may be changes that are not known yet
-        self._stream: Stream | None = None
-        self._opened = 0.0  # when the stream began
-        self._resume = 0.0  # when the next stream may begin
         self._turn = 0.0  # when other tasks have last had a turn
-        self._suspected: float | None = None  # since when the beat of the stream is overdue
-        self._is_alone = False  # a request has had a result since then, so it is not the cluster that is silent
-        self._is_new = True  # the stream has sent nothing yet
         self._is_level = False  # the stream has sent its backlog
         self._confirmed = 0.0  # the time of day when a node last showed that there are no other changes; 0: never
         self._waits = False  # the log has said that the watch waits for a node
         self._began = False
         self._early: Change | None = None  # the first event, if it was a change
+
+    def _skip_check(self, rev: int) -> None:
+        """Begin after a revision without asking a node first. No caller waits for an error."""
+        self._last = str(rev)
 
     async def _begin(self, timeout: float | None = None) -> None:
         """Find a node that accepts the watch, unless that has been done. timeout is by default that of the client."""
@@ -88,120 +90,136 @@ class BaseWatch:
         try:
             return change or await self._read()
         except OUTAGES as why:
-            self.problem, self._is_level = why, False
+            self._note_problem(why)
             if not self._waits and not self._closed:
                 log.warning("the watch of %s waits for a node: %s", self._glob, why)
             self._waits = True
             return None
 
-    async def _open(self, timeout: float) -> Stream:
-        pause = self._resume - time.monotonic()
-        if pause > 0:
-            await self._attempts.abandoned.wait(pause)
-        query = {"glob": self._glob, "rev": None if self._last else self._rev}
-        headers = {"Last-Event-ID": self._last} if self._last else {}
-        headers.update({"Doozer-Seen": str(self._seen), **self._until})
-        nodes = self._client._nodes
-        limit = max(timeout, nodes.round_time) if self._last else timeout
-        self._stream = await nodes.open("/v1/watch", query, headers, limit, BEAT, self._attempts)
+    async def _connect(self, timeout: float) -> None:
+        """Join the shared stream, or open an own one. A new watch first asks a node for its position, or for its error."""
+        await self._await_resume()
+        shares = self._shares and self._sharing.is_offered
+        if not (shares and self._last):
+            stream = await self._request(timeout, only_check=shares)
+            if stream.is_of_directory and not self._last:
+                log.warning("%s is a directory, so its watch reports no file in it: did you mean %r?", self._glob, self._glob.rstrip("/") + "/**")
+            self._last, self._waits = self._last or stream.position, False
+            if not stream.is_only_checked:
+                if shares:
+                    self._sharing.note_refusal()
+                self._shares, self._attempts.in_background = False, True
+                self._adopt(stream)
+                return
+
+        inbox = self._inbox = Inbox(self._runtime, self._glob, self._last, self._seen, self._until)
         self._attempts.in_background = True
-        self._is_new, self._is_level, self._waits, self._opened = True, False, False, time.monotonic()
-        return self._stream
+        self._sharing.add(inbox)
+        if self._closed:  # by another thread, which may have missed the inbox
+            self._drop()
+
+    async def _request(self, timeout: float, only_check: bool) -> Stream:
+        query = {"glob": self._glob, "rev": None if self._last else self._rev}
+        headers = {"Last-Event-ID": self._last, "Doozer-Seen": str(self._seen), "Doozer-Until": self._until, CHECK: "1" if only_check else ""}
+        limit = max(timeout, self._nodes.round_time) if self._last else timeout
+        self._attempts.queue_time = QUEUE_TIME if only_check else 0
+        return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, limit, BEAT, self._attempts)
 
     async def _read(self, timeout: float | None = None) -> Change | None:
-        """Read an event, and return the change in it, if there is one. Without a stream, begin one."""
-        self._leave_far_node()
-        stream = self._stream or await self._open(timeout or self._client.timeout)
-        stream.allow_silence(BEAT_MARGIN + (stream.beat if self._suspected is None else 0))
-        try:
-            event = None if self._closed else await stream.next_event()
-        except (OSError, http.client.HTTPException) as why:
-            if isinstance(why, socket.timeout) and why.errno is None:  # not the system's report of the end
-                await self._suspect(stream)
-                return None
-            event = None
-        self._suspected, self._is_alone = None, False
-        if event is None or event.get("event") == "end":  # another node can still have the next change
-            self._leave_node("the connection to the node has ended")
-            if event is not None and (final := final_error_in(event)) is not None:
-                self._backoff.reset()
-                if not (isinstance(final, Denied) and self._client._nodes.other_secrets(stream.secret)):
-                    raise final
+        """Read an event, and return the change in it, if there is one. Without a source of events, find one."""
+        if (inbox := self._inbox) is not None:
+            return await self._read_shared(inbox)
+        if self._is_level and not self.has_more:
+            self._follow_choice()
+        if self._stream is None:
+            await self._connect(timeout or self._client.timeout)
+        return None if self._stream is None else await self._read_own(self._stream)
+
+    async def _read_shared(self, inbox: Inbox) -> Change | None:
+        if inbox.stream is None or not inbox.stream.is_at_home:  # after a fork, or in the next event loop
+            self._drop()
             return None
-        last, self._last = self._last, event.get("id", self._last)
-        is_new, self._is_new = self._is_new, False
-        if "data" not in event:
-            if is_new or self._last != last:
-                self.problem = None
-            else:
-                await self._check_node()
+        delivery = await inbox.next()
+        if delivery is None or delivery.event.get("event") == "end":
+            self._shares = False
+            self._drop()
+            if delivery is not None:
+                self._note_end(delivery.event, may_log_in=False)
+            return None
+
+        self._last, self.problem = delivery.event.get("id", self._last), delivery.problem
+        change = None if delivery.told is None else self._take_change(delivery.event, delivery.told)
+        if not self.has_more:
+            self._confirmed = max(self._confirmed, delivery.confirmed)
+        return change
+
+    async def _read_own(self, stream: Stream) -> Change | None:
+        event = await self._receive(stream)
+        if event is None:
+            return None
+        if event.get("event") == "end":
+            self._note_end(event, may_log_in=bool(self._nodes.other_secrets(stream.secret)))
+            return None
+
+        self._last, is_first, change = event.get("id", self._last), self._is_new, None
+        if "data" in event:
+            change = self._take_change(event, json.loads(event["data"]))
+        else:
+            await self._note_beat(stream, event)
             self._is_level = self.problem is None
-            if self._is_level and not is_new and not self.has_more:  # a node that is cut off sends a first comment, too
-                self._confirmed = time.time()
-            return None
-        self.problem = None
-        self._backoff.reset()
-        told = json.loads(event["data"])
+        if self._is_level and not is_first and not self.has_more:  # a node that is cut off sends a first beat, too
+            self._confirmed = time.time()
+            has_settled = change is None and time.monotonic() - self._opened >= stream.beat / 2
+            if has_settled and stream.position and self._sharing.is_offered:
+                self._shares = True
+                self._drop()
+        return change
+
+    def _take_change(self, event: Event, told: dict[str, Any]) -> Change:
+        self._note_change()
         self.has_more, self._seen = told.get("more", False), told["rev"]
         self._client._seen_changes.note(self._seen, told["path"], self._seen)
-        if self._is_level and not self.has_more:
-            self._confirmed = time.time()
         return _change(event["event"], told)
 
-    async def _suspect(self, stream: Stream) -> None:
-        """Leave a silent stream only when the cluster answers elsewhere. If all nodes are paused, it continues without a handshake."""
-        nodes = self._client._nodes
-        if self._is_alone:
-            self._leave_node("the node is silent")
-            return
-        if self._suspected is None:
-            self._suspected, self.problem, self._is_level = time.monotonic(), Unavailable("the node is silent"), False
-        if nodes.served_at < self._suspected and not nodes.is_searching:
-            nodes.choice.note_failure(stream.node)
-            await self._read_rev()
-        self._is_alone = nodes.served_at >= self._suspected
-
-    async def _read_rev(self) -> int:
-        """Return the revision of the cluster."""
-        answer = await self._client._nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout, attempts=self._attempts)
-        return int(answer.json()["rev"])
-
-    async def _check_node(self) -> None:
-        """Leave a node that has no new revision between two beats if the cluster has: it is cut off from the others."""
-        rev = await self._read_rev()
-        self.problem = None
-        if rev > int(self._last.partition(".")[0]):
-            self._leave_node("the node is behind the others")
-
-    def _leave_far_node(self) -> None:
-        """End a stream that has sent its backlog if the client has found a nearer node. The next one begins at once."""
-        choice = self._client._nodes.choice
-        if self._stream is not None and self._is_level and not self.has_more:
-            choice.look_around()
-            if choice.is_too_far(self._stream.node):
-                self._drop()
-
-    def _leave_node(self, why: str) -> None:
-        """Begin the next stream after a random pause. The pauses grow while streams end soon."""
-        self._drop()
-        self.problem = Unavailable(why)
-        if time.monotonic() - self._opened > self._backoff.most:
+    def _note_end(self, event: Event, may_log_in: bool) -> None:
+        """Raise the error of the last event, unless another node or a newer secret may continue the watch."""
+        self._leave_node("the connection to the node has ended")
+        if (final := final_error_in(event)) is not None:
             self._backoff.reset()
-        self._resume = time.monotonic() + self._backoff.next_pause()
+            if not (isinstance(final, Denied) and may_log_in):
+                raise final
+
+    @property
+    def _is_lost(self) -> bool:
+        """Whether the watch has to find another node by itself."""
+        return self._stream is None and self._inbox is None and self.problem is not None
+
+    def _note_problem(self, problem: DoozerError) -> None:
+        self.problem, self._is_level = problem, False
+
+    def _rest(self) -> None:
+        """Keep no connection and no task open for this watch alone."""
+        shared = None if self._inbox is None else self._inbox.stream
+        if shared is None or len(shared.subscriptions) <= 1:
+            self._drop()
 
     def _drop(self) -> None:
-        stream, self._stream, self._is_level = self._stream, None, False
-        self._suspected, self._is_alone = None, False
-        if stream is not None:
-            stream.close()
+        super()._drop()
+        inbox, self._inbox, self._is_level = self._inbox, None, False
+        if inbox is not None:
+            inbox.leave()
 
     def _interrupt(self) -> None:
-        """End the watch for its reader, which can be another thread. The reader closes the stream."""
+        """End the watch for its reader, which can be another thread."""
         self._closed = True
-        self._attempts.interrupt()
-        stream = self._stream  # the reader can drop it at any time
-        if stream is not None:
-            stream.stop()
+        super()._interrupt()
+        if (inbox := self._inbox) is not None:
+            inbox.leave()
+            inbox.take_end(None)
+
+    def __del__(self) -> None:
+        if inbox := getattr(self, "_inbox", None):  # the program has not closed the watch
+            inbox.leave()
 
 
 class Follower:
@@ -244,6 +262,10 @@ class Follower:
         self._due.extend(Change(path, None, rev) for path in known if path not in now)
         self._due.extend(Change(*file) for file in files if known.get(file.path) != file.rev)
         self._known, self._watch = now, BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+
+    def _rest(self) -> None:
+        if self._watch is not None:
+            self._watch._rest()
 
     def _drop(self) -> None:
         if self._watch is not None:

@@ -1,7 +1,7 @@
 import { inRandomOrder } from "./backoff.js";
 import { survey, type IsReady } from "./survey.js";
 import { within } from "./time.js";
-import { avoidTime, firstLook, lastLook, surveyTime } from "./timeouts.js";
+import { avoidTime, firstLook, lastLook, sickLook, surveyTime } from "./timeouts.js";
 
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {
@@ -13,6 +13,8 @@ export class Choice {
   private readonly quickest = new Map<number, number>(); // the milliseconds of each node's quickest win
   private readonly near = new Set<number>(); // the nodes that have answered a request sooner than a far one could
   private readonly failed = new Map<number, number>(); // when each node has last failed
+  private readonly sick = new Set<number>(); // by their latest answers
+  private flees = false; // the next look is planned because the first node is sick
   private isDue = true; // the next attempt begins with a survey
   private calmUntil = -Infinity; // a failure before that time causes no survey
   private choosing: Promise<void> | undefined; // the survey for which requests wait
@@ -21,12 +23,13 @@ export class Choice {
 
   /**
    * A node is as near as another one if its probe takes at most `margin` milliseconds longer. If a probe does not show that a node is
-   * ready, `confirm` asks the winner that.
+   * ready, `confirm` asks the winner that. `isHealthy` precedes each move from a node that works.
    */
   constructor(
     count: number,
     private readonly probe: IsReady,
     private readonly margin: number,
+    private readonly isHealthy: (node: number) => Promise<boolean>,
     private readonly confirm?: (node: number) => Promise<boolean>,
   ) {
     this.ring = inRandomOrder([...Array(count).keys()]);
@@ -60,8 +63,9 @@ export class Choice {
   /** Lets requests begin with a node. */
   beginWith(node: number): void {
     if (!this.ring.includes(node)) return; // it was replaced during a request
-    if (node !== this.first) this.planLook(firstLook);
-    this.first = node;
+    if (node === this.first) return;
+    [this.first, this.flees] = [node, false];
+    this.planLook(firstLook);
   }
 
   /** Notes that a node has not answered, or cannot serve requests. The next request does not begin with it. */
@@ -78,17 +82,32 @@ export class Choice {
     if (took < this.margin) this.near.add(node);
   }
 
-  /** Looks for a nearer node in the background, if the first one is far and the time for that has come. */
-  lookAround(): void {
-    if (this.first === this.winner && this.near.has(this.first)) return;
-    if (performance.now() < this.lookAt || this.distanceOf(this.first) <= this.margin || this.ring.length === 1) return;
-    this.planLook(Math.min(2 * this.lookPause, lastLook));
-    void this.look();
+  /** Notes that a node is sick, and that its clients should leave within `spread` milliseconds. Undefined: it is healthy. */
+  noteSickness(node: number, spread: number | undefined): void {
+    if (spread === undefined) this.sick.delete(node);
+    else this.sick.add(node);
+    if (node !== this.first) return;
+    if (spread !== undefined && !this.flees) [this.lookPause, this.lookAt] = [sickLook / 2, performance.now() + Math.random() * Math.min(spread, lastLook)];
+    this.flees = spread !== undefined;
   }
 
-  /** Returns whether a watch should leave a node for the first one. */
-  isTooFar(node: number): boolean {
-    return this.first === this.winner && this.isNearer(this.first, node);
+  /** Returns whether a majority of the members called a node sick when it last answered. */
+  isSick(node: number): boolean {
+    return this.sick.has(node);
+  }
+
+  /** Looks for a better node in the background, if the first one is sick or far, and the time for that has come. */
+  lookAround(): void {
+    const isNear = (this.first === this.winner && this.near.has(this.first)) || this.distanceOf(this.first) <= this.margin;
+    if ((isNear && !this.flees) || performance.now() < this.lookAt || this.ring.length === 1) return;
+    this.planLook(Math.min(2 * this.lookPause, lastLook));
+    void (this.flees ? this.flee() : this.look());
+  }
+
+  /** Returns whether a stream should leave a working node for the first one. */
+  shouldLeave(node: number): boolean {
+    if (this.isSick(this.first)) return false;
+    return this.isSick(node) || (this.first === this.winner && this.isNearer(this.first, node));
   }
 
   /** Returns the best time of a node, because load only adds time. */
@@ -120,7 +139,31 @@ export class Choice {
   private async look(): Promise<void> {
     const { first } = this;
     const winner = await this.survey(first);
-    if (winner !== undefined && this.first === first && (winner === first || this.isNearer(winner, first))) this.adopt(winner);
+    if (winner === first && this.first === first) this.winner = winner;
+    else if (winner !== undefined && this.isNearer(winner, first)) await this.moveIfHealthy(first, winner);
+  }
+
+  /** Moves from a sick node to a healthy one that is about as near. Only such a one gets a handshake. */
+  private async flee(): Promise<void> {
+    const [sick = 0, ...others] = this.order();
+    await this.measure([sick]);
+    while (this.first === sick && this.flees) {
+      const winner = await this.measure(others);
+      if (winner === undefined || this.isNearer(sick, winner)) return;
+      if (!this.confirm || (await this.confirm(winner))) await this.moveIfHealthy(sick, winner);
+      others.splice(others.indexOf(winner), 1);
+    }
+  }
+
+  /** Returns a near one of some nodes, and notes its distance. */
+  private async measure(nodes: number[]): Promise<number | undefined> {
+    const found = await survey(this.probe, nodes, this.margin, surveyTime);
+    if (found) this.quickest.set(found.node, Math.min(this.distanceOf(found.node), found.took));
+    return found?.node;
+  }
+
+  private async moveIfHealthy(from: number, to: number): Promise<void> {
+    if ((await this.isHealthy(to)) && this.first === from) this.adopt(to);
   }
 
   /** Returns a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation. */

@@ -7,13 +7,15 @@ import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
+import { Sharing } from "./sharing.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
 import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
-import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
+import type { Progress } from "./resumer.js";
+import { beginWatch, changesOf, type Change } from "./watch.js";
 
 export interface Options {
   /** A secret of the cluster, or of a user as in `deploy:secret`. The content of a secret file will do. */
@@ -34,6 +36,8 @@ export class Client {
 
   /** What new watches tell the node. Programs do not need it. */
   readonly seenChanges = new SeenChanges();
+  /** The stream that carries the watches. Programs do not need it. */
+  readonly sharing: Sharing = new Sharing(this);
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {

@@ -1,4 +1,5 @@
 import { errorOf } from "./errors.js";
+import { unanimous } from "./failover.js";
 import { after } from "./time.js";
 import { connectTime, longestBeat } from "./timeouts.js";
 import type { Sending, Transport } from "./transport.js";
@@ -70,12 +71,12 @@ export class Exchange {
 /** An event with its fields. A comment can come with an id alone. */
 export type Event = Map<string, string>;
 
-/** Returns the error in an event if that ends a watch because the rights of its user have changed. */
-export function rightsChangeIn(event: Event | undefined): Error | undefined {
+/** Returns the error in an event if that ends a watch as too late at all nodes. */
+export function finalErrorIn(event: Event | undefined): Error | undefined {
   if (event?.get("event") !== "end") return undefined;
   try {
     const told = JSON.parse(event.get("data") ?? "") as { error: string; detail?: string; reason?: string };
-    return told.reason === "RIGHTS_CHANGED" ? errorOf(410, told.error, told.detail ?? "", told.reason) : undefined;
+    return unanimous.includes(told.reason ?? "") ? errorOf(410, told.error, told.detail ?? "", told.reason) : undefined;
   } catch {
     return undefined; // like any other end
   }
@@ -83,22 +84,47 @@ export function rightsChangeIn(event: Event | undefined): Error | undefined {
 
 /** A stream of events. */
 export class Stream {
-  private constructor(
-    private first: Event | undefined,
-    private readonly events: AsyncGenerator<Event, void, undefined>,
+  /** The milliseconds between two events at most. */
+  readonly beat: number;
+  /** The id after which a watch begins. It is empty at nodes without shared streams. */
+  readonly position: string;
+  /** The glob of the watch is the path of a directory. */
+  readonly isOfDirectory: boolean;
+  /** It has neither events nor a connection. */
+  readonly isOnlyChecked: boolean;
+  /** It waits for the rest of an event. Reopening then could starve a long value. */
+  isMidway = false;
+  /** The client has ended it, to open another one at once. */
+  isStopped = false;
+
+  private first: Event | undefined;
+  private readonly events: AsyncGenerator<Event, void, undefined>;
+
+  constructor(
     readonly exchange: Exchange,
+    answer: Response,
     readonly node: number, // its index
-    readonly beat: number, // milliseconds between two events at most
     private readonly isOutdated: () => boolean, // its cluster may be superseded
-  ) {}
+  ) {
+    this.beat = Number(answer.headers.get("Doozer-Beat-Ms")) || longestBeat;
+    this.position = answer.headers.get("Doozer-Position") ?? "";
+    this.isOfDirectory = answer.headers.has("Doozer-Directory");
+    this.isOnlyChecked = answer.status === 204 && this.position !== "";
+    this.events = eventsIn(exchange.parts(answer), this);
+  }
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */
-  static async begin(exchange: Exchange, answer: Response, silence: number, node: number, isOutdated: () => boolean): Promise<Stream> {
-    const events = eventsIn(exchange.parts(answer));
-    const first = await events.next();
-    if (first.done || (first.value.get("event") === "end" && !rightsChangeIn(first.value))) throw new NoAnswer("the stream has ended at once");
-    exchange.keep(silence);
-    return new Stream(first.value, events, exchange, node, Number(answer.headers.get("Doozer-Beat-Ms")) || longestBeat, isOutdated);
+  async begin(silence: number): Promise<void> {
+    const first = await this.events.next();
+    if (first.done || (first.value.get("event") === "end" && !finalErrorIn(first.value))) throw new NoAnswer("the stream has ended at once");
+    this.first = first.value;
+    this.exchange.keep(silence);
+  }
+
+  /** Closes a stream that works. */
+  stop(): void {
+    this.isStopped = true;
+    this.close();
   }
 
   /** Returns the next event, or undefined if the stream has ended or broken. */
@@ -119,7 +145,7 @@ export class Stream {
   }
 }
 
-async function* eventsIn(parts: AsyncGenerator<Uint8Array, void, undefined>): AsyncGenerator<Event, void, undefined> {
+async function* eventsIn(parts: AsyncGenerator<Uint8Array, void, undefined>, stream: Stream): AsyncGenerator<Event, void, undefined> {
   const decoder = new TextDecoder();
   let rest = "";
   let event: Event = new Map();
@@ -128,12 +154,16 @@ async function* eventsIn(parts: AsyncGenerator<Uint8Array, void, undefined>): As
     rest = lines.pop() ?? "";
     for (const line of lines) {
       if (line === "") {
+        stream.isMidway = false;
         yield event;
         event = new Map();
+      } else if (line.startsWith(": sick ")) {
+        event.set("sick", line.replace(": sick ", ""));
       } else if (!line.startsWith(":")) {
         const colon = line.indexOf(":");
         event.set(line.slice(0, colon), line.slice(colon + 1).replace(/^ /, ""));
       }
     }
+    stream.isMidway = rest !== "" || event.size > 0;
   }
 }

@@ -2,7 +2,8 @@
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import { lateTime, shortest } from "./timeouts.js";
 
-const unanimous = ["RECOVERED", "RIGHTS_CHANGED"]; // the reasons of a "too late" that all nodes say
+/** The reasons of a "too late" that all nodes say. */
+export const unanimous = ["RECOVERED", "RIGHTS_CHANGED"];
 
 /** An attempt without a result. The first two kinds are answers. After "unknown", the node may carry the request out. */
 export interface Failure {

@@ -101,9 +101,11 @@ class Health {
 export class Monitor {
   private readonly health: Health;
   private readonly timeout: number;
+  private isLogged = false; // the log has said why the service is unhealthy
   private late: Promise<unknown> | undefined; // a check that did not end in time
 
   constructor(
+    private readonly path: string,
     private readonly check: HealthCheck,
     private readonly changed: () => void,
     private readonly closed: AbortSignal,
@@ -122,7 +124,11 @@ export class Monitor {
     while (!this.closed.aborted) {
       const before = this.reason;
       this.health.note(await this.checkOnce(), performance.now());
-      if (this.reason !== before) this.changed();
+      if (this.reason !== before && !this.closed.aborted) {
+        if (this.reason !== undefined && !this.isLogged) console.warn(`doozer: ${this.path} is unhealthy, so it is not listed: ${this.reason}`);
+        this.isLogged = this.reason !== undefined;
+        this.changed();
+      }
       await sleep(this.health.pause, this.closed);
     }
   }

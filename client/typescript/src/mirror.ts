@@ -8,7 +8,8 @@ import { readCluster, SavedCopy } from "./saved_copy.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
-import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
+import type { Progress } from "./resumer.js";
+import { beginWatch, changesOf, type Change } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 

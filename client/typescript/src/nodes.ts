@@ -29,6 +29,7 @@ export interface Request {
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
   inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
   node?: number | undefined; // the only one that gets the request: once, and with all the time
+  queueTime?: number; // milliseconds that it waits for other such requests, to use the same connection
   afresh?: boolean | undefined; // see `Sending`
   signal?: AbortSignal | undefined;
   onUnknown?: () => void; // called for each attempt whose outcome is unknown: a node may still carry it out
@@ -36,6 +37,11 @@ export interface Request {
 
 /** Makes the result of a request from a successful answer. */
 type Reader<T> = (answer: Response, exchange: Exchange, node: number) => Promise<T>;
+
+/** The route of shared streams. */
+export const watchesPath = "/v1/watches";
+/** With this header, only older nodes answer a watch with a stream. */
+export const checkHeader = "Doozer-Check";
 
 const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
 const forcedHeader = "Doozer-Forced"; // requests repeat its greatest value, so that a superseded cluster refuses them
@@ -86,15 +92,37 @@ export class Nodes {
       this.headers["Authorization"] = loginWith(secret);
       this.user = userIn(secretIn(secret));
     }
+    const isHealthy = (node: number) => this.isHealthy(node);
     if (transport) {
       // Handshakes are costly, so only the nearest node gets one.
-      const confirm = (node: number) => ping(`${this.urls[node]}/readyz`, surveyTime + this.crowd.extraTime, undefined, this.carrier).catch(() => false);
+      const confirm = (node: number) => this.confirm(node);
       this.trips = 1; // of a probe
-      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, confirm);
+      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, isHealthy, confirm);
     } else {
       this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // TCP, TLS, and the request
-      this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near);
+      this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near, isHealthy);
     }
+  }
+
+  /** Returns whether reads and writes work at a node. It shares its connection with renewals. */
+  private confirm(node: number): Promise<boolean> {
+    const timeout = surveyTime + this.crowd.extraTime;
+    return this.pools[node]!.inTurn(timeout / 4, undefined, () => ping(`${this.urls[node]}/readyz`, timeout, undefined, this.carrier).catch(() => false));
+  }
+
+  /** Returns whether a node answers, and is not sick. Only a request with a secret learns that. */
+  private async isHealthy(node: number): Promise<boolean> {
+    try {
+      await this.ask({ path: "/v1/access", query: { path: "/" }, timeout: surveyTime + this.crowd.extraTime, repeatable: true, node });
+    } catch (why) {
+      if (isOutage(why)) return false;
+    }
+    return !this.choice.isSick(node);
+  }
+
+  /** Notes what an answer or a beat says about its node: nothing, or over how many milliseconds the clients should leave. */
+  noteSickness(node: number, told: string | null | undefined): void {
+    this.choice.noteSickness(node, /^\d+$/.test(told ?? "") ? Number(told) : undefined);
   }
 
   /** Reads the client file again whenever an attempt fails. */
@@ -167,10 +195,13 @@ export class Nodes {
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
   open(r: Request, silence: number): Promise<Stream> {
     const sent = this.forced;
-    return this.send({ ...r, stream: true }, (answer, exchange, node) => {
-      if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
+    return this.send({ ...r, stream: true }, async (answer, exchange, node) => {
       const told = answer.headers.get(forcedHeader);
-      return Stream.begin(exchange, answer, silence, node, () => this.forced !== sent && this.forced !== told);
+      const stream = new Stream(exchange, answer, node, () => this.forced !== sent && this.forced !== told);
+      if (stream.isOnlyChecked) stream.close();
+      else if (typeOf(answer) === "text/event-stream") await stream.begin(silence);
+      else throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
+      return stream;
     });
   }
 
@@ -233,7 +264,8 @@ export class Nodes {
   /** Makes an attempt, and reads the client file if it fails. A denied request has had no effect, so a newer secret repeats it. */
   private async attemptWithFile<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const sent = this.headers["Authorization"];
-    const outcome = await this.attempt(index, r, read, failover);
+    const queueTime = Math.min(r.queueTime ?? 0, (failover.end - performance.now()) / 4);
+    const outcome = await this.pools[index]!.inTurn(queueTime, r.signal, () => this.attempt(index, r, read, failover));
     if (!this.#file || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
     const content = this.#file.reload();
     this.updateNodes(content);
@@ -289,11 +321,12 @@ export class Nodes {
     // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
     const handshakeTime = this.count === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
     const sent = performance.now();
-    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: r.stream, afresh: r.afresh }, this.carrier);
+    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh: r.afresh }, this.carrier);
     if (!r.query?.["wait"]) this.pools[index]!.latency = performance.now() - sent;
     this.pools[index]!.noteAttempt(true);
     const forced = answer.headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.headers[forcedHeader] = forced;
+    this.noteSickness(index, answer.headers.get("Doozer-Sick"));
     if (!answer.ok) {
       const error = await errorIn(answer, exchange, url, r.path);
       exchange.close();
@@ -311,9 +344,12 @@ export const isOutage = (why: unknown): boolean => why instanceof Unavailable ||
 
 const loginWith = (secret: Value): string => "Basic " + toBase64(encode(":" + secretIn(secret)));
 
+/** Reports whether the answer is expected to occupy its connection for good. */
+const keepsConnection = (r: Request): boolean => r.stream === true && !r.headers?.[checkHeader];
+
 /** Returns the lane in which a request takes its turn. */
 function laneFor(r: Request, pool: Pool): Lane {
-  if (r.stream || r.query?.["wait"]) return pool.waits;
+  if (keepsConnection(r) || r.query?.["wait"]) return pool.waits;
   return r.method === "PUT" && r.path.startsWith("/v1/sessions/") ? pool.renewals : pool.requests;
 }
 
@@ -405,7 +441,8 @@ async function errorIn(answer: Response, exchange: Exchange, url: string, path: 
   const shown = text.slice(0, 200).replace(/\s+/g, " ").trim();
   const detail = `${url} is not a node, or a proxy has lost it: ${answer.status} ${answer.statusText}: ${shown}`;
   if (answer.status >= 500) throw new NoAnswer(detail);
-  if (path.startsWith("/v1/") && !tooLarge.includes(answer.status)) return new Unavailable(detail); // elsewhere, nodes send errors as text
+  const forbidsSharing = path === watchesPath && [401, 403, 404, 405].includes(answer.status); // a proxy may allow only GET, or the routes that it knows
+  if (path.startsWith("/v1/") && !forbidsSharing && !tooLarge.includes(answer.status)) return new Unavailable(detail); // elsewhere, nodes send errors as text
   return new (answer.status === 401 || answer.status === 403 ? Denied : DoozerError)(detail, "OTHER", answer.status);
 }
 

@@ -59,6 +59,7 @@ export class Pool {
   /** The milliseconds of the latest answer, other than that of a long poll. */
   latency = 0;
 
+  private readonly turns = new Lane(1);
   private failures = 0; // in a row
   private redialAt = -Infinity;
   private answeredAt = -Infinity;
@@ -72,6 +73,16 @@ export class Pool {
   /** The milliseconds to allow for a round trip. After a failure, the network may have become slow. */
   get roundTrip(): number {
     return Math.min(this.failures > 0 ? Infinity : this.latency, connectTime / 2);
+  }
+
+  /** Sends a request after the others of this method, so that it can use their connection. It waits so many milliseconds at most. */
+  async inTurn<T>(limit: number, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
+    const hasTurn = limit > 0 && (await this.turns.enter(limit, signal));
+    try {
+      return await send();
+    } finally {
+      if (hasTurn) this.turns.leave();
+    }
   }
 
   /** Notes whether the node has answered an attempt. */

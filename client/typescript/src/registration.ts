@@ -55,7 +55,7 @@ export class Registration<C extends Requester = Requester> {
     readonly value: Uint8Array,
     health: HealthCheck | undefined,
   ) {
-    this.monitor = health && new Monitor(health, () => this.changed.abort(), this.closed.signal);
+    this.monitor = health && new Monitor(path, health, () => this.changed.abort(), this.closed.signal);
   }
 
   /** Writes the file, unless that is left to the background, and keeps it. */
@@ -188,14 +188,15 @@ export class Registration<C extends Requester = Requester> {
     }
   }
 
-  /** Asks for a repair when the file has changed, or may have. During an outage only the session sends requests. */
+  /** Asks for a repair when the file has changed, or may have. A stream of its own waits for the session's renewals. */
   private async awaitChange(path: string, end: AbortController): Promise<void> {
     const pause = async (): Promise<void> => {
       do await sleep(shortestPause + Math.random() * (longestPause - shortestPause), end.signal); // renewals and mirrors come first
       while (this.session?.problem && !end.signal.aborted);
     };
-    const begun = beginWatch(this.client, path, { rev: this.rev + 1, inBackground: true }, {}, end.signal);
-    const changes = changesOf(this.client, path, begun, end, { pause });
+    const progress = { pause };
+    const begun = beginWatch(this.client, path, { last: String(this.rev), inBackground: true }, progress, end.signal);
+    const changes = changesOf(this.client, path, begun, end, progress);
     try {
       await changes.next();
       await changes.return();

@@ -4,7 +4,7 @@ import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
 import type { Request } from "./nodes.js";
 import { sleep, Stopwatch } from "./time.js";
-import { clockCheck, longestAttempt } from "./timeouts.js";
+import { clockCheck, longestAttempt, queueTime } from "./timeouts.js";
 
 const balanced = 3; // open renewals at an only address, which may be a load balancer
 
@@ -25,7 +25,7 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
 }
 
 /** Where and how a renewal is sent. */
-export type Route = Pick<Request, "node" | "afresh" | "signal">;
+export type Route = Pick<Request, "node" | "afresh" | "queueTime" | "signal">;
 
 /** What a renewer needs of its session. Times are milliseconds. */
 export interface Renewable {
@@ -80,7 +80,7 @@ export class Renewer {
       this.resume = now + Math.min(pauseAfterRound(this.rounds++, true), lease / (inDoubt ? 3 : 24));
     } else {
       this.jitter = Math.random();
-      void this.send(node, Math.max(lease, longestAttempt), action === "hedge");
+      void this.send(node, lease, action === "hedge");
     }
     return 0;
   }
@@ -99,12 +99,13 @@ export class Renewer {
   }
 
   /** Renews at one node. Requests move there if its answer overtakes that of their own. */
-  private async send(node: number, timeout: number, isHedge: boolean): Promise<void> {
+  private async send(node: number, lease: number, isHedge: boolean): Promise<void> {
     const renewal = { node, begun: new Stopwatch(), stop: new AbortController() };
     const isBalanced = this.choice.order().length === 1;
     this.open.push(renewal);
     try {
-      await this.session.send(timeout, { node, afresh: isHedge && isBalanced, signal: renewal.stop.signal });
+      const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
+      await this.session.send(Math.max(lease, longestAttempt), { node, afresh: isHedge && isBalanced, queueTime: wait, signal: renewal.stop.signal });
       if (isBalanced) this.abortUseless();
       const overtaken = this.open.slice(0, this.open.indexOf(renewal)).map((earlier) => earlier.node);
       if ([...overtaken, ...this.failed].includes(this.choice.first)) this.choice.beginWith(node);

@@ -8,9 +8,10 @@ import { clockCheck, longestDelay, longestWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
 
-const maxLooks = 20; // reads a second with which a session checks its locks, if it holds several
+const maxLooks = 20; // reads a second with which a session checks the locks that the shared stream does not carry
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
 const links = "/ctl/link"; // has a file for each file of a session
+const taken = "another session has the lock";
 const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
@@ -50,6 +51,7 @@ export class Session<C extends Requester = Requester> {
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
   private readonly held = new Set<Lock>();
+  private readonly guarded = new WeakMap<Lock, boolean>(); // false: the shared stream no longer carries the lock's watch
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted
 
@@ -130,22 +132,43 @@ export class Session<C extends Requester = Requester> {
   }
 
   /**
-   * Ends each lock whose file another program deletes or writes. Several locks share one connection, and are read in turn. The pause
-   * comes first, so that a short lock costs no request.
+   * Ends each lock whose file another program deletes or writes. Locks that the shared stream does not carry are read in turn. The
+   * pause comes first, so that a short lock costs no handshake.
    */
   private async watchLocks(): Promise<void> {
     while (this.state !== "ended") {
-      if (this.held.size === 0) await sleep(1000, this.ended);
-      for (const lock of [...this.held]) {
-        try {
-          const holder = await readLeader(this.client, lock.path, this.held.size === 1 ? lock.token : undefined, lock.lost);
-          if (holder?.token !== lock.token) void lock.release(); // a file that was overwritten must not block the queue
-        } catch {
-          // in an outage, the lease ends the lock
-        }
-        await sleep(1000 / Math.min(this.held.size || 1, maxLooks), this.ended);
+      for (const lock of this.held) if (this.client.sharing.isOffered && !this.guarded.has(lock)) this.guard(lock, lock.token);
+      const unguarded = [...this.held].filter((lock) => !this.guarded.get(lock));
+      if (unguarded.length === 0) await sleep(1000, this.ended);
+      for (const lock of unguarded) {
+        await this.readLock(lock).catch(() => undefined); // in an outage, the lease ends the lock
+        await sleep(1000 / Math.min(unguarded.length, maxLooks), this.ended);
       }
     }
+  }
+
+  /** Watches the file of a lock after a revision. That watch has no queue, so no reader can delay the news. */
+  private guard(lock: Lock, after: number): void {
+    const spec = { glob: `${lock.path}/${this.name}-http`, after: String(Math.max(lock.token, after)), seen: lock.token };
+    const takeChange = (): boolean => {
+      void lock.release(); // a file that was overwritten must not block the queue
+      return false;
+    };
+    this.guarded.set(lock, true);
+    this.client.sharing.add({ spec, takeChange, takeEnd: () => this.guarded.set(lock, false) }, lock.lost);
+  }
+
+  /** Ends a lock that has another holder. Otherwise guards it from now on, or else waits a while for its loss if it is the only one. */
+  private async readLock(lock: Lock): Promise<void> {
+    let rev = 0;
+    if (this.client.sharing.isOffered) {
+      const answer = await this.client.ask("GET", "/v1/walk", { glob: `${lock.path}/${this.name}-http` }, { signal: lock.lost });
+      ({ rev } = (await answer.json()) as { rev: number });
+    }
+    const waits = !rev && this.held.size === 1;
+    const holder = await readLeader(this.client, lock.path, waits ? lock.token : undefined, lock.lost);
+    if (holder?.token !== lock.token) void lock.release();
+    else if (rev) this.guard(lock, rev);
   }
 
   /** A step that lets a transaction succeed only while the session lives. */
@@ -300,25 +323,30 @@ export class Session<C extends Requester = Requester> {
   private async awaitLock(url: string, body: Uint8Array, end: number, onUnknown: () => void): Promise<number> {
     // The cluster counts whole seconds, so a request for the rest has to end early.
     let wait = Math.floor(Math.max(0, Math.min(longestWait, (end - performance.now()) / 1000)));
-    for (let cut = Infinity; ;) {
+    for (let cut = Infinity, detail = taken; ;) {
       this.checkOpen();
       const begun = performance.now();
-      let problem: DoozerError = new Locked("another session has the lock", "OTHER", 423);
+      let outage: DoozerError | undefined;
       try {
         const more = { body, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
         const answer = await this.client.ask("POST", url, { session: this.name, wait: wait || undefined }, more);
-        const told = (await answer.json()) as { held: boolean; token: number };
+        const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
+        const before = detail;
+        detail = told.obstacle ? `${told.obstacle} is in the way: a lock or an election needs a directory of its own` : taken;
+        if (told.obstacle && detail !== before) console.warn(`doozer: ${detail}`);
       } catch (why) {
         if (why instanceof Unavailable || why instanceof OutcomeUnknown) {
-          if (cut === Infinity) problem = why;
-        } else if (!(why instanceof Locked)) {
+          if (cut === Infinity) outage = why;
+        } else if (why instanceof Locked) {
+          detail = why.detail;
+        } else {
           const loss = await this.lossOr(why);
           if (!(loss instanceof NotFound)) throw loss; // otherwise another program has deleted the place in the queue
         }
       }
       const left = end - performance.now();
-      if (left <= 0) throw problem;
+      if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
       wait = Math.ceil(Math.min(longestWait, left / 1000));
       cut = left < 1000 ? left : Infinity;

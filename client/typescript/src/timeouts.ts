@@ -25,6 +25,8 @@ export const maxIdleForWrite = 4000;
 export const maxSilence = 900;
 /** Milliseconds between two redials of all requests together. */
 export const redialPause = 250;
+/** Milliseconds that a renewal or a new watch waits for the connection of another one, at most. */
+export const queueTime = 1000;
 
 // Requests
 
@@ -49,7 +51,9 @@ export const surveyTime = 1000;
 export const avoidTime = 10_000;
 /** The longest pause, in milliseconds, before a client at a far node looks for a nearer one. */
 export const firstLook = 8000;
-/** That pause doubles up to this. */
+/** The same after a client at a sick node has found no healthy one. */
+export const sickLook = 1000;
+/** These pauses double up to this. */
 export const lastLook = 30_000;
 
 // Sessions; the parts of a lease are in nextRenewalStep
@@ -67,7 +71,11 @@ export const longestDelay = 64_000;
 export const longestBeat = 10_000;
 /** Milliseconds by which a beat may be late, and again after another request was answered. */
 export const beatMargin = 2000;
-/** Milliseconds before the watch of a registration continues, at least. */
+/** Milliseconds for which a shared stream stays open before it reopens with new watches. */
+export const batchTime = 200;
+/** Milliseconds for which no watch joins a shared stream after a refusal. */
+export const unsharedTime = 60_000;
+/** Milliseconds before the watch of a registration continues by itself, at least. */
 export const shortestPause = 2000;
 /** The same at most. */
 export const longestPause = 10_000;

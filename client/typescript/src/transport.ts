@@ -43,7 +43,7 @@ interface Incoming extends AsyncIterable<Uint8Array> {
   statusCode: number;
   statusMessage: string;
   headers: Record<string, string>;
-  resume(): unknown;
+  readableEnded: boolean;
 }
 
 const withoutBody = [204, 205, 304];
@@ -88,11 +88,13 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     if (afresh) for (const socket of Object.values(agents.pooled.freeSockets ?? {}).flat()) socket.destroy();
     const agent = isStream ? agents.single : agents.pooled;
     const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal, names, onStep });
-    const abort = () => request.destroy();
+    let answer: Incoming | undefined;
+    // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.
+    const abort = () => answer?.readableEnded || request.destroy();
     const reasonFor = (why: unknown): unknown => (signal?.aborted && !(why instanceof NotSent) ? signal.reason : why);
     signal?.addEventListener("abort", abort);
     request.on("close", () => signal?.removeEventListener("abort", abort));
-    const answer = await new Promise<Incoming>((resolve, reject) => {
+    answer = await new Promise<Incoming>((resolve, reject) => {
       request.on("response", resolve);
       request.on("error", (why) => reject(reasonFor(why)));
       request.end(body ?? undefined);
@@ -100,7 +102,7 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
 
     const head = { status: answer.statusCode, statusText: answer.statusMessage, headers: answer.headers };
     if (!withoutBody.includes(head.status)) return new Response(streamOf(answer, reasonFor, abort), head);
-    answer.resume();
+    await answer[Symbol.asyncIterator]().next(); // so the next request finds the connection free
     return new Response(null, head);
   };
 }

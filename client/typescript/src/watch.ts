@@ -1,9 +1,10 @@
-import { Backoff } from "./backoff.js";
-import { Unavailable } from "./errors.js";
-import { rightsChangeIn, type Event, type Stream } from "./exchange.js";
+import type { Stream } from "./exchange.js";
+import { Inbox } from "./inbox.js";
+import { checkHeader } from "./nodes.js";
 import type { Requester } from "./requester.js";
-import { after, sleep, within } from "./time.js";
-import { beatMargin } from "./timeouts.js";
+import { type Progress, Resumer } from "./resumer.js";
+import type { Told } from "./sharing.js";
+import { queueTime } from "./timeouts.js";
 import { valueIn } from "./values.js";
 
 /** A change of a file. `value` is undefined if the file was deleted. */
@@ -11,24 +12,6 @@ export interface Change {
   path: string;
   value?: Uint8Array;
   rev: number;
-}
-
-/** What a watch knows besides the changes. */
-export interface Progress {
-  /** The program keeps a copy of the files. So the watch ends with `TooLate` when its user may read other files. */
-  readonly keepsCopy?: boolean;
-  /** The transaction of the latest change has more of them. */
-  hasMore?: boolean;
-  /** The latest revision whose files or changes the program has. No node continues the watch if it was lost. */
-  seen?: number;
-  /** Why there may be changes that are not known yet. */
-  problem?: Unavailable | undefined;
-  /** The stream has sent what its node had at its beginning. That can be old, if the node is cut off. Further events are news. */
-  isLive?: boolean;
-  /** Is called when a node has confirmed that there are no further changes. */
-  readonly confirm?: () => void;
-  /** Waits before the watch connects again, in place of the usual pause. */
-  readonly pause?: () => Promise<void>;
 }
 
 /** Where a watch begins: after the event with the id `last`, at the revision `rev`, or now. */
@@ -39,121 +22,89 @@ interface Start {
   inBackground?: boolean;
 }
 
-/** Begins a watch at a node. */
-export function beginWatch(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Stream> {
+/** Sends a watch to a node. With `onlyCheck`, only older nodes answer with a stream. */
+function request(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal, onlyCheck = false): Promise<Stream> {
   const { rev, last, inBackground = false } = start;
   const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
   headers["Doozer-Seen"] = String(progress.seen ?? 0);
   if (progress.keepsCopy) headers["Doozer-Until"] = "rights-change";
+  if (onlyCheck) headers[checkHeader] = "1";
   const query = { glob, rev: last === undefined ? rev : undefined };
   const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
-  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal }, Infinity);
+  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal, queueTime: onlyCheck ? queueTime : 0 }, Infinity);
 }
 
-const behind = new Unavailable("the node is behind the others"); // it is cut off from them
+function share(client: Requester, glob: string, after: string, progress: Progress, signal: AbortSignal): Inbox {
+  const inbox = new Inbox({ glob: glob || "/**", after, seen: progress.seen ?? 0, until: progress.keepsCopy ? "rights-change" : undefined }, progress);
+  client.sharing.add(inbox, signal);
+  return inbox;
+}
+
+/** Begins a watch in the shared stream, or else in its own. Without `start.last` it first asks a node for its position, or for its error. */
+export async function beginWatch(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Stream | Inbox> {
+  const { isOffered } = client.sharing;
+  if (isOffered && start.last !== undefined) return share(client, glob, start.last, progress, signal);
+
+  const stream = await request(client, glob, start, progress, signal, isOffered);
+  if (stream.isOfDirectory) console.warn(`doozer: ${glob} is a directory, so its watch reports no file in it: did you mean "${glob.replace(/\/$/, "")}/**"?`);
+  if (stream.isOnlyChecked) return share(client, glob, stream.position, progress, signal);
+  if (isOffered) client.sharing.noteRefusal();
+  return stream;
+}
 
 /**
- * Returns why a node may have no new revision for a beat after the event with the id `last`, or undefined if the cluster has none.
- * Without `last` it only checks that a majority answers.
+ * Yields the changes of a watch, leaves out nothing, and aborts `end` at its end. Where the shared stream cannot carry the watch, it
+ * has a stream of its own, and returns when it is up to date.
  */
-async function findProblem(client: Requester, glob: string, last: string | undefined, signal: AbortSignal): Promise<Unavailable | undefined> {
-  try {
-    const { rev } = (await (await client.ask("GET", "/v1/walk", { glob, limit: 1 }, { signal, inBackground: true })).json()) as { rev: number };
-    return rev > parseInt(last ?? "") ? behind : undefined;
-  } catch (why) {
-    if (why instanceof Unavailable) return why;
-    throw why;
-  }
-}
-
-/**
- * Returns the next event, or undefined if the watch needs another stream. It leaves a silent stream only when the cluster answers
- * elsewhere. So after a pause of all nodes, the watch continues without a handshake.
- */
-async function nextEvent(client: Requester, glob: string, stream: Stream, progress: Progress, signal: AbortSignal): Promise<Event | undefined> {
-  const { nodes } = client;
-  const next = stream.next();
-  const isInTime = await new Promise<boolean>((resolve) => {
-    const timer = after(stream.beat + beatMargin, () => resolve(false)); // cheaper than `within`, for each event
-    void next.then(() => {
-      clearTimeout(timer);
-      resolve(true);
-    });
-  });
-  if (isInTime) return next;
-
-  const suspected = performance.now();
-  progress.problem ??= new Unavailable("the node is silent");
-  for (;;) {
-    if (nodes.servedAt < suspected && !nodes.isSearching) {
-      nodes.choice.noteFailure(stream.node);
-      await Promise.race([next, findProblem(client, glob, undefined, signal)]);
-    }
-    const isAlone = nodes.servedAt >= suspected;
-    if (await within(next, beatMargin)) return next;
-    if (isAlone) return undefined;
-  }
-}
-
-/** Yields the changes of a stream, and continues at another node when it fails. It leaves out nothing, and aborts `end` at its end. */
 export async function* changesOf(
   client: Requester,
   glob: string,
-  begun: Promise<Stream>,
+  begun: Promise<Stream | Inbox>,
   end: AbortController,
   progress: Progress = {},
 ): AsyncGenerator<Change, void, undefined> {
   const { signal } = end;
   let last: string | undefined; // the position after the last event, from which any node can continue
-  let stream: Stream | undefined;
-  let isNew = true; // the stream has sent nothing yet
-  let isOutage = false; // no node could serve the latest request. A node that is cut off accepts watches, so a stream does not end that
-  const backoff = new Backoff();
+  const own = new Resumer(client, { progress, signal, glob: () => glob, open: () => request(client, glob, { last, inBackground: true }, progress, signal) });
   try {
-    stream = await begun;
+    const first = await begun;
+    let inbox: Inbox | undefined;
+    if (first instanceof Inbox) inbox = first;
+    else own.stream = first;
+
     while (!signal.aborted) {
-      const isLevel = progress.isLive && !progress.hasMore && !progress.problem;
-      if (isLevel) client.nodes.choice.lookAround();
-      const movesNearer = isLevel && stream && client.nodes.choice.isTooFar(stream.node);
-      const event = movesNearer ? undefined : stream && (await nextEvent(client, glob, stream, progress, signal));
-      if (event && event.get("event") !== "end") {
-        const data = event.get("data");
-        const hasNews = isNew || data !== undefined || event.get("id") !== last;
-        last = event.get("id") ?? last;
-        if (!hasNews) progress.problem = await findProblem(client, glob, last, signal);
-        else if (!isOutage || !progress.keepsCopy || progress.isLive) progress.problem = undefined;
-        else if (isNew) progress.problem = await findProblem(client, glob, undefined, signal);
-        [isNew, isOutage] = [false, progress.problem !== undefined];
-        if (progress.problem === behind) stream?.close();
-        if (data === undefined) {
-          if (progress.isLive && !progress.problem) progress.confirm?.();
-          progress.isLive = true;
-          continue;
-        }
-        const told = JSON.parse(data) as { path: string; rev: number; value?: string; base64?: string; more?: boolean };
-        progress.hasMore = told.more === true;
-        progress.seen = told.rev;
-        client.seenChanges.note(told.rev, told);
-        const value = valueIn(told);
-        yield value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
-        continue;
+      if (inbox) {
+        for (let told = await inbox.next(); told && !signal.aborted; told = await inbox.next()) yield take(client, told, progress);
+        if (inbox.end) await own.pauseAfter(inbox.end);
+        [last, inbox] = [inbox.spec.after, undefined];
       }
-      const rightsChange = rightsChangeIn(event);
-      if (rightsChange) throw rightsChange;
-      if (!movesNearer) progress.problem ??= new Unavailable("the connection to the node has ended");
-      stream?.close(); // if the node no longer has the next change, another one can still have it
-      if (!movesNearer) await (progress.pause?.() ?? sleep(backoff.next(), signal));
-      stream = await beginWatch(client, glob, { last, inBackground: true }, progress, signal).catch((why) => {
-        if (!(why instanceof Unavailable)) throw why;
-        [progress.problem, isOutage] = [why, true];
-        return undefined; // an outage
-      });
-      [isNew, progress.isLive] = [true, false];
+      const event = await own.next();
+      const data = event?.get("data");
+      last = event?.get("id") ?? last;
+      if (data !== undefined) {
+        yield take(client, JSON.parse(data) as Told, progress);
+      } else if (last !== undefined && client.sharing.isOffered && mayReturn(own, progress)) {
+        own.drop();
+        inbox = share(client, glob, last, progress, signal);
+      }
     }
   } catch (why) {
     if (!signal.aborted) throw why;
   } finally {
-    stream?.close();
+    own.drop();
     end.abort();
   }
+}
+
+/** Returns whether a watch has settled at a node that serves shared streams. */
+function mayReturn({ stream, opened }: Resumer, { problem, hasMore }: Progress): boolean {
+  return !!stream?.position && performance.now() - opened >= stream.beat / 2 && !problem && !hasMore;
+}
+
+/** Counts a change as received by the program. */
+function take(client: Requester, told: Told, progress: Progress): Change {
+  [progress.hasMore, progress.seen] = [told.more === true, told.rev];
+  client.seenChanges.note(told.rev, told);
+  const value = valueIn(told);
+  return value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
 }

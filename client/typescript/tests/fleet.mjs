@@ -18,6 +18,15 @@ async function checkOldWalk(node) {
   assert.deepEqual([files[0].text, files[1].text, node.asked.length], ["the whole value", "!", 3]);
 }
 
+/** A beat with the id of the latest change is no sign of a node that is behind. */
+async function checkBeatAfterChange(node) {
+  const mirror = await new Client(node.url, { timeout: 60_000 }).mirror("/m/*");
+  node.stream.write(`: up to here\nid: ${node.set("/m/a", "2")}\n\n`);
+  await mirror.wait(node.set("/m/a", "3"));
+  assert.equal(node.asked.length, 2);
+  mirror.close();
+}
+
 /** A mirror is not returned without a watch. The error has its reason, also from a node that sends none. */
 async function checkRefusedWatch(node) {
   for (const refusal of [full, { status: 503, error: "OTHER", detail: "too many streams are open" }]) {
@@ -103,7 +112,7 @@ async function checkCutOff(node) {
   mirror.close();
 }
 
-for (const check of [checkCutOff, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
+for (const check of [checkCutOff, checkBeatAfterChange, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
   const node = await new FakeNode().start();
   await check(node);
   node.close();

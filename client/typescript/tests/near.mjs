@@ -14,6 +14,7 @@ class DistantNode extends FakeNode {
   state = "near";
   /** The number of probes. They are not in `asked`. */
   probes = 0;
+  isSick = false;
 
   /**
    * @param {string} url
@@ -21,10 +22,12 @@ class DistantNode extends FakeNode {
    */
   answer(url, response) {
     if (url === "/readyz") this.probes++;
+    else if (this.isSick) response.setHeader("Doozer-Sick", "0");
     if (this.state === "cut off") {
       if (url !== "/readyz") this.asked.push(url);
       response.writeHead(503).end('{"error": "OTHER"}');
-    } else if (url !== "/readyz") super.answer(url, response);
+    } else if (url.startsWith("/v1/access")) response.writeHead(200, { "Content-Type": "application/json" }).end("{}");
+    else if (url !== "/readyz") super.answer(url, response);
     else if (this.state === "near") response.end("ok\n");
   }
 }
@@ -89,6 +92,26 @@ await withNodes(["near", "far", "far"], async (connect, own, next, far) => {
     return own.asked.length > 0;
   });
   assert.deepEqual([own.count("/v1/watch"), own.count("/v1/walk"), next.count("/v1/walk"), far.asked], [1, 0, 0, []]);
+  mirror.close();
+});
+
+// A client stays at a sick node while the others are sick or far. Then it moves with its mirror, which notices nothing.
+await withNodes(["near", "far", "far"], async (connect, own, sick, other) => {
+  const db = connect();
+  const [{ choice }, mirror] = [db.nodes, await db.mirror("/m/*")];
+  [own.isSick, sick.isSick, sick.state, other.state] = [true, true, "near", "near"];
+  Object.assign(choice, { ring: [0, 1, 2], margin: 600_000, isNearer: (_, node) => node === 2 });
+  const beat = () => {
+    own.stream.write(`: sick 0\n: up to here\nid: ${++own.rev}\n\n`);
+    choice.lookPause = 50;
+    assert.equal(mirror.problem, undefined);
+  };
+  await until("the client has looked around", () => beat() ?? other.probes > 3);
+  assert.deepEqual([choice.first, sick.asked, other.asked], [0, [], []]);
+  delete choice.isNearer;
+  await until("the mirror has moved", () => beat() ?? other.stream);
+  await db.walk("/m/*");
+  assert.deepEqual([sick.asked, other.count("/v1/walk")], [[], 1]);
   mirror.close();
 });
 

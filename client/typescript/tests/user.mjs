@@ -31,7 +31,7 @@ globalThis.fetch = (...request) => {
   return fetch(...request);
 };
 const mirror = await db.mirror("/shop/**", { save: "shop.json", wait: 60_000 });
-assert.deepEqual([mirror.get("/shop/keys/pay").value.length, requests], [5000, 2]);
+assert.deepEqual([mirror.get("/shop/keys/pay").value.length, requests], [5000, 3]); // the walk, the watch, and the stream
 
 // A mirror and follow get the files that become visible, and lose the others. A watch only continues.
 const [following, watching] = [db.follow("/shop/**"), db.watch("/shop/**")];

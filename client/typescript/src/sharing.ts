@@ -1,0 +1,191 @@
+// The stream that carries all watches of a client. doc/design.md has the reasons for its rules.
+import type { Unavailable } from "./errors.js";
+import type { Event, Stream } from "./exchange.js";
+import { watchesPath } from "./nodes.js";
+import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
+import { sleep } from "./time.js";
+import { batchTime, unsharedTime } from "./timeouts.js";
+
+const maxWatches = 1024; // of one stream; further ones begin another stream
+const maxWaste = 1 << 18; // bytes for watches that have left, after which the stream reopens without them
+
+/** Returns about how many bytes of memory an event takes. */
+export const sizeOf = (event: Event): number => 256 + (event.get("data")?.length ?? 0);
+
+/** A watch as a node gets it. */
+export interface Spec {
+  glob: string;
+  after: string;
+  seen: number;
+  until?: string | undefined;
+}
+
+/** The data of a change. */
+export interface Told {
+  path: string;
+  rev: number;
+  value?: string;
+  base64?: string;
+  more?: boolean;
+}
+
+/** A watch in a shared stream. */
+export interface Subscription {
+  /** The stream moves its position. */
+  readonly spec: Spec;
+  /** Takes a change, and returns whether there is room for more. */
+  takeChange(event: Event, told: Told): boolean;
+  /** Notes why changes may be missing, or else that the watch is complete up to its position. `isProven`: its node is not cut off. */
+  takeState?(problem: Unavailable | undefined, isProven: boolean): void;
+  /** Notes that the stream no longer carries the watch. The event has the node's reason. */
+  takeEnd(event?: Event): void;
+}
+
+/** The shared streams of a client. It has one for each `maxWatches` watches. */
+export class Sharing {
+  private refusedAt = -Infinity;
+  #streams: SharedStream[] = []; // with "#", JSON.stringify finds no circle in a client
+  readonly #client: Asker;
+
+  constructor(client: Asker) {
+    this.#client = client;
+  }
+
+  /** Whether watches should try to share a stream. */
+  get isOffered(): boolean {
+    return performance.now() - this.refusedAt >= unsharedTime;
+  }
+
+  /** Notes that a node is too old or too full for a shared stream, or that a proxy forbids it. */
+  noteRefusal(): void {
+    this.refusedAt = performance.now();
+  }
+
+  /** Lets a stream carry a watch from its position on, until the signal. */
+  add(subscription: Subscription, signal: AbortSignal): void {
+    if (signal.aborted) {
+      subscription.takeEnd();
+      return;
+    }
+    this.#streams = this.#streams.filter((stream) => !stream.signal.aborted);
+    let stream = this.#streams.find(({ hasRoom }) => hasRoom);
+    if (!stream) {
+      stream = new SharedStream(this.#client, () => this.noteRefusal());
+      this.#streams.push(stream);
+    }
+    stream.add(subscription, signal);
+  }
+}
+
+/** Passes on the events of one stream, from its first watch until the last one leaves. It never waits for a reader. */
+class SharedStream implements Source {
+  readonly progress: Progress = {
+    keepsCopy: true,
+    confirm: () => {
+      this.isProven = true;
+    },
+  };
+
+  private readonly end = new AbortController();
+  private readonly resumer: Resumer;
+  private readonly subscriptions = new Map<Subscription, () => void>(); // each with the call that forgets its signal
+  private listed: Subscription[] = []; // in the request of the present stream
+  private isStale = false; // that list has to change
+  private waste = 0; // bytes
+  private isProven = false; // its node has shown progress. One that is cut off sends a first beat, too
+  private mature: Stream | undefined; // the latest stream that has lasted for batchTime
+
+  constructor(
+    private readonly client: Asker,
+    private readonly onRefusal: () => void,
+  ) {
+    this.resumer = new Resumer(client, this);
+  }
+
+  get signal(): AbortSignal {
+    return this.end.signal;
+  }
+
+  get hasRoom(): boolean {
+    return this.subscriptions.size < maxWatches;
+  }
+
+  add(subscription: Subscription, signal: AbortSignal): void {
+    const leave = () => this.remove(subscription);
+    signal.addEventListener("abort", leave);
+    this.subscriptions.set(subscription, () => signal.removeEventListener("abort", leave));
+    if (this.progress.problem) subscription.takeState?.(this.progress.problem, false);
+    this.isStale = true;
+    if (this.subscriptions.size === 1) void this.run();
+    else this.reopenIfDue();
+  }
+
+  /** Removes a watch. The node sends its events until the stream reopens, which alone is not worth a handshake. */
+  private remove(subscription: Subscription, end?: Event): void {
+    this.subscriptions.get(subscription)?.();
+    if (this.subscriptions.delete(subscription)) subscription.takeEnd(end);
+    if (this.subscriptions.size === 0) this.end.abort();
+  }
+
+  private reopenIfDue(): void {
+    if (this.isStale && !this.mature?.isMidway) this.mature?.stop();
+  }
+
+  glob(): string {
+    const [first] = this.subscriptions.keys();
+    return first?.spec.glob ?? "";
+  }
+
+  async open(): Promise<Stream> {
+    const [{ nodes, timeout }, { signal }] = [this.client, this];
+    [this.listed, this.isStale, this.waste] = [[...this.subscriptions.keys()], false, 0];
+    const content = { headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => spec) }) };
+    const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
+    const stream = await nodes.open({ ...request, ...content }, Infinity);
+    void sleep(batchTime, signal).then(() => {
+      this.mature = stream;
+      this.reopenIfDue();
+    });
+    return stream;
+  }
+
+  onProblem(): void {
+    this.isProven = false;
+    for (const subscription of this.subscriptions.keys()) subscription.takeState?.(this.progress.problem, false);
+  }
+
+  private async run(): Promise<void> {
+    try {
+      for (let event = await this.resumer.next(); event; event = await this.resumer.next()) {
+        const subscription = this.listed[Number(event.get("watch"))];
+        if (subscription) this.passOn(subscription, event);
+        this.reopenIfDue();
+      }
+    } catch {
+      if (!this.signal.aborted) this.onRefusal(); // each watch finds out with its own request whether the error is final for it
+    }
+    this.resumer.drop();
+    for (const subscription of this.subscriptions.keys()) this.remove(subscription);
+  }
+
+  private passOn(subscription: Subscription, event: Event): void {
+    const { spec } = subscription;
+    const data = event.get("data");
+    if (!this.subscriptions.has(subscription)) {
+      this.waste += sizeOf(event);
+      this.isStale ||= this.waste > maxWaste;
+      return;
+    }
+    spec.after = event.get("id") ?? spec.after;
+    if (data === undefined) {
+      subscription.takeState?.(this.progress.problem, this.isProven);
+    } else if (event.get("event") === "end") {
+      if ((JSON.parse(data) as { reason?: string }).reason === "NODE_FULL") this.onRefusal();
+      this.remove(subscription, event);
+    } else {
+      const told = JSON.parse(data) as Told;
+      spec.seen = told.rev;
+      if (!subscription.takeChange(event, told)) this.remove(subscription);
+    }
+  }
+}

@@ -1,0 +1,147 @@
+// Checks the shared stream against a real node. web/webtest/sharing_test.go has the arguments.
+import assert from "node:assert/strict";
+import { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client, Denied, put, TooLate } from "doozer-client";
+import { until } from "./fake_node.mjs";
+
+const [, , user, adminFile, dir, rules] = process.argv;
+const admin = await Client.fromFile(adminFile, { timeout: 60_000 });
+const warnings = [];
+console.warn = (text) => warnings.push(text);
+let dials = 0;
+const { connect } = Socket.prototype;
+Socket.prototype.connect = function (...given) {
+  dials++;
+  return connect.apply(this, given);
+};
+
+const nextRev = async (watch) => (await watch.next()).value.rev;
+
+/** Returns a live set of the watches in a client's shared streams. */
+function track(db) {
+  const [carried, add] = [new Set(), db.sharing.add.bind(db.sharing)];
+  db.sharing.add = (watch, signal) => {
+    const takeEnd = watch.takeEnd.bind(watch);
+    watch.takeEnd = (event) => carried.delete(watch) && takeEnd(event);
+    carried.add(watch);
+    add(watch, signal);
+  };
+  return carried;
+}
+
+/** New watches join in batches, and cost the others no change, also inside a transaction. */
+async function checkMany(db, keep, carried) {
+  const [opened, open, begun] = [[], db.nodes.open.bind(db.nodes), performance.now()];
+  db.nodes.open = (r, silence) => opened.push(r.path) && open(r, silence);
+  const [first, revs, watches] = [keep(db.watch(`${dir}/many/*`)), [], []];
+  for (let group = 0; group < 20; group++) {
+    for (let i = 0; i < 10; i++) watches.push(keep(db.watch(`${dir}/many/${group}`)));
+    revs.push(await db.commit(put(`${dir}/many/${group}`, ""), put(`${dir}/many/other`, "")));
+  }
+  for (const rev of revs) assert.deepEqual([await nextRev(first), await nextRev(first)], [rev, rev]);
+  for (const [i, watch] of watches.entries()) assert.equal(await nextRev(watch), revs[Math.floor(i / 10)]);
+  const streams = opened.filter((path) => path === "/v1/watches").length;
+  assert.ok(streams <= 2 + (performance.now() - begun) / 200 && dials <= streams + 12, `${streams} streams, ${dials} dials`);
+  assert.equal(carried.size, 201);
+}
+
+/** Further watches share another stream. */
+async function checkFullStream(db) {
+  const spec = { glob: `${dir}/full`, after: String((await admin.set(`${dir}/full`, "")) - 1), seen: 0 };
+  const follow = (resolve, takeEnd) => db.sharing.add({ spec: { ...spec }, takeChange: () => resolve(), takeEnd }, new AbortController().signal);
+  await Promise.all(Array.from({ length: 1026 }, () => new Promise(follow)));
+}
+
+/** A watch that is not read takes bounded memory, delays no lock, and loses nothing. */
+async function checkSlowReader(db, keep, carried) {
+  const [slow, lock] = [keep(db.watch(`${dir}/long`)), await keep(await db.session()).lock(`${dir}/lock`)];
+  await until("the lock is watched", () => carried.size === 2);
+  const [[inbox], revs] = [carried, []];
+  while (revs.length < 8) revs.push(await admin.set(`${dir}/long`, "x".repeat(1 << 19)));
+  await until("the watch has left", () => carried.size === 1);
+  await admin.delete(lock.check.path);
+  assert.ok((await lock.waitLost(60_000)) && inbox.size < 3 << 20);
+  for (const rev of revs) assert.equal(await nextRev(slow), rev);
+}
+
+const work = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms); // occupies the event loop, but no core
+
+/** A reader that works through its backlog lets the event loop turn. */
+async function checkBusyReader(db, keep) {
+  const watch = keep(db.watch(`${dir}/busy/*`));
+  await db.commit(...Array.from({ length: 10 }, (_, i) => put(`${dir}/busy/${i}`, "")));
+  let turns = 0;
+  for (let i = 0; i < 10; i++) {
+    await watch.next();
+    setImmediate(() => turns++);
+    work(11);
+  }
+  assert.ok(turns >= 5, `${turns} turns`);
+}
+
+/** A program that works while an answer arrives keeps its connection. */
+async function checkBusyProgram(db) {
+  await db.list(dir);
+  for (let i = 0; i < 10; i++) {
+    const both = [sleep(5).then(() => db.list(dir)), sleep(5).then(() => work(50))];
+    work(10); // both timers are due together
+    await Promise.all(both);
+  }
+  assert.ok(dials <= 2, `${dials} dials`);
+}
+
+/** An error ends only its own watch. */
+async function checkErrors(db, keep, carried) {
+  const [good, lent] = [keep(db.watch(`${dir}/good`)), db.watch("/lent/*")];
+  await assert.rejects(db.watch("/forbidden/*").next(), Denied);
+  await assert.rejects(db.watch(`${dir}/good`, { rev: 20000 }).next(), TooLate);
+  await admin.set(rules, (await admin.get(rules)).text.replace("/lent/", "/other/"));
+  await assert.rejects(lent.next(), Denied);
+  assert.deepEqual([await db.set(`${dir}/good`, ""), 1], [await nextRev(good), carried.size]);
+}
+
+/** If the stream's node lacks the history, a mirror and a lock continue by themselves, and return. */
+async function checkShortHistory(db, keep, carried) {
+  const [mirror, lock] = [keep(await db.mirror(`${dir}/short`)), await keep(await db.session()).lock(`${dir}/lock`)];
+  await until("the lock is watched", () => carried.size === 2);
+  const [before, open] = [[...carried], db.nodes.open.bind(db.nodes)];
+  db.nodes.open = (r, silence) => {
+    if (r.body) db.nodes.open = open;
+    return open({ ...r, body: r.body?.replace(/"after":"\d+"/g, '"after":"20000"') }, silence);
+  };
+  keep(await db.mirror(`${dir}/short`));
+  await until("all have returned", () => carried.size === 3 && !before.some((watch) => carried.has(watch)));
+  await mirror.wait(await admin.set(`${dir}/short`, ""));
+  assert.ok(lock.held);
+  await admin.delete(lock.check.path);
+  assert.ok(await lock.waitLost(60_000));
+}
+
+/** A node accepts the watches, and the stream reaches one that does not know its route. */
+async function checkOlderNode(db, keep) {
+  const open = db.nodes.open.bind(db.nodes);
+  db.nodes.open = (r, silence) => open({ ...r, path: r.path.replace("watches", "unknown") }, silence);
+  const [watch, lock] = [keep(db.watch(`${dir}/old`)), await keep(await db.session()).lock(`${dir}/lock`)];
+  assert.equal(await admin.set(`${dir}/old`, ""), await nextRev(watch));
+  await admin.delete(lock.check.path);
+  assert.ok((await lock.waitLost(60_000)) && !db.sharing.isOffered);
+}
+
+/** Mistakes that would be silent name their cause. */
+async function checkWarnings(db, keep) {
+  await db.set(`${dir}/report/schedule`, "");
+  keep(db.watch(`${dir}/report`));
+  const session = keep(await db.session());
+  for (const timeout of [0, 1900]) await assert.rejects(session.lock(`${dir}/report`, timeout), /report\/schedule is in the way/);
+  keep(await db.register(dir, "server", "", { run: async () => false }));
+  for (const text of ["/report/**", "schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
+}
+
+for (const check of [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
+  const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
+  dials = 0;
+  await check(db, (opened) => kept.push(opened) && opened, track(db));
+  for (const opened of kept) await (opened.close ?? opened.return).call(opened);
+}
+console.log("all is well");

@@ -1,0 +1,21 @@
+// A typical program, whose connections web/webtest/sharing_test.go counts. It prints each value that all its watches and mirrors have.
+import assert from "node:assert/strict";
+import { Client } from "doozer-client";
+
+const [, , file, name] = process.argv;
+const db = await Client.fromFile(file, { timeout: 60_000 });
+Object.assign(db.nodes.choice, { ring: [0, 1, 2], first: 0, margin: 600_000, lookAround() {} }); // a busy machine makes a node far or sick by chance
+const server = await db.register("/trials/servers", name, "me");
+const lock = await (await db.session()).lock(`/trials/locks/${name}`);
+const mirrors = [];
+while (mirrors.length < 3) mirrors.push(await db.mirror("/trials/value"));
+const [first, ...others] = Array.from({ length: 5 }, () => db.watch("/trials/value"));
+await db.list("/trials"); // the watches have begun then
+console.log("ready");
+
+for await (const change of first) {
+  for (const watch of others) assert.deepEqual((await watch.next()).value, change);
+  for (const mirror of mirrors) await mirror.wait(change.rev);
+  assert.deepEqual([lock.held, server.state], [true, "alive"]);
+  console.log(new TextDecoder().decode(change.value));
+}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -24,6 +25,8 @@ const (
 	httpAvoidTime      = 10 * time.Second
 	httpLongestBeat    = 10 * time.Second
 	httpRedialPause    = 250 * time.Millisecond
+	httpQueueTime      = time.Second
+	httpBatchTime      = 200 * time.Millisecond
 	httpBeatMargin     = 2 * time.Second
 
 	httpTimeout    = 10 * time.Second // for all attempts of a request
@@ -41,7 +44,7 @@ const (
 	httpMaxSpread   = 4 * time.Second
 	httpCalm        = 10 * time.Second
 
-	// The pause before a registration watches its file again is between these.
+	// The pause before a registration watches its file by itself is between these.
 	httpMinOwnPause = 2 * time.Second
 	httpMaxOwnPause = 10 * time.Second
 )
@@ -53,6 +56,7 @@ type httpProgram struct {
 	choice        httpChoice
 	authorization string // a line of each request
 	tally         *fleetTally
+	shared        *httpSharedStream
 
 	served    atomic.Int64 // requests that have succeeded
 	renewals  atomic.Int32 // that are open
@@ -63,12 +67,13 @@ type httpProgram struct {
 func newHTTPProgram(at fleetTarget, tally *fleetTally) (p *httpProgram, err error) {
 	p = &httpProgram{tally: tally, choice: httpChoice{failed: make([]time.Time, len(at.Addrs)), isDue: true}}
 	p.authorization = "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(":"+at.User.Secret)) + "\r\n"
+	p.shared = &httpSharedStream{httpResumer: httpResumer{httpProgram: p}, joined: make(chan struct{}, 1)}
 	cfg, err := at.User.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	for _, i := range rand.Perm(len(at.Addrs)) {
-		n := &httpNode{addr: at.Addrs[i], tls: cfg.Clone(), tally: tally}
+		n := &httpNode{addr: at.Addrs[i], tls: cfg.Clone(), tally: tally, turn: make(chan struct{}, 1)}
 		if cfg != nil {
 			n.tls.ServerName, _, _ = net.SplitHostPort(n.addr) // a dial reports an invalid address
 		}
@@ -83,6 +88,7 @@ func runHTTPProgram(ctx context.Context, at fleetTarget, file string, tally *fle
 	if err != nil {
 		return err
 	}
+	go p.shared.run(ctx)
 	tally.addSession(p.inDoubt.Load)
 	err = p.register(ctx, file)
 	for statusOf(err) == http.StatusNotFound { // under overload, a session can end before its first write
@@ -139,7 +145,11 @@ func isOutage(err error) bool {
 // askPatiently repeats a request through outages, as the programs of the other systems do when they
 // start, and decodes the answer.
 func (p *httpProgram) askPatiently(ctx context.Context, method, target string, answer any) error {
-	r := httpCall{httpRequest: httpRequest{method: method, target: target}, timeout: httpTimeout, read: decodeInto(answer)}
+	return p.sendPatiently(ctx, httpCall{httpRequest: httpRequest{method: method, target: target}, read: decodeInto(answer)})
+}
+
+func (p *httpProgram) sendPatiently(ctx context.Context, r httpCall) error {
+	r.timeout = httpTimeout
 	for {
 		if err := p.send(ctx, r); err == nil || !isOutage(err) || ctx.Err() != nil {
 			return err
@@ -162,7 +172,7 @@ func decodeInto(answer any) func(*httpConn, io.Reader) error {
 // if all nodes say it.
 func (p *httpProgram) send(ctx context.Context, r httpCall) error {
 	end, patience := time.Now().Add(r.timeout), r.timeout/3
-	if r.isStream {
+	if strings.Contains(r.headers, "Last-Event-ID") {
 		patience = httpReachTime + (r.timeout-httpReachTime)/3
 	}
 	var extra time.Duration

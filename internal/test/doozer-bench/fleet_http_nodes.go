@@ -18,6 +18,7 @@ type httpNode struct {
 	addr  string
 	tls   *tls.Config // nil: no TLS
 	tally *fleetTally
+	turn  chan struct{} // cap 1: full during a request with a queueTime
 
 	mu         sync.Mutex
 	idle       []idleConn     // at most as many as there were concurrent requests
@@ -41,6 +42,7 @@ type httpHandshake struct {
 type httpCall struct {
 	httpRequest
 	timeout      time.Duration // for all attempts
+	queueTime    time.Duration // for which it waits for another such request, to use its connection
 	inBackground bool          // no caller waits for it
 	isStream     bool          // it takes no idle connection, and read keeps the new one
 	read         func(c *httpConn, body io.Reader) error
@@ -49,6 +51,13 @@ type httpCall struct {
 // exchange makes one attempt, which may take the time patience. It waits for a new connection for
 // handshakeTime.
 func (n *httpNode) exchange(ctx context.Context, r httpCall, handshakeTime, patience time.Duration) error {
+	if r.queueTime > 0 {
+		select {
+		case n.turn <- struct{}{}:
+			defer func() { <-n.turn }()
+		case <-time.After(r.queueTime):
+		}
+	}
 	deadline := time.Now().Add(patience)
 	if !r.isStream {
 		for c := n.takeIdle(); c != nil; c = n.takeIdle() {
@@ -163,6 +172,7 @@ func (n *httpNode) isReady(ctx context.Context, extra time.Duration) bool {
 	}
 	c.Close()
 	ping := httpCall{httpRequest: httpRequest{method: "GET", target: "/readyz"}, read: decodeInto(nil)}
+	ping.queueTime = (httpSurveyTime + extra) / 4
 	return n.exchange(ctx, ping, httpSurveyTime+extra, httpSurveyTime+extra) == nil
 }
 
@@ -188,6 +198,10 @@ func (c *httpChoice) order() (nodes []int) {
 		nodes = append(nodes, (c.first+i)%len(c.nodes))
 	}
 	return nodes
+}
+
+func (c *httpChoice) indexOf(conn *httpConn) int {
+	return slices.IndexFunc(c.nodes, func(n *httpNode) bool { return n.addr == conn.addr })
 }
 
 func (c *httpChoice) beginWith(node int) {

@@ -103,7 +103,7 @@ func (s *httpSession) takeStep(ctx context.Context) time.Duration {
 			open = append(open, time.Since(r.sent)-delay)
 		}
 	}
-	_, wait := nextRenewalStep(age-delay, lease, open, inDoubt)
+	step, wait := nextRenewalStep(age-delay, lease, open, inDoubt)
 	if wait = max(wait, time.Until(s.resume)); wait > 0 {
 		return wait
 	}
@@ -111,7 +111,7 @@ func (s *httpSession) takeStep(ctx context.Context) time.Duration {
 	for _, node := range s.choice.order() {
 		isOpen := slices.ContainsFunc(s.open, func(r *httpRenewal) bool { return r.node == node })
 		if !isOpen && !slices.Contains(s.failed, node) {
-			s.renewAt(ctx, node)
+			s.renewAt(ctx, node, step)
 			return 0
 		}
 	}
@@ -120,13 +120,16 @@ func (s *httpSession) takeStep(ctx context.Context) time.Duration {
 	return 0
 }
 
-func (s *httpSession) renewAt(ctx context.Context, node int) {
+func (s *httpSession) renewAt(ctx context.Context, node int, step renewalStep) {
 	r := &httpRenewal{node: node, sent: time.Now()}
 	s.open, s.jitter = append(s.open, r), rand.Float64()
 	call := httpCall{read: decodeInto(&r.grant), httpRequest: httpRequest{
 		method: "PUT", target: "/v1/sessions/" + s.grant.Name,
 		headers: fmt.Sprintf("Doozer-Lease-Ms: %d\r\n", s.grant.LeaseMS),
 	}}
+	if step == sendRenewal {
+		call.queueTime = min(time.Duration(s.grant.LeaseMS)*time.Millisecond/20, httpQueueTime)
+	}
 	s.renewals.Add(1)
 	go func() {
 		r.err = s.attempt(ctx, node, call, httpLongestAttempt, httpLongestAttempt)

@@ -1,30 +1,25 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
 // httpWatch follows some files, as watch.ts does.
 type httpWatch struct {
-	*httpProgram
-	glob     string
-	apply    func(httpFile) error
-	seen     int64  // the revision of the latest change
-	position string // the id of the latest event
+	Glob  string `json:"glob"`
+	After string `json:"after"` // the id of the latest event
+	Seen  int64  `json:"seen"`  // the revision of the latest change
+	Until string `json:"until,omitempty"`
 
-	keepsCopy   bool // it is that of a mirror
-	afterOutage bool // no node could serve its latest request
+	apply func(httpFile) error
+	pause func(context.Context) // before a stream of its own
+	left  chan error            // cap 1: why the shared stream no longer carries it
 }
 
 // httpFile is a file of a walk, or a change.
@@ -42,15 +37,13 @@ type httpWalk struct {
 // watchOwnFile keeps a watch of the registered file open, for the load that this is. It repairs
 // nothing, so that the drill sees each loss.
 func (p *httpProgram) watchOwnFile(ctx context.Context, file string, rev int64) {
-	w := &httpWatch{httpProgram: p, glob: file, seen: rev, position: fmt.Sprint(rev)}
-	w.apply = func(httpFile) error { return nil }
-	for {
-		if !p.isFailing.Load() && !p.inDoubt.Load() {
-			_ = w.followStream(ctx) // it always ends with an error
+	w := &httpWatch{Glob: file, After: fmt.Sprint(rev), apply: func(httpFile) error { return nil }}
+	w.pause = func(ctx context.Context) {
+		for pauseFor(ctx, httpMinOwnPause+rand.N(httpMaxOwnPause-httpMinOwnPause)) == nil && p.isFailing.Load() {
 		}
-		if pauseFor(ctx, httpMinOwnPause+rand.N(httpMaxOwnPause-httpMinOwnPause)) != nil {
-			return
-		}
+	}
+	for p.keepWatch(ctx, w) != nil && ctx.Err() == nil {
+		w.After = fmt.Sprint((&httpResumer{httpProgram: p}).askRevision(ctx))
 	}
 }
 
@@ -60,7 +53,8 @@ func (p *httpProgram) mirrorConfig(ctx context.Context, version *int) error {
 	if err := p.askPatiently(ctx, "GET", "/v1/walk?values=1&glob="+configGlob, &walk); err != nil {
 		return err
 	}
-	w := &httpWatch{httpProgram: p, glob: configGlob, seen: walk.Rev, position: fmt.Sprint(walk.Rev), keepsCopy: true}
+	w := &httpWatch{Glob: configGlob, After: fmt.Sprint(walk.Rev), Seen: walk.Rev, Until: "rights-change"}
+	w.pause = new(httpResumer).pause
 	w.apply = func(f httpFile) error {
 		if f.Path != versionFile {
 			return nil
@@ -73,121 +67,63 @@ func (p *httpProgram) mirrorConfig(ctx context.Context, version *int) error {
 		}
 	}
 
-	var spread time.Duration
-	for paused := (time.Time{}); ; paused = time.Now() {
-		if err := w.followStream(ctx); errors.Is(err, errWrong) || !isOutage(err) {
-			return err
-		}
-		if spread = min(2*spread, httpMaxSpread); time.Since(paused) >= httpCalm {
-			spread = httpFirstSpread
-		}
-		if err := pauseFor(ctx, rand.N(spread)); err != nil {
-			return err
-		}
-	}
-}
-
-// followStream applies the changes of one stream, until it ends.
-func (w *httpWatch) followStream(ctx context.Context) error {
-	var conn *httpConn
-	var lines *bufio.Scanner
-	r := httpCall{timeout: 3 * (httpReachTime + httpConnectTime), inBackground: true, isStream: true}
-	r.method, r.target = "GET", "/v1/watch?glob="+w.glob
-	r.headers = fmt.Sprintf("Last-Event-ID: %s\r\nDoozer-Seen: %d\r\n", w.position, w.seen)
-	if w.keepsCopy {
-		r.headers += "Doozer-Until: rights-change\r\n"
-	}
-	r.read = func(c *httpConn, body io.Reader) error {
-		conn, lines = c, bufio.NewScanner(body)
-		return c.SetDeadline(time.Time{})
-	}
-	if err := w.send(ctx, r); err != nil {
-		w.afterOutage = true
+	check := httpCall{httpRequest: w.request(), queueTime: httpQueueTime, read: decodeInto(nil)}
+	check.headers += "Doozer-Check: 1\r\n"
+	if err := p.sendPatiently(ctx, check); err != nil {
 		return err
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	return p.keepWatch(ctx, w)
+}
 
-	for isFirst := true; ; isFirst = false {
-		id, data, err := w.nextEvent(ctx, conn, lines)
-		if err == nil {
-			err = w.applyEvent(ctx, id, data, isFirst)
-		}
-		if err != nil {
+var errSettled = errors.New("the watch can return to the shared stream")
+
+// keepWatch follows a watch until the nodes refuse it. If the shared stream cannot carry it, it has
+// a stream of its own until it is up to date.
+func (p *httpProgram) keepWatch(ctx context.Context, w *httpWatch) error {
+	own := &httpResumer{httpProgram: p}
+	take := func(ev httpEvent) error {
+		if err := w.take(ev); err != nil || ev.data != "" || time.Since(own.opened) < httpBeatMargin {
 			return err
 		}
+		return errSettled
+	}
+	for err := errSettled; ctx.Err() == nil; {
+		switch {
+		case errors.Is(err, errSettled):
+			err = p.shared.carry(ctx, w)
+		case errors.Is(err, errWrong) || !isOutage(err):
+			return err
+		default:
+			w.pause(ctx)
+			err = own.open(ctx, w.request())
+			if err == nil {
+				err = own.follow(ctx, take)
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+func (w *httpWatch) request() httpRequest {
+	return httpRequest{
+		method: "GET", target: "/v1/watch?glob=" + w.Glob,
+		headers: fmt.Sprintf("Last-Event-ID: %s\r\nDoozer-Seen: %d\r\nDoozer-Until: %s\r\n", w.After, w.Seen, w.Until),
 	}
 }
 
-// nextEvent reads an event. If the node misses its beat, leaveIfAlone runs meanwhile.
-func (w *httpWatch) nextEvent(ctx context.Context, conn *httpConn, lines *bufio.Scanner) (id, data string, err error) {
-	millis, _ := strconv.Atoi(conn.header.Get("Doozer-Beat-Ms")) // 0 if the node names none
-	beat, arrived := cmp.Or(time.Duration(millis)*time.Millisecond, httpLongestBeat), make(chan struct{})
-	defer close(arrived)
-	defer time.AfterFunc(beat+httpBeatMargin, func() { w.leaveIfAlone(ctx, conn, arrived) }).Stop()
-
-	for lines.Scan() {
-		switch field, text, _ := strings.Cut(lines.Text(), ": "); {
-		case field == "event" && text == "end": // another node may continue
-			return "", "", io.EOF
-		case field == "id":
-			id = text
-		case field == "data":
-			data = text
-		case lines.Text() == "":
-			return id, data, nil
-		}
+// take applies an event. One without data only moves the position.
+func (w *httpWatch) take(ev httpEvent) error {
+	if ev.kind == "end" {
+		return io.EOF // another node may continue
 	}
-	return "", "", cmp.Or(lines.Err(), io.EOF)
-}
-
-// leaveIfAlone closes a silent stream once the cluster has answered another request.
-func (w *httpWatch) leaveIfAlone(ctx context.Context, conn *httpConn, arrived <-chan struct{}) {
-	node := slices.IndexFunc(w.choice.nodes, func(n *httpNode) bool { return n.addr == conn.addr })
-	for before, isAlone := w.served.Load(), false; !isAlone; {
-		if w.served.Load() == before && w.renewals.Load() <= 1 {
-			w.choice.noteFailure(node)
-			w.askRevision(ctx)
-		}
-		isAlone = w.served.Load() > before
-		select {
-		case <-arrived:
-			return
-		case <-time.After(httpBeatMargin):
-		}
-	}
-	conn.Close()
-}
-
-// askRevision returns the revision of the cluster, or 0 in an outage.
-func (w *httpWatch) askRevision(ctx context.Context) int64 {
-	var walk httpWalk
-	r := httpRequest{method: "GET", target: "/v1/walk?limit=1&glob=" + w.glob}
-	if w.send(ctx, httpCall{httpRequest: r, timeout: httpTimeout, inBackground: true, read: decodeInto(&walk)}) != nil {
-		return 0
-	}
-	return walk.Rev
-}
-
-// applyEvent applies an event. One without data only moves the position. If it does not, or after
-// an outage, the watch checks that its node is not cut off.
-func (w *httpWatch) applyEvent(ctx context.Context, id, data string, isFirst bool) error {
-	if isFirst && w.afterOutage && w.keepsCopy {
-		w.afterOutage = w.askRevision(ctx) == 0
-	}
-	if !isFirst && data == "" && id == w.position {
-		var rev int64
-		if _, err := fmt.Sscanf(id, "%d", &rev); err == nil && w.askRevision(ctx) > rev {
-			return errors.New("the node is behind the others")
-		}
-	}
-	if w.position = cmp.Or(id, w.position); data == "" {
+	w.After = ev.id
+	if ev.data == "" {
 		return nil
 	}
 	var f httpFile
-	if err := json.Unmarshal([]byte(data), &f); err != nil || f.Rev <= w.seen {
-		return fmt.Errorf("%w: the change %s after revision %d", errWrong, data, w.seen)
+	if err := json.Unmarshal([]byte(ev.data), &f); err != nil || f.Rev <= w.Seen {
+		return fmt.Errorf("%w: the change %s after revision %d", errWrong, ev.data, w.Seen)
 	}
-	w.seen = f.Rev
+	w.Seen = f.Rev
 	return w.apply(f)
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -101,7 +103,7 @@ func TestHTTPProgramHasTheTimesOfTypeScript(t *testing.T) {
 	for name, want := range map[string]time.Duration{
 		"connectTime": httpConnectTime, "longestAttempt": httpLongestAttempt, "idleTime": httpIdleTime,
 		"reachTime": httpReachTime, "surveyTime": httpSurveyTime, "avoidTime": httpAvoidTime,
-		"longestBeat": httpLongestBeat, "beatMargin": httpBeatMargin,
+		"longestBeat": httpLongestBeat, "beatMargin": httpBeatMargin, "batchTime": httpBatchTime, "queueTime": httpQueueTime,
 		"shortestPause": httpMinOwnPause, "longestPause": httpMaxOwnPause,
 	} {
 		line := regexp.MustCompile(`const ` + name + ` = \w+`).FindString(string(text))
@@ -150,9 +152,6 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 		case "/v1/files/programs/0":
 			io.WriteString(w, `{"rev":4}`)
 		case "/v1/watch":
-			if r.FormValue("glob") != configGlob {
-				return
-			}
 			if watches.Add(1) == 1 {
 				w.WriteHeader(http.StatusGone)
 				return
@@ -168,6 +167,30 @@ func TestHTTPProgramCountsLosses(t *testing.T) {
 	assert.Equal(t, http.StatusForbidden, statusOf(err), err)
 	r := tally.nextReport()
 	assert.Equal(t, [3]int{0, 1, 1}, [3]int{r.Version, r.Rereads, r.Ended})
+}
+
+// As the real clients in web/webtest, a program has one stream and one other connection.
+func TestHTTPProgramHasTwoConnections(t *testing.T) {
+	var open, streams atomic.Int32
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/watches" {
+			io.WriteString(w, `{"session":"s","lease_ms":3600000,"rev":5}`)
+			return
+		}
+		if body, _ := io.ReadAll(r.Body); strings.Count(string(body), "glob") == 2 {
+			streams.Add(1)
+		}
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	}))
+	node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		open.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[state])
+	}
+	node.Start()
+	t.Cleanup(node.Close)
+
+	go runHTTPProgram(t.Context(), fleetTarget{Addrs: []string{node.Listener.Addr().String()}}, "/programs/0", newFleetTally(1))
+	poll.Until(t, "both watches share a stream", func() bool { return streams.Load() > 0 && open.Load() == 2 })
 }
 
 func TestHTTPProgramWaitsLongerInCrowd(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 // releases the leadership when it stops. Its errors have their priority in the journal.
 func TestElectionUnitUnderSystemd(t *testing.T) {
 	const guide = "guide-election.md"
-	b := bootWith(t, "doozer")
+	b := bootWith(t, debsIn(t, *packages, "doozer"))
 	write := func(path, text string) { b.mustRun("sh", "-c", `printf %s "$1" >"$0"`, path, text) }
 	write("/etc/doozer/secrets", "DOOZER_RWSECRET=secret\n")
 	b.mustRun("systemctl", "start", "systemd-journald", "doozerd")

@@ -23,6 +23,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	nodeserver "github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -231,21 +232,22 @@ func TestEndOfStreamCancelsNoWatch(t *testing.T) {
 // A user with rules may not read the deletion mark, and neither may a gateway that runs as one.
 func TestUserWatchesFromBeforeFirstKey(t *testing.T) {
 	t.Parallel()
-	ctx := patientContext(t)
-	uri, admin := startGuarded(t)
-	put, err := dialClient(t, startServer(t, uri)).Put(ctx, "/app/a", "")
+	ctx, j := patientContext(t), startJournaled(t, 1, testcluster.NoTLS)
+	setUser(t, j.admin, appSecret)
+	secret, err := rights.NewSecret("1", parentSecret)
 	assert.Equal(t, nil, err)
-	secret, err := rights.NewSecret("1", rootSecret)
-	assert.Equal(t, nil, err)
-	_, err = admin.Set(ctx, rights.FilePath("gateway"), client.Missing,
-		[]byte(secret.String()+"\nwrite /etcd/**\n"))
-	assert.Equal(t, nil, err)
+	j.set(rights.FilePath("gateway"), secret.String()+"\nwrite /etcd/**\n")
 
-	for _, uri := range []string{uri, strings.Replace(uri, "sk=", "sk=gateway:", 1)} {
-		app, err := logIn(t, "app", appSecret, startServer(t, uri))
+	uri := "doozer:?ca=" + j.admin.Addr() + "&sk="
+	put, err := dialClient(t, startServer(t, uri+j.Admin.Secret)).Put(ctx, "/app/a", "")
+	assert.Equal(t, nil, err)
+	j.restart(0)
+
+	for _, login := range []string{j.Admin.Secret, "gateway:" + parentSecret} {
+		app, err := logIn(t, "app", appSecret, startServer(t, uri+login))
 		assert.Equal(t, nil, err)
 		a := <-app.Watch(ctx, "/app/", clientv3.WithPrefix(), clientv3.WithRev(noChange+1))
-		assert.Equal(t, nil, a.Err(), uri)
+		assert.Equal(t, nil, a.Err(), login)
 		assert.Equal(t, put.Header.Revision, a.Events[0].Kv.ModRevision)
 	}
 }

@@ -59,6 +59,9 @@ func TestAuthorsOutlastTheCluster(t *testing.T) {
 	_, errs, status = runs(t, append(h.env, "DOOZER_URI="+restored.addr), "", "sh", "-c", moved)
 	assert.Equal(t, 0, status, errs)
 	expect(t, released.c, "/app/port", "2")
+
+	listed, errs, _ := runs(t, nil, "", "doozer", "-a", released.addr, "find", "-o", "json", "/app/port")
+	assert.T(t, strings.Contains(listed, `"len":1}`), "a node without pages", listed, errs)
 }
 
 // originsOf returns the author and the time of each file below /app.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -14,6 +15,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/text/editcheck"
+	"github.com/ha/doozer/proto"
 )
 
 var editVerb = verb{
@@ -26,10 +29,12 @@ compare-and-set, and prints the new revision. A missing file is created.
     25
 
 - Nothing is written if the text is unchanged, or the editor fails.
+- If the text is now empty, or no longer valid JSON or YAML, it asks first.
+  Without a terminal it warns, and writes.
 - After any error, your changes stay in a local file, which the message names.
 - If the value had no final newline, one that the editor adds is removed.
 - -t limits the read and the write, not the editor.
-- Exit status 5: the file was written or deleted meanwhile.
+- Exit status 1: you declined. 5: the file was written or deleted meanwhile.
 `,
 	run: editFile,
 }
@@ -51,12 +56,13 @@ func editFile(ctx context.Context, inv *invocation, args []string) error {
 		return fmt.Errorf("edit %s: %w", path, err)
 	}
 	err = inv.runEditor(editor, draft)
-	text, readErr := os.ReadFile(draft)
+	text, readErr := readDraft(draft)
 	if readErr != nil {
 		return fmt.Errorf("edit %s: nothing was written: %w", path, cmp.Or(err, readErr))
 	}
-	if len(old) > 0 && !bytes.HasSuffix(old, []byte("\n")) {
-		text = bytes.TrimSuffix(text, []byte("\n"))
+	text = trimAddedLineEnd(old, text)
+	if err == nil && len(text) > proto.LargestValue {
+		err = client.ErrValueTooLarge
 	}
 
 	isChanged := !bytes.Equal(text, old)
@@ -64,7 +70,9 @@ func editFile(ctx context.Context, inv *invocation, args []string) error {
 	case err != nil:
 		err = fmt.Errorf("edit %s: nothing was written: %w", path, err)
 	case isChanged:
-		err = inv.writeEdited(path, rev, text)
+		if err = inv.confirmEdit(path, old, text); err == nil {
+			err = inv.writeEdited(path, rev, text)
+		}
 	default:
 		inv.report("%s is unchanged: nothing was written", path)
 	}
@@ -88,6 +96,44 @@ func createDraft(path string, value []byte) (name string, err error) {
 		os.Remove(f.Name())
 	}
 	return f.Name(), err
+}
+
+// readDraft reads no more of a file than shows that it is too large for a value.
+func readDraft(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, int64(proto.LargestValue+len("\r\n")+1)))
+}
+
+// trimAddedLineEnd removes the LF or CR LF with which an editor ends the last line, if the old value
+// had none. A CR with which that value ended stays.
+func trimAddedLineEnd(old, text []byte) []byte {
+	trimmed, hasLineEnd := bytes.CutSuffix(text, []byte("\n"))
+	if !hasLineEnd || len(old) == 0 || bytes.HasSuffix(old, []byte("\n")) {
+		return text
+	}
+	finalCRs := func(b []byte) int { return len(b) - len(bytes.TrimRight(b, "\r")) }
+	if finalCRs(trimmed) > finalCRs(old) {
+		return trimmed[:len(trimmed)-1]
+	}
+	return trimmed
+}
+
+// confirmEdit warns of an edit that is probably a mistake. On a terminal it returns an error unless
+// the user wants it.
+func (inv *invocation) confirmEdit(path string, old, text []byte) error {
+	warning := editcheck.Check(path, old, text).Text
+	if warning == "" {
+		return nil
+	}
+	inv.report("warning: %s: %s", path, warning)
+	if !cli.IsTerminal(inv.in) {
+		return nil
+	}
+	return inv.confirm(inv.life, "Write it anyway?", "edit "+path+": nothing was written")
 }
 
 // runEditor opens a file in an editor, which is a shell command, or "" for the system's editor.

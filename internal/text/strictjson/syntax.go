@@ -8,7 +8,6 @@ import (
 )
 
 // CheckSyntax returns why a text is not one JSON value in UTF-8, and the line of the error, from 1.
-// web/static/json-syntax.js has the same rule, and testdata/syntax.json has the cases for both.
 func CheckSyntax(text []byte) (line int, err error) {
 	if bytes.HasPrefix(text, []byte("\uFEFF")) {
 		return 1, errors.New("it begins with a byte order mark, which many parsers refuse")

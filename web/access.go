@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -245,11 +244,24 @@ type allowed struct {
 }
 
 // serveAccess answers whether the sender may read and write the file at a path, if there is one.
+// With the parameter below, the answer is about all files below that directory.
 func (rq *request) serveAccess() error {
-	q := rq.parseQuery("path")
-	path := q.values.Get("path")
-	if err := cmp.Or(q.err, store.CheckPath(path)); err != nil {
-		return err
+	path, q := rq.parsePath("below")
+	switch isBelow := q.flag("below"); {
+	case q.err != nil:
+		return q.err
+	case isBelow:
+		readsAll := rq.who.User().Below(path) == rights.Everywhere
+		return rq.send(allowed{path, rq.who.Name(), readsAll, rq.mayDeleteDir(path)})
 	}
 	return rq.send(allowed{path, rq.who.Name(), rq.may(rights.Read, path), rq.may(rights.Write, path)})
+}
+
+// mayDeleteDir puts the deletion of a directory to the guard that would decide about the write.
+func (rq *request) mayDeleteDir(dir string) bool {
+	if rq.who.User().IsAdmin() {
+		return true
+	}
+	mutation, err := store.EncodeTxn([]store.Step{{Kind: store.DelRange, Path: dir, Rev: store.Clobber}})
+	return err == nil && rights.NewGuardedWrite(rq.who).Decide(rq.cfg.Store.View(), mutation) == nil
 }

@@ -26,7 +26,7 @@ func (rq *request) serveEvents() error {
 		st := stream{store: rq.cfg.Store, server: rq.epoch, who: rq.who, user: rq.who.User(), out: out}
 		now := rq.cfg.Store.View()
 		first := hello{rq.cfg.ID, rq.cfg.Name, now.Applied(), past.HistoryBegins(now), rq.who.Name(),
-			readNode(now, rq.cfg.ID).Addr}
+			readNode(now, rq.cfg.ID).Addr, rq.who.Name() != "" && !st.user.IsAdmin()}
 		st.out.buf = []byte("retry: 1000\n")
 		if err := st.out.sendEvent("hello", "", first); err != nil {
 			return err
@@ -44,6 +44,8 @@ type hello struct {
 	Since time.Time `json:"since,omitzero"`
 	User  string    `json:"user,omitempty"`
 	Addr  string    `json:"addr,omitempty"`
+
+	Restricted bool `json:"restricted,omitempty"` // the user is no administrator
 }
 
 // parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be

@@ -60,6 +60,14 @@ func (rq *request) parseFile(known ...string) (path string, q *query) {
 	return path, q
 }
 
+// parsePath is parseQuery for a request that also has the parameter path.
+func (rq *request) parsePath(known ...string) (path string, q *query) {
+	q = rq.parseQuery(append(known, "path")...)
+	path = q.values.Get("path")
+	q.err = cmp.Or(q.err, store.CheckPath(path))
+	return path, q
+}
+
 func (q *query) fail(format string, args ...any) { q.err = cmp.Or(q.err, badRequest(format, args...)) }
 
 // number returns a parameter that is a number, at least 0.

@@ -138,9 +138,13 @@ func (rq *request) serveWalk() error {
 		}))
 	}
 
+	_, isOneFile := search.Glob.Path()
 	now, lifetimes := rq.cfg.Store.View(), rq.lifetimesFor(q, v)
 	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (listedFile, int) {
 		found := newPageFile(f)
+		if isOneFile { // a long list does without authors
+			found.JSON = origin.ToJSON(f.Fields)
+		}
 		found.addTime(now)
 		return listedFile{found, lifetimes.Of(f.Path, f.Rev).ToJSON()}, min(len(f.Value), previewLen)
 	}))

@@ -51,6 +51,9 @@ func (s *Server) addRoutes() {
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
 		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
+		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
+		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
+		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
 		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
 
 		{"POST /v1/sessions", proto.Request_CHECKIN, (*request).beginSession},

@@ -66,7 +66,7 @@ func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree,
 	})
 	if len(t) > maxPlanned {
 		return nil, otherError(http.StatusRequestEntityTooLarge,
-			fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo", maxPlanned))
+			fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo or export", maxPlanned))
 	}
 	return t, searchError(v, nil)
 }

@@ -106,6 +106,8 @@ type Server struct {
 	permits listSemaphore
 	plans   listSemaphore // of undo
 
+	searches, exports, checks listSemaphore // of values, of directories, of edits
+
 	// What all streams share.
 	buffers   bufferPool
 	encoded   encodedChanges
@@ -145,7 +147,7 @@ func New(cfg Config) (*Server, error) {
 	s.conns.load, s.conns.audit = &cfg.Counts.HTTP, s.audit
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
-	s.plans.perUser = 1
+	s.plans.perUser, s.searches.perUser, s.exports.perUser, s.checks.perUser = 1, 1, 1, 1
 	s.addRoutes()
 	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)
 	return s, nil

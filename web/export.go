@@ -1,0 +1,68 @@
+package web
+
+import (
+	"encoding/json"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+// exportedFile is a line of doozer export.
+type exportedFile struct {
+	Path    string `json:"path"` // relative to the directory
+	Rev     int64  `json:"rev"`
+	Event   string `json:"event,omitempty"` // has the TTL
+	Session string `json:"session,omitempty"`
+	wholeValue
+}
+
+// serveExport serves the files below a directory at one revision, as doozer import reads them.
+func (rq *request) serveExport() error {
+	dir, q := rq.parsePath("at", "local")
+	release := rq.exports.take(rq.ctx, rq.who.Name())
+	if release == nil {
+		return errSearchEnded
+	}
+	defer release()
+	rq.allowWait(treeTimeout)
+
+	v, err := rq.viewOfPath(q, dir)
+	if err != nil {
+		return err
+	}
+	files, err := undo.ReadTree(rq.ctx, &undoSource{rq: rq}, dir, v.Applied())
+	switch {
+	case err != nil:
+		return err
+	case files[dir].Exists():
+		return store.ErrNotDir
+	case len(files) == 0:
+		return store.ErrNoEnt
+	}
+
+	rq.w.Header().Set("Content-Type", "application/octet-stream") // so that a browser neither shows nor runs it
+	_ = writeExport(rq.w, dir, files)                             // the client sees that the connection broke
+	return nil
+}
+
+func writeExport(w io.Writer, dir string, files undo.Tree) error {
+	lines := json.NewEncoder(w)
+	lines.SetEscapeHTML(false)
+	for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
+		f, relative := files[path], strings.TrimPrefix(path, strings.TrimSuffix(dir, "/"))
+		line := exportedFile{Path: relative, Rev: f.Rev, wholeValue: newWholeValue(f.Value), Session: f.Session}
+		if f.Lifetime > 0 {
+			line.Event = "set " + string(ctl.FormatLifetime(f.Lifetime))
+		}
+		if err := lines.Encode(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}

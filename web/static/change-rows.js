@@ -80,7 +80,7 @@ function changeRow(change) {
   name.append(element("bdi", "", path)); // see changes.css
   name.href = format({ path });
   name.title = path;
-  const value = element("span", "value");
+  const value = element("span", "value stored");
   if (len > 0) value.append(button("Show value", () => showValue(value, change), "reveal"));
   return rowOf(change, { kind: del ? "del" : "set", name, bytes: del ? "" : size(len), value });
 }

@@ -2,15 +2,17 @@
 // stays until it is stored or its author discards it, even if the write fails or the file changes meanwhile.
 
 import { button } from "./button.js";
-import { conflict } from "./conflict.js";
-import { explain, read, refused, write } from "./files.js";
-import { lineOfError } from "./json-syntax.js";
+import { confirmAction } from "./confirm.js";
+import { Conflict } from "./conflict.js";
+import { lines } from "./diff.js";
+import { checkEdit, explain, read, refused, sentence, write } from "./files.js";
 import { element } from "./line.js";
+import { difference } from "./shown.js";
 import { lineEnd } from "./text.js";
 import { size } from "./value.js";
 
 export class Editor {
-  element = element("section", "editor");
+  element = element("section", "editor stored");
   #path;
   #on; // done(): the text is stored; close(keep): the editor closes, and keep says whether text would be lost otherwise
   #rev = 0; // revision of the text that the edit began with; 0: there was no file
@@ -18,13 +20,15 @@ export class Editor {
   #end = "\n"; // the line ending; the text field knows only line feeds
   #sent = null; // the text of a write with an unknown outcome
   #writing = null; // aborts the write in progress
+  #conflict = null; // until the user resolves it
+  #missed = null; // the content that arrived during a write
 
-  #conflict = element("div");
   #field = element("textarea", "field");
   #ending = element("span", "ending");
-  #syntax = element("p", "message syntax");
+  #preview = element("div", "preview");
   #message = element("p", "message");
   #save = button("Save", () => this.save(), "primary");
+  #compare = button("Show changes", () => this.#showChanges(this.#preview.hidden));
   #cancel = button("Cancel", () => this.#stop());
 
   // Edits the content of a path: a file with text, or no file yet.
@@ -33,13 +37,16 @@ export class Editor {
     this.#on = on;
     this.#field.spellcheck = false;
     this.#field.setAttribute("aria-label", `New value of ${path}`);
-    this.#field.addEventListener("input", () => this.#measure());
+    this.#field.addEventListener("input", () => {
+      if (this.#sent === null) this.#say(""); // it was about the earlier text, but an unknown outcome still matters
+      this.#measure();
+    });
     this.#message.setAttribute("role", "status");
-    this.#syntax.setAttribute("role", "status");
     const buttons = element("p", "buttons");
-    buttons.append(this.#save, this.#cancel, this.#ending);
-    this.element.append(this.#conflict, this.#field, buttons, this.#message, this.#syntax);
+    buttons.append(this.#save, this.#compare, this.#cancel, this.#ending);
+    this.element.append(this.#field, buttons, this.#message, this.#preview);
     this.element.addEventListener("keydown", (e) => this.#key(e));
+    this.#showChanges(false);
     this.#begin(now);
   }
 
@@ -60,7 +67,8 @@ export class Editor {
   // resolved, because a button must not change its meaning just before it is pressed.
   see(now) {
     const newer = now.rev > this.#rev || (now.rev === 0 && this.#rev > 0);
-    if (!newer || this.#writing || this.#conflict.firstChild) return;
+    this.#missed = this.#writing && now;
+    if (!newer || this.#writing || this.#conflict) return;
     if (this.#sent !== null && now.text === this.#sent && now.text === this.text) this.#on.done();
     else if (now.text === this.text || (now.text && now.text === this.#sent)) this.#rebase(now);
     else if (this.changed) this.#differ(now);
@@ -75,16 +83,37 @@ export class Editor {
       this.#on.close(this.changed);
       return;
     }
-    const text = this.text;
+    const bytes = new TextEncoder().encode(this.text);
     this.#wait(new AbortController());
+    if (!(await this.#check(bytes))) {
+      this.#wait(null);
+      this.focus();
+      if (this.#missed) this.see(this.#missed);
+      return;
+    }
     try {
-      await write(this.#path, new TextEncoder().encode(text), rev, this.#writing.signal);
+      this.#say("Saving…");
+      await write(this.#path, bytes, rev, this.#writing.signal);
       this.#on.done();
     } catch (err) {
       if (refused(err) && err.error !== "REV_MISMATCH") this.#say(`${explain(err)} Nothing was written; your text is still here.`);
       else await this.#look(rev, err);
     } finally {
       this.#wait(null);
+    }
+  }
+
+  // Returns whether to write a text. It asks if the text is probably a mistake, and puts the cursor in that line.
+  async #check(bytes) {
+    try {
+      const { warning, line } = await checkEdit(this.#path, bytes, this.#writing.signal);
+      if (!warning) return true;
+      this.#say(sentence(warning));
+      if (line) this.#field.selectionStart = this.#field.selectionEnd = lines(this.#field.value).slice(0, line - 1).join("").length;
+      return await confirmAction({ question: `Save ${this.#path} anyway?`, details: [sentence(warning)], action: "Save anyway" });
+    } catch (err) {
+      this.#say(`${explain(err)} Your text was not saved this time, and is still here.`);
+      return false;
     }
   }
 
@@ -108,11 +137,28 @@ export class Editor {
     this.#save.hidden = true;
     const over = () => (this.#agree(), this.#rebase(now), this.save());
     const take = () => (this.#agree(), this.#on.close(this.changed));
-    this.#conflict.replaceChildren(conflict(now, this.text, { over, take }));
+    const both = (merged) => {
+      this.#agree();
+      this.#begin(now);
+      this.#field.value = merged;
+      this.#showChanges(true);
+      this.#say("The text now has both changes. Check it, and save it.");
+      this.focus();
+    };
+    this.#conflict = new Conflict(this.#path, { rev: this.#rev, text: this.#base }, now, { over, take, both });
+    this.element.prepend(this.#conflict.element);
+    this.#measure();
+  }
+
+  #showChanges(isShown) {
+    this.#preview.hidden = !isShown;
+    this.#compare.ariaPressed = isShown;
+    this.#measure();
   }
 
   #agree() {
-    this.#conflict.replaceChildren();
+    this.#conflict.element.remove();
+    this.#conflict = null;
     this.#save.hidden = false;
   }
 
@@ -127,6 +173,7 @@ export class Editor {
     this.#rev = now.rev;
     this.#base = now.text ?? "";
     this.#sent = null;
+    this.#measure();
   }
 
   #wait(writing) {
@@ -149,9 +196,8 @@ export class Editor {
     const { text } = this;
     const feed = text.endsWith("\n") ? "ends with a newline" : "no newline at the end";
     this.#ending.textContent = `${size(new TextEncoder().encode(text).length)}, ${text ? feed : "empty"}`;
-    const line = /\.json$/i.test(this.#path) ? lineOfError(text) : 0;
-    this.#syntax.textContent = line ? `This is not valid JSON: see line ${line}.` : "";
-    this.#save.textContent = line ? "Save anyway" : "Save";
+    this.#conflict?.compare(text);
+    if (!this.#preview.hidden) this.#preview.replaceChildren(this.changed ? difference(this.#base, text) : element("p", "quiet", "No changes."));
   }
 
   #key(e) {

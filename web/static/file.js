@@ -1,10 +1,12 @@
 // The panel of one path: its content, its history, and its editor.
 
 import { getJSON } from "./api.js";
-import { button, careful } from "./button.js";
+import { button } from "./button.js";
+import { confirmAction } from "./confirm.js";
+import { confirmDeletion, contentsOf, deleteDirectory, downloadDirectory } from "./directory.js";
 import { editable } from "./edit.js";
 import { Edits } from "./edits.js";
-import { download, entriesOf, factsOf, valueOf } from "./filebody.js";
+import { download, entriesOf, factsOf, lastChangeOf, valueOf } from "./filebody.js";
 import { History } from "./filehistory.js";
 import { attempt, explain, read, remove, write } from "./files.js";
 import { Latest } from "./latest.js";
@@ -12,14 +14,17 @@ import { element } from "./line.js";
 import { newFile } from "./newfile.js";
 import { format } from "./route.js";
 import { Undo } from "./undoview.js";
+import { plural } from "./value.js";
 
 const REST = 200; // ms between two requests for a file that changes all the time
-const TICK = 1000; // ms between two updates of the time that a file has left
+const TICK = 1000; // ms between two updates of a file's age, and of the time that it has left
+const OWN = /^\/ctl(\/|$)/; // the cluster's own paths
 
 export class FilePanel {
   user = ""; // the name of the user, whose rules decide about writes; "" for clients with a secret of the cluster, or none
   #route;
   #element;
+  #tree; // the live one
   #closed; // called when the panel closes while it has the keyboard's focus
   #place = { path: "", rev: 0 };
   #now = null; // the content when it was last read
@@ -33,13 +38,15 @@ export class FilePanel {
 
   #name = element("h2", "path");
   #facts = element("p", "facts");
+  #origin = element("p", "origin");
   #notice = element("p", "notice");
   #tools = element("p", "buttons");
   #body = element("div", "body");
   #past = element("section", "history");
   #below = element("a", "", "All changes below this directory");
 
-  constructor(el, route, closed) {
+  constructor(el, route, tree, closed) {
+    this.#tree = tree;
     this.#route = route;
     this.#element = el;
     this.#closed = closed;
@@ -49,13 +56,13 @@ export class FilePanel {
     close.setAttribute("aria-label", "Close");
     const head = element("header");
     head.append(this.#name, button("Copy path", () => this.#copy(), "copy"), close);
-    el.append(head, this.#facts, this.#notice, this.#tools, this.#body, this.#past);
+    el.append(head, this.#facts, this.#origin, this.#notice, this.#tools, this.#body, this.#past);
     document.addEventListener("keydown", (e) => {
       if (e.key !== "Escape" || e.defaultPrevented || el.hidden) return;
       e.preventDefault();
       this.#close();
     });
-    setInterval(() => this.#now?.lifetime && this.#place.path && this.#drawFacts(), TICK);
+    setInterval(() => this.#now && this.#place.path && this.#drawFacts(), TICK);
   }
 
   show({ path, rev }) {
@@ -70,6 +77,10 @@ export class FilePanel {
     this.#place = { path: "", rev: 0 };
   }
 
+  focus() {
+    this.#name.focus();
+  }
+
   changed(files) {
     const { path } = this.#place;
     const concerns = (file) => file.path === path || file.path.startsWith(path + "/") || file.path === `/ctl/link${path}`;
@@ -82,9 +93,9 @@ export class FilePanel {
     this.#down = false;
     this.#name.textContent = path;
     this.#say("");
-    for (const part of [this.#facts, this.#tools, this.#body]) part.replaceChildren();
-    this.#history = new History(path, (change) => this.#restore(change));
-    this.#undo = new Undo(path, (done, act) => this.#write(done, act));
+    for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
+    this.#history = new History(path, (change) => this.#restore(path, change));
+    this.#undo = new Undo(path, (done, act) => this.#write(path, done, act));
     this.#past.hidden = true; // until it is loaded
     this.#below.href = format({ view: "changes", filter: `${path}/` });
     this.#past.replaceChildren(this.#undo.element, this.#below, this.#history.element);
@@ -97,7 +108,7 @@ export class FilePanel {
       const now = await read(path, { rev, local: true, signal });
       if (!now.entries) await this.#history.load(signal);
       const down = (await getJSON("cluster", {}, signal)).health === "down";
-      const fixed = !now.entries && this.user !== "" && !(await getJSON("access", { path }, signal)).write;
+      const fixed = this.user !== "" && !(await getJSON("access", { path, below: now.entries && 1 }, signal)).write;
       signal.throwIfAborted();
       this.#failed = false;
       if (failed) this.#say("");
@@ -118,13 +129,15 @@ export class FilePanel {
     this.#history.element.hidden = now.entries !== undefined;
     this.#history.mark(now.past, now.fixed);
     this.#below.hidden = now.entries === undefined;
-    const isOffered = (now.rev > 0 || now.entries !== undefined || this.#history.isKnown) && !now.down && !now.fixed && !/^\/ctl(\/|$)/.test(path);
+    const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed;
+    const isOffered = (isWritableFile || now.entries !== undefined) && !now.down && !OWN.test(path);
     this.#undo.offer(isOffered, now.past);
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
     if (this.#wanted === path && editable(now) && !now.rev && !now.fixed) this.#edit(this.#edits.has(path));
-    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.entries || now.entries) this.#draw();
+    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || !old.entries !== !now.entries) this.#draw();
+    else if (now.entries) this.#drawDir(path, now); // its buttons stay, with their focus
     else this.#drawFacts();
     this.#wanted = "";
   }
@@ -140,6 +153,8 @@ export class FilePanel {
   #drawFacts() {
     const facts = factsOf(this.#now);
     if (facts !== this.#facts.textContent) this.#facts.textContent = facts;
+    const origin = lastChangeOf(this.#now);
+    if (origin !== this.#origin.textContent) this.#origin.textContent = origin;
   }
 
   #fill() {
@@ -162,13 +177,17 @@ export class FilePanel {
     else this.#body.replaceChildren(entriesOf(now), now.past ? "" : newFile(path, (file) => this.make(file)));
   }
 
-  // The buttons for a file. The past cannot be changed, nor a file that the user may only read, and nothing can while the node
+  // The buttons for a path. The past cannot be changed, nor files that the user may only read, and nothing can while the node
   // takes no writes.
   #offers(path, now) {
-    if (now.entries) return [];
+    const isFixed = now.past || now.down || now.fixed;
+    if (now.entries) {
+      const save = button("Download", () => this.#downloadDir(path, now.past));
+      return isFixed || OWN.test(path) ? [save] : [button("Delete", () => this.#deleteDir(path)), save];
+    }
     const offers = now.rev ? [download(path, now.past)] : [];
-    if (now.past || now.down || now.fixed) return offers;
-    if (now.rev) offers.unshift(careful("Delete", `Delete revision ${now.rev}`, () => this.#delete(now.rev)));
+    if (isFixed) return offers;
+    if (now.rev) offers.unshift(button("Delete", () => this.#delete(path, now.rev)));
     if (editable(now)) offers.unshift(button(now.rev ? "Edit" : "Create it", () => this.#edit()));
     if (this.#edits.has(path)) offers.unshift(button("Resume editing", () => this.#edit(true), "primary"));
     return offers;
@@ -196,18 +215,37 @@ export class FilePanel {
     this.#latest.now();
   }
 
-  async #delete(rev) {
-    await this.#write(`Revision ${rev} was deleted. Its history is kept.`, (path) => remove(path, rev));
+  async #delete(path, rev) {
+    if (!(await confirmAction({ question: `Delete ${path}?`, details: ["Its history is kept."], action: "Delete the file" }))) return;
+    await this.#write(path, "The file was deleted. Its history is kept.", () => remove(path, rev));
   }
 
-  async #restore({ rev }) {
+  async #deleteDir(path) {
+    const contents = contentsOf(this.#tree, path);
+    const undo = this.#undo;
+    if (contents.count === 0) return this.#say("The page has not received these files yet.");
+    if (!(await confirmDeletion(contents))) return;
+    const act = async () => undo.deleted(await deleteDirectory(contents));
+    await this.#write(path, `Deleted ${plural(contents.count, "file")}.`, act, "The directory has changed since the question. Nothing was deleted.");
+  }
+
+  async #downloadDir(path, past) {
+    this.#say("Downloading…");
+    const which = this.#now.fixed ? "the files that you may read" : "the files";
+    const said = await downloadDirectory(path, past).then((name) => `The download has ${which}. To write them back: doozer import ${name} ${path}`, explain);
+    if (path === this.#place.path) this.#say(said);
+  }
+
+  async #restore(path, { rev }) {
     const shown = this.#now.rev;
-    await this.#write(`Revision ${rev} was written again.`, async (path) => write(path, (await read(path, { rev })).bytes, shown));
+    const details = [`The file gets the value of revision ${rev} again.`];
+    if (!(await confirmAction({ question: `Restore ${path}?`, details, action: "Restore the file" }))) return;
+    await this.#write(path, `Revision ${rev} was written again.`, async () => write(path, (await read(path, { rev })).bytes, shown));
   }
 
-  async #write(done, act) {
-    const { path } = this.#place;
-    const said = await attempt(done, () => act(path));
+  // The panel can be at another path by now, because the browser's back button works during a question.
+  async #write(path, done, act, changed) {
+    const said = await attempt(done, act, changed);
     if (path !== this.#place.path) return;
     this.#say(said);
     this.#latest.now();

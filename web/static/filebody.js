@@ -6,18 +6,18 @@ import { element } from "./line.js";
 import { written } from "./shown.js";
 import { prettyJSON } from "./text.js";
 import { timeLeft } from "./timeleft.js";
-import { hexDump, size } from "./value.js";
+import { ago, hexDump, size } from "./value.js";
 
 const MOST = 128 << 10; // characters of a value shown at once; a browser takes long to lay out more
 
 // A file's whole value: as text, with JSON spread over lines if spread is true, or as a hex dump.
 export function valueOf({ bytes, text }, spread) {
   const el = element("div", "value-of");
-  const pre = element("pre", "text");
+  const pre = element("pre", "text stored");
   pre.tabIndex = 0; // so that the keyboard can scroll it
   el.append(pre);
   if (text === null) {
-    pre.className = "dump";
+    pre.className = "dump stored";
     pre.textContent = hexDump(bytes);
     return el;
   }
@@ -63,6 +63,11 @@ export function factsOf({ rev, past, bytes, entries, fixed, lifetime }) {
   if (rev) return `revision ${rev}, ${size(bytes.length)}${lifetime ? `, ${timeLeft(lifetime)}` : ""}${fixed ? ", read only" : ""}`;
   if (past) return `There was no file here at revision ${past}.`;
   return fixed ? "There is no file here, and you may not create it." : "There is no file here.";
+}
+
+// A line about the last change of a file. The file itself has that, also if the history no longer does.
+export function lastChangeOf({ time, by }) {
+  return time ? `changed ${ago(time)}${by ? ` by ${by}` : ""}` : "";
 }
 
 // A link that makes the browser save a file's value.

@@ -1,6 +1,6 @@
 // The revisions of one file that are kept, newest first, each with its changes.
 
-import { button, careful } from "./button.js";
+import { button } from "./button.js";
 import { explain, read } from "./files.js";
 import { element } from "./line.js";
 import { changesOf } from "./log.js";
@@ -14,7 +14,7 @@ const MOST = 500; // rows above which the list of a busy file starts again
 export class History {
   element = element("div");
   #path;
-  #restore; // (change): gives the file the value of that change again
+  #restore; // (change): asks, and gives the file the value of that change again
   #list = element("ol");
   #rows = new Map(); // revision to { element, restore, told, change }
   #clock = 0; // keeps the times up to date while the list is on the page
@@ -99,7 +99,7 @@ export class History {
   }
 
   #row(change, older) {
-    const restore = change.del ? element("span") : careful("Restore", `Write revision ${change.rev} again`, () => this.#restore(change));
+    const restore = change.del ? element("span") : button("Restore", () => this.#restore(change));
     const place = element("a", "rev", `${change.rev}`);
     place.href = format({ path: this.#path, rev: change.rev });
     place.title = `the tree at revision ${change.rev}`;

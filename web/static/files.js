@@ -13,7 +13,7 @@ export function place(path) {
   return `files${names.map(encodeURIComponent).join(names.some((name) => /^\.\.?$/.test(name)) ? "%2F" : "/")}`;
 }
 
-// Reads a path: { rev, bytes, text, lifetime } for a file, where text is null if it is binary; { entries } for a directory,
+// Reads a path: { rev, bytes, text, lifetime, time, by } for a file, where text is null if it is binary; { entries } for a directory,
 // with more if these are not all; { rev: 0 } if there is nothing. It reads what the cluster agreed on last. With
 // local it reads the state of this node, which the tree shows, and with rev that revision.
 export async function read(path, { rev = 0, local = false, signal } = {}) {
@@ -24,7 +24,8 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
   const find = async (glob) => (await getJSON("walk", { glob, limit: 1, ...query }, signal)).files[0];
   const file = path === "/" ? undefined : await find(path);
   const lifetime = lifetimeOf(file);
-  if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime };
+  const origin = { time: file?.time, by: file?.by };
+  if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime, ...origin };
   if (!file && path !== "/" && !(await find(`${path}/**`))) return { rev: 0 };
   const answer = await request("GET", place(path), { query, signal });
   if (!answer.headers.get("ETag")) {
@@ -32,7 +33,7 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
     return { rev: 0, entries, more: next !== undefined };
   }
   const bytes = new Uint8Array(await answer.arrayBuffer());
-  return { rev: revisionOf(answer), bytes, text: textOf(bytes), lifetime };
+  return { rev: revisionOf(answer), bytes, text: textOf(bytes), lifetime, ...(file?.rev === revisionOf(answer) && origin) };
 }
 
 // Writes bytes to a path if its revision is still rev; 0: if there is no file. Returns the new revision. It has no
@@ -42,17 +43,28 @@ export async function write(path, bytes, rev, signal) {
   return revisionOf(await request("PUT", place(path), { headers, body: bytes, signal }));
 }
 
+// Asks the node whether "doozer edit" would question a new value. Returns { warning, line }, or {} if it would not.
+export async function checkEdit(path, bytes, signal) {
+  try {
+    return await (await request("POST", "check-edit", { query: { path }, body: bytes, signal })).json();
+  } catch (err) {
+    if (err.status === 404) return { warning: "the new text was not checked: the node has an older release" }; // behind a proxy
+    throw err;
+  }
+}
+
 // Deletes the file at a path if its revision is still rev.
 export async function remove(path, rev) {
   await request("DELETE", place(path), { headers: { "If-Match": `"${rev}"` } });
 }
 
-// Performs a write, and returns a sentence about its outcome.
-export async function attempt(done, act) {
+// Performs a write, and returns a sentence about its outcome. changed is the sentence for a failed comparison.
+export async function attempt(done, act, changed = "") {
   try {
     await act();
     return done;
   } catch (err) {
+    if (changed && err.error === "REV_MISMATCH") return changed;
     if (refused(err)) return `${explain(err)} Nothing was written.`;
     return "No answer, so it is not known whether this was done, or will be.";
   }
@@ -86,4 +98,4 @@ export function explain(err) {
   return err.error === "OTHER" ? sentence(err.detail) : err.message;
 }
 
-const sentence = (text) => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
+export const sentence = (text) => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;

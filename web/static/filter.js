@@ -21,6 +21,19 @@ export function testOf(filter) {
   return filter.startsWith("/") ? (path) => path.startsWith(filter) : (path) => path.includes(filter);
 }
 
+// The same test in any letter case.
+export function caselessTestOf(filter) {
+  const passes = testOf(filter.normalize("NFC").toUpperCase());
+  return passes && ((path) => passes(path.toUpperCase()));
+}
+
+// The text that a filter looks for in values, or "" if it is a glob from the root. Other wildcards can be part of a value, as
+// in "*.example.com".
+export function valueTextOf(filter) {
+  const isRootedGlob = filter.startsWith("/") && WILDCARD.test(filter);
+  return isRootedGlob || filter === "/" ? "" : filter;
+}
+
 // Whether a glob matches a whole path. Each wildcard first takes as little as it can. If the rest does not match, the
 // last wildcard takes more; if that is a "*" in front of a "/", the last "**" takes more instead. Earlier wildcards
 // cannot help, so the time is bounded for every glob.

@@ -8,7 +8,7 @@ export class FilterField {
   #note = element("output", "note");
   #leave; // moves the focus to the list
 
-  constructor(route, leave, { placeholder = "Filter: /config/** or any text", label = "Filter by path" } = {}) {
+  constructor(route, leave, { placeholder = "Filter: /config/** or a part of a path", label = "Filter by path" } = {}) {
     this.#leave = leave;
     const input = this.#input;
     input.type = "search";

@@ -16,8 +16,9 @@ export function element(tag, className, text) {
 
 export class Line {
   #file = null; // the file as it is shown
+  #match; // the part of its value that a search has found, or undefined
   #name = element("span", "name");
-  #value = element("span", "value");
+  #value = element("span", "value stored");
   #size = element("span", "size");
   #rev = element("span", "rev");
   #age = element("span", "age");
@@ -36,7 +37,7 @@ export class Line {
   }
 
   // Shows the current state of the node. The list knows whether it is open, selected, or under the keyboard's cursor.
-  update({ open, selected, cursor, now }) {
+  update({ open, selected, cursor, match, now }) {
     const { node, element: el } = this;
     el.classList.toggle("gone", node.gone);
     el.classList.toggle("cursor", cursor);
@@ -44,8 +45,8 @@ export class Line {
     if (node.entries) {
       el.ariaExpanded = open;
       set(this.#size, `${node.live.toLocaleString("en")} ${node.live === 1 ? "entry" : "entries"}`);
-    } else if (node.file !== this.#file) {
-      this.#show(node.file);
+    } else if (node.file !== this.#file || match !== this.#match) {
+      this.#show(node.file, match);
     }
     this.age(now);
   }
@@ -73,20 +74,27 @@ export class Line {
     this.#flash.play();
   }
 
-  #show(file) {
+  #show(file, match) {
+    this.#match = match;
     this.#file = file;
     const { text, hex, len = 0, cut = false, rev } = file;
     this.#value.classList.toggle("binary", text === undefined);
     this.#value.classList.toggle("cut", cut);
-    if (text === undefined) {
+    if (match?.rev === rev) {
+      const found = element("mark");
+      found.append(...escaped(match.match));
+      this.#value.replaceChildren(match.line > 1 ? element("span", "esc", `${match.line}: `) : "", ...escaped(match.before), found, ...escaped(match.after));
+    } else if (text === undefined) {
       this.#value.textContent = hex.replace(/../g, "$& ").trimEnd();
     } else {
-      this.#value.replaceChildren(...printable(text).map(([part, escaped]) => (escaped ? element("span", "esc", part) : part)));
+      this.#value.replaceChildren(...escaped(text));
     }
     set(this.#size, size(len));
     set(this.#rev, String(rev));
   }
 }
+
+const escaped = (text) => printable(text).map(([part, isEscape]) => (isEscape ? element("span", "esc", part) : part));
 
 // Sets a text only if it differs, because every new text costs a layout.
 function set(el, text) {

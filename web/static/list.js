@@ -8,6 +8,7 @@ const MARGIN = 8; // extra rows above and below those in sight
 export class List {
   selected; // a node, or undefined
   cursor; // the node under the keyboard's cursor, or undefined
+  matches = new Map(); // of the search in values, by path
 
   #rows;
   #lines = new Map(); // node to Line, in the order of the rows
@@ -116,7 +117,7 @@ export class List {
       old.delete(node);
       this.#lines.set(node, line);
       line.row = row;
-      line.update({ open: this.#rows.isOpen(node), selected: node === this.selected, cursor: node === this.cursor, now });
+      line.update({ open: this.#rows.isOpen(node), selected: node === this.selected, cursor: node === this.cursor, match: this.matches.get(node.path), now });
       line.place(this.#rows.placeOf(node));
     }
     for (const { element } of old.values()) element.remove();

@@ -1,10 +1,12 @@
 // The page: it receives a stream of changes, and passes them to the views in sight.
 
 import { followHealth } from "./banner.js";
+import { button } from "./button.js";
 import { ClientsView } from "./clients.js";
 import { ClusterView } from "./cluster.js";
 import { Changes } from "./changes.js";
 import { FilePanel } from "./file.js";
+import { hideValuesBy } from "./hide-values.js";
 import { newFileButton } from "./newfile.js";
 import { Route } from "./route.js";
 import { ServicesView } from "./services.js";
@@ -18,20 +20,34 @@ const byId = (id) => document.getElementById(id);
 const route = new Route();
 const views = new Views();
 const tree = new TreeView(byId("tree"), route);
-const file = new FilePanel(byId("file"), route, () => tree.focus());
+const file = new FilePanel(byId("file"), route, tree.live, () => tree.focus());
+const services = new ServicesView(byId("services"), route, () => tree.live);
 const wide = matchMedia("(min-width: 761px)"); // whether the file panel fits next to the tree
 
-// Each view, its element, and the places where it is in sight. If the panel covers the tree, it does not open for
-// directories, because the user could not unfold them.
+// If the panel covers the tree, it opens for a directory only by this button, because the user could not unfold it otherwise.
+let wantsDirectory = false;
+const directoryButton = button("Actions for this directory", openDirectory, "directory-actions");
+byId("tree").append(directoryButton);
+const isSelected = ({ view, path }) => view === "tree" && path !== "/";
+const hasPanel = (place) => isSelected(place) && (tree.isFile(place.path) || wide.matches || wantsDirectory);
+
+// Each view, its element, and the places where it is in sight.
+views.add(directoryButton, { show() {}, hide() {}, changed() {} }, (place) => isSelected(place) && !hasPanel(place));
 views.add(byId("tree"), tree, ({ view }) => view === "tree");
-views.add(byId("file"), file, ({ view, path }) => view === "tree" && path !== "/" && (tree.isFile(path) || wide.matches));
+views.add(byId("file"), file, hasPanel);
 views.add(byId("time"), new TimeBar(byId("time"), route), ({ view }) => view === "tree");
 byId("time").append(newFileButton((path) => file.make(path)));
 views.add(byId("clients"), new ClientsView(byId("clients")), ({ view }) => view === "clients");
 views.add(byId("members"), new ClusterView(byId("members")), ({ view }) => view === "cluster");
-views.add(byId("services"), new ServicesView(byId("services"), route, () => tree.live), ({ view }) => view === "services");
+views.add(byId("services"), services, ({ view }) => view === "services");
 views.add(byId("changes"), new Changes(byId("changes"), route), ({ view }) => view === "changes");
 wide.addEventListener("change", () => views.again());
+
+function openDirectory() {
+  wantsDirectory = true;
+  views.again();
+  file.focus();
+}
 
 function showState(state) {
   const el = byId("state");
@@ -40,12 +56,13 @@ function showState(state) {
   document.body.classList.toggle("stale", state !== "connected");
 }
 
-function showNode({ name, id, addr, user = "", rev, since }) {
+function showNode({ name, id, addr, user = "", restricted = false, rev, since }) {
   tree.begin(rev, since);
   file.user = user;
+  services.isRestricted = restricted;
   byId("cluster").textContent = name;
   const node = addr ? `${addr} (${id})` : id;
-  byId("node").textContent = user ? `${node} as ${user}` : node;
+  byId("node").textContent = user ? `${addr || id} as ${user}` : node;
   document.title = name ? `${name} · Doozer` : "Doozer";
 }
 
@@ -60,10 +77,12 @@ route.follow((place) => {
     if (tab.dataset.view === place.view) tab.setAttribute("aria-current", "page");
     else tab.removeAttribute("aria-current");
   }
+  wantsDirectory = false;
   views.show(place);
 });
 
 followHealth(byId("banner"));
+hideValuesBy(byId("hide-values"));
 
 new Stream("/events", {
   state: showState,

@@ -6,23 +6,24 @@ import { element } from "./line.js";
 // The characters of names. The node also refuses some letters that look like others.
 const CHARACTERS = "[\\p{L}\\p{M}\\p{Nd}._\\-:@%+,]";
 
-// A form for the name of a new file in a directory.
+// A form for the name of a new file in a directory, or for a full path.
 export function newFile(dir, create) {
   const form = element("form", "new-file");
   const label = element("label", "", `New file in ${dir}`);
   const name = element("input", "field");
   label.htmlFor = name.id = `new-file-in-${dir}`;
   name.required = true;
-  name.pattern = `${CHARACTERS}+(/${CHARACTERS}+)*`;
-  name.title = "letters, digits and . - _ : @ % + , and with a slash also a directory";
-  name.placeholder = "name";
+  name.pattern = `/?${CHARACTERS}+(/${CHARACTERS}+)*`;
+  name.title = "letters, digits and . - _ : @ % + , with single slashes between names";
+  name.placeholder = "name, or /full/path";
   name.autocapitalize = "off";
   name.autocomplete = "off";
   const submit = element("button", "", "Create");
   form.append(label, name, submit);
   form.addEventListener("submit", (e) => {
     e.preventDefault();
-    create(`${dir === "/" ? "" : dir}/${name.value.normalize("NFC")}`);
+    const typed = name.value.normalize("NFC");
+    create(typed.startsWith("/") ? typed : `${dir === "/" ? "" : dir}/${typed}`);
   });
   return form;
 }

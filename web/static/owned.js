@@ -9,17 +9,31 @@ const SERVICES = "/services";
 // Whether a change of a file can change what these functions return.
 export const concerns = ({ path }) => path.startsWith("/ctl/") ? /^\/ctl\/(link|sess|unhealthy)\//.test(path) : path.startsWith(`${SERVICES}/`);
 
-// Reads the sessions, and the links to them.
-export function ownersOf(tree) {
+// The label in the file of a session. It follows the deadline.
+export const labelOf = ({ text = "" }) => text.split(" ").slice(1).join(" ");
+
+// Whether the text of a link can name a session. That of a TTL has a space.
+const isName = (text = "") => /^[^\s/*?]+$/.test(text);
+
+// The name of the session to which a file is linked, or "".
+export function sessionOf(tree, path) {
+  const text = tree.find(LINKS + path)?.file?.text;
+  return isName(text) ? text : "";
+}
+
+// Reads the sessions, and the links to them. If the tree lacks the sessions, labels is SessionLabels.known, and the links name
+// them.
+export function ownersOf(tree, labels) {
   const sessions = new Map();
   for (const file of filesBelow(tree, SESSIONS)) {
-    const [, ...label] = (file.text ?? "").split(" "); // after the deadline
-    sessions.set(file.path.slice(SESSIONS.length + 1), { label: label.join(" "), files: [] });
+    sessions.set(file.path.slice(SESSIONS.length + 1), { label: labelOf(file), files: [] });
   }
   const links = new Map();
   for (const link of filesBelow(tree, LINKS)) {
     const path = link.path.slice(LINKS.length);
     links.set(path, link.text ?? "");
+    const isUnlisted = labels && isName(link.text) && !sessions.has(link.text);
+    if (isUnlisted && labels.get(link.text) !== null) sessions.set(link.text, { label: labels.get(link.text) ?? "", files: [] });
     sessions.get(link.text)?.files.push(path);
   }
   return { tree, sessions, links };
@@ -33,7 +47,7 @@ function* filesBelow(tree, dir) {
 // The states of an instance, the most urgent first. Without a check, nothing says whether a listed instance works.
 const STATES = ["unhealthy", "healthy", "no check"];
 
-// The registered instances of all services, also the unhealthy ones: [{ service, instance, state, reason, address, by, time }].
+// The registered instances of all services, also the unhealthy ones: [{ service, instance, state, reason, address, session, by, time }].
 // A listed file without a session is a copy, for example from a backup: no program checks it.
 export function instancesOf({ tree, sessions, links }) {
   const rows = [];
@@ -49,6 +63,7 @@ export function instancesOf({ tree, sessions, links }) {
         reason: listed ? "" : text,
         address: address ?? (listed ? text : ""),
         by: sessions.get(owner)?.label ?? (owner ? "" : "nobody renews it"),
+        session: owner,
         time,
       });
     }
@@ -83,8 +98,8 @@ export function countsOf(instances) {
     .join(", ");
 }
 
-// The locks and elections: [{ path, token, waiting, by, value }]. A directory is a lock if its files have the names that
-// clients give to their places in a queue.
+// The locks and elections: [{ path, waiting, file, token, session, by, value }], with the place of the holder.
+// A directory is a lock if its files have the names that clients give to their places in a queue.
 export function locksOf({ tree, sessions }) {
   const queues = new Map();
   for (const [name, { label, files }] of sessions) {
@@ -94,7 +109,7 @@ export function locksOf({ tree, sessions }) {
       if (!file || !path.startsWith(`${name}-`, cut + 1)) continue;
       const lock = path.slice(0, cut);
       if (!queues.has(lock)) queues.set(lock, []);
-      queues.get(lock).push({ token: file.rev, by: label || name, value: file.text === name ? "" : (file.text ?? "") });
+      queues.get(lock).push({ file: path, token: file.rev, session: name, by: label || name, value: file.text === name ? "" : (file.text ?? "") });
     }
   }
   return [...queues]

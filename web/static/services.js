@@ -1,11 +1,16 @@
 // The view of services, locks and sessions. It reads the tree that the stream keeps up to date.
 
+import { confirmAction } from "./confirm.js";
+import { attempt } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { format } from "./moment.js";
 import { concerns, countsOf, instancesOf, locksOf, ownersOf, servicesOf } from "./owned.js";
+import { format as addressOf } from "./route.js";
+import { SessionLabels } from "./session-labels.js";
 import { Table, write } from "./table.js";
+import { commit } from "./undo.js";
 import { plural } from "./value.js";
 
 const MOST = 500; // rows of a table
@@ -13,10 +18,13 @@ const REST = 300; // ms between two drawings, however many sessions are renewed
 const LOOKS = { unhealthy: "bad", healthy: "well", "no check": "free" };
 
 export class ServicesView {
+  isRestricted = false; // whether the user has rules, and is no administrator
+  #labels = new SessionLabels();
+  #notice = element("p", "notice");
   #tree; // returns the tree
   #filter = null; // null while the view is hidden
   #field;
-  #latest = new Latest(REST, async () => this.#draw());
+  #latest = new Latest(REST, (signal) => this.#draw(signal));
   #summary = element("p", "counts");
 
   #services = new Part("Services", 'No service has registered. The command "doozer register" keeps one in this list while it runs.', {
@@ -32,6 +40,7 @@ export class ServicesView {
     Value: "address",
     Token: "token",
     Waiting: "waiting",
+    "": "action",
   });
   #sessions = new Part("Sessions", "There are no sessions.", { Session: "node", Owner: "by", Files: "waiting" });
 
@@ -39,13 +48,16 @@ export class ServicesView {
     this.#tree = tree;
     this.#field = new FilterField(route, () => target.focus(), { placeholder: "Filter: name, address, unhealthy…", label: "Filter by any text" });
     target.tabIndex = -1;
-    target.append(this.#field.element, this.#summary, ...[this.#services, this.#locks, this.#sessions].flatMap((part) => part.elements));
+    this.#notice.role = "status";
+    this.#notice.tabIndex = -1;
+    target.append(this.#field.element, this.#summary, ...this.#services.elements, ...this.#locks.elements, this.#notice, ...this.#sessions.elements);
   }
 
   show({ filter }) {
     if (filter === this.#filter) return;
     this.#filter = filter;
     this.#field.show(filter);
+    write(this.#notice, "");
     this.#latest.now();
   }
 
@@ -58,49 +70,88 @@ export class ServicesView {
     if (files.some(concerns)) this.#latest.soon();
   }
 
-  #draw() {
-    const owners = ownersOf(this.#tree());
+  async #draw(signal) {
+    const owners = ownersOf(this.#tree(), this.isRestricted ? this.#labels.known : undefined);
     const passes = testOfTexts(this.#filter);
     const instances = instancesOf(owners);
     const services = servicesOf(instances);
     write(this.#summary, instances.length > 0 ? `${plural(services.length, "service")}, ${plural(instances.length, "instance")}: ${countsOf(instances)}` : "");
 
     const groups = services.map((service) => rowsOfService(service, passes)).filter((rows) => rows.length > 0);
+    const locks = locksOf(owners).map((lock) => this.#rowOfLock(lock, owners));
+    const sessions = [...owners.sessions].map(([session, { label, files }]) => ({
+      session,
+      texts: [session, label],
+      cells: { Session: session, Owner: label, Files: String(files.length) },
+    }));
+    const parts = [this.#locks, this.#services, this.#sessions];
+    for (const part of parts) part.isPartial = this.isRestricted;
     this.#services.show(groups.flat(), groups.length, services.length);
-    this.#locks.showPassing(
-      locksOf(owners).map(({ path, by, value, token, waiting }) => ({ Path: path, Holder: by, Value: value, Token: String(token), Waiting: String(waiting) })),
-      passes,
-    );
-    this.#sessions.showPassing(
-      [...owners.sessions].map(([name, { label, files }]) => ({ Session: name, Owner: label, Files: String(files.length) })),
-      passes,
-    );
+    this.#locks.showPassing(locks, passes);
+    this.#sessions.showPassing(sessions, passes);
+
+    if (!this.isRestricted) return;
+    this.#labels.keep(new Set(owners.links.values()));
+    const inSight = parts.flatMap(({ shown }) => shown.map(({ session }) => session));
+    const wanted = [...inSight, ...[...owners.sessions.keys()].slice(0, MOST)]; // the filter also reads labels
+    const hasLearnt = await this.#labels.learn(wanted.filter((name) => owners.sessions.has(name)), signal);
+    if (hasLearnt && !signal.aborted) this.#latest.soon();
+  }
+
+  // The path leads to the holder's file, and the holder to its session with all its locks and services.
+  #rowOfLock(lock, { sessions }) {
+    const { path, file, session, by, value, token, waiting } = lock;
+    const cells = {
+      Path: { text: path, href: addressOf({ path: file }) },
+      Holder: { text: by, href: addressOf({ view: "services", filter: session }) },
+      Value: { stored: value },
+      Token: String(token),
+      Waiting: String(waiting),
+      "": this.isRestricted ? "" : { text: "End session", act: () => this.#endHolder(lock, sessions.get(session).files.length) },
+    };
+    return { session, texts: [path, by, value, token], cells };
+  }
+
+  // Ends the session of a lock's holder, unless it has released the lock meanwhile.
+  async #endHolder({ path, file, token, session, by }, files) {
+    const details = [
+      "The holder may still run. The next one gets the lock at once, so both can work at the same time. Stop the holder first if you can.",
+      `The session's locks and services end with it: ${plural(files, "file")} in all.`,
+    ];
+    if (!(await confirmAction({ question: `End the session of ${by}, which holds ${path}?`, details, action: "End the session" }))) return;
+    const steps = [{ op: "check", path: file, rev: token }, { op: "del", path: `/ctl/sess/${session}`, rev: -1 }];
+    const end = () => commit({ files: [steps] });
+    write(this.#notice, await attempt(`The session of ${by} has ended.`, end, `${by} no longer holds ${path}. No session was ended.`));
+    this.#notice.focus(); // the button now stands for the next holder
   }
 }
 
 // The test of a row's texts that a filter stands for: each of its words occurs in one of them, in any case. The word
-// "healthy" does not find "unhealthy".
+// "healthy" does not find "unhealthy". A row's session counts only by its whole name, since short words occur in random names.
 function testOfTexts(filter) {
   const words = filter.toLowerCase().split(/\s+/);
-  return (texts) => {
+  return (texts, session) => {
     const all = texts.join("\n").toLowerCase();
-    return words.every((word) => (word === "healthy" ? /\bhealthy/.test(all) : all.includes(word)));
+    return filter === session || words.every((word) => (word === "healthy" ? /\bhealthy/.test(all) : all.includes(word)));
   };
 }
 
 // A heading with the counts of all instances of a service, and the instances that pass. No rows if none does.
 function rowsOfService({ service, instances, look }, passes) {
   const rows = instances
-    .filter(({ instance, state, reason, address, by }) => passes([`/services/${service}/${instance}`, state, reason, address, by]))
-    .map(({ instance, state, reason, address, by, time }) => ({
+    .filter(({ instance, state, reason, address, session, by }) => passes([`/services/${service}/${instance}`, state, reason, address, by], session))
+    .map(({ instance, state, reason, address, session, by, time }) => ({
+      session,
       look: LOOKS[state],
-      cells: { Name: instance, Health: reason ? `${state}: ${reason}` : state, Address: address, "Registered by": by, Since: time ? format(new Date(time)) : "" },
+      cells: { Name: instance, Health: { text: reason ? `${state}: ` : state, stored: reason }, Address: { stored: address }, "Registered by": by, Since: time ? format(new Date(time)) : "" },
     }));
   return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];
 }
 
 // Part is a table with its heading, or a sentence if it is empty.
 class Part {
+  isPartial = false; // whether permissions may hide rows
+  shown = []; // the rows in the table
   #table;
   #count = element("span", "count");
   #frame = element("div", "scroll");
@@ -116,9 +167,9 @@ class Part {
     this.elements = [heading, this.#frame, this.#note];
   }
 
-  // Shows the rows that pass a test, each given by its cells.
+  // Shows the rows whose texts pass a test.
   showPassing(all, passes) {
-    const rows = all.filter((cells) => passes(Object.values(cells))).map((cells) => ({ cells }));
+    const rows = all.filter(({ texts, session }) => passes(texts, session));
     this.show(rows, rows.length, all.length);
   }
 
@@ -127,8 +178,10 @@ class Part {
     const number = (n) => n.toLocaleString("en");
     write(this.#count, found === total ? number(total) : `${number(found)} of ${number(total)}`);
     this.#frame.hidden = rows.length === 0;
-    this.#table.show(rows.slice(0, MOST));
+    this.shown = rows.slice(0, MOST);
+    this.#table.show(this.shown);
+    const none = this.isPartial ? "None that you may see." : this.#none;
     if (rows.length > MOST) write(this.#note, `And ${plural(rows.length - MOST, "more row")}. The filter finds them.`);
-    else write(this.#note, total === 0 ? this.#none : found === 0 ? "Nothing matches the filter." : "");
+    else write(this.#note, total === 0 ? none : found === 0 ? "Nothing matches the filter." : "");
   }
 }

@@ -22,7 +22,7 @@ export function difference(before, after) {
     for (let i = at - AROUND; kind !== " " && i <= at + AROUND; i++) near.add(i);
   });
   const marked = before !== "" && after !== "" && before.endsWith("\n") !== after.endsWith("\n");
-  const out = element("pre", "diff");
+  const out = element("pre", "diff stored");
   let left = 0;
   steps.forEach((step, at) => {
     if (!near.has(at)) {

@@ -20,7 +20,7 @@ export class Table {
     this.element.append(element("caption", "", caption), top, this.#body);
   }
 
-  // Shows rows: the text of each cell by the name of its column, how the row stands out (look), and whether it is about this
+  // Shows rows: each cell (see fill) by the name of its column, how the row stands out (look), and whether it is about this
   // node (self), or is the heading of the rows below it.
   show(rows) {
     while (this.#body.rows.length > rows.length) this.#body.lastChild.remove();
@@ -30,7 +30,7 @@ export class Table {
       tr.dataset.look = look;
       tr.classList.toggle("self", self);
       tr.classList.toggle("heading", heading);
-      this.#columns.forEach(([name], k) => write(tr.cells[k], cells[name] ?? ""));
+      this.#columns.forEach(([name], k) => fill(tr.cells[k], cells[name] ?? ""));
     });
   }
 
@@ -45,6 +45,18 @@ export class Table {
     }
     return tr;
   }
+}
+
+// Fills a cell with a text, a link { text, href }, a button { text, act }, or { text, stored } if a stored value follows the text.
+function fill(td, cell) {
+  const { text = "", href, act, stored } = typeof cell === "object" ? cell : { text: String(cell) };
+  const tag = href ? "a" : act ? "button" : stored ? "span" : undefined;
+  if (td.textContent !== text + (stored ?? "") || td.lastElementChild?.localName !== tag) {
+    td.textContent = href || act ? "" : text;
+    if (tag) td.append(stored ? element(tag, "stored", stored) : element(tag, "", text));
+  }
+  if (href) td.lastChild.href = href;
+  if (act) td.lastChild.onclick = act;
 }
 
 export function write(el, text) {

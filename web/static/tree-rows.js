@@ -104,6 +104,11 @@ export class Rows {
   filter(passes) {
     this.#passes = passes;
     this.#openedHits.clear();
+    this.filterAgain();
+  }
+
+  // Applies the test again, because its answers have changed.
+  filterAgain() {
     this.hits = 0;
     this.#fitAll(this.#top);
   }

@@ -1,12 +1,13 @@
 // The view of the tree: the current files from the stream, or the files at a past revision.
 
 import { explain } from "./files.js";
-import { testOf } from "./filter.js";
+import { caselessTestOf, valueTextOf } from "./filter.js";
 import { FilterField } from "./filterfield.js";
 import { element } from "./line.js";
 import { List } from "./list.js";
 import { isClientsFile } from "./log.js";
 import { filesAt } from "./past.js";
+import { ValueSearch } from "./search.js";
 import { press } from "./tree-keys.js";
 import { Tree } from "./tree.js";
 
@@ -26,6 +27,8 @@ export class TreeView {
   #place = { path: "/", rev: 0, filter: "" };
   #travel = new AbortController(); // aborts the request for a past revision
   #problem = ""; // why a past revision cannot be shown
+  #search = new ValueSearch(() => this.#found());
+  #isHidden = false; // then there is no search
 
   #field;
   #scroller = element("div", "list");
@@ -36,7 +39,7 @@ export class TreeView {
   constructor(el, route) {
     this.live = this.#tree = new Tree(this.#opened);
     this.#route = route;
-    this.#field = new FilterField(route, () => this.focus());
+    this.#field = new FilterField(route, () => this.focus(), { placeholder: "Search paths and values, or /config/**", label: "Search paths and values" });
     this.#scroller.role = "tree";
     this.#scroller.ariaLabel = "Files";
     this.#scroller.tabIndex = 0;
@@ -84,18 +87,32 @@ export class TreeView {
     const old = this.#place;
     this.#place = place;
     this.#field.show(place.filter);
+    if (place.filter !== old.filter || place.rev !== old.rev || this.#isHidden) this.#search.begin(valueTextOf(place.filter), place.rev);
+    this.#isHidden = false;
     if (place.rev !== old.rev) this.#go(place.rev);
     if (place.filter !== old.filter) this.#turnTo(this.#tree);
     else if (place.path !== old.path) this.#arrive();
   }
 
-  hide() {}
+  hide() {
+    this.#isHidden = true;
+    this.#search.begin("", 0);
+  }
 
   focus() {
     this.#scroller.focus();
   }
 
-  changed() {} // apply has shown the changes
+  changed(files) {
+    this.#search.changed(files); // apply has shown them
+  }
+
+  // Shows the result of a search. A match whose file has changed during the search causes another one.
+  #found() {
+    this.#tree.rows.filterAgain();
+    this.#draw();
+    this.#search.changed([...this.#search.matches.values()].filter(({ path, rev }) => this.live.find(path)?.file?.rev > rev));
+  }
 
   // Changes a tree, and shows the result. Each changed node is marked with the time that timeOf returns.
   #change(tree, files, timeOf, flash = true) {
@@ -138,7 +155,8 @@ export class TreeView {
   // Shows a tree with the current filter, and scrolls to the selected node.
   #turnTo(tree) {
     this.#tree = tree;
-    tree.rows.filter(testOf(this.#place.filter));
+    const passes = caselessTestOf(this.#place.filter);
+    tree.rows.filter(passes && ((path) => passes(path) || this.#search.matches.has(path)));
     this.#list.show(tree.rows);
     this.#arrive();
   }
@@ -160,8 +178,9 @@ export class TreeView {
     this.#scroller.classList.toggle("discreet", this.#tree.rows.startsFolded);
     this.#list.cursor = this.#cursor;
     this.#list.selected = this.#tree.find(this.#place.path);
+    this.#list.matches = this.#search.matches;
     this.#list.update();
-    this.#field.note(this.#problem || this.#hits(), this.#problem !== "");
+    this.#field.note(this.#problem || this.#hits(), Boolean(this.#problem || this.#search.problem));
   }
 
   // Keeps the cursor on its node, or on a new node at the same path, or else on the same row.
@@ -178,7 +197,8 @@ export class TreeView {
   // How many files pass the filter, as text.
   #hits() {
     const { size, rows } = this.#tree;
-    return this.#place.filter && `${rows.hits.toLocaleString("en")} of ${size.toLocaleString("en")}`;
+    const remark = this.#search.isPending ? "Searching values…" : this.#search.problem;
+    return this.#place.filter && `${rows.hits.toLocaleString("en")} of ${size.toLocaleString("en")}${remark && `. ${remark}`}`;
   }
 
   #click(e) {

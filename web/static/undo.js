@@ -34,10 +34,11 @@ export async function statesOf(plan, { op, path, rev, base64 }, signal) {
   return { path, is, was };
 }
 
-// Writes the files of one transaction, all or none.
+// Writes the files of one transaction, all or none, and returns its revision.
 export async function commit({ note = "", files }) {
   const headers = { "Content-Type": "application/json", "Doozer-Note": note };
-  await request("POST", "txn", { headers, body: JSON.stringify({ steps: files.flat() }) });
+  const answer = await request("POST", "txn", { headers, body: JSON.stringify({ steps: files.flat() }) });
+  return (await answer.json()).rev;
 }
 
 // Writes one transaction after the other, and calls progress with the number of files written so far. Returns the paths of

@@ -12,6 +12,7 @@ export class Undo {
   #path;
   #write; // (done, act): performs a write, and shows the sentence done if it succeeds
   #past = 0; // the revision that the page shows; 0: now
+  #deletion = 0; // the revision at which the user has deleted the directory, until that is undone
   #planning = new AbortController();
   #button = button("", () => this.#plan());
   #answer = element("div"); // the difference with the question, or why there is none
@@ -33,10 +34,19 @@ export class Undo {
 
   // Offers what fits to the state that the panel shows, or nothing.
   offer(isOffered, past) {
+    isOffered ||= this.#deletion > 0 && !past;
     this.#button.hidden = !isOffered;
-    this.#button.textContent = past ? "Roll back to this state" : "Undo the last change";
+    this.#button.textContent = past ? "Roll back to this state" : `Undo the ${this.#deletion ? "deletion" : "last change"}`;
     if (past !== this.#past || !isOffered) this.#clear();
     this.#past = past;
+  }
+
+  // Offers to undo the deletion of the directory at a revision.
+  deleted(rev) {
+    this.#deletion = rev;
+    this.#clear();
+    this.offer(true, this.#past);
+    this.#button.focus();
   }
 
   #clear() {
@@ -56,7 +66,7 @@ export class Undo {
     const { signal } = this.#planning;
     this.#button.disabled = true;
     try {
-      const plan = await planUndo(this.#path, this.#past, signal);
+      const plan = await planUndo(this.#path, this.#past || Math.max(0, this.#deletion - 1), signal);
       const first = await Promise.all(plan.writes.slice(0, MOST).map((write) => statesOf(plan, write, signal)));
       if (!signal.aborted) this.#ask(plan, first);
     } catch (err) {
@@ -78,7 +88,7 @@ export class Undo {
     const write = () => {
       this.#end();
       if (transactions.length > 1) this.#writeParts(plan);
-      else this.#write(outcome(plan, []), () => commit(transactions[0]));
+      else this.#write(outcome(plan, []), () => commit(transactions[0]).then(() => (this.#deletion = 0)));
     };
     const buttons = element("p", "buttons");
     buttons.append(button(question(writes), write, "danger"), button("Cancel", () => this.#end()));
@@ -98,6 +108,7 @@ export class Undo {
     try {
       const changed = await commitParts(plan.transactions, (n) => (progress.textContent = `${(written = n)} of ${files(plan.writes.length)}`));
       said = outcome(plan, changed);
+      this.#deletion = 0;
     } catch (err) {
       said = `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be restored. ${toContinue(plan)}`;
     }

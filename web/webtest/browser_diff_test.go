@@ -31,10 +31,28 @@ const checkDiffs = `(async () => {
   return diff(long("a"), long("b")).length; // too many changes for the search for the shortest difference
 })()`
 
+// wrongMerges lists the cases [base, one side, the other, merged] that fail in either order.
+const wrongMerges = `import("/static/merge.js").then(({ merge }) => [
+  ["a\nb\nc\n", "A\nb\nc\n", "a\nb\nC\n", "A\nb\nC\n"],
+  ["a\nb", "A\nb", "a\nB", "A\nB"],
+  ["a\nb", "a\nB", "a\nb\nc", "a\nB\nc"],
+  ["a\nb", "a\nb\n", "b", "b\n"],
+  ["a\nb\nc", "A\nb\nc", "A\nb\nC", "A\nb\nC"],
+  ["a\nb", "x\na\nb", "A\nb", "x\nA\nb"],
+  ["a", "a", "b", "b"],
+  ["a", "b", "c", null],
+  ["", "b", "c", null],
+  ["", "b\n", "c", null],
+  ["a\n", "a\nb\n", "a\nc\n", null],
+  ["a\nb\nc", "a\nc", "a\nB\nc", null],
+  ["a\nb\nc", "c", "a\nx\nb\nc", null],
+].filter(([base, a, b, want]) => merge(base, a, b) !== want || merge(base, b, a) !== want))`
+
 func TestBrowserFindsShortestDifference(t *testing.T) {
 	t.Parallel()
 	url := start(t, web.Config{Store: newWriter(t).Store})
 	b := browse(t, url)
 	b.until(checkDiffs, 6000.0)
+	b.until(wrongMerges, []any{})
 	b.assertClean(url)
 }

@@ -48,11 +48,11 @@ func TestBrowserEdits(t *testing.T) {
 	assert.Equal(t, "4 x\r\ny\r\nz", w.value("/a"))
 
 	b.press("Delete")
-	b.press("Delete revision 4")
+	b.press("Delete the file")
 	b.until(text("#file .facts"), "There is no file here.")
 	b.until(texts("#file .history .rev"), []any{"5", "4", "3", "2", "1"})
 	b.press("Restore") // the topmost is that of revision 4
-	b.press("Write revision 4 again")
+	b.press("Restore the file")
 	b.until(text("#file .facts"), "revision 6, 7 B")
 	assert.Equal(t, "6 x\r\ny\r\nz", w.value("/a"))
 
@@ -77,7 +77,7 @@ func TestBrowserEdits(t *testing.T) {
 	b.until("location.hash", "#/top/new")
 	b.typed(field, "t")
 	b.press("New file") // the same name again: the typed text is still there
-	b.typed("dialog input", "top/new\r")
+	b.typed("dialog input", "/top/new\r")
 	b.press("Save")
 	b.until(text("#file .facts"), "revision 9, 1 B")
 	assert.Equal(t, "9 t", w.value("/top/new"))
@@ -118,13 +118,13 @@ func TestBrowserShowsConflict(t *testing.T) {
 
 	b.typed(field, "mine")
 	w.set("/a", "<b>theirs</b>")
-	b.until(text(".conflict pre"), "<b>theirs</b>")
+	b.until(text(".conflict .new"), "<b>theirs</b>")
 	b.until(fieldText, "mine")
 	b.typed(field, "mine, further")
 	w.set("/a", "later still")
 	b.until(text("#file .facts"), "revision 4, 11 B")
 	b.press("Overwrite revision 3") // the file is no longer at revision 3
-	b.until(text(".conflict pre"), "later still")
+	b.until(text(".conflict .new"), "later still")
 	b.until(fieldText, "mine, further")
 	b.press("Overwrite revision 4")
 	b.until(text("#file .facts"), "revision 6, 13 B") // the failed write took a revision, too
@@ -314,11 +314,11 @@ func TestBrowserKeepsFocus(t *testing.T) {
 	b.press("Cancel")
 	b.until(focused, "/a")
 	b.press("Delete")
-	b.until(focused, "No")
-	b.press("No")
+	b.until(focused, "Cancel")
+	b.press("Cancel")
 	b.until(focused, "Delete")
 	b.press("Delete")
-	b.press("Delete revision 1")
+	b.press("Delete the file")
 	b.until(text("#file .facts"), "There is no file here.")
 	b.until(focused, "/a")
 	b.press("×")
@@ -363,20 +363,20 @@ func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
 	b.assertClean(url)
 }
 
-// The editor names the line of an error in a .json file, as import does, and can still save it.
+// The editor asks before it breaks JSON, and can still save it.
 func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	w.set("/a.json", "[]")
 	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a.json")
 	b.press("Edit")
-	b.until(text("#file .syntax"), "none")
 	b.typed(field, "[1,\r]")
-	b.until(text("#file .syntax"), "This is not valid JSON: see line 2.")
+	b.press("Save")
+	b.untilSays(".confirm", "The new text is not valid JSON: line 2: ")
+	b.press("Cancel")
+	b.until("document.activeElement.selectionStart", 4.0)
+	assert.Equal(t, "1 []", w.value("/a.json"))
+	b.press("Save")
 	b.press("Save anyway")
 	b.until(text("#file .facts"), "revision 2, 5 B")
-
-	cases := readFile(t, repository+"/internal/text/strictjson/testdata/syntax.json")
-	b.until(`import("/static/json-syntax.js").then(({ lineOfError }) =>
-	  `+cases+`.filter(({ text, line }) => lineOfError(text) !== line))`, []any{})
 }

@@ -77,5 +77,11 @@ func TestBrowserShowsHundredThousandFiles(t *testing.T) {
 		  return Math.abs(Number(row?.querySelector(".name").textContent) - `+part+` * 100000) < 50;
 		})()`, true)
 	}
+
+	b.visit("#/?filter=VALUE+99999")
+	b.until(note, "1 of 100,000")
+	b.until(`[...document.querySelectorAll(".dir > .size")].map((el) => el.scrollWidth <= el.clientWidth)`, []any{true})
+	b.visit("#/?filter=value")
+	b.until(note, "1,000 of 100,000. The search stopped after 1,000 matching values: type a longer text.")
 	b.assertClean(url)
 }

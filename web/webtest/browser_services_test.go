@@ -15,7 +15,7 @@ import (
 // The cells of each table, without tokens and times, or the sentence in place of the table. Each
 // row is a line.
 const serviceRows = `[...document.querySelectorAll("#services h2")].map((h2) => {
-  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since")).map((td) => td.textContent).join(" | "));
+  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .action")).map((td) => td.textContent).join(" | "));
   return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];
 })`
 

@@ -1,0 +1,75 @@
+// The actions for a directory: download and deletion.
+
+import { request } from "./api.js";
+import { confirmAction } from "./confirm.js";
+import { element } from "./line.js";
+import { sessionOf } from "./owned.js";
+import { commit } from "./undo.js";
+import { plural } from "./value.js";
+
+const KEEP = 60_000; // ms for the browser to begin saving a download
+
+/**
+ * Makes the browser save the files below a directory, and returns the name of the download. A plain link could not
+ * explain an error.
+ * @param {string} path
+ * @param {number} past a revision, or 0 for the present
+ * @returns {Promise<string>}
+ */
+export async function downloadDirectory(path, past) {
+  const answer = await request("GET", "export", { query: { path, at: past, local: 1 } });
+  const link = element("a");
+  link.href = URL.createObjectURL(await answer.blob());
+  link.download = `${path.slice(1).replace(/[/:]/g, "-")}.jsonl`;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), KEEP);
+  return link.download;
+}
+
+/**
+ * The files below a directory: their number, how many belong to sessions, and their latest revision.
+ * @typedef {{path: string, count: number, owned: number, rev: number}} Contents
+ */
+
+/**
+ * @param {import("./tree.js").Tree} tree
+ * @param {string} path
+ * @returns {Contents}
+ */
+export function contentsOf(tree, path) {
+  const contents = { path, count: 0, owned: 0, rev: 0 };
+  const dir = tree.find(path);
+  for (const file of dir?.entries ? tree.files(dir) : []) {
+    contents.count++;
+    contents.rev = Math.max(contents.rev, file.rev);
+    if (sessionOf(tree, file.path)) contents.owned++;
+  }
+  return contents;
+}
+
+/**
+ * Asks whether to delete a directory.
+ * @param {Contents} contents
+ * @returns {Promise<boolean>}
+ */
+export function confirmDeletion({ path, count, owned }) {
+  const details = ["All clients see the deletion at once."];
+  if (owned > 0) {
+    details.push(`Sessions own ${plural(owned, "file")} there, such as locks or services. Their programs may still run, and an undo does not bring these files back.`);
+  }
+  const action = `Delete ${plural(count, "file")}`;
+  return confirmAction({ question: `${action} below ${path}?`, details, action });
+}
+
+/**
+ * Deletes a directory if it still has exactly these files, and returns the revision of the deletion.
+ * @param {Contents} contents
+ * @returns {Promise<number>}
+ */
+export function deleteDirectory({ path, count, rev }) {
+  const steps = [
+    { op: "compare-range", path, of: "files", is: "=", rev: count },
+    { op: "del-range", path, rev },
+  ];
+  return commit({ files: [steps] });
+}

@@ -15,7 +15,8 @@ import (
 const (
 	smallFleet  = 300 // for runs of many minutes
 	farApart    = 20 * time.Millisecond
-	sickAtLeast = 20 * time.Second // members remember a sickness so long
+	sickAtLeast = 20 * time.Second // members remember a sickness so long, and twice as long after each relapse
+	lateWindow  = 9 * time.Second  // before that, they still count its late answers
 )
 
 // Slow answers alone move no client, in one region or in three.
@@ -59,12 +60,14 @@ func TestSearchesWithoutHealthyNodeBackOff(t *testing.T) {
 func overloadInTurn(f *fleet, limit int, afterEpisode func()) (episodes int) {
 	percent := map[string]int{"a": 50, "b": 38, "c": 60} // of the fleet, that a node can bear
 	copes := func(n *modelNode) bool { return 100*n.clients <= percent[n.name]*len(f.clients) }
+	relapses := make(map[*modelNode]int)
 	for late := f.nodes[:1]; len(late) > 0 && episodes < limit; episodes++ {
 		late[0].sick = true
 		for !copes(late[0]) {
 			f.runFor(time.Second)
 		}
-		f.runFor(sickAtLeast)
+		relapses[late[0]]++
+		f.runFor(lateWindow + Backoff(relapses[late[0]], sickAtLeast, 16*sickAtLeast))
 		late[0].sick = false
 		f.runFor(5 * time.Second)
 		afterEpisode()

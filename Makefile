@@ -279,8 +279,8 @@ outages: product chaos-program
 	./bin/chaos -recoveries 200 $(CHAOS)
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 
-# Measure all tables of doc/bench.md and the figures of the README, and print goals. The tables of zones and regions
-# need root. BENCHFLAGS='-without regions,near' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
+# Measure all tables of doc/bench.md and the figures of the README, and print goals. The tables with a simulated network
+# need root. BENCHFLAGS='-without regions,near,sick' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
 bench: build
 	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
 

@@ -24,7 +24,7 @@ func (b *bench) runAgainst(ctx context.Context) error {
 		return tables.runPlan(ctx)
 	}
 	tables.only = slices.DeleteFunc(slices.Clone(b.only), func(name string) bool {
-		return slices.Contains([]string{"set", "get", "slow", "durable", "mixed", "sessions", restTable}, name)
+		return slices.Contains([]string{"set", "get", "durable", "mixed", "sessions", restTable}, name)
 	})
 	if err := b.compareLoads(ctx); err != nil || len(tables.only) == 0 {
 		return err
@@ -37,7 +37,7 @@ func (b *bench) runAgainst(ctx context.Context) error {
 func (b *bench) compareLoads(ctx context.Context) (err error) {
 	b.round, b.rounds = cmp.Or(b.round, 400*time.Millisecond), cmp.Or(b.rounds, 5)
 	c := comparison{b, &table{columns: []string{"new to old", "per second", "rate", "p50", "p99", "CPU"}, spread: true}}
-	if len(b.only.selected("set", "get", "slow")) > 0 {
+	if len(b.only.selected("set", "get")) > 0 {
 		err = c.compareInMemory(ctx)
 	}
 	if err == nil && slices.Contains(b.only, "durable") {
@@ -99,15 +99,7 @@ func (c comparison) compareInMemory(ctx context.Context) error {
 			return err
 		}
 	}
-	if !slices.Contains(c.only, "slow") {
-		return nil
-	}
-	return c.byTurns(func(side, round int, add func(string, sample)) error {
-		note := func(row string, value float64) { c.printProgress("%s: %s", row, formatFigure(value)) }
-		return sides[side].besideSlow(ctx, note, func(state string, healthy *system) error {
-			return c.measureLevels(ctx, healthy, "%ss at one node, %v"+state, round, add)
-		})
-	})
+	return nil
 }
 
 // compareDurable compares clusters in the durable mode.

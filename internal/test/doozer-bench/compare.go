@@ -31,14 +31,6 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 		return []step{b.mixStep(ctx, round)}
 	case burstPart:
 		return []step{b.burstStep(ctx, round)}
-	case "slow":
-		return []step{func(s *system, add record) error {
-			return s.besideSlow(ctx, add, func(state string, healthy *system) error {
-				got, err := b.measureFastest(ctx, healthy, writes, many, round)
-				add("writes per second at one node"+state, got.rate)
-				return err
-			})
-		}}
 	}
 
 	k := kindOfPart[part]

@@ -52,7 +52,7 @@ func (s *system) killNode(ctx context.Context, add record) error {
 	if err := errors.Join(err, clients.wait()); err != nil {
 		return err
 	}
-	if err := s.checkElection(ctx, (victim+1)%len(s.procs), term, true); err != nil {
+	if err := s.checkElection(ctx, (victim+1)%len(s.procs), term); err != nil {
 		return err
 	}
 
@@ -76,15 +76,15 @@ func (s *system) findLeaderAndTerm(ctx context.Context) (leader int, term uint64
 	return leader, term, err
 }
 
-// checkElection asks a node whether there was an election since a term, and returns an error if the
-// answer is not the expected one. A system without elections passes.
-func (s *system) checkElection(ctx context.Context, node int, since uint64, expected bool) error {
+// checkElection asks a node whether there was an election since a term, and returns an error if there
+// was none. A system without elections passes.
+func (s *system) checkElection(ctx context.Context, node int, since uint64) error {
 	if s.readTerm == nil {
 		return nil
 	}
 	term, err := s.readTerm(ctx, node)
-	if err == nil && (term != since) != expected {
-		err = fmt.Errorf("%w to the leader: the term was %d, and is %d", errNoFault, since, term)
+	if err == nil && term == since {
+		err = fmt.Errorf("%w to the leader: the term is still %d", errNoFault, term)
 	}
 	return err
 }

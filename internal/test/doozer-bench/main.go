@@ -9,8 +9,8 @@
 // client library (library.go). doozer.go, etcd.go and echo.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs, and failover.go under
-// a few. regions.go puts the nodes far apart. published.go reads the page for its chart and the
-// README.
+// a few. regions.go puts the nodes far apart, and sick.go gives one an ailment. published.go reads
+// the page for its chart and the README.
 package main
 
 import (
@@ -42,6 +42,7 @@ type bench struct {
 	without  only
 	systems  only // of a fleet
 	faults   only // of a fleet
+	sick     sickOptions
 	peers    bool
 	temp     string // a folder for data that need no disk
 	disk     string // a folder for data that do
@@ -66,7 +67,7 @@ func (b *bench) printResult(format string, args ...any) {
 }
 
 func main() {
-	if len(os.Args) == 3 { // as a server, a fleet or a throttle, in a process of its own
+	if len(os.Args) == 3 { // as a server or a fleet, in a process of its own
 		switch os.Args[1] {
 		case echoCommand:
 			exitWith(runEcho(os.Args[2]))
@@ -74,8 +75,6 @@ func main() {
 			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
-		case throttleCommand:
-			exitWith(runThrottle(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
 		}
@@ -104,6 +103,7 @@ func main() {
 	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3 to 5)")
 	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
 	b.addFleetFlags(flag.CommandLine)
+	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()
 	b.old.name, b.old.doozerEtcd = "old", filepath.Join(filepath.Dir(b.old.doozerd), "doozer-etcd")

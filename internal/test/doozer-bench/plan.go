@@ -65,7 +65,7 @@ func (b *bench) plan() []section {
 			}},
 		{"mixed", []string{mixPart, burstPart}, true, 5, "three nodes, on disk",
 			b.compare(b.disk, b.only.selected(mixPart, burstPart), doozer, etcd), mixedGoals()},
-		{"slow", nil, true, 3, "three nodes, on disk", b.compare(b.disk, []string{"slow"}, doozer, etcd), nil},
+		{"sick", nil, true, 3, "", b.measureSickMember, nil},
 		{"inmemory", nil, true, 3, "three nodes, in memory",
 			b.compare(b.temp, []string{"set"}, b.inMemory(3), rival(b, startEtcd(true), b.old.inMemory(3))), []goal{
 				{row: someWritesRow, to: 2, least: 10},
@@ -161,6 +161,9 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 func (b *bench) selectSections() (sections []selection, err error) {
 	if b.out != "" && len(b.systems)+len(b.faults) > 0 {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -systems and -faults", b.out)
+	}
+	if b.out != "" && !b.sick.isDefault() {
+		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -span and -alone", b.out)
 	}
 	if b.readme != "" {
 		if _, err := pageWith(b.readme, headlineMarker, ""); err != nil {

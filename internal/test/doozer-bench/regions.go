@@ -132,7 +132,12 @@ func (s *spread) measure(ctx context.Context) error {
 }
 
 // runPhases creates the sites, takes a new cluster through some phases, and removes both.
-func (s *spread) runPhases(ctx context.Context, phases []regionPhase) (err error) {
+func (s *spread) runPhases(ctx context.Context, phases []regionPhase) error {
+	return s.runInSites(ctx, append([]regionPhase{{"start", s.startAll}}, phases...))
+}
+
+// runInSites is runPhases for phases that start the cluster themselves.
+func (s *spread) runInSites(ctx context.Context, phases []regionPhase) (err error) {
 	if s.dir, err = os.MkdirTemp(s.bench.temp, "doozer-bench-"); err != nil {
 		return err
 	}
@@ -147,7 +152,7 @@ func (s *spread) runPhases(ctx context.Context, phases []regionPhase) (err error
 		}
 	}()
 
-	for _, phase := range append([]regionPhase{{"start", s.startAll}}, phases...) {
+	for _, phase := range phases {
 		begun := time.Now()
 		if err := errors.Join(phase.run(ctx), ctx.Err()); err != nil {
 			return fmt.Errorf("%s, %v, %s: %w", s.part, s.system, phase.name, err)

@@ -147,7 +147,7 @@ func (s *spread) measureLoads(ctx context.Context) error {
 		append(s.readers(changingReadRow, countedFile, &counted), count),
 		append(s.readers(mixedReadRow, coldFile, &never), s.writers(mixedWriteRow, 10)...),
 	} {
-		if err := s.runStreams(ctx, regionSpan, streams); err != nil {
+		if err := s.runStreams(ctx, regionWarm, regionSpan, streams); err != nil {
 			return err
 		}
 	}
@@ -159,13 +159,13 @@ func (s *spread) measureBadLine(ctx context.Context) error {
 	s.badLine.Store(true)
 	defer s.badLine.Store(false)
 	reads := s.readers(badLineReadRow, coldFile, new(atomic.Int64))
-	return s.runStreams(ctx, badLineSpan, append(reads, s.writers(badLineWriteRow, 10)...))
+	return s.runStreams(ctx, regionWarm, badLineSpan, append(reads, s.writers(badLineWriteRow, 10)...))
 }
 
 // runStreams measures streams for a span, after a time to warm up. It counts the requests that
 // fail. A wrong answer ends it.
-func (s *spread) runStreams(ctx context.Context, span time.Duration, streams []stream) error {
-	from, requests := time.Now().Add(regionWarm), newGroup(ctx)
+func (s *spread) runStreams(ctx context.Context, warm, span time.Duration, streams []stream) error {
+	from, requests := time.Now().Add(warm), newGroup(ctx)
 	send := func(ctx context.Context, st stream) error {
 		ctx, cancel := context.WithTimeout(ctx, regionTimeout)
 		defer cancel()

@@ -130,11 +130,15 @@ func (spreadEtcd) prepareNode(t *topology, site int, dir string) ([]string, erro
 }
 
 func (spreadEtcd) dialSite(_ context.Context, w *wan, site int) (siteClient, error) {
-	addr := addrAt(site, etcdPort)
+	return dialEtcdFrom(w, site, addrAt(site, etcdPort))
+}
+
+// dialEtcdFrom returns a client at a site, which connects in the background.
+func dialEtcdFrom(w *wan, site int, addrs ...string) (etcdClient, error) {
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{addr}, Logger: zap.NewNop(),
+		Endpoints: addrs, Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{
-			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 				return w.dial(ctx, site, addr)
 			}),
 			grpc.WithConnectParams(grpc.ConnectParams{
@@ -167,9 +171,14 @@ func (spreadEtcd) checkRoles(ctx context.Context, clients []siteClient) error {
 	return errors.New("etcd has no leader")
 }
 
-func (c etcdClient) newLocker(ctx context.Context) (locker, error) {
-	s, err := concurrency.NewSession(c.Client,
+// newSession opens a session with Doozer's default lease.
+func (c etcdClient) newSession(ctx context.Context) (*concurrency.Session, error) {
+	return concurrency.NewSession(c.Client,
 		concurrency.WithContext(ctx), concurrency.WithTTL(int(proto.DefaultLease/time.Second)))
+}
+
+func (c etcdClient) newLocker(ctx context.Context) (locker, error) {
+	s, err := c.newSession(ctx)
 	return func(ctx context.Context) (func(context.Context) error, error) {
 		m := concurrency.NewMutex(s, sharedLock)
 		return m.Unlock, m.Lock(ctx)

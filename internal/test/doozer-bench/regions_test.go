@@ -94,12 +94,12 @@ func TestStreams(t *testing.T) {
 		var acknowledged atomic.Int64
 		acknowledged.Store(5)
 		reads := s.readers(idleReadRow, coldFile, &acknowledged)
-		assert.Equal(t, nil, s.runStreams(t.Context(), regionSpan, reads))
+		assert.Equal(t, nil, s.runStreams(t.Context(), regionWarm, regionSpan, reads))
 		assert.Equal(t, 3*ms, meanOfSites(s.timings[idleReadRow]).took)
 		assert.T(t, len(s.timings[idleReadRow][2]) == 0 && s.failed[idleReadRow] > 0, s.failed)
 
 		acknowledged.Store(6)
-		err := s.runStreams(t.Context(), regionSpan, reads)
+		err := s.runStreams(t.Context(), regionWarm, regionSpan, reads)
 		assert.T(t, errors.Is(err, errWrong), err)
 	})
 }

@@ -9,19 +9,28 @@ import (
 // topology is a set of sites, with one member and its clients at each. The first site is the best
 // place for a leader, and the last one is the farthest.
 type topology struct {
-	part  string  // that -only selects
-	title string  // of its table
-	trips [][]int // trips[i][j], j < i: the round trip in milliseconds
+	part  string      // that -only selects
+	title string      // of its table
+	trips [][]float64 // trips[i][j], j < i: the round trip in milliseconds
 }
 
 // The topologies. The five regions are about Virginia, Ohio, Oregon, Ireland and Tokyo.
 var (
-	zones     = &topology{"zones", "three zones, 2 ms apart", [][]int{{}, {2}, {2, 2}}}
-	continent = &topology{"continent", "three regions, 20, 70 and 80 ms apart", [][]int{{}, {20}, {70, 80}}}
-	world     = &topology{"world", "three regions, 70, 140 and 200 ms apart", [][]int{{}, {70}, {140, 200}}}
+	zones     = &topology{"zones", "three zones, 2 ms apart", [][]float64{{}, {2}, {2, 2}}}
+	continent = &topology{"continent", "three regions, 20, 70 and 80 ms apart", [][]float64{{}, {20}, {70, 80}}}
+	world     = &topology{"world", "three regions, 70, 140 and 200 ms apart", [][]float64{{}, {70}, {140, 200}}}
 	world5    = &topology{"world5", "five regions, 12 to 200 ms apart",
-		[][]int{{}, {12}, {65, 50}, {70, 80, 120}, {145, 135, 100, 200}}}
+		[][]float64{{}, {12}, {65, 50}, {70, 80, 120}, {145, 135, 100, 200}}}
 )
+
+// lanOf returns sites that are 0.5 ms apart.
+func lanOf(sites int) *topology {
+	t := new(topology)
+	for site := range sites {
+		t.trips = append(t.trips, slices.Repeat([]float64{0.5}, site))
+	}
+	return t
+}
 
 func (t *topology) sites() int { return len(t.trips) }
 
@@ -32,7 +41,7 @@ func (t *topology) roundTrip(i, j int) time.Duration {
 	if i == j {
 		return 0
 	}
-	return time.Duration(t.trips[max(i, j)][min(i, j)]) * time.Millisecond
+	return time.Duration(t.trips[max(i, j)][min(i, j)] * float64(time.Millisecond))
 }
 
 // tripsFrom returns the round trips from a site to the other sites.

@@ -24,6 +24,7 @@ type wan struct {
 	*topology
 	cut     []atomic.Bool // the site neither sends nor receives
 	badLine atomic.Bool
+	fault   atomic.Pointer[linkFault] // nil: none
 
 	devices
 
@@ -32,6 +33,9 @@ type wan struct {
 	late  *hdrhistogram.Histogram // by how many microseconds packets have missed their time
 	lost  int                     // packets that the bad line has dropped
 }
+
+// linkFault decides what happens to a packet between two sites.
+type linkFault func(from, to int) (delay time.Duration, isLost bool)
 
 type packet struct {
 	due  time.Time
@@ -78,6 +82,13 @@ func (w *wan) accept(from int, data []byte, now time.Time) {
 			return
 		}
 		due = due.Add(rand.N(badLineJitter))
+	}
+	if fault := w.fault.Load(); fault != nil {
+		delay, isLost := (*fault)(from, to)
+		if isLost {
+			return
+		}
+		due = due.Add(delay)
 	}
 	if link := &w.links[from*w.sites()+to]; len(*link) < linkPackets {
 		*link = append(*link, packet{due, bytes.Clone(data)})

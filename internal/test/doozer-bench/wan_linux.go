@@ -65,6 +65,11 @@ func (w *wan) inside(site int, f func() error) error {
 	return inNamespace(func() error { return unix.Setns(int(w.spaces[site].Fd()), unix.CLONE_NEWNET) }, f)
 }
 
+// enterCommand returns a command that runs its further arguments at a site.
+func (w *wan) enterCommand(site int) []string {
+	return []string{"nsenter", fmt.Sprintf("--net=/proc/%d/fd/%d", os.Getpid(), w.spaces[site].Fd())}
+}
+
 // setUpSite makes the new namespace of this thread a site.
 func (w *wan) setUpSite(site int) error {
 	space, err := os.Open(ownNamespace)

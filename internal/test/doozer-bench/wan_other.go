@@ -13,3 +13,5 @@ func (*wan) open() error { return errNoNamespaces }
 func (*wan) inside(int, func() error) error { return errNoNamespaces }
 
 func (*wan) close() {}
+
+func (*wan) enterCommand(int) []string { return nil }

@@ -69,7 +69,9 @@ func (c *Cluster) AddUser(ctx context.Context, name string, rules ...string) (Lo
 	if err != nil {
 		return Login{}, err
 	}
-	admin, err := c.Admin.Dial(ctx)
+	cfg := c.Admin.Config()
+	cfg.Patient, cfg.DialContext = true, c.cfg.DialContext
+	admin, err := cfg.Dial(ctx, c.Admin.Addr)
 	if err != nil {
 		return Login{}, fmt.Errorf("adding the user %s: %w", name, err)
 	}

@@ -46,6 +46,9 @@ type Config struct {
 	Env      []string // further variables for all nodes, which inherit none of Doozer's
 	Hosts    []Host   // one for each machine; by default all share the loopback address
 
+	// DialContext makes the cluster's own connections, for Hosts that this process cannot reach.
+	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	// Launch starts the process of a node. By default it is the function Start.
 	Launch func(name string, cmd *exec.Cmd) (*Process, error)
 }
@@ -65,7 +68,7 @@ func NewCluster(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.Launch == nil {
 		cfg.Launch = Start
 	}
-	c := &Cluster{cfg: cfg, http: &http.Client{Transport: new(http.Transport)}}
+	c := &Cluster{cfg: cfg, http: &http.Client{Transport: &http.Transport{DialContext: cfg.DialContext}}}
 	if err := c.placeMachines(); err != nil {
 		return nil, err
 	}
@@ -177,7 +180,7 @@ func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
 	if err != nil {
 		return "", err
 	}
-	c.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: cas}}
+	c.http.Transport = &http.Transport{DialContext: c.cfg.DialContext, TLSClientConfig: &tls.Config{RootCAs: cas}}
 	f, err := clientfile.Read(filepath.Join(first.Dir, "client"))
 	if err != nil {
 		return "", err

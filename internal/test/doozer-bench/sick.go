@@ -1,0 +1,167 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The section "sick" measures what clients notice of a member that is neither well nor dead.
+// sick_ailments.go has the faults, and sick_run.go the clusters and their load.
+
+// The groups of clients.
+const (
+	pinnedGroup   = "at the healthy members"
+	programsGroup = "programs that know all members"
+)
+
+// sickOptions has the section's flags. The zero value measures the published table.
+type sickOptions struct {
+	ailments only
+	members  int
+	span     time.Duration
+	alone    bool
+}
+
+func (o *sickOptions) addFlags(flags *flag.FlagSet) {
+	names := []string{"all"}
+	for _, a := range allAilments() {
+		names = append(names, a.name)
+	}
+	flags.Func("ailments", "the `names` of the ailments in the table sick (default: the published ones): "+
+		strings.Join(names, ", "), func(list string) error { return o.ailments.addNames(list, names) })
+	flags.IntVar(&o.members, "members", 0, "how many members the table sick has (default 3)")
+	flags.DurationVar(&o.span, "span", 0, "how long the table sick measures an ailment (default 30s)")
+	flags.BoolVar(&o.alone, "alone", false, "measure the table sick without etcd")
+}
+
+func (o sickOptions) isDefault() bool {
+	return len(o.ailments) == 0 && o.members == 0 && o.span == 0 && !o.alone
+}
+
+func (o sickOptions) selects(a ailment) bool {
+	if len(o.ailments) == 0 {
+		return a.isPublished
+	}
+	return o.ailments.selects(a.name) || o.ailments.selects("all")
+}
+
+// sickColumn is a system, and the site of its sick member.
+type sickColumn struct {
+	title    string
+	system   spreadSystem
+	sickSite int
+}
+
+// sickStages returns the columns. Those of one stage run at the same time. Doozer runs alone, since
+// its goals are a few milliseconds, and a wait for a processor would count.
+func (b *bench) sickStages(members int) [][]sickColumn {
+	last := members - 1
+	own := []sickColumn{{b.name, spreadDoozer{b.build}, last}}
+	if b.sick.alone && !b.hasOld() {
+		return [][]sickColumn{own}
+	}
+	etcd := []sickColumn{{"etcd, sick follower", spreadEtcd{}, last}, {"etcd, sick leader", spreadEtcd{}, 0}}
+	return [][]sickColumn{own, rival(b, etcd, []sickColumn{{b.old.name, spreadDoozer{b.old}, last}})}
+}
+
+// measureSickMember measures each selected ailment on new clusters.
+func (b *bench) measureSickMember(ctx context.Context, t *table) error {
+	members, span := cmp.Or(b.sick.members, 3), cmp.Or(b.sick.span, 30*time.Second)
+	if members < 3 || members > 7 || span < time.Second {
+		return errors.New("-members has to be 3 to 7, and -span at least 1s")
+	}
+	stages := b.sickStages(members)
+	figures := newSickTable(slices.Concat(stages...))
+	t.counted, t.parts = true, []*table{figures.pinned, figures.programs, figures.losses}
+	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return !b.sick.selects(a) })
+
+	for _, a := range slices.Repeat(ailments, b.rounds) {
+		var runs []*sickRun
+		for _, stage := range stages {
+			running := newGroup(ctx)
+			for _, column := range stage {
+				r := b.newSickRun(column.system, members, column.sickSite)
+				runs = append(runs, r)
+				running.start(func(ctx context.Context) error { return r.measureAilment(ctx, a, span) })
+			}
+			if err := running.wait(); err != nil {
+				return err
+			}
+		}
+		figures.addRound(a, runs)
+	}
+	figures.addGoals(ailments)
+	return nil
+}
+
+// sickTable has the parts of the section's table.
+type sickTable struct {
+	pinned, programs, losses *table
+
+	lateMedian, lateP99 time.Duration // of the packets, in the worst run without an ailment
+}
+
+func newSickTable(columns []sickColumn) *sickTable {
+	newPart := func(title string) *table {
+		t := &table{columns: []string{title}}
+		for _, c := range columns {
+			t.columns = append(t.columns, c.title)
+		}
+		return t
+	}
+	return &sickTable{
+		pinned: newPart(pinnedGroup + ", p99, ms"), programs: newPart(programsGroup + ", p99, ms"),
+		losses: newPart("all clients"),
+	}
+}
+
+func sickRow(subject string, k kind) string { return fmt.Sprintf("%s: %ss", subject, k) }
+
+func (a ailment) failedRow() string { return "most failed requests: " + a.name }
+
+func (a ailment) lostRow() string { return "most lost sessions: " + a.name }
+
+// addRound adds the figures of an ailment, from a run for each column.
+func (t *sickTable) addRound(a ailment, runs []*sickRun) {
+	for i, r := range runs {
+		failed := 0
+		for group, part := range map[string]*table{pinnedGroup: t.pinned, programsGroup: t.programs} {
+			for _, k := range []kind{writes, reads} {
+				part.add(sickRow(a.name, k), 1+i, percentileOf(r.timings[sickRow(group, k)], 99).Seconds()*1e3)
+				failed += r.failed[sickRow(group, k)]
+			}
+		}
+		t.losses.add(a.failedRow(), 1+i, float64(failed))
+		t.losses.add(a.lostRow(), 1+i, float64(r.lostSessions))
+
+		if a.name == noAilment { // with jitter, packets also wait for earlier ones
+			t.lateMedian = max(t.lateMedian, time.Duration(r.late.ValueAtPercentile(50))*time.Microsecond)
+			t.lateP99 = max(t.lateP99, time.Duration(r.late.ValueAtPercentile(99))*time.Microsecond)
+			t.losses.note = describeLateness(t.lateMedian, t.lateP99)
+		}
+	}
+}
+
+// addGoals allows no loss, and limits each p99 to a multiple of that of writes in a healthy cluster.
+func (t *sickTable) addGoals(ailments []ailment) {
+	for _, a := range ailments {
+		limit := func(part *table, group string, factor float64) {
+			healthy := part.cells[cell{sickRow(noAilment, writes), 1}]
+			if len(healthy) == 0 || !slices.Contains(a.hiddenFrom, group) {
+				return
+			}
+			for _, k := range []kind{writes, reads} {
+				part.goals = append(part.goals, goal{row: sickRow(a.name, k), most: factor * median(healthy)})
+			}
+		}
+		limit(t.pinned, pinnedGroup, 2)
+		limit(t.programs, programsGroup, 3)
+		t.losses.goals = append(t.losses.goals, goal{row: a.failedRow()}, goal{row: a.lostRow()})
+	}
+}

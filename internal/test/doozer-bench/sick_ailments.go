@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// ailment is a lasting fault of one member, or of the network.
+type ailment struct {
+	name        string
+	isPublished bool
+	hiddenFrom  []string // the groups of clients whose latency should not show it
+	cause       cause
+}
+
+// cause keeps up a fault until ctx ends. It fails if the fault had no effect.
+type cause func(ctx context.Context, r *sickRun) error
+
+// noAilment names the run to which the goals refer.
+const noAilment = "healthy"
+
+func allAilments() []ailment {
+	const ms = time.Millisecond
+	all := []string{pinnedGroup, programsGroup}
+	return []ailment{
+		{noAilment, true, nil, func(context.Context, *sickRun) error { return nil }},
+		{"throttled", true, all, stopRegularly(80*ms, 100*ms)},
+		{"stutters", false, all, stopRegularly(50*ms, 250*ms)},
+		{"stalls", true, all, stopRegularly(300*ms, 1500*ms)},
+		{"slow-disk", false, all, delaySyncs(200 * ms)},
+		{"loss-2", true, all, losePackets(func(sickPacket) bool { return rand.Float64() < 0.02 })},
+		{"loss-10", true, all, losePackets(func(sickPacket) bool { return rand.Float64() < 0.1 })},
+		// A steady delay is distance, so programs may stay at that member.
+		{"delay", false, []string{pinnedGroup}, delayPackets(func() time.Duration { return 25 * ms })},
+		{"jitter", false, all, delayPackets(func() time.Duration { return rand.N(60 * ms) })},
+		{"flaps", true, all, losePackets(func(p sickPacket) bool { return p.sinceOnset%(3*time.Second) < time.Second })},
+		{"one-link", false, all, losePackets(func(p sickPacket) bool { return p.otherSite == 1 })},
+		{"deaf", false, all, losePackets(func(p sickPacket) bool { return p.isInbound })},
+		{"congested", true, nil, congestNetwork(false)},
+		{"congested-1-down", false, nil, congestNetwork(true)},
+	}
+}
+
+// stopRegularly stops the member and its journal for a part of each period.
+func stopRegularly(stopped, period time.Duration) cause {
+	return func(ctx context.Context, r *sickRun) error {
+		node := r.nodes[r.sickSite]
+		for pauseFor(ctx, period-stopped) == nil {
+			until := time.Now().Add(stopped)
+			node.SignalGroup(syscall.SIGSTOP) // it returns when the node stands still
+			time.Sleep(time.Until(until))
+			node.SignalGroup(syscall.SIGCONT)
+		}
+		return nil
+	}
+}
+
+// delaySyncs delays each sync of the process that writes the member's data. It needs strace.
+func delaySyncs(delay time.Duration) cause {
+	return func(ctx context.Context, r *sickRun) error {
+		writer := r.nodes[r.sickSite].Cmd.Process.Pid
+		if journals := testcluster.Children(writer); len(journals) > 0 {
+			writer = journals[0]
+		}
+		cmd := exec.CommandContext(ctx, "strace", "-f", "-p", strconv.Itoa(writer), "-e", "trace=fsync,fdatasync",
+			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
+		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+		trace, err := cmd.CombinedOutput()
+		if ctx.Err() == nil || !strings.Contains(string(trace), "DELAYED") {
+			return fmt.Errorf("%w: strace: %v: %.200s", errNoFault, err, trace)
+		}
+		return nil
+	}
+}
+
+// sickPacket is a packet from or to the sick member.
+type sickPacket struct {
+	otherSite  int
+	isInbound  bool
+	sinceOnset time.Duration
+}
+
+// losePackets drops the member's packets that match.
+func losePackets(matches func(sickPacket) bool) cause {
+	return func(ctx context.Context, r *sickRun) error {
+		onset := time.Now()
+		return r.disturbLinks(ctx, func(from, to int) (time.Duration, bool) {
+			switch r.sickSite {
+			case from:
+				return 0, matches(sickPacket{to, false, time.Since(onset)})
+			case to:
+				return 0, matches(sickPacket{from, true, time.Since(onset)})
+			}
+			return 0, false
+		})
+	}
+}
+
+// delayPackets delays the member's packets, in both directions.
+func delayPackets(delay func() time.Duration) cause {
+	return func(ctx context.Context, r *sickRun) error {
+		return r.disturbLinks(ctx, func(from, to int) (time.Duration, bool) {
+			if from == r.sickSite || to == r.sickSite {
+				return delay(), false
+			}
+			return 0, false
+		})
+	}
+}
+
+// congestNetwork delays each packet between members by 50 to 350 ms. It can also cut the member off.
+func congestNetwork(cutsMember bool) cause {
+	return func(ctx context.Context, r *sickRun) error {
+		r.cut[r.sickSite].Store(cutsMember)
+		return r.disturbLinks(ctx, func(from, to int) (time.Duration, bool) {
+			if from == r.programsSite() || to == r.programsSite() {
+				return 0, false
+			}
+			return 50*time.Millisecond + rand.N(300*time.Millisecond), false
+		})
+	}
+}
+
+// disturbLinks applies a fault to all packets until ctx ends.
+func (w *wan) disturbLinks(ctx context.Context, fault linkFault) error {
+	var hadEffect atomic.Bool
+	w.fault.Store(new(linkFault(func(from, to int) (time.Duration, bool) {
+		delay, isLost := fault(from, to)
+		if delay > 0 || isLost {
+			hadEffect.Store(true)
+		}
+		return delay, isLost
+	})))
+	<-ctx.Done()
+	w.fault.Store(nil)
+	if !hadEffect.Load() {
+		return fmt.Errorf("%w: no packet was lost or delayed", errNoFault)
+	}
+	return nil
+}

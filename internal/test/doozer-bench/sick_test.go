@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+)
+
+func findAilment(name string) ailment {
+	all := allAilments()
+	return all[slices.IndexFunc(all, func(a ailment) bool { return a.name == name })]
+}
+
+// Site 2 is sick, and site 3 has the programs. "23" is the link from the first to the second.
+func TestAilmentsHitTheirLinks(t *testing.T) {
+	for name, want := range map[string]string{
+		"deaf": "02 12 32", "one-link": "12 21", "flaps": "02 12 20 21 23 32", "delay": "02 12 20 21 23 32",
+		"congested": "01 02 10 12 20 21", "congested-1-down": "01 02 10 12 20 21 23 32",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, result := new(bench).newSickRun(spreadEtcd{}, 3, 2), make(chan error, 1)
+			ctx, cure := context.WithCancel(t.Context())
+			go func() { result <- findAilment(name).cause(ctx, r) }()
+			synctest.Wait()
+			hit := slices.DeleteFunc(strings.Fields("01 02 03 10 12 13 20 21 23 30 31 32"), func(link string) (arrived bool) {
+				r.accept(int(link[0]-'0'), packetTo(int(link[1]-'0'), 0), time.Now())
+				r.deliverDue(time.Now().Add(ms), func(int, []byte) { arrived = true })
+				return arrived
+			})
+			cure()
+			assert.Equal(t, nil, <-result)
+			assert.Equal(t, want, strings.Join(hit, " "), name)
+			require.ErrorIs(t, findAilment(name).cause(ctx, r), errNoFault)
+		})
+	}
+}
+
+// 2.5 times the healthy latency misses the goals of pinned clients, and meets those of programs.
+func TestSickGoals(t *testing.T) {
+	figures := newSickTable([]sickColumn{{title: "Doozer"}})
+	ailments := []ailment{findAilment(noAilment), findAilment("flaps")}
+	for i, took := range []time.Duration{2 * ms, 5 * ms} {
+		r := new(bench).newSickRun(spreadDoozer{}, 3, 2)
+		for _, s := range appendStreams(appendStreams(nil, nil, pinnedGroup, 1), nil, programsGroup, 1) {
+			r.addTiming(s.row, 0, took, 0)
+			r.failed[s.row] = i
+		}
+		figures.addRound(ailments[i], []*sickRun{r})
+	}
+	figures.addGoals(ailments)
+	assert.Equal(t, 2, strings.Count(figures.pinned.checkGoals(), "goal MISSED"))
+	assert.Equal(t, 2, strings.Count(figures.programs.checkGoals(), "goal met"))
+	require.Contains(t, figures.losses.checkGoals(), "MISSED: most failed requests: flaps, Doozer: at most 0, and it is 4")
+}

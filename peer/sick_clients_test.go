@@ -11,13 +11,42 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
-// Within 10 s, clients leave a throttled node without a failed write, a lost lock or a missed change.
-func TestClientsLeaveSickNode(t *testing.T) { virtual.Run(t, clientsLeaveSickNode) }
+// Within 10 s, clients leave a sick node without a failed write, a lost lock or a missed change.
+func TestClientsLeaveSickNode(t *testing.T) {
+	for name, ailment := range map[string]lastingFault{"throttled": throttleNode, "flaps": flapLinks} {
+		t.Run(name, func(t *testing.T) { virtual.Run(t, func(t *testing.T) { clientsLeaveSickNode(t, ailment) }) })
+	}
+}
 
-func clientsLeaveSickNode(t *testing.T) {
+// lastingFault troubles a process until the test ends.
+type lastingFault func(t *testing.T, sick *memnet.Process, others []*memnet.Process)
+
+func throttleNode(t *testing.T, sick *memnet.Process, _ []*memnet.Process) {
+	for wait.Sleep(t.Context(), 20*time.Millisecond) {
+		sick.SetPaused(true)
+		wait.Sleep(t.Context(), 80*time.Millisecond)
+		sick.SetPaused(false)
+	}
+}
+
+func flapLinks(t *testing.T, sick *memnet.Process, others []*memnet.Process) {
+	network := virtual.Network(t)
+	for t.Context().Err() == nil {
+		for _, other := range others {
+			network.Cut(sick.Host(), other.Host())
+			network.Cut(other.Host(), sick.Host())
+		}
+		wait.Sleep(t.Context(), time.Second)
+		network.Reconnect()
+		wait.Sleep(t.Context(), 2*time.Second)
+	}
+}
+
+func clientsLeaveSickNode(t *testing.T, ailment lastingFault) {
 	nodes, processes := startOnHosts(t, 3)
 	ctx, sickAddr := t.Context(), nodes[2].Started.Addr
 	connect := func(addrs ...string) *client.Client {
@@ -53,13 +82,7 @@ func clientsLeaveSickNode(t *testing.T) {
 	writeFor(10 * time.Second)
 	assert.Equal(t, []string{sickAddr, sickAddr}, []string{writer.Addr(), watcher.Addr()})
 
-	go func() {
-		for wait.Sleep(ctx, 20*time.Millisecond) {
-			processes[2].SetPaused(true)
-			wait.Sleep(ctx, 80*time.Millisecond)
-			processes[2].SetPaused(false)
-		}
-	}()
+	go ailment(t, processes[2], processes[:2])
 	writeFor(10 * time.Second)
 	assert.NotEqual(t, sickAddr, writer.Addr())
 	assert.NotEqual(t, sickAddr, watcher.Addr())

@@ -24,6 +24,7 @@ type MemberInfo struct {
 	Links   int   // members with a two-way link to it, and itself; for a follower: the members that it hears
 	Suspect bool
 	Slow    bool  // it is sick: a quorum finds it repeatedly late, and does not wait for it
+	Late    bool  // at least one member finds it repeatedly late
 	Answer  int64 // how long it usually takes to answer; 0: unknown
 	Applied int64 // from its latest heartbeat
 }
@@ -40,7 +41,7 @@ func (m *Machine) Info() Info {
 
 	for _, x := range c.nodes {
 		mi := MemberInfo{ID: x.id, Heard: x.HeardAt(), Links: x.CountLinks(), Suspect: x.IsSuspect(),
-			Slow: x.IsSick(), Answer: x.RTT().Usual, Applied: x.applied}
+			Slow: x.IsSick(), Late: x.HasComplaints(), Answer: x.RTT().Usual, Applied: x.applied}
 		if x == m.self {
 			mi.Heard, mi.Applied = m.now, m.applied
 		}

@@ -122,7 +122,7 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 
 func TestSickMemberFillsLast(t *testing.T) {
 	c := newCluster(t, 4096, "a", "b", "c")
-	c.measureWrites("b", 4*time.Second, c.stutter("a"))
+	c.measureWrites("b", 6*time.Second, c.stutter("a"))
 	sick, last := c.ms["a"], c.ms["c"]
 	assert.T(t, sick.self.IsSick())
 

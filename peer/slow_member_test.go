@@ -49,7 +49,7 @@ func slowMemberShows(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 	}
-	writeFor(5 * time.Second) // idle members send their heartbeats together, which hides short stops
+	writeFor(7 * time.Second) // idle members send their heartbeats together, which hides short stops
 	for _, r := range quick {
 		assert.Equal(t, []string{slow.ID}, slowMembers(t, r), r.Started.Addr)
 		assert.Equal(t, 1, r.logs.count("a member is slow"), r.Started.Addr)

@@ -196,3 +196,13 @@ func TestSickMemberServesInQuorum(t *testing.T) {
 	h.pass(1)
 	assert.T(t, len(h.took[0]) > 40 && len(h.took[2]) > 40 && h.latency(0, 0.9) < 2*ms, h.latency(0, 0.9))
 }
+
+func TestFarMemberForwardsNextToSickOne(t *testing.T) {
+	h := newAiling(t, Params{Members: 3}, regions([][]int64{{}, {70}}, 0, 1, 0))
+	for range 8 {
+		h.c.nodes[0].m.NoteSyncs(1, 900*ms)
+		h.pass(1)
+	}
+	assert.Equal(t, []int{0}, h.sickAt(2))
+	assert.T(t, h.latency(2, 0.9) < 5*ms, h.latency(2, 0.9))
+}

@@ -220,7 +220,7 @@ func (g *Group) updatePaces() {
 
 // callsOutlying reports whether a majority of g says that q is not quick. One lost packet can silence
 // a distant member for longer than fill, and that changes nothing: the last report of a member counts
-// until it is partitioned, and one that does not hear q agrees with the previous result.
+// until it is partitioned, and one that is sick or does not hear q agrees with the previous result.
 func (g *Group) callsOutlying(q *Peer) bool {
 	votes := 0
 	for _, p := range g.members {
@@ -228,6 +228,9 @@ func (g *Group) callsOutlying(q *Peer) bool {
 		if p != p.d.self {
 			i := slices.Index(p.report.Hears, q.id)
 			says = p.linked && (p.report.Paces.of(i) > Quick || (i < 0 && q.outlying))
+		}
+		if p.sick {
+			says = q.outlying
 		}
 		if says && p != q && !p.partitioned {
 			votes++

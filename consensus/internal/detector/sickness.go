@@ -79,6 +79,11 @@ func (c *complaint) renew(now, fill int64) {
 // IsSick reports whether a quorum of the members complains about p.
 func (p *Peer) IsSick() bool { return p.sick }
 
+// HasComplaints reports whether any member complains about p.
+func (p *Peer) HasComplaints() bool {
+	return slices.ContainsFunc(p.d.groups[0].members, func(q *Peer) bool { return q.complainsOf(p) })
+}
+
 // NoteSyncs says how long n further syncs of this node's journal took together. The part above fill
 // for each counts as late time. Other members cannot measure it, so heartbeats report it.
 func (d *Detector) NoteSyncs(n, took int64) { d.lateSyncs += max(0, took-n*d.fill) }
@@ -96,6 +101,9 @@ func (d *Detector) reviewComplaints() {
 		d.periodBegun = d.now
 		for _, p := range d.peers {
 			p.late.beginPeriod()
+			if d.now-p.since <= d.LastingTime() {
+				p.late = lateTime{} // one of the two nodes has just started, and catches up
+			}
 		}
 	}
 
@@ -152,7 +160,7 @@ func (d *Detector) listComplaints() (ids []string) {
 }
 
 // updateSickness finds the members about which a quorum complains, and at most a minority. The last
-// report of a silent member counts while its link lasts, since a sick node often hears no other one.
+// report of a silent member counts until it seems dead, since a sick node often hears no other one.
 func (d *Detector) updateSickness() {
 	g, found := d.groups[0], 0
 	for _, q := range g.members {
@@ -173,5 +181,5 @@ func (p *Peer) complainsOf(q *Peer) bool {
 	if p == p.d.self {
 		return slices.Contains(p.d.own.Complaints, q.id)
 	}
-	return p.linked && slices.Contains(p.report.Complaints, q.id)
+	return p.linked && slices.Contains(p.report.Complaints, q.id) && !p.SeemsDead()
 }

@@ -35,7 +35,7 @@ func (d trio) secondsUntilForgiven() (n int) {
 }
 
 func TestOnePauseIsNoSickness(t *testing.T) {
-	for before := int64(1000); before < 2200; before += 100 {
+	for before := int64(3000); before < 4200; before += 100 {
 		d := newTrio()
 		d.pass(before, prompt, prompt)
 		d.stall(5000, d.c)
@@ -67,7 +67,7 @@ func TestCleanTimeDoublesWithEachRelapse(t *testing.T) {
 
 func TestSicknessNeedsAQuorum(t *testing.T) {
 	d := newTrio()
-	d.stutter(4, d.c)
+	d.stutter(5, d.c)
 	assert.Equal(t, []string{"c"}, d.own.Complaints)
 	assert.T(t, !d.c.IsSick(), "the link alone may be bad")
 
@@ -76,13 +76,15 @@ func TestSicknessNeedsAQuorum(t *testing.T) {
 	assert.T(t, d.c.IsSick())
 	assert.Equal(t, []Pace{Quick, Quick, Slow}, []Pace{d.self.Pace(), d.b.Pace(), d.c.Pace()})
 
-	d.b.SetLinked(false)
-	assert.T(t, !d.c.IsSick(), "the quorum needs it")
+	d.pass(1000, dead, prompt)
+	assert.T(t, d.c.IsSick(), "c still hears b")
+	d.c.SetReport(Report{Hears: []string{"a"}})
+	assert.T(t, !d.c.IsSick() && d.c.HasComplaints(), "the quorum needs it")
 }
 
 func TestAtMostAMinorityIsSick(t *testing.T) {
 	d := newTrio()
-	d.stutter(4, d.b)
+	d.stutter(5, d.b)
 	d.stutter(12, d.c)
 	assert.Equal(t, []string{"c"}, d.own.Complaints)
 
@@ -94,7 +96,7 @@ func TestAtMostAMinorityIsSick(t *testing.T) {
 func TestSlowDiskIsSickness(t *testing.T) {
 	for took, want := range map[[2]int64][]string{{1, 200}: {"c"}, {1, 30}: nil, {150, 200}: nil} {
 		d, others := newTrio(), []trio{newTrio(), newTrio()}
-		for range 5 {
+		for range 6 {
 			for i, other := range others {
 				other.NoteSyncs(3, 3*took[i]*ms)
 				other.Judge(Load{})
@@ -111,4 +113,11 @@ func TestTroublesSurviveTheWire(t *testing.T) {
 		assert.Equal(t, sent, DecodeTroubles(sent.Encode()))
 	}
 	assert.Equal(t, Troubles{Deaf: []byte{1}}, DecodeTroubles([]byte{1, separator, 0x80}))
+}
+
+func TestStartIsNoSickness(t *testing.T) {
+	d := newTrio()
+	d.stutter(3, d.c)
+	d.pass(5000, prompt, prompt)
+	assert.Equal(t, []string(nil), d.own.Complaints)
 }

@@ -184,7 +184,7 @@ func (d *slowMemberDetector) changes(
 	for _, m := range info.Members {
 		since, wasSlow := before[m.ID]
 		switch {
-		case m.Slow:
+		case m.Slow, wasSlow && m.Late: // the loss of a complaining member is no recovery
 			d.slow[m.ID] = info.Now
 			if !wasSlow {
 				becameSlow = append(becameSlow, m)

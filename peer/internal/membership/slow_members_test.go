@@ -27,11 +27,12 @@ func TestSlowMemberDetector(t *testing.T) {
 		{24, "-s", "[] [a]"},
 		{25, "-s", "[] []"},
 		{26, "s", "[a] []"}, // b is no member any more
+		{39, "ll", "[] []"}, // fewer than a quorum complain
 		{50, "--", "[] [a]"},
 	} {
 		info := consensus.Info{Now: c.now}
 		for i, s := range c.slow {
-			info.Members = append(info.Members, consensus.MemberInfo{ID: consensus.ID("ab"[i : i+1]), Slow: s == 's'})
+			info.Members = append(info.Members, consensus.MemberInfo{ID: consensus.ID("ab"[i : i+1]), Slow: s == 's', Late: s == 'l'})
 		}
 		slow, quick := d.changes(&info)
 		ids := []consensus.ID{}

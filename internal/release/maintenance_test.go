@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -57,6 +58,9 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 	}
 	testenv.NeedsTool(t, "etcdctl")
 	h := bootHosts(t, 4, debsIn(t, *released, names...))
+	for _, b := range h.at {
+		b.mustRun("systemctl", "start", "systemd-journald")
+	}
 	h.expect(true, "doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3 && echo etcd = :2379 >>prod.cluster", "")
 	for _, addr := range nodeHosts {
 		h.expect(true, "ssh "+addr+" sudo doozerd join - <prod.cluster", "")
@@ -65,9 +69,11 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 	h.startClients(t)
 
 	for _, change := range []func(*testing.T){h.upgrade, h.tryBadSettings, h.rotate} {
+		begun := time.Now()
 		change(t)
 		h.roll(true, "", probe)
 		h.expect(true, "sudo doozer status -wait -t 3m", "yes")
+		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
 		h.checkClients(t)
 	}
 	h.rebootWithoutDisks(t)
@@ -106,7 +112,13 @@ func (h hosts) startClients(t *testing.T) {
 func (h hosts) checkClients(t *testing.T) {
 	h.expect(true, "tail *.log", "")
 	for _, unit := range []string{"watch", "lock", "holder"} {
-		assert.Equal(t, "ActiveState=active", h.at[firstHost].showUnit(unit, "ActiveState"), unit)
+		if h.at[firstHost].showUnit(unit, "ActiveState") == "ActiveState=active" {
+			continue
+		}
+		for _, addr := range nodeHosts {
+			t.Logf("%s:\n%s", addr, h.at[addr].mustRun("journalctl", "-o", "cat", "-u", "doozerd"))
+		}
+		t.Fatalf("%s has ended: %s", unit, h.at[firstHost].showUnit(unit, "ExecMainExitTimestamp"))
 	}
 	for _, file := range []string{"watch.out", "holder.out"} {
 		h.await("grep '^[0-9]' "+file+" | cmp - written && echo same", "same")

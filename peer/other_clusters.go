@@ -254,7 +254,7 @@ func (n *node) stopForClaim(ctx context.Context, by recovery.Reply) {
 func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 	own, before := n.ownReply(), n.contacts.listConflicts()
 	var conflicts []proto.Conflict
-	var highest int64 // of related clusters; any other may be an installation of its own
+	var highest int64
 	for _, r := range replies {
 		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) && !n.servesNextTo(ctx, own, r) {
 			continue
@@ -264,7 +264,11 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		if parted, ok := lineage.Parting(own.State.Tip(), r.State.Tip()); ok {
 			c.Parted, c.Written, c.OwnWritten = parted, r.State.LastWrite(), recovery.WrittenIn(n.st.View())
 			c.Superseded = own.State.Supersedes(r.State)
-			highest = max(highest, r.State.Rev)
+		}
+		// An unrelated cluster elsewhere is an installation of its own, with other clients.
+		sharesClients := c.Parted > 0 || slices.Contains(bootstrap.RegisteredAddrs(n.st.View()), r.Addr)
+		if sharesClients {
+			highest = max(highest, r.State.ServedRev())
 		}
 		conflicts = append(conflicts, c)
 		if !slices.ContainsFunc(before, func(b proto.Conflict) bool {

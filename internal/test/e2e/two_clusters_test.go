@@ -74,6 +74,7 @@ func TestRestoredDiskWaitsForOperator(t *testing.T) {
 	h.awaitStatus(t, h.addrs[2]+" has data of the cluster")
 	h.expectRun(t, 1, "gives up no data", h.doozerdAt(0, "-follow", "ANOTHER", "-yes")...)
 	h.expectRun(t, 1, "no node that answers serves", h.doozerdAt(2, "-follow", "ANOTHER", "-yes")...)
+	h.expectRun(t, 1, "settle that first", h.doozerdAt(0, "-raise-revisions", "-yes")...)
 	h.expectRun(t, 1, "both would serve", h.doozerdAt(2, "-force-quorum", "-yes")...)
 	h.expectRun(t, 1, "nothing has to be forced", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	_, errs, status := runs(t, nil, "", "doozerd", h.doozerdAt(2, "-follow", id, "-yes")[1:]...)
@@ -81,6 +82,7 @@ func TestRestoredDiskWaitsForOperator(t *testing.T) {
 
 	h.expectRun(t, 0, "/kept", "doozer-backup", "show", h.followAsLogged(t, 2))
 	assert.Equal(t, "paid", getAfterOutage(t, dial(t, h.addrs[2]), "/later"))
+	h.expectRun(t, 0, "serves above all", h.doozerdAt(2, "-raise-revisions")...) // the restored disk never served
 	assert.Equal(t, id, h.clusterID(t))
 }
 

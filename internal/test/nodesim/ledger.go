@@ -22,6 +22,7 @@ type ledger struct {
 	fresh    consistency.Notes[receipt] // not yet in receipts
 	receipts []receipt
 	waivers  []waiver
+	began    int64                  // the highest revision at which a cluster began that readLedger has seen
 	avoided  atomic.Pointer[string] // the hosts at which no client writes
 }
 
@@ -101,9 +102,9 @@ func (w *world) writeLedger(h *host) error {
 func (w *world) readLedger(h *host) (cluster string, files tree, err error) {
 	w.ledger.receipts = append(w.ledger.receipts, w.ledger.fresh.Take()...)
 	err = w.ask(h, func(ctx context.Context, c *client.Client) error {
-		id, _, err := c.Get(ctx, ctl.ID)
+		id, began, err := c.Get(ctx, ctl.ID)
 		if err == nil {
-			cluster = string(id)
+			cluster, w.ledger.began = string(id), max(w.ledger.began, began)
 			files, err = readTree(ctx, c, ledgerDir+"/*")
 		}
 		return err
@@ -166,14 +167,21 @@ func (l *ledger) checkOrder() error {
 // expectAboveAll does what the status on a host asks for after a split brain. The next write then
 // has to be above those of both sides, whatever the waivers are.
 func (w *world) expectAboveAll(h *host) error {
-	if err := errors.Join(w.expectLedger(h), w.raiseIfAsked(h)); err != nil {
+	if err := w.expectLedger(h); err != nil {
 		return err
 	}
+	highest := w.ledger.began
+	for _, r := range w.ledger.receipts {
+		highest = max(highest, r.rev)
+	}
 	return w.eventually(func() error {
+		if err := w.raiseIfAsked(h); err != nil {
+			return err
+		}
 		return w.ask(h, func(ctx context.Context, c *client.Client) error {
 			rev, err := c.Rev(ctx)
-			if i := slices.IndexFunc(w.ledger.receipts, func(r receipt) bool { return r.rev > rev }); err == nil && i >= 0 {
-				return fmt.Errorf("the revisions stay below %v", w.ledger.receipts[i])
+			if err == nil && rev < highest {
+				return fmt.Errorf("the revisions stay below %d", highest)
 			}
 			return err
 		})

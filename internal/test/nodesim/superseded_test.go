@@ -22,12 +22,16 @@ func TestRevisionsRiseAboveBothSides(t *testing.T) {
 	split := []step{allowSplit.on("abc"), cutLink.on("ab"), cutLink.on("ac"), sleep(reportTime), supersede.on("a"),
 		cutPower.on("bc"), setClock.on("bc").by(time.Hour), start.on("bc"), expectLedger.on("bc"), sleep(reportTime),
 		setClock.on("bc").by(0),
-		reconnect.on(""), expectDecision.on("bc"), expectConflict.on("a")}
+		reconnect.on("")}
+	waits := []step{expectDecision.on("bc"), expectConflict.on("a")}
 	for name, steps := range map[string][]step{
-		"follows": slices.Concat(split, []step{settleFor.on("a")}),
+		"follows": slices.Concat(split, waits, []step{settleFor.on("a")}),
 		"unrelated": {allowSplit.on("abc"), emptyDisk.on("a"), cutLink.on("ab"), cutLink.on("ac"), start.on("a"),
-			sleep(reportTime), reconnect.on(""), expectDecision.on("a"), settleFor.on("b")},
-		"erased": slices.Concat(split, []step{emptyDisk.on("bc"), start.on("bc"), expectLedger.on("abc"),
+			sleep(reportTime), reconnect.on(""), expectDecision.on("a"), expectConflict.on("b"), emptyDisk.on("a"),
+			raiseRevisions.on("b"), start.on("a"), settleFor.on("b")},
+		"idle": slices.Concat([]step{keepClientsFrom.on("abc"), sleep(time.Second)}, split,
+			[]step{sleep(meetingTime), expectLedger.on("abc"), raiseRevisions.on("a")}),
+		"erased": slices.Concat(split, waits, []step{emptyDisk.on("bc"), start.on("bc"), expectLedger.on("abc"),
 			sleep(reportTime), raiseRevisions.on("b")}),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -91,9 +91,7 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 		return nil, &waitError{proto.ReasonNeedsDecision, "the cluster " + next.Cluster + " lacks data of this node"}
 	case recovery.Discarding:
 		s.findings.Discards = inJournal
-		if own.State.Durable > 0 { // otherwise no client has seen its revisions
-			s.findings.GivenUp = max(s.findings.GivenUp, own.State.Rev)
-		}
+		s.findings.GivenUp = max(s.findings.GivenUp, own.State.ServedRev())
 		s.cfg.Log.Warn("follows another cluster, whose tree replaces that of this node",
 			"cluster", recovery.ClusterOf(v), "had", own.State.Cluster, "rev", own.State.Rev)
 	}

@@ -233,7 +233,7 @@
 // # Raising the revisions
 //
 // The side of a split brain that is given up can have the higher revisions, and so fencing tokens. A
-// node writes the highest one to ctl.Above when it follows, or meets a related cluster in a conflict.
+// node writes the highest one to ctl.Above when it follows, or meets that side in a conflict.
 // Each offer of that tree includes it in Highest, so every recovery begins above it (raise.go).
 //
 // An operator's command causes such a recovery: the members give up their trees, and take none of the

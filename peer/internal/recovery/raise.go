@@ -30,6 +30,14 @@ func RaiseAbove(v store.View) int64 {
 // HighestIn returns Reply.Highest for a tree.
 func HighestIn(v store.View) int64 { return max(v.Applied(), RaiseAbove(v)) }
 
+// ServedRev returns the highest revision of a state that clients can have seen.
+func (s State) ServedRev() int64 {
+	if s.isUnstarted() {
+		return 0
+	}
+	return s.Rev
+}
+
 // NeedsNote reports whether a revision of another cluster has to be written to ctl.Above.
 func NeedsNote(v store.View, rev int64) bool { return IsOn(v) && rev > HighestIn(v) && rev <= maxAbove }
 

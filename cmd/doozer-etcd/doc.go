@@ -56,7 +56,7 @@
 //   - kv.go, validation.go, proposal.go, evaluation.go: a transaction, from request to answer.
 //   - feed.go, watch*.go: watches.
 //   - lease*.go: leases.
-//   - logins.go, user*.go, range_rights.go: authentication and permissions.
+//   - logins.go, tokens.go, user*.go, range_rights.go: authentication and permissions.
 //   - connections.go, admission.go, sender.go, gateway*.go: connections, limits and the JSON API.
 //   - cluster.go, siblings.go, majority.go: the member list, and the loss of quorum.
 //   - child.go, load_report.go, monitoring.go, processors.go: supervision, metrics and CPU use.

@@ -8,3 +8,14 @@ import "embed"
 //
 //go:embed *.md commands/*.md examples/README.md
 var Pages embed.FS
+
+// Moved maps each page of an earlier release that is now a section to its place in Pages. Older
+// programs and operators' notes still name these pages.
+func Moved() map[string]string {
+	return map[string]string{
+		"diskless.md":     "durability.md#diskless-clusters",
+		"etcd-checker.md": "hacking.md#etcds-checker",
+		"etcd-move.md":    "moving.md#from-etcd",
+		"fast-mode.md":    "durability.md#fast-mode",
+	}
+}

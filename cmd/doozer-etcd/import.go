@@ -237,5 +237,5 @@ const aboutImport = `Copies all keys of an etcd, and follows its changes until i
 
 Meanwhile doozer-etcd refuses writes. Once nothing writes to etcd, -finish
 compares both sides and allows them. A restarted import resumes. See
-"doozer help doc/etcd-move.md".
+"doozer help doc/moving.md".
 `

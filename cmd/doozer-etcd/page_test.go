@@ -62,7 +62,7 @@ func TestPage(t *testing.T) {
 		assert.Equal(t, nil, p.Await(patientContext(t), condition, done), p.Stderr.String())
 	}
 
-	for _, c := range pageCommands(t, "etcd.md", "etcd-api.md", "etcd-move.md") {
+	for _, c := range pageCommands(t, "etcd.md", "etcd-api.md", "moving.md") {
 		line, background := strings.CutSuffix(c.line, " &")
 		setting, isSetting := strings.CutPrefix(line, "export ")
 		switch {

@@ -57,6 +57,7 @@ func (inv *invocation) program() *cli.Program {
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
 		Manual: doc.Pages,
+		Moved:  doc.Moved(),
 		Others: otherVerbs(),
 		Out:    inv.out,
 		Errs:   inv.errs,

@@ -29,6 +29,7 @@ type Program struct {
 	Topics []Topic           // more parts of the help and the manual page
 	Others map[string]string // names of verbs in other programs, with the names here
 	Manual fs.FS             // the pages that the help prints; may be nil
+	Moved  map[string]string // for each former page of Manual, its section as "page.md#anchor"
 	Out    *bufio.Writer
 	Errs   io.Writer
 

@@ -41,8 +41,12 @@ func (p *Program) listPages(out io.Writer) error {
 	return err
 }
 
-// printPage prints a page of the manual, or its section if anchor is not "".
+// printPage prints a page of the manual, or its section if anchor is not "". For a page that has
+// moved into another one, it prints all of its text there, since its headings may have changed.
 func (p *Program) printPage(out io.Writer, name, anchor string) error {
+	if place, hasMoved := p.Moved[name]; hasMoved {
+		name, anchor, _ = strings.Cut(place, "#")
+	}
 	page, err := fs.ReadFile(p.Manual, name)
 	if err != nil {
 		return Usagef("the manual has no page %.80q (%s help %s lists them)", name, p.Name, manualTopic)

@@ -20,10 +20,10 @@ func TestPromisesAreTested(t *testing.T) {
 		{"doc/guarantees.md", "Writes", "Clocks", 30},
 		{"doc/security.md", "Who can do what", "What is not protected", 10},
 		{"doc/upgrade.md", "What still holds", "Downgrade", 1},
-		{"doc/fast-mode.md", "What still holds", "Durable writes", 1},
+		{"doc/durability.md", "What still holds", "Durable writes", 1},
 	} {
 		_, text, _ := strings.Cut(page(t, part.path), "## "+part.from+"\n")
-		text, _, _ = strings.Cut(text, "\n## "+part.to+"\n")
+		text, _, _ = strings.Cut(text, "## "+part.to+"\n")
 		promises := regexp.MustCompile(`(?m)^- (.*)$`).FindAllStringSubmatch(text, -1)
 		assert.T(t, len(promises) >= part.least, part.path, len(promises))
 		for _, p := range promises {

@@ -1,8 +1,11 @@
 package manual_test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
+
+	"github.com/ha/doozer/doc"
 )
 
 // The messages, help texts, alerts and manifests of 1.0.0 to 1.3.0 name these pages and sections,
@@ -44,8 +47,9 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
 	} {
 		t.Run(name, func(t *testing.T) {
-			found := anchors(page(t, "doc/"+name+".md"))
-			for anchor := range strings.FieldsSeq(sections) {
+			file, section, _ := strings.Cut(cmp.Or(doc.Moved()[name+".md"], name+".md"), "#")
+			found := anchors(page(t, "doc/"+file))
+			for anchor := range strings.FieldsSeq(section + " " + sections) {
 				if !found[anchor] {
 					t.Errorf("put <a id=%q></a> in the line below the section's new heading", anchor)
 				}

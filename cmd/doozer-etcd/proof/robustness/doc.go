@@ -11,5 +11,5 @@
 //     n+1, in all requests, answers and events.
 //  4. The checker validates the history.
 //
-// "make etcd-robustness" repeats that. doc/etcd-checker.md says what a pass means.
+// "make etcd-robustness" repeats that. doc/hacking.md says what a pass means.
 package robustness

@@ -19,7 +19,7 @@ func TestPromisesAreTested(t *testing.T) {
 	}{
 		{"doc/guarantees.md", "Writes", "Clocks", 30},
 		{"doc/security.md", "Who can do what", "What is not protected", 10},
-		{"doc/upgrade.md", "What still holds", "Downgrade", 1},
+		{"doc/upgrade-notes.md", "What still holds", "Older programs and files", 1},
 		{"doc/durability.md", "What still holds", "Durable writes", 1},
 	} {
 		_, text, _ := strings.Cut(page(t, part.path), "## "+part.from+"\n")

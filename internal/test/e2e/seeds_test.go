@@ -43,11 +43,11 @@ func newMachines(t *testing.T, n int) *machines {
 	return &machines{t: t, addrs: addrs, procs: make([]*process, n)}
 }
 
-// on switches a machine on. It runs the command line of doc/by-hand.md with these addresses,
+// on switches a machine on. It runs the command line of doc/install.md with these addresses,
 // followed by args.
 func (m *machines) on(i int, args ...string) {
 	m.t.Helper()
-	text, err := os.ReadFile("../../../doc/by-hand.md")
+	text, err := os.ReadFile("../../../doc/install.md")
 	assert.Equal(m.t, nil, err)
 	line := regexp.MustCompile(`\n    doozerd -data-dir \S+ -listen (\S+) -peers \S+ (-members) 3\n`).FindStringSubmatch(
 		string(text))

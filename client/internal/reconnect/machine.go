@@ -61,6 +61,7 @@ type link struct {
 
 	sick         bool // see Sickness
 	sickSearches limiter
+	sickNearer   int // how often a search has found a nearer node, which was sick
 }
 
 func (l *link) isAttempt() bool { return l.phase < inUse }
@@ -241,6 +242,9 @@ func (e Proved) applyTo(m *Machine) {
 		return
 	}
 	switch l.proved = e; {
+	case l.sick && m.search.reason() == Far:
+		m.postponeMeasure()
+		m.dropLink(l)
 	case !m.fitsReason(l):
 		m.dropLink(l)
 	case l.sick && m.search.reason() == Start: // it stays parked, as the second choice
@@ -380,6 +384,7 @@ func (m *Machine) useLink(winner *link) {
 	why := m.search.reason()
 	if why == Refused { // the first move is free, so one call can ask three nodes
 		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
+		winner.sickSearches.pauseFor(m.now, MaxStay) // it may be the only node with the history
 	}
 	if why == Sick {
 		m.noteSickMove(winner)

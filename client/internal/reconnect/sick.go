@@ -44,6 +44,13 @@ func (m *Machine) noteSickMove(to *link) {
 	to.sickSearches.pauseFor(m.now, MaxStay)
 }
 
+// postponeMeasure backs off after a handshake with a nearer node that is sick. The handshakes of its
+// region's clients could keep it sick.
+func (m *Machine) postponeMeasure() {
+	m.current.sickNearer++
+	m.measureAt = max(m.measureAt, m.now+m.jitter(Backoff(m.current.sickNearer, MaxStay, maxSickDelay)))
+}
+
 // nearerSickNode returns a sick node that a new client has passed over, if the next candidate is not
 // about as near. Otherwise it returns nil.
 func (m *Machine) nearerSickNode(candidate *link) *link {

@@ -35,6 +35,11 @@ const (
 	monitoredMetrics = "secret-for-metrics-0123456789"
 )
 
+func monitoredSecrets() []string {
+	return []string{"DOOZER_RWSECRET=" + monitoredRW, "DOOZER_ROSECRET=" + monitoredRO,
+		"DOOZER_METRICS_SECRET=" + monitoredMetrics}
+}
+
 // monitored is a cluster of three nodes with journals, secrets and client certificates, and a
 // Prometheus with the alerts of the manual.
 type monitored struct {
@@ -73,9 +78,11 @@ func TestAlertsOfRealCluster(t *testing.T) {
 	m.run("doozer put /ctl/quota/small 10000 && head -c 9300 /dev/zero | doozer set /small/file -1")
 	m.expect("full", "DoozerNearlyFull", "warning")
 	m.run("doozer del /small/file -1")
+	m.expectDifferingTree()
 	m.expectWell()
 
 	backup.Kill()
+	m.expectSlowDisks() // in the minute until the backup is late
 	m.expect("backup", "DoozerAtRisk", "warning")
 	m.run("doozer del /ctl/backup/a -1")
 
@@ -89,6 +96,9 @@ func TestAlertsOfRealCluster(t *testing.T) {
 
 	m.procs[2].Kill()
 	m.expect("silent", "DoozerNoMargin", "warning")
+	m.expectSecondCluster(2)
+	m.awaitAlert("DoozerNodeDown", true)
+	m.expect("silent", "DoozerMemberSilent", "warning")
 	m.procs[1].Kill()
 	m.expect("no-majority", "DoozerDown", "critical")
 	m.expect("no-majority", "DoozerNoQuorum", "critical")
@@ -167,8 +177,7 @@ scrape_configs:
 
 // start starts a node. Its service manager is the test, if it is the first one.
 func (m *monitored) start(i int) {
-	env := []string{"DOOZER_RWSECRET=" + monitoredRW, "DOOZER_ROSECRET=" + monitoredRO,
-		"DOOZER_METRICS_SECRET=" + monitoredMetrics}
+	env := monitoredSecrets()
 	if i == 0 {
 		env = append(env, "NOTIFY_SOCKET="+m.listenAsServiceManager())
 	}

@@ -56,6 +56,16 @@ func (u *upgrade) nap(n *node) {
 	assert.Equal(u.t, rev, at)
 }
 
+// awaitComparison waits until a node of this release has compared its tree with another one. A
+// difference fails any test: see testcluster.Process.Crashed.
+func awaitComparison(t *testing.T, n *node) {
+	t.Helper()
+	poll.Until(t, n.Name+" has compared its tree", func() bool {
+		st, err := n.c.Status(timed(t))
+		return err == nil && st.Trees.Compared > 0
+	})
+}
+
 // A cluster is upgraded from each earlier release to this one, and back, member by member and under
 // load. Nodes of the two releases form one cluster whichever has the majority, each can attach to
 // the other, and nothing is lost.
@@ -88,7 +98,10 @@ func upgradeAndBack(t *testing.T, old string) {
 		for i := range u.members {
 			u.replace(i, to.program, fmt.Sprint(to.name, i))
 			u.nap(u.members[i])
-			u.nap(u.members[(i+1)%3]) // of the other release, except the last time
+			u.nap(u.members[(i+1)%3])        // of the other release, except the last time
+			if to.program != old && i == 1 { // next to an old member
+				awaitComparison(t, u.members[i])
+			}
 		}
 	}
 	verify(t, u.load, u.record, u.members...)
@@ -114,6 +127,9 @@ func upgradeAfterPowerCut(t *testing.T, old string) {
 		}
 
 		_, nodes := m.together()
+		if programs[0] != old {
+			awaitComparison(t, nodes[0])
+		}
 		for path, want := range written {
 			value, rev := get(t, nodes[0].c, path)
 			assert.Equal(t, path, value)
@@ -158,6 +174,9 @@ func upgradeWithJournals(t *testing.T, old string) {
 			same, nodes = m.together()
 			assert.Equal(t, id, same)
 			awaitValue(t, nodes[i].c, "/ctl/recovery/journals", journals)
+			if program != old && i == 1 { // next to an old member
+				awaitComparison(t, nodes[i])
+			}
 		}
 	}
 }

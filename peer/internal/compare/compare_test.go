@@ -174,7 +174,7 @@ func TestPace(t *testing.T) {
 		c, began := comparerOf(largeTree(t, 100, 100_000)), time.Now()
 		_, err := c.digestFor(t.Context(), request{method, "", 9})
 		assert.Equal(t, nil, err)
-		if work, paused := workFor(c.st.View().Totals()), time.Since(began); paused < 7*work || paused > 10*work {
+		if work, paused := workFor(c.st.View().Totals()), time.Since(began); paused < 15*work || paused > 20*work {
 			t.Errorf("pauses of %v for work of %v", paused, work)
 		}
 

@@ -15,7 +15,7 @@ import (
 // longer rest follows.
 const (
 	slice      = 250 * time.Microsecond // of work between two pauses
-	burstRatio = 10                     // a burst takes so many times its work
+	burstRatio = 20                     // a burst takes so many times its work
 	roundRatio = 100                    // rounds are so many times their work apart: 1 % of a core
 	blockBytes = 32 << 10               // for each step of the checksum
 )
@@ -23,7 +23,7 @@ const (
 // workFor estimates the CPU time of a digest: see BenchmarkDigest. A measured time would include
 // the stalls of the machine, and multiply them.
 func workFor(files int, bytes int64) time.Duration {
-	const perFile, bytesPerNanosecond = 60 * time.Nanosecond, 4
+	const perFile, bytesPerNanosecond = 300 * time.Nanosecond, 3
 	return time.Duration(files)*perFile + time.Duration(bytes/bytesPerNanosecond)
 }
 

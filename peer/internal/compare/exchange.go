@@ -32,7 +32,7 @@ type request struct {
 // answerTime is how long a leader waits for digests: for a handshake on a slow network, and for a
 // burst on a slow machine.
 func answerTime(v store.View) time.Duration {
-	return 4*handshake.Timeout + 5*burstRatio*workFor(v.Totals())
+	return 4*handshake.Timeout + 3*burstRatio*workFor(v.Totals())
 }
 
 // leadRound compares a view of this node with the trees of other nodes, and tells them the result.

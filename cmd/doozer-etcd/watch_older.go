@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -83,13 +82,14 @@ func (w *watch) sendOlder(from, floor, to int64) error {
 }
 
 // sendFromFirstKey is sendPast for a client that has seen no change. Its revision is in no history,
-// which has answered with the error late. But if no key had changed at some later revision, the
-// history from there on has all changes.
+// which has answered with the error late. But if no key had changed when the directory got its
+// deletion mark, the history from there on has all changes. An empty directory at any other
+// revision is no proof, because keys that were deleted before the mark leave no trace.
 func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err error) {
 	var then client.State
-	early, err := w.gateway.earlyRevision(w.ctx)
-	if err == nil {
-		then, err = w.asOf(w.ctx, early).state()
+	mark, err := w.gateway.latest(w.ctx).file(ctl.DeletionMark(string(w.dir))) // users with rules may not
+	if err == nil && mark.Created > 0 {
+		then, err = w.asOf(w.ctx, mark.Created).state()
 	}
 	switch {
 	case isTemporary(err):
@@ -97,25 +97,10 @@ func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err er
 	case then.Changed != noChange:
 		return from, late
 	}
-	if next, err = w.sendPast(early+1, to); next == early+1 {
+	if next, err = w.sendPast(mark.Created, to); next == mark.Created {
 		next = from
 	}
 	return next, err
-}
-
-// earlyRevision returns a revision of the history that is likely to precede the first key: the one
-// at which the directory got its deletion mark. If that is too old, or this program may not read the
-// mark, it is the oldest one.
-func (s *keyStore) earlyRevision(ctx context.Context) (int64, error) {
-	mark, err := s.latest(ctx).file(ctl.DeletionMark(string(s.dir)))
-	if err != nil && !errors.Is(err, client.ErrPermission) {
-		return 0, err
-	}
-	st, err := s.client.Status(ctx)
-	if err != nil {
-		return 0, err
-	}
-	return max(mark.Created, st.FirstKept), nil
 }
 
 // sendByKeys sends the changes from a revision on, which the history has refused with the error

@@ -147,6 +147,18 @@ func TestWatchEndsAfterUndoneChange(t *testing.T) {
 	}
 }
 
+// trimHistory writes until all present revisions have left the history of a node.
+func trimHistory(t *testing.T, admin *client.Client) {
+	ctx := patientContext(t)
+	rev, err := admin.Rev(ctx)
+	assert.Equal(t, nil, err)
+	poll.Limit(patience).Until(t, "the history is trimmed", func() bool {
+		_, err := admin.Set(ctx, "/other", client.Clobber, nil)
+		status, _ := admin.Status(ctx)
+		return err == nil && status != nil && status.FirstKept > rev
+	})
+}
+
 // A user with rules may not learn when keys were deleted. So only a key that exists is a proof.
 func TestKeysStandInForHistoryOfUser(t *testing.T) {
 	t.Parallel()
@@ -163,11 +175,7 @@ func TestKeysStandInForHistoryOfUser(t *testing.T) {
 
 	put, err := app.Put(ctx, "/app/a", "old")
 	assert.Equal(t, nil, err)
-	poll.Limit(patience).Until(t, "the history is trimmed", func() bool {
-		_, err := admin.Set(ctx, "/other", client.Clobber, nil)
-		status, _ := admin.Status(ctx)
-		return err == nil && status != nil && status.FirstKept > put.Header.Revision
-	})
+	trimHistory(t, admin)
 	from := clientv3.WithRev(put.Header.Revision)
 	assert.Equal(t, 1, len((<-app.Watch(ctx, "/app/a", from)).Events))
 	assert.NotEqual(t, int64(0), (<-app.Watch(ctx, "/app/absent", from)).CompactRevision)
@@ -229,25 +237,53 @@ func TestEndOfStreamCancelsNoWatch(t *testing.T) {
 	assert.Equal(t, 0, len(sent.all))
 }
 
-// A user with rules may not read the deletion mark, and neither may a gateway that runs as one.
+// A user with rules may not read the deletion mark, so the gateway reads it.
 func TestUserWatchesFromBeforeFirstKey(t *testing.T) {
 	t.Parallel()
 	ctx, j := patientContext(t), startJournaled(t, 1, testcluster.NoTLS)
 	setUser(t, j.admin, appSecret)
-	secret, err := rights.NewSecret("1", parentSecret)
-	assert.Equal(t, nil, err)
-	j.set(rights.FilePath("gateway"), secret.String()+"\nwrite /etcd/**\n")
-
-	uri := "doozer:?ca=" + j.admin.Addr() + "&sk="
-	put, err := dialClient(t, startServer(t, uri+j.Admin.Secret)).Put(ctx, "/app/a", "")
+	uri := "doozer:?ca=" + j.admin.Addr() + "&sk=" + j.Admin.Secret
+	put, err := dialClient(t, startServer(t, uri)).Put(ctx, "/app/a", "")
 	assert.Equal(t, nil, err)
 	j.restart(0)
 
-	for _, login := range []string{j.Admin.Secret, "gateway:" + parentSecret} {
-		app, err := logIn(t, "app", appSecret, startServer(t, uri+login))
+	app, err := logIn(t, "app", appSecret, startServer(t, uri))
+	assert.Equal(t, nil, err)
+	a := <-app.Watch(ctx, "/app/", clientv3.WithPrefix(), clientv3.WithRev(noChange+1))
+	assert.Equal(t, nil, a.Err())
+	assert.Equal(t, put.Header.Revision, a.Events[0].Kv.ModRevision)
+}
+
+// A gateway that runs as a user creates no deletion mark, so a deleted key leaves no trace. That the
+// history begins with an empty directory is then no proof, even if the mark was added in between.
+func TestWatchFromBeforeForgottenDeletion(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	_, node := startNodeIn(t,
+		append(os.Environ(), "DOOZER_RWSECRET="+rootSecret, "DOOZER_ROSECRET=the secret for reads"), "-hist", "100")
+	admin, err := client.Config{Secret: rootSecret}.Dial(ctx, node)
+	assert.Equal(t, nil, err)
+	defer admin.Close()
+	secret, err := rights.NewSecret("1", parentSecret)
+	assert.Equal(t, nil, err)
+	_, err = admin.Set(ctx, rights.FilePath("gateway"), client.Missing, []byte(secret.String()+"\nwrite /etcd/**\n"))
+	assert.Equal(t, nil, err)
+
+	uri := "doozer:?ca=" + node + "&sk="
+	asUser := dialClient(t, startServer(t, uri+"gateway:"+parentSecret))
+	for _, op := range []clientv3.Op{clientv3.OpPut("/a", ""), clientv3.OpDelete("/a")} {
+		_, err := asUser.Do(ctx, op)
 		assert.Equal(t, nil, err)
-		a := <-app.Watch(ctx, "/app/", clientv3.WithPrefix(), clientv3.WithRev(noChange+1))
-		assert.Equal(t, nil, a.Err(), login)
-		assert.Equal(t, put.Header.Revision, a.Events[0].Kv.ModRevision)
+	}
+	asAdmin := dialClient(t, startServer(t, uri+strings.ReplaceAll(rootSecret, " ", "%20")))
+	trimHistory(t, admin)
+	_, err = asUser.Put(ctx, "/b", "")
+	assert.Equal(t, nil, err)
+
+	for name, c := range map[string]*clientv3.Client{"a user": asUser, "an administrator": asAdmin} {
+		a := <-c.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithRev(noChange+1))
+		if a.CompactRevision == 0 || len(a.Events) > 0 {
+			t.Errorf("the gateway of %s sends %v and the error %v, want a compaction", name, a.Events, a.Err())
+		}
 	}
 }

@@ -198,7 +198,7 @@ func (g *guess) takeWord(want, arg string) bool {
 	case "<value>":
 		return true
 	case "<text>":
-		return !isNumber
+		return !isNumber && arg != "" // an unset variable can stand for a revision, too
 	case "<login>":
 		return strings.Contains(arg, ":")
 	case "<glob>":
@@ -230,6 +230,8 @@ func (g *guess) notePath(want, arg string) {
 	case err != nil:
 	case want == "<prefix>":
 		g.own[want] = "/" + strings.TrimLeft(arg, "/")
+	case strings.HasSuffix(arg, "/") && slices.Contains([]string{"deldir", "undo"}, advisedVerb(g.advice)):
+		g.fixesPath = true // the placeholder stays: after /app/$UNSET, these verbs would change all of /app
 	case arg != "":
 		g.own[want], g.fixesPath = path, g.fixesPath || path != arg
 	}

@@ -108,7 +108,10 @@ func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
 	t.Setenv("DOOZER_URI", addr)
 	write(t, addr, "/d/a")
 	for line, want := range map[string]string{
-		"rm -r -f d/":                             "doozer deldir /d",
+		"rm -r -f d/":                             "doozer deldir <path>",
+		"deldir -f /d/":                           "doozer deldir <path>",
+		"set /a ":                                 "",
+		"rm -r -f d":                              "doozer deldir /d",
 		"rm -rf ":                                 "doozer deldir <path>",
 		"rm -r /d/*":                              "doozer deldir <path>",
 		"del /d --prefix --from-key":              "doozer deldir <path>",

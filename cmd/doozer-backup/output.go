@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/sys/journald"
 	"github.com/ha/doozer/journal"
 )
 
@@ -119,13 +120,17 @@ func (p *progressBar) journalProgress(ctx context.Context) journal.Progress {
 
 // warn prints a warning on a line of its own, after everything that was written to out. It belongs
 // to the goroutine that writes to out.
-func (e *env) warn(format string, args ...any) { e.printMessage("doozer-backup: "+format, args...) }
+func (e *env) warn(format string, args ...any) {
+	e.printMessageTo(journald.Warnings(e.errs), "doozer-backup: "+format, args...)
+}
 
 // printMessage prints a message in the same way as warn, but without the program's name.
-func (e *env) printMessage(format string, args ...any) {
+func (e *env) printMessage(format string, args ...any) { e.printMessageTo(e.errs, format, args...) }
+
+func (e *env) printMessageTo(w io.Writer, format string, args ...any) {
 	e.out.Flush() // its first error stays
 	e.bar.clear()
-	fmt.Fprintln(e.errs, cli.PrintableText(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(w, cli.PrintableText(fmt.Sprintf(format, args...)))
 }
 
 // showTime formats a time for people, and returns "an unknown time" for the zero time.

@@ -306,7 +306,7 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, goals []*undo.Go
 	cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
 	cmd.reportLeftOut(p)
 	if slices.ContainsFunc(p.Changes, func(c undo.Change) bool { return undo.Contains(ctl.Users, c.Path) }) {
-		cmd.report("warning: users and secrets that were removed since then work again, and newer ones stop working")
+		cli.Warn(cmd.Errs, cmd.Program, "users and secrets that were removed since then work again, and newer ones stop working")
 	}
 	if parts > 1 {
 		cmd.report("this is not one transaction, but %d: clients see the states in between. Files that change "+

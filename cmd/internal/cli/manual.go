@@ -26,7 +26,7 @@ var (
 func (p *Program) listPages(out io.Writer) error {
 	var pages []Item
 	err := fs.WalkDir(p.Manual, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil || entry.IsDir() || p.Moved[name] != "" {
 			return err
 		}
 		text, err := fs.ReadFile(p.Manual, name)

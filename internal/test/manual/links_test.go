@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/doc"
 )
 
 // Each link from a page to another file, or to a heading in it, has a target.
@@ -44,6 +46,9 @@ func TestEachPageHasOneName(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.T(t, len(pages) > 20, pages)
 	for _, name := range pages {
+		if doc.Moved()[name] != "" {
+			continue
+		}
 		title, _, _ := strings.Cut(strings.TrimPrefix(page(t, "doc/"+name), "# "), "\n")
 		link := "[" + title + "](" + name + ")"
 		if !strings.Contains(index, link) {

@@ -1,7 +1,6 @@
 package manual_test
 
 import (
-	"cmp"
 	"strings"
 	"testing"
 
@@ -9,7 +8,8 @@ import (
 )
 
 // The messages, help texts, alerts and manifests of 1.0.0 to 1.3.0 name these pages and sections,
-// and stay in use. Add those of each release.
+// and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
+// each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 	for name, sections := range map[string]string{
 		"backup":              "copy-the-backup-off-site damage when-the-backup-fails",
@@ -18,7 +18,6 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"data-model":          "history",
 		"etcd":                "a-separate-doozer-etcd",
 		"etcd-api":            "limits",
-		"etcd-checker":        "",
 		"etcd-move":           "",
 		"guarantees":          "",
 		"guide-configuration": "",
@@ -47,13 +46,21 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
 	} {
 		t.Run(name, func(t *testing.T) {
-			file, section, _ := strings.Cut(cmp.Or(doc.Moved()[name+".md"], name+".md"), "#")
-			found := anchors(page(t, "doc/"+file))
-			for anchor := range strings.FieldsSeq(section + " " + sections) {
+			found := anchors(page(t, "doc/"+name+".md"))
+			for anchor := range strings.FieldsSeq(sections) {
 				if !found[anchor] {
 					t.Errorf("put <a id=%q></a> in the line below the section's new heading", anchor)
 				}
 			}
 		})
+	}
+}
+
+func TestMovedPagesHaveTargets(t *testing.T) {
+	for former, place := range doc.Moved() {
+		name, anchor, _ := strings.Cut(place, "#")
+		if !anchors(page(t, "doc/"+name))[anchor] {
+			t.Errorf("%s has moved to %s: there is no such heading", former, place)
+		}
 	}
 }

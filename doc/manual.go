@@ -14,6 +14,7 @@ var Pages embed.FS
 func Moved() map[string]string {
 	return map[string]string{
 		"diskless.md":     "durability.md#diskless-clusters",
+		"drills.md":       "try.md#drills",
 		"etcd-checker.md": "hacking.md#etcds-checker",
 		"etcd-move.md":    "moving.md#from-etcd",
 		"fast-mode.md":    "durability.md#fast-mode",

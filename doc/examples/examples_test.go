@@ -33,7 +33,7 @@ func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	all := steps(readFile(t, "../try.md"))
-	members := slices.IndexFunc(all, func(st step) bool { return st.command == "./bin/doozer members" })
+	members := slices.IndexFunc(all, func(st step) bool { return st.command == "doozer members" })
 	assert.T(t, members >= 0, all)
 	for _, st := range all {
 		if strings.HasPrefix(st.command, "sleep ") { // the page sleeps until all nodes are members

@@ -10,7 +10,7 @@ import (
 
 // awaited matches the commands that show the progress of background processes: they read a log, or
 // wait for nodes to join.
-var awaited = regexp.MustCompile(`^(cat|tail|grep) .*\.log\b|^\./bin/doozer (members|find '/ctl/node/\*/writable')$`)
+var awaited = regexp.MustCompile(`^(cat|tail|grep) .*\.log\b|^(\./bin/)?doozer (members|find '/ctl/node/\*/writable')$`)
 
 // awaitNodes is the command by which a page waits until its new cluster takes writes.
 const awaitNodes = "./bin/doozer find '/ctl/node/*/writable'"

@@ -69,7 +69,7 @@ func (p *page) prompted(t *testing.T) (lines []string) {
 	return lines
 }
 
-var typed = regexp.MustCompile(`^    (\./bin/|openssl |[A-Z]+=|sleep |kill |rm |wait |while |export |printf )`)
+var typed = regexp.MustCompile(`^    (\./bin/|doozer|openssl |[A-Z]+=|sleep |kill |rm |wait |while |export |printf )`)
 
 // typist is a shell into which commands are typed. It replaces the addresses on the page by free
 // ones. The nodes that it starts end with the test.
@@ -151,12 +151,12 @@ func after(t *testing.T, shown, command string, n int) string {
 // These scripts wait on a machine that is slower than the manual assumes, as a person would by
 // looking again.
 const (
-	clusterReads = `until ./bin/doozer rev >rev 2>&1; do sleep 0.1; done`
-	backupIsWell = `until ./bin/doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
+	clusterReads = `until doozer rev >rev 2>&1; do sleep 0.1; done`
+	backupIsWell = `until doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
 
 	// showMembers prints the list that ended the wait. The next one can have a late node again.
-	showMembers = `until ./bin/doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
+	showMembers = `until doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
 		`do sleep 0.1; done; cat members`
 )
 
@@ -175,16 +175,18 @@ func typeDrill(t *testing.T, y *typist) {
 	note := func(lines []string) {
 		for i, line := range lines {
 			switch {
-			case line == "./bin/doozer members":
+			case strings.HasPrefix(line, "doozerd join "):
+				line = strings.Replace(line, " -dir ", " -http "+freeAddr(t)+" -dir ", 1)
+			case line == "doozer members":
 				line = showMembers
-			case strings.HasPrefix(line, "./bin/doozer get ") && i > 0 && strings.HasPrefix(lines[i-1], "sleep "):
+			case strings.HasPrefix(line, "doozer get ") && i > 0 && strings.HasPrefix(lines[i-1], "sleep "):
 				y.lines = append(y.lines, "sh reads.sh")
 			case strings.Contains(line, " wait-durable "):
 				line = strings.Replace(line, " -t 10 ", " -t "+patience.String()+" ", 1)
 			case strings.HasPrefix(line, "rm -r"), strings.HasPrefix(line, "mv "):
 				y.lines = append(y.lines,
-					"sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))
-			case line == "./bin/doozer-backup status -d backup":
+					"sh idle.sh "+strings.Join(regexp.MustCompile(`node\d/data`).FindAllString(line, -1), " "))
+			case line == "doozer-backup status -d backup":
 				y.lines = append(y.lines, "sh well.sh")
 			}
 			y.lines = append(y.lines, y.moved(line))
@@ -197,28 +199,28 @@ func typeDrill(t *testing.T, y *typist) {
 
 	start := readPage(t, "try.md").prompted(t)
 	last := len(start) - 1
-	assert.T(t, strings.HasPrefix(start[last], "kill $N1 $N2 $N3"), start[last]) // the drill needs them
+	assert.T(t, strings.HasPrefix(start[last], "kill $B $N1 $N2 $N3"), start[last]) // the drill needs them
 	note(start[:last])
 	for _, node := range []string{"1", "2", "3"} {
 		note([]string{fmt.Sprintf("kill $N%s && wait $N%s", node, node)})
 		note(start[slices.IndexFunc(start, func(line string) bool {
-			return strings.Contains(line, "-data-dir disk"+node)
+			return strings.Contains(line, "-config node"+node)
 		}):][:1])
-		note([]string{"./bin/doozer members"})
+		note([]string{"doozer members"})
 	}
 
-	drills := readPage(t, "drills.md")
-	for _, heading := range []string{"Prepare", "Bad data", "One disk dies", "Two machines are lost"} {
+	drills := &page{text: strings.ReplaceAll(readPage(t, "try.md").text, "\n### ", "\n## ")}
+	for _, heading := range []string{"Drills", "Bad data", "One disk dies", "Two machines are lost"} {
 		note(drills.commands(t, heading))
 	}
 
 	// The runbook also restores the snapshot of a survivor. The backup has to follow that cluster.
 	restore := drills.commands(t, "All machines are lost")
-	note([]string{"kill -9 $N1 $N3", "./bin/doozer-backup snapshot -local -o nodes.snap", "kill -9 $N2",
-		"rm -r disk1 disk2 disk3", "./bin/doozerd -data-dir disk1 -members 3 -restore-journal nodes.snap"})
+	note([]string{"kill -9 $N1 $N3", "doozer-backup snapshot -local -o nodes.snap", "kill -9 $N2",
+		"rm -r node1/data node2/data node3/data", "doozerd -config node1/doozerd.conf -restore-journal nodes.snap"})
 	note(restore[slices.IndexFunc(restore, func(line string) bool { return strings.HasSuffix(line, "N1=$!") }):])
-	note([]string{"./bin/doozer -t 10 wait-durable $(./bin/doozer put /config/later later)",
-		"./bin/doozer-backup status -d backup"})
+	note([]string{"doozer -t 10 wait-durable $(doozer put /config/later later)",
+		"doozer-backup status -d backup"})
 	note(restore)
 }
 
@@ -229,15 +231,14 @@ func TestFireDrill(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "bash")
 	y := &typist{t: t, dir: t.TempDir(), ports: map[string]string{}}
-	t.Cleanup(func() { awaitJournals(t, y.dir) })
-	bin, err := exec.LookPath("doozerd")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
+	for _, folder := range []string{".", "node1", "node2", "node3"} {
+		t.Cleanup(func() { awaitJournals(t, filepath.Join(y.dir, folder)) })
+	}
 	typeDrill(t, y)
-	y.lines = append(y.lines, "sh well.sh", "./bin/doozer-backup verify -d backup && echo verified",
-		"./bin/doozer-backup show nodes.snap '/config/**'",
-		"./bin/doozer walk '/ctl/origin'", "./bin/doozer get -r 16400 /config/precious",
-		"./bin/doozer-backup status -d backup && echo well", "echo new | ./bin/doozer set /config/precious 99999")
+	y.lines = append(y.lines, "sh well.sh", "doozer-backup verify -d backup && echo verified",
+		"doozer-backup show nodes.snap '/config/**'",
+		"doozer walk '/ctl/origin'", "doozer get -r 16400 /config/precious",
+		"doozer-backup status -d backup && echo well", "echo new | doozer set /config/precious 99999")
 
 	shown := y.run()
 	defer func() {

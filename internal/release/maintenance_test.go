@@ -76,7 +76,25 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
 		h.checkClients(t)
 	}
+	h.powerDown(t)
 	h.rebootWithoutDisks(t)
+}
+
+// powerDown follows the steps for planned work. A majority is enough to serve again.
+func (h hosts) powerDown(t *testing.T) {
+	h.expect(true, "sudo doozer put /planned kept", "")
+	for line := range strings.Lines(printed.Block(t, "maintenance.md", "before-shutdown", "-wait", "-wait -t 3m")) {
+		h.expect(true, line, "")
+	}
+	for _, addr := range nodeHosts {
+		h.at[addr].mustRun("systemctl", "stop", "doozerd", "doozer-journal")
+	}
+	for _, addr := range nodeHosts[:2] {
+		h.at[addr].mustRun("systemctl", "start", "--no-block", "doozerd")
+	}
+	h.await("sudo doozer get /planned", "kept")
+	h.at[nodeHosts[2]].mustRun("systemctl", "start", "doozerd")
+	h.expect(true, "sudo doozer status -wait -t 3m", "yes")
 }
 
 // The commands by which an operator keeps clients and monitors up to date.

@@ -21,6 +21,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/printed"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -30,7 +33,7 @@ const patience = 2 * time.Minute
 func TestMain(m *testing.M) {
 	caddy.RegisterPlugin("patient", caddy.Plugin{ServerType: "dns", Action: setUpPatience})
 	dnsserver.Directives = append(dnsserver.Directives, "patient")
-	os.Exit(servers.Run(m))
+	os.Exit(servers.Run(m, "./cmd/doozer", "./cmd/doozer-backup"))
 }
 
 // setUpPatience is the directive "patient". The plugin etcd has a fixed limit of 5 s for a read,
@@ -54,20 +57,24 @@ func (kv patientKV) Get(ctx context.Context, key string, opts ...clientv3.OpOpti
 	return kv.KV.Get(ctx, key, opts...)
 }
 
-func TestTrackPrograms(t *testing.T) { servers.Track(t) }
+func TestTrackPrograms(t *testing.T) { servers.Track(t, "./cmd/doozer", "./cmd/doozer-backup") }
 
-// TestRecords writes records with etcdctl, and reads them with dig.
+// TestRecords writes records with etcdctl, and reads them with dig, from a secure cluster.
 func TestRecords(t *testing.T) {
 	testenv.NeedsTool(t, "etcdctl", "dig")
-	gateway := servers.Start(t)
-	at := startCoreDNS(t, gateway)
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1, Ports: []string{"-etcd"}})
+	poll.UntilNil(t, "the gateway serves", func() error {
+		_, err := cluster.Get(t.Context(), 0, "/readyz?etcd")
+		return err
+	})
+	at := startCoreDNS(t, printedSettings(t, cluster))
 	for _, record := range [][]string{
 		{"/skydns/local/doozer/web/a", `{"host":"10.0.0.1","port":80}`},
 		{"/skydns/local/doozer/web/b", `{"host":"10.0.0.2","port":81}`},
 		{"/skydns/local/doozer/webmail", `{"host":"10.0.0.3"}`},
 		{"/skydns/arpa/in-addr/10/0/0/1", `{"host":"a.web.doozer.local"}`},
 	} {
-		etcdctl(t, gateway, "put", record[0], record[1])
+		etcdctl(t, cluster, "put", record[0], record[1])
 	}
 
 	for _, c := range []struct{ query, answer string }{
@@ -80,12 +87,25 @@ func TestRecords(t *testing.T) {
 	} {
 		assert.Equal(t, c.answer, dig(t, at, c.query), c.query)
 	}
-	etcdctl(t, gateway, "del", "/skydns/local/doozer/web/a")
+	etcdctl(t, cluster, "del", "/skydns/local/doozer/web/a")
 	assert.Equal(t, "10.0.0.2", dig(t, at, "web.doozer.local A"))
 }
 
+// printedSettings creates the manual's user, and returns the manual's settings for the plugin.
+func printedSettings(t *testing.T, cluster *testcluster.Cluster) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", printed.Block(t, "etcd.md", "user add coredns"))
+	cmd.Env, cmd.Stderr = append(os.Environ(), cluster.Admin.Env()...), t.Output()
+	login, err := cmd.Output()
+	assert.Equal(t, nil, err)
+	return printed.Block(t, "etcd.md", "credentials",
+		"10.0.0.1:2379 https://10.0.0.2:2379 https://10.0.0.3:2379", cluster.PortAddrs("-etcd")[0],
+		"/etc/coredns/ca.pem", cluster.Admin.File, // a client file has the CA
+		"PASSWORD", strings.TrimPrefix(strings.TrimSpace(string(login)), "coredns:"))
+}
+
 // startCoreDNS starts CoreDNS in this process, and returns the address of its UDP port.
-func startCoreDNS(t *testing.T, gateway string) string {
+func startCoreDNS(t *testing.T, settings string) string {
 	t.Helper()
 	caddy.Quiet, dnsserver.Quiet = true, true
 	server, err := caddy.Start(caddy.CaddyfileInput{
@@ -93,9 +113,7 @@ func startCoreDNS(t *testing.T, gateway string) string {
 		Contents: []byte(`doozer.local:0 in-addr.arpa:0 {
 		bind 127.0.0.1
 		patient
-		etcd {
-			endpoint http://` + gateway + `
-		}
+		` + settings + `
 	}`),
 	})
 	assert.Equal(t, nil, err)
@@ -127,11 +145,13 @@ func dig(t *testing.T, at, query string) string {
 }
 
 // etcdctl runs a command of etcdctl, which must succeed.
-func etcdctl(t *testing.T, addr string, args ...string) {
+func etcdctl(t *testing.T, cluster *testcluster.Cluster, args ...string) {
 	t.Helper()
 	// etcdctl begins to count before it reads its environment, so the limits have to be flags.
 	flags := []string{
-		"--endpoints=" + addr, "--dial-timeout=" + patience.String(), "--command-timeout=" + patience.String(),
+		"--endpoints=https://" + cluster.PortAddrs("-etcd")[0],
+		"--cacert=" + cluster.Admin.File, "--user=root:" + cluster.Admin.Secret,
+		"--dial-timeout=" + patience.String(), "--command-timeout=" + patience.String(),
 	}
 	cmd := exec.CommandContext(t.Context(), "etcdctl", append(flags, args...)...)
 	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")

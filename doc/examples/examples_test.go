@@ -29,6 +29,13 @@ func TestMaster(t *testing.T) {
 	s.follow("master/transcript.txt")
 }
 
+func TestSavedMirror(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.alsoAwaited = []string{"ls web.copy"}
+	s.follow("saved/transcript.txt")
+}
+
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
@@ -116,7 +123,7 @@ func TestConfig(t *testing.T) {
 // programs of its folder. The first section has a whole program instead, which internal/test/e2e runs.
 func TestQuotes(t *testing.T) {
 	sections := strings.Split(readFile(t, "README.md"), "\n## ")[1:]
-	folders := []string{"", "nameservice", "master", "config"}
+	folders := []string{"", "saved", "nameservice", "master", "config"}
 	assert.Equal(t, len(folders), len(sections))
 	for i, section := range sections {
 		all := quotes(section)

@@ -16,9 +16,9 @@ import (
 	"github.com/ha/doozer/web"
 )
 
-// The table of limits has the same values as the code, where other packages can see them.
+// The tables of limits have the same values as the code, where other packages can see them.
 func TestLimitsAreDocumented(t *testing.T) {
-	section := page(t, "doc/limits.md")
+	section := page(t, "doc/limits.md") + page(t, "doc/design.md")
 	number, size := func(n int) string {
 		return humanize.Comma(int64(n))
 	}, func(n int) string { return humanize.IBytes(uint64(n)) }
@@ -41,7 +41,7 @@ func TestLimitsAreDocumented(t *testing.T) {
 		fmt.Sprintf("| Of these, watches and other requests that wait | %d |", web.DefaultMaxStreams),
 	} {
 		if !strings.Contains(section, "\n"+want) {
-			t.Errorf("doc/limits.md lacks a row that begins with %q", want)
+			t.Errorf("the manual lacks a row that begins with %q", want)
 		}
 	}
 }

@@ -68,7 +68,7 @@
 //
 // The client uses a near node, and a random one of those that are equally near. While its node is
 // far, it looks for a nearer one at least every 30 s. It leaves a node that the members call sick,
-// if a healthy one is about as near. doc/clients.md has the rules.
+// if a healthy one is about as near. doc/design.md has the rules.
 //
 // When the connection closes, the client connects to another node within 25 ms. If the node had
 // many clients, they spread that over a longer time: 1 s for 1,000 clients with TLS, less without,

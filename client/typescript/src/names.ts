@@ -1,4 +1,4 @@
-// The addresses of names in Node.js, also while no name server answers. doc/clients.md has the rules.
+// The addresses of names in Node.js, also while no name server answers. doc/design.md has the rules.
 import { importBuiltin } from "./disk.js";
 import { within } from "./time.js";
 import { lookupFresh, lookupLate, lookupLateForFetch } from "./timeouts.js";

@@ -18,7 +18,7 @@ func TestPromisesAreTested(t *testing.T) {
 		least          int
 	}{
 		{"doc/guarantees.md", "Writes", "Clocks", 30},
-		{"doc/design.md", "Renewals in the history", "Bounds on queues and buffers", 7},
+		{"doc/design.md", "Renewals in the history", "Clients", 7},
 		{"doc/security.md", "Who can do what", "What is not protected", 10},
 		{"doc/upgrade-notes.md", "What still holds", "Older programs and files", 1},
 		{"doc/durability.md", "What still holds", "Durable writes", 1},

@@ -24,7 +24,7 @@ const (
 // clearance is the answer to a script.
 type clearance struct {
 	OK        bool              `json:"ok"`
-	State     health.State      `json:"state"`
+	State     health.State      `json:"state,omitempty"`
 	Obstacles []health.Obstacle `json:"obstacles"`
 }
 
@@ -36,7 +36,7 @@ func (inv *invocation) awaitClearance(ctx context.Context, stopping string) erro
 
 	var syncs health.Syncs
 	var noted []health.Obstacle
-	last := clearance{State: health.Down, Obstacles: health.VerifyCluster(health.Facts{}, &syncs)}
+	last := clearance{Obstacles: []health.Obstacle{{Cause: health.ObstacleLate, Why: "not all nodes have answered yet"}}}
 	for begun := time.Now(); ; {
 		next, err := inv.surveyClearance(ctx, &syncs, stopping)
 		if end, _ := ctx.Deadline(); time.Until(end) <= 0 { // this survey would blame healthy nodes

@@ -20,6 +20,7 @@ type Obstacle struct {
 // The causes that only obstacles have.
 const (
 	ObstacleUnknownNode = "unknown-node"
+	ObstacleLate        = "late"
 	obstacleNeeded      = "needed"
 	obstacleChanging    = "changing"
 	obstacleUnsynced    = "unsynced"
@@ -70,14 +71,29 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 }
 
 // VerifyStop returns nil only if the nodes with some ids may stop: all other members answer, hear
-// each other, sync, and are a quorum. No other fault counts, because the restart may be its fix.
+// each other, sync, and are a quorum. Other faults do not count, because the restart may be their
+// fix. Differing trees do, since a node with the right tree could return with the wrong one.
 func VerifyStop(f Facts, syncs *Syncs, stopping []string) []Obstacle {
 	if f.Status == nil {
 		return VerifyCluster(f, syncs)
 	}
 	var found obstacles
 	found.checkMembers(f, syncs, stopping)
+	if differs := f.differingTrees(); differs != (Finding{}) && !f.areOdd(stopping) {
+		found.add(differs.Name, differs.Why)
+	}
 	return found
+}
+
+// areOdd reports whether each of some nodes is known to have another tree than the majority.
+func (f Facts) areOdd(ids []string) bool {
+	isOdd := make(map[string]bool)
+	for _, st := range f.nodes() {
+		for _, n := range st.Trees.Odd {
+			isOdd[n.ID] = true
+		}
+	}
+	return !slices.ContainsFunc(ids, func(id string) bool { return !isOdd[id] })
 }
 
 // checkMembers checks the members that stay. During a change of members their lists differ, so each

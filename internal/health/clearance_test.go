@@ -56,6 +56,11 @@ func TestObstacles(t *testing.T) {
 		"B is joining":  {3, func(_ *Facts, _, b *proto.Status) { b.Joining = true }, "changing", "changing"},
 		"B has fewer":   {3, func(_ *Facts, _, b *proto.Status) { b.Members = b.Members[:2] }, "cut", "cut needed"},
 		"B is newer":    {3, func(_ *Facts, _, b *proto.Status) { b.Version = "v9" }, "releases", ""},
+		"A is odd":      {3, func(_ *Facts, _, b *proto.Status) { b.Trees.Odd = []proto.NodeName{{ID: "A"}} }, "differs", ""},
+		"C is odd":      {3, func(_ *Facts, _, b *proto.Status) { b.Trees.Odd = []proto.NodeName{{ID: "C"}} }, "differs", "differs"},
+		"B's journal fails after its sync": {3, func(_ *Facts, _, b *proto.Status) {
+			b.Recovery.Own.Problem = "it has ended"
+		}, "journal-fails unsynced", "unsynced"},
 		"B is sick": {3, func(f *Facts, _, _ *proto.Status) {
 			for _, n := range f.nodes() {
 				n.Members[1].Slow = true

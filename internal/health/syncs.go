@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/ha/doozer/proto"
@@ -22,8 +23,9 @@ type Syncs struct {
 
 // syncMark is the evidence about one node.
 type syncMark struct {
-	rev    int64     // the next revision to exceed
-	passed time.Time // when it has exceeded the one before; zero: never
+	rev     int64     // the next revision to exceed
+	passed  time.Time // when it has exceeded the one before; zero: never
+	problem string    // of its journal, as last reported
 }
 
 // Observe notes the latest statuses. It forgets a node that has not answered.
@@ -35,11 +37,14 @@ func (s *Syncs) Observe(f Facts, now time.Time) {
 	}
 	for _, n := range f.nodes() {
 		mark, isKnown := before[n.ID]
-		if next := max(NewestRev(n), savedRev(n)); !isKnown {
-			mark.rev = next
+		problem := cmp.Or(recoveryOf(n).Own, new(proto.OwnJournal)).Problem
+		isNewProblem := problem != "" && problem != mark.problem // only a later sync shows that it is harmless
+		if next := max(NewestRev(n), savedRev(n)); !isKnown || isNewProblem {
+			mark = syncMark{rev: next}
 		} else if savedRev(n) > mark.rev {
-			mark = syncMark{next, now}
+			mark = syncMark{rev: next, passed: now}
 		}
+		mark.problem = problem
 		s.nodes[n.ID] = mark
 	}
 }

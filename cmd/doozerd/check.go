@@ -39,7 +39,7 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 
 	if path, _ := filepath.Abs(opt.file); path == packageFile(setup.SettingsFile) {
-		if err := checkJournalUnit(ctx, opt.peer.Recover); err != nil {
+		if err := checkJournalUnit(ctx, opt.peer.Recover, false); err != nil {
 			return err
 		}
 	}

@@ -82,12 +82,13 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	} else if err := v.machine.Write(plan); err != nil {
 		return err
 	}
-	v.printPlan(plan, changed)
+	pending, err := v.findPending(ctx)
+	v.printPlan(plan, changed, effectOf(pending))
 	if v.backup && args[0] != "-" && v.cluster.IssuesCertificates() {
 		fmt.Fprintf(v.out, "The backup does not need %s, which has the CA's key: keep it on another machine.\n", args[0])
 	}
 
-	pending, err := v.reportPending(ctx, plan.Effect)
+	v.printPending(pending, plan.Effect)
 	switch {
 	case v.dir != "":
 		err = v.printStart(ctx)
@@ -96,7 +97,7 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	case err != nil:
 	case v.due:
 		var answer string
-		answer, err = v.answerDue(ctx, pending)
+		answer, err = v.answerDue(ctx, effectOf(pending))
 		fmt.Fprint(stdout, answer)
 	default:
 		err = v.runService(ctx, plan, changed)
@@ -145,7 +146,7 @@ func (v *joinVerb) reportPath() string {
 }
 
 // printPlan prints the changes. changed has the names of their files.
-func (v *joinVerb) printPlan(plan *setup.Plan, changed []string) {
+func (v *joinVerb) printPlan(plan *setup.Plan, changed []string, pending setup.Effect) {
 	what, result := "node "+plan.Addr, "nothing has changed"
 	if v.backup {
 		what = "backup"
@@ -165,7 +166,9 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string) {
 	for _, change := range plan.Changes {
 		fmt.Fprintln(v.out, "-", cli.PrintableText(change))
 	}
-	fmt.Fprintln(v.out, describeEffect(plan.Effect))
+	if pending <= plan.Effect { // otherwise printPending says more
+		fmt.Fprintln(v.out, describeEffect(plan.Effect))
+	}
 }
 
 // printStart prints the command that starts what was installed in a folder.

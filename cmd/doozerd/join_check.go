@@ -43,7 +43,7 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 	staged.tls.CA, staged.caKey = cmp.Or(copies[opt.tls.CA], opt.tls.CA), cmp.Or(copies[opt.caKey], opt.caKey)
 	err = errors.Join(v.checkPorts(ctx, opt), checkNode(ctx, &staged, true, log))
 	if v.dir == "" {
-		err = errors.Join(err, checkJournalUnit(ctx, opt.peer.Recover))
+		err = errors.Join(err, checkJournalUnit(ctx, opt.peer.Recover, !v.noStart))
 	}
 	if err != nil {
 		const cannot = "the node could not start: "

@@ -89,14 +89,15 @@ func effectOf(pending []string) setup.Effect {
 	return setup.Reload
 }
 
-// reportPending returns what the pending changes need. It prints them if the plan needs less.
-func (v *joinVerb) reportPending(ctx context.Context, planned setup.Effect) (setup.Effect, error) {
-	pending, err := v.findPending(ctx)
-	effect := effectOf(pending)
-	if effect > planned {
-		fmt.Fprintf(v.out, "Changed since it started: %s. %s\n", strings.Join(pending, ", "), describeEffect(effect))
+// printPending prints the pending changes, if they need more than the plan does.
+func (v *joinVerb) printPending(pending []string, planned setup.Effect) {
+	what := "Changed since it started: " + strings.Join(pending, ", ") + "."
+	if slices.Contains(pending, "secrets") {
+		what += " The node still runs with the secrets from before an earlier join."
 	}
-	return effect, err
+	if effect := effectOf(pending); effect > planned {
+		fmt.Fprintln(v.out, what, describeEffect(effect))
+	}
 }
 
 func describeEffect(effect setup.Effect) string {

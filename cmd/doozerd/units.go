@@ -90,9 +90,16 @@ func changedSinceStart(ctx context.Context, unit string, files []string) (newer 
 }
 
 // checkJournalUnit returns the reasons why the package's service could not write a journal to dir.
-func checkJournalUnit(ctx context.Context, dir string) error {
+// The package's programs can also run without its services, so these count only if they are in use,
+// or about to start.
+func checkJournalUnit(ctx context.Context, dir string, starts bool) error {
+	node, _ := showUnit(ctx, nodeUnit) // no properties without systemd
+	isUsed := starts || node["UnitFileState"] == "enabled" || node["ActiveState"] == "active"
+	if dir == "" || !isUsed || !strings.Contains(node["Wants"], journalUnit) {
+		return nil
+	}
 	shown, err := showUnit(ctx, journalUnit)
-	if dir == "" || err != nil || shown["LoadState"] != "loaded" { // systemd runs no journal here
+	if err != nil || shown["LoadState"] != "loaded" { // it is masked
 		return nil
 	}
 	if !journal.InUse(dir) {

@@ -129,8 +129,8 @@ func (inv *invocation) confirmEdit(path string, old, text []byte) error {
 	if warning == "" {
 		return nil
 	}
-	inv.report("warning: %s: %s", path, warning)
-	if !cli.IsTerminal(inv.in) {
+	inv.warn("%s: %s", path, warning)
+	if !cli.IsTerminal(inv.in) || !cli.IsTerminal(inv.errs) { // a question in a log gets no answer
 		return nil
 	}
 	return inv.confirm(inv.life, "Write it anyway?", "edit "+path+": nothing was written")

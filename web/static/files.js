@@ -48,8 +48,9 @@ export async function checkEdit(path, bytes, signal) {
   try {
     return await (await request("POST", "check-edit", { query: { path }, body: bytes, signal })).json();
   } catch (err) {
-    if (err.status === 404) return { warning: "the new text was not checked: the node has an older release" }; // behind a proxy
-    throw err;
+    if (signal.aborted || err.status === 401) throw err;
+    // An older node or a proxy can refuse the check, and still take the write.
+    return { warning: `the new text was not checked: ${err.message}` };
   }
 }
 

@@ -8,16 +8,14 @@ import { diff, lines } from "./diff.js";
  */
 
 /**
- * Returns base with the changes of both sides, or null if they overlap: they change the same line, or insert at the same
- * place, in different ways.
+ * Returns base with the changes of both sides, or null if they overlap: they change the same line in different ways, or
+ * one inserts next to a change of the other. Such lines can belong to a section that the other side has deleted.
  * @param {string} base
  * @param {string} mine
  * @param {string} theirs
  * @returns {string | null}
  */
 export function merge(base, mine, theirs) {
-  if (base === "" && mine && theirs && mine !== theirs) return null; // two new files
-
   // With a further line feed each line has one, so appending a line does not change the one before.
   const old = lines(`${base}\n`);
   const hunks = [mine, theirs].flatMap((side) => hunksOf(`${base}\n`, `${side}\n`));
@@ -28,7 +26,9 @@ export function merge(base, mine, theirs) {
   for (const hunk of hunks) {
     const isSamePlace = hunk.from === last.from && hunk.to === last.to;
     if (isSamePlace && hunk.text === last.text) continue;
-    if (isSamePlace || hunk.from < last.to) return null;
+    const hasInsertion = hunk.from === hunk.to || last.from === last.to;
+    const isAdjacent = last.from >= 0 && hunk.from === last.to;
+    if (hunk.from < last.to || (isAdjacent && hasInsertion)) return null;
     merged += old.slice(last.to, hunk.from).join("") + hunk.text;
     last = hunk;
   }

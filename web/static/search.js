@@ -7,6 +7,8 @@ import { Latest } from "./latest.js";
 const MOST = 1000; // matches at which a search stops
 const TYPING = 150; // ms without a further key before a search begins
 const REST = 2000; // ms between two searches for the same text, while files change
+const PAUSE = 10; // a repeated search also waits so many times as long as the last one took, to spare a large tree
+const LONGEST_PAUSE = 60_000; // ms
 
 /**
  * A match of /v1/search.
@@ -23,6 +25,7 @@ export class ValueSearch {
   problem = "";
   #text = "";
   #rev = 0;
+  #delay = TYPING; // ms before the next search
   #found;
   #latest = new Latest(REST, (/** @type {AbortSignal} */ signal) => this.#search(signal));
 
@@ -39,6 +42,7 @@ export class ValueSearch {
   begin(text, rev) {
     this.#text = text;
     this.#rev = rev;
+    this.#delay = TYPING;
     this.matches = new Map();
     this.problem = "";
     this.isPending = text !== "";
@@ -62,7 +66,8 @@ export class ValueSearch {
 
   /** @param {AbortSignal} signal */
   async #search(signal) {
-    await new Promise((resolve) => setTimeout(resolve, TYPING));
+    await new Promise((resolve) => setTimeout(resolve, this.#delay));
+    const began = performance.now();
     const matches = new Map();
     let problem = "";
     try {
@@ -78,6 +83,7 @@ export class ValueSearch {
       problem = `Not all values were searched. ${explain(err)}`;
     }
     signal.throwIfAborted();
+    this.#delay = Math.min(PAUSE * (performance.now() - began), LONGEST_PAUSE);
     this.matches = matches;
     this.problem = problem;
     this.isPending = false;

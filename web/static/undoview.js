@@ -81,6 +81,10 @@ export class Undo {
   #ask(plan, first) {
     const { writes, transactions } = plan;
     const notes = notesOf(plan).map((note) => element("p", "", note));
+    const later = this.#deletion && !this.#past ? writes.filter(({ rev }) => rev > this.#deletion) : [];
+    if (later.length > 0) {
+      notes.unshift(element("p", "notice", `This also takes back what was written after the deletion: ${some({ first: later[0].path, count: later.length })}.`));
+    }
     if (writes.length === 0) {
       this.#answer.replaceChildren(element("p", "", "The files are as they were. There is nothing to write."), ...notes);
       return;

@@ -379,4 +379,16 @@ func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	b.press("Save")
 	b.press("Save anyway")
 	b.until(text("#file .facts"), "revision 2, 5 B")
+
+	// A proxy that refuses the check does not prevent the write.
+	b.eval(`{
+	  const real = fetch;
+	  window.fetch = (url, how) => url.includes("check-edit") ? new Response("", { status: 405 }) : real(url, how);
+	}`)
+	b.press("Edit")
+	b.typed(field, "[]")
+	b.press("Save")
+	b.untilSays(".confirm", "was not checked")
+	b.press("Save anyway")
+	b.until(text("#file .facts"), "revision 3, 2 B")
 }

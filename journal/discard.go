@@ -48,7 +48,7 @@ func (j *Journal) SaveDiscarded() (path string, err error) {
 	})
 }
 
-// SaveDistrusted is SaveDiscarded for a journal that no longer counts because of ExpectRev. It does
+// SaveDistrusted is SaveDiscarded for a journal that may no longer count because of ExpectRev. It does
 // nothing if that snapshot exists.
 func (j *Journal) SaveDistrusted() (path string, err error) {
 	_, id := j.Cluster()

@@ -30,7 +30,7 @@ func (f Facts) differingTrees() Finding {
 	}
 	if all := f.namedByAny(func(s proto.TreeStatus) []proto.NodeName { return s.Disputed }); all != nil {
 		return Finding{AtRisk, causeDiffers, "the trees differ: no majority confirms the data of " + list(all, " or "),
-			"Restart no node. Bring back any missing member, and export the data of each node"}
+			"Restart no node. Export the data of each one, and write the right values again"}
 	}
 	return Finding{}
 }

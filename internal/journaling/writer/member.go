@@ -261,9 +261,18 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 // last right copy.
 func (m *member) distrustJournal(ctx context.Context) error {
 	end := m.j.Rev()
+	var saved string
+	unsaved := m.runLong(func() (err error) { // first, because no later node compares a journal that does not count
+		saved, err = m.j.SaveDistrusted()
+		return err
+	})
 	if err := m.j.ExpectRev(end + 1); err != nil {
 		return err
 	}
+	if unsaved != nil && !isJournalDefect(unsaved) {
+		return fmt.Errorf("%w: save the journal's tree, which differs from the cluster's: %w", errStopped, unsaved)
+	}
+
 	rev, err := m.clusterRev(ctx)
 	if err != nil {
 		return err
@@ -271,17 +280,8 @@ func (m *member) distrustJournal(ctx context.Context) error {
 	if rev <= end {
 		return fmt.Errorf("the journal differs from the cluster, and waits for a revision after %d", end)
 	}
-
-	var saved string
-	err = m.runLong(func() (err error) {
-		saved, err = m.j.SaveDistrusted()
-		return err
-	})
-	if err != nil && !isJournalDefect(err) {
-		return fmt.Errorf("%w: save the journal's tree, which differs from the cluster's: %w", errStopped, err)
-	}
 	m.log.Warn("the node has found another tree in the journal than the cluster has; it begins again with a snapshot",
-		"has", end, "saved", saved, "err", err)
+		"has", end, "saved", saved, "err", unsaved)
 	return nil
 }
 

@@ -52,6 +52,16 @@ func TestDifferingTree(t *testing.T) {
 			c.doSteps(emptyDisk.on("b"), start.on("b"), expectWhole.on(""))
 			c.expectValue("bc", rightValue)
 		},
+		"is not confirmed by a copy": func(c flipped) {
+			c.doSteps(emptyDisk.on("b"), seconds(20), start.on("b"), expectWhole.on(""), seconds(5))
+			log := c.log.String()
+			c.expect(len(matches(log, `(b/doozerd .* odd=\[\])`)) > 0, "the copy knows of no tie")
+			c.expect(matches(log, `( odd="\[\{)`) == nil, "a node is named")
+			_, err := c.write(flippedFile, rightValue)
+			c.must(err)
+			time.Sleep(20 * time.Second)
+			c.expectReports("abc", "", "")
+		},
 		"wins without a second opinion": func(c flipped) {
 			c.doSteps(kill.on("b"), cutLink.on("bc"), start.on("b"), seconds(12), reconnect.on(""), expectWhole.on(""))
 			c.expectValue("b", wrongValue)

@@ -48,6 +48,7 @@ type Comparer struct {
 
 	mu     sync.Mutex
 	found  proto.TreeStatus     // its lists are replaced, never changed
+	tied   int64                // while found is a tie: the revision at which that began
 	latest time.Time            // the start of the latest round with this node, or of the node
 	period time.Duration        // the least time from then to the next round
 	askers map[string]time.Time // by id, when a node first asked for this node's odd tree
@@ -101,6 +102,9 @@ func (c *Comparer) noteRound(r round) {
 	before := c.statusLocked()
 	next := judge(before, r)
 	c.found = next
+	if !isTie(before) {
+		c.tied = r.Rev
+	}
 	c.mu.Unlock()
 
 	switch {
@@ -111,6 +115,19 @@ func (c *Comparer) noteRound(r round) {
 		c.log.Error("the trees of the nodes differ", "rev", r.Rev, "odd", next.Odd, "digests", r.Votes)
 	}
 }
+
+// answerWith returns this node's answer with a digest.
+func (c *Comparer) answerWith(digest uint32) answer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := answer{Digest: digest, Began: c.first}
+	if isTie(c.statusLocked()) {
+		a.Tied = c.tied
+	}
+	return a
+}
+
+func isTie(s proto.TreeStatus) bool { return len(s.Disputed) > 1 && s.Odd == nil }
 
 // Status returns the findings of the rounds so far. The caller must not change the lists.
 func (c *Comparer) Status() proto.TreeStatus {

@@ -51,7 +51,8 @@ func TestVerdicts(t *testing.T) {
 			r := round{Rev: int64(rev), Quorum: c.members/2 + 1}
 			for i, sum := range event {
 				if sum != '-' {
-					r.Votes = append(r.Votes, vote{proto.NodeName{ID: string(rune('a' + i))}, i < c.members, uint32(sum)})
+					node := proto.NodeName{ID: string(rune('a' + i))}
+					r.Votes = append(r.Votes, vote{node, i < c.members, answer{Digest: uint32(sum)}})
 				}
 			}
 			s = judge(s, r)

@@ -52,18 +52,20 @@ func (c *Comparer) leadRound(ctx context.Context, v store.View, others []string)
 			continue
 		}
 		calls.Go(func() {
-			var sum uint32
+			var got answer
 			var err error
 			if id == c.me.ID {
+				var sum uint32
 				sum, err = pacedDigest(limited, v)
+				got = c.answerWith(sum)
 			} else {
-				conns[i], sum, err = c.askDigest(limited, node, request{method, recovery.ClusterOf(v), v.Applied()})
+				conns[i], got, err = c.askDigest(limited, node, request{method, recovery.ClusterOf(v), v.Applied()})
 			}
 			if err != nil {
 				c.log.Debug("got no digest of a tree", "addr", node.Addr, "err", err)
 				return
 			}
-			votes[i] = vote{node, slices.Contains(members, id), sum}
+			votes[i] = vote{node, slices.Contains(members, id), got}
 		})
 	}
 	calls.Wait()
@@ -79,26 +81,26 @@ func (c *Comparer) leadRound(ctx context.Context, v store.View, others []string)
 }
 
 // askDigest returns a node's digest, and the connection on which that node waits for the result.
-func (c *Comparer) askDigest(ctx context.Context, node proto.NodeName, req request) (*proto.Conn, uint32, error) {
+func (c *Comparer) askDigest(ctx context.Context, node proto.NodeName, req request) (*proto.Conn, answer, error) {
 	mine := c.me.Hello()
 	mine.Want = handshake.NoLink
 	conn, hello, err := handshake.Dial(ctx, node.Addr, c.me, mine)
 	if err != nil {
-		return nil, 0, err
+		return nil, answer{}, err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
-	var sum uint32
+	var got answer
 	if hello.Id != node.ID {
 		err = errors.New("another node answers there")
 	} else if err = send(conn, req); err == nil {
-		err = receive(conn, &sum)
+		err = receive(conn, &got)
 	}
 	if err != nil {
 		conn.Close()
-		return nil, 0, err
+		return nil, answer{}, err
 	}
-	return conn, sum, nil
+	return conn, got, nil
 }
 
 // tellRound sends the result of a round, and closes the connection.
@@ -124,7 +126,7 @@ func (c *Comparer) Answer(ctx context.Context, conn *proto.Conn, first []byte) e
 	if err != nil {
 		return err
 	}
-	if err := send(conn, sum); err != nil {
+	if err := send(conn, c.answerWith(sum)); err != nil {
 		return fmt.Errorf("send the digest: %w", err)
 	}
 

@@ -16,15 +16,24 @@ type round struct {
 // vote is the digest of one node.
 type vote struct {
 	proto.NodeName
-	Member bool   `json:"member"`
+	Member bool `json:"member"`
+	answer
+}
+
+// answer is what a node sends to the leader.
+type answer struct {
 	Digest uint32 `json:"digest"`
+	Began  int64  `json:"began"` // the revision with which the node began
+	Tied   int64  `json:"tied"`  // since this revision it knows a difference, but no odd node; 0: it does not
 }
 
 // majority returns the digest of a quorum of the members. A single member outvotes no follower.
+// A node that began during a tie does not break it, since it only repeats the source of its copy.
 func (r round) majority() (digest uint32, ok bool) {
 	members := make(map[uint32]int)
 	for _, v := range r.Votes {
-		if v.Member {
+		isCopy := slices.ContainsFunc(r.Votes, func(other vote) bool { return 0 < other.Tied && other.Tied <= v.Began })
+		if v.Member && !isCopy {
 			members[v.Digest]++
 		}
 		if members[v.Digest] >= max(2, r.Quorum) {

@@ -5,14 +5,21 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/proto"
+	tcp "github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
 
 // TestHealth checks the answers of etcd 3.5.11 and later, while the cluster answers.
@@ -103,5 +110,33 @@ func TestHealthAfterLoss(t *testing.T) {
 		assert.Equal(t, http.StatusServiceUnavailable, code)
 		assert.Equal(t, "false", answer["health"])
 		reason = answer["reason"].(string)
+	}
+}
+
+func TestCorruptionFailsOnlyAtOddNode(t *testing.T) {
+	t.Parallel()
+	var odd atomic.Value
+	odd.Store("")
+	st, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	_, end, err := fakenode.ServeAt(l, tcp.Config{Store: st, Status: func(context.Context) (*proto.Status, error) {
+		trees := proto.TreeStatus{Odd: []proto.NodeName{{ID: odd.Load().(string)}}, Disputed: []proto.NodeName{{ID: "A"}}}
+		return &proto.Status{ID: "A", Trees: trees}, nil
+	}})
+	assert.Equal(t, nil, err)
+	defer end()
+	c, err := client.Dial(patientContext(t), l.Addr().String())
+	assert.Equal(t, nil, err)
+	defer c.Close()
+
+	s, mux := &server{opt: &options{healthWithin: patience}, keys: &keyStore{client: c}}, http.NewServeMux()
+	s.addHealth(mux)
+	for id, want := range map[string]int{"A": http.StatusServiceUnavailable, "B": http.StatusOK} {
+		odd.Store(id)
+		answer := httptest.NewRecorder()
+		mux.ServeHTTP(answer, httptest.NewRequest("GET", "/readyz/data_corruption", nil))
+		assert.Equal(t, want, answer.Code, id)
 	}
 }

@@ -144,7 +144,7 @@ def check_silent_watch() -> None:
     db, waits = doozer.Client(URLS), []
     db._nodes.ask = outage
     watch = _watch.BaseWatch(db, "/a", None)
-    watch._stream, watch._waits = SimpleNamespace(node=0, beat=3, allow_silence=waits.append, next_event=silence, close=bool), True
+    watch._stream, watch._waits = SimpleNamespace(node=0, beat=3, allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
     for turn in range(5):
         assert watch._stream is not None
         if turn == 3:

@@ -121,6 +121,7 @@ class Resumer:
         stream, self._stream = self._stream, None
         self._suspected, self._is_alone = None, False
         if stream is not None:
+            stream.stop()  # a forked process may have a copy of the socket
             stream.close()
 
     def _interrupt(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import sys
 import threading
 import time
 from abc import ABC, abstractmethod
@@ -51,7 +52,7 @@ class Subscription(ABC):
 
     def leave(self) -> None:
         """Leave the stream. Any thread and the garbage collector can call this."""
-        if self.stream is not None:
+        if self.stream is not None and not sys.is_finalizing():  # then the job's thread may have stopped with a lock
             self.stream.remove(self)
 
 

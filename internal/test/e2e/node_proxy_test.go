@@ -99,10 +99,17 @@ func TestNginxInFrontOfNodes(t *testing.T) {
 		watch, err := proxy.Get(proxy.url + "/v1/watch?glob=/app/watched")
 		assert.Equal(t, nil, err)
 		defer watch.Body.Close()
+		list := fmt.Sprintf(`{"watches":[{"glob":"/app/watched","after":%q}]}`, watch.Header.Get("Doozer-Position"))
+		shared, err := proxy.Post(proxy.url+"/v1/watches", "application/json", strings.NewReader(list))
+		assert.Equal(t, nil, err)
+		defer shared.Body.Close()
+
 		_, err = proxy.call("PUT", "/v1/files/app/watched", "news")
 		assert.Equal(t, nil, err)
-		for lines := bufio.NewScanner(watch.Body); !strings.Contains(lines.Text(), `"value":"news"`); {
-			assert.T(t, lines.Scan(), lines.Err())
+		for _, stream := range []io.Reader{watch.Body, shared.Body} {
+			for lines := bufio.NewScanner(stream); !strings.Contains(lines.Text(), `"value":"news"`); {
+				assert.T(t, lines.Scan(), lines.Err())
+			}
 		}
 	})
 

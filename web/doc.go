@@ -22,7 +22,8 @@
 // the rows of it that are in sight.
 //
 // For /v1: query.go (parameters), view.go (the state of the store that they select), read.go,
-// changes.go, write.go, txn.go and watch.go. A watch is cheap because of detached_stream.go,
+// changes.go, write.go, txn.go and watch.go. watches.go and shared_stream.go send many watches
+// together. A watch is cheap because of detached_stream.go,
 // encoded_changes.go and disk_waits.go. For the limits: conn_limit.go, admission.go,
 // list_semaphore.go and slow_readers.go. The page also uses search.go, export.go, check_edit.go and
 // undo_plan.go.

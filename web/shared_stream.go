@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,7 @@ type sharedStream struct {
 
 	wake     chan struct{} // cap 1: the positions are due before the next beat
 	movedTo  atomic.Int64  // the revision at which they were last sent
-	sentAway atomic.Bool   // the stream ends with the next positions
+	sentAway atomic.Bool   // the stream ends when each watch has sent its backlog
 
 	mu    sync.Mutex // held during writes
 	out   frames
@@ -46,6 +47,8 @@ type sharedWatch struct {
 	changes *sight.Changes // nil before the watch begins, and after its end
 	sent    watchPosition  // after the last change that the client has
 	isDue   bool           // it sends its position as soon as it is quiet
+
+	mayLeave bool // it has done so since the stream was sent away
 }
 
 var errNoWatchLeft = errors.New("all watches have ended")
@@ -107,9 +110,9 @@ func (st *sharedStream) sendBeat() error {
 func (st *sharedStream) sendPositions() error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	ends := st.sentAway.Load()
 	st.addPositions()
-	if ends {
+	hasBacklog := func(w *sharedWatch) bool { return w.changes != nil && !w.mayLeave }
+	if st.sentAway.Load() && !slices.ContainsFunc(st.watches, hasBacklog) {
 		return cmp.Or(st.out.sendEvent("leave", "", struct{}{}), errSentAway)
 	}
 	return st.out.flush()
@@ -244,7 +247,7 @@ func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
 	if offered > w.sent.rev {
 		w.sent = watchPosition{rev: offered}
 	}
-	w.isDue = false
+	w.isDue, w.mayLeave = false, w.stream.sentAway.Load()
 	w.addIndex()
 	w.stream.out.addPosition(w.sent)
 	return true
@@ -278,8 +281,11 @@ func (w *sharedWatch) Idle() (wake <-chan time.Time, err error) {
 	st := w.stream
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if w.addPositionIfDue() {
-		return nil, st.out.flush()
+	if !w.addPositionIfDue() {
+		return nil, nil
 	}
-	return nil, nil
+	if w.mayLeave {
+		st.askForPositions()
+	}
+	return nil, st.out.flush()
 }

@@ -169,7 +169,7 @@ func runShared(t *testing.T, s *Server, after int64, globs ...string) (heard fun
 	}
 }
 
-// No beat passes a change that waits for the disks, and the other watches continue.
+// No beat or hand-over passes a change that waits for the disks, and the other watches continue.
 func TestSharedWatchWaitsForDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newJournaled(t)
@@ -177,12 +177,16 @@ func TestSharedWatchWaitsForDisks(t *testing.T) {
 		saved := n.set(ctl.Durable, ctl.DurableOn)
 		n.save(saved)
 		rev := n.set("/a", "")
-		heard := runShared(t, &Server{cfg: Config{Store: n.Store}, limits: ownLimits(2), durable: n.disk}, saved, "/a", "/b")
+		s := &Server{cfg: Config{Store: n.Store}, limits: ownLimits(2), durable: n.disk}
+		heard := runShared(t, s, saved, "/a", "/b")
 		assert.T(t, !strings.Contains(heard(), "watch: 0"))
 		time.Sleep(quickestBeat)
 		assert.Equal(t, fmt.Sprintf("id: %d\n\nwatch: 1\nid: %d\n\n", rev-1, rev), heard())
+		s.limits.HandOver.Run(t.Context(), 0)
+		assert.T(t, !strings.Contains(heard(), "leave"))
 		n.save(rev)
-		require.Contains(t, heard(), "watch: 0\nevent: set")
+		_, rest, _ := strings.Cut(heard(), "watch: 0\nevent: set")
+		require.Contains(t, rest, "event: leave")
 	})
 }
 

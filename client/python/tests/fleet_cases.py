@@ -44,6 +44,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.refusals: dict[str, tuple] = {}  # by the path of the request
         self.cluster = "A"
         self.is_old = False  # it does not know values=1
+        self.checks = False  # it knows Doozer-Check
         self.requests: list[tuple] = []
         self.watches: list[queue.Queue] = []  # for the text of each stream; None ends it
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -89,6 +90,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
         node.requests.append((url.path, query, self.headers))
         if refusal := node.refusals.get(url.path):
             self.send_json(*refusal)
+        elif node.checks and "Doozer-Check" in self.headers:
+            self.send_text(204, "", {"Doozer-Position": node.rev})
         elif url.path == "/v1/watch":
             self.send_events(node)
         elif url.path == "/v1/files/ctl/recovery/begun":
@@ -162,6 +165,14 @@ def check_beat_after_change(node: Node, _: Path) -> None:
         node.watches[-1].put(f": up to here\nid: {node.change('/m/a', '2')}\n\n")
         mirror.wait(node.change("/m/a", "3"))
         assert len(node.requests) == 2, node.requests
+
+
+def check_proxy_without_post(node: Node, _: Path) -> None:
+    """If only the shared stream is refused, here with status 501, a mirror has its own."""
+    node.checks = True
+    with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
+        await_true(lambda: node.watches)
+        assert mirror.wait(node.change("/m/a", "2"))["/m/a"].text == "2"
 
 
 def check_refused_watch(node: Node, _: Path) -> None:
@@ -596,7 +607,7 @@ def main() -> None:
     copies += check_rejected_states, check_hidden_files, check_copy_survives, check_other_file
     if "ON_LOOP" not in globals():  # see on_loop.py
         copies += check_daemon, check_close_during_read, check_forked_worker
-    for check in (check_loading, check_beat_after_change, check_refused_watch, check_watch_refused_later, check_rights, *copies):
+    for check in (check_loading, check_proxy_without_post, check_beat_after_change, check_refused_watch, check_watch_refused_later, check_rights, *copies):
         with Node() as node, tempfile.TemporaryDirectory() as folder:
             check(node, Path(folder, "copy.json"))
     print("all is well")

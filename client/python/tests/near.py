@@ -150,6 +150,10 @@ def check_sick_node() -> None:
         db.walk("/*")
         assert (sick.asked, other.asked) == ([], ["/v1/watch", "/v1/walk"])
 
+        other.is_sick, begun = True, time.monotonic()  # a second move is slow
+        db.walk("/*")
+        assert choice._look_at >= begun + 30
+
 
 def check_late_answers() -> None:
     """A client stays at its node when that answers late, and another one is no quicker than it has been."""

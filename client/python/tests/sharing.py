@@ -115,6 +115,17 @@ def check_older_node(db: doozer.Client, keep: Callable) -> None:
     assert lock.wait_lost(60) and not db._sharing.is_offered
 
 
+def check_lock_without_stream(db: doozer.Client, keep: Callable) -> None:
+    """A lost lock is noticed while requests work, and the stream does not open again."""
+    lock, real = keep(db.session()).lock(DIR + "/lock"), db._nodes.open
+    until(lambda: any(guard.is_live for guard in carried(db)))
+    db._nodes.open = lambda path, *args: db._runtime.sleep(3600) if path == "/v1/watches" else real(path, *args)
+    keep(db.watch(DIR + "/any"))
+    until(lambda: not carried(db)[0].is_live)
+    admin.delete(lock.check["path"])
+    assert lock.wait_lost(60)
+
+
 def check_fork(db: doozer.Client, keep: Callable) -> None:
     """Both processes get each change."""
     watch, rev = keep(db.watch(DIR + "/fork")), admin.set(DIR + "/fork", "")
@@ -138,7 +149,7 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
 
 logging.captureWarnings(True)  # Python 3.12 warns of the fork
 logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getMessage()))
-checks = [check_many, check_full_stream, check_slow_reader, check_errors, check_short_history, check_older_node, check_warnings]
+checks = [check_many, check_full_stream, check_slow_reader, check_errors, check_short_history, check_older_node, check_lock_without_stream, check_warnings]
 for check in checks if "ON_LOOP" in globals() else [check_fork, *checks]:
     client = doozer.Client.from_file(USER, timeout=60)
     with contextlib.ExitStack() as stack:

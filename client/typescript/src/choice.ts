@@ -1,7 +1,7 @@
 import { inRandomOrder } from "./backoff.js";
 import { survey, type IsReady } from "./survey.js";
 import { within } from "./time.js";
-import { avoidTime, firstLook, lastLook, sickLook, surveyTime } from "./timeouts.js";
+import { avoidTime, firstLook, lastLook, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
 
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {
@@ -15,6 +15,8 @@ export class Choice {
   private readonly failed = new Map<number, number>(); // when each node has last failed
   private readonly sick = new Set<number>(); // by their latest answers
   private flees = false; // the next look is planned because the first node is sick
+  private flights = 0; // the recent moves from sick nodes
+  private fledAt = -Infinity; // the time of the last one
   private isDue = true; // the next attempt begins with a survey
   private calmUntil = -Infinity; // a failure before that time causes no survey
   private choosing: Promise<void> | undefined; // the survey for which requests wait
@@ -87,8 +89,17 @@ export class Choice {
     if (spread === undefined) this.sick.delete(node);
     else this.sick.add(node);
     if (node !== this.first) return;
-    if (spread !== undefined && !this.flees) [this.lookPause, this.lookAt] = [sickLook / 2, performance.now() + Math.random() * Math.min(spread, lastLook)];
+    if (spread !== undefined && !this.flees) [this.lookPause, this.lookAt] = [sickLook / 2, performance.now() + this.pauseBeforeFlight(spread)];
     this.flees = spread !== undefined;
+  }
+
+  private pauseBeforeFlight(spread: number): number {
+    if (performance.now() - this.fledAt >= sickMemory) {
+      this.flights = 0;
+      return Math.random() * Math.min(spread, lastLook);
+    }
+    const [least, most] = sickStay;
+    return least + Math.random() * (Math.min(least * 2 ** this.flights, most) - least);
   }
 
   /** Returns whether a majority of the members called a node sick when it last answered. */
@@ -163,7 +174,9 @@ export class Choice {
   }
 
   private async moveIfHealthy(from: number, to: number): Promise<void> {
-    if ((await this.isHealthy(to)) && this.first === from) this.adopt(to);
+    if (!(await this.isHealthy(to)) || this.first !== from) return;
+    if (this.flees) [this.flights, this.fledAt] = [this.flights + 1, performance.now()];
+    this.adopt(to);
   }
 
   /** Returns a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation. */

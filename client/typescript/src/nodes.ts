@@ -423,7 +423,10 @@ async function bodyOf(answer: Response, exchange: Exchange): Promise<Uint8Array>
 
 /** Returns the error that a node has sent. Any other answer is an outage, and throws `NoAnswer` if a node may have got the request. */
 async function errorIn(answer: Response, exchange: Exchange, url: string, path: string): Promise<DoozerError> {
-  if (answer.type === "opaqueredirect" || (answer.status >= 300 && answer.status < 400)) {
+  const isForNow = [0, 408, 429].includes(answer.status) || (answer.status >= 500 && answer.status !== 501);
+  const forbidsSharing = path === watchesPath && !isForNow; // a proxy may allow only GET, or only the routes that it knows
+  const isRedirect = answer.type === "opaqueredirect" || (answer.status >= 300 && answer.status < 400);
+  if (isRedirect && !forbidsSharing) {
     const place = answer.headers.get("Location")?.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//") ?? "another address";
     return new Unavailable(`${url} redirects to ${place}: give the client the address of the nodes there`);
   }
@@ -440,9 +443,9 @@ async function errorIn(answer: Response, exchange: Exchange, url: string, path: 
   }
   const shown = text.slice(0, 200).replace(/\s+/g, " ").trim();
   const detail = `${url} is not a node, or a proxy has lost it: ${answer.status} ${answer.statusText}: ${shown}`;
+  if (forbidsSharing) return new DoozerError(detail, "OTHER", answer.status);
   if (answer.status >= 500) throw new NoAnswer(detail);
-  const forbidsSharing = path === watchesPath && [401, 403, 404, 405].includes(answer.status); // a proxy may allow only GET, or the routes that it knows
-  if (path.startsWith("/v1/") && !forbidsSharing && !tooLarge.includes(answer.status)) return new Unavailable(detail); // elsewhere, nodes send errors as text
+  if (path.startsWith("/v1/") && !tooLarge.includes(answer.status)) return new Unavailable(detail); // elsewhere, nodes send errors as text
   return new (answer.status === 401 || answer.status === 403 ? Denied : DoozerError)(detail, "OTHER", answer.status);
 }
 

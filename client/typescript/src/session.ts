@@ -1,10 +1,11 @@
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
+import { LockGuard } from "./lock_guard.js";
 import { fileURL, isOutage } from "./nodes.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { Requester } from "./requester.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, Stopwatch, within } from "./time.js";
-import { clockCheck, longestDelay, longestWait } from "./timeouts.js";
+import { clockCheck, longestDelay, longestWait, queueTime } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
 
@@ -51,7 +52,7 @@ export class Session<C extends Requester = Requester> {
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
   private readonly held = new Set<Lock>();
-  private readonly guarded = new WeakMap<Lock, boolean>(); // false: the shared stream no longer carries the lock's watch
+  private readonly guards = new WeakMap<Lock, LockGuard>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted
 
@@ -132,41 +133,41 @@ export class Session<C extends Requester = Requester> {
   }
 
   /**
-   * Ends each lock whose file another program deletes or writes. Locks that the shared stream does not carry are read in turn. The
+   * Ends each lock whose file another program deletes or writes. Locks without a live guard are read in turn. The
    * pause comes first, so that a short lock costs no handshake.
    */
   private async watchLocks(): Promise<void> {
     while (this.state !== "ended") {
-      for (const lock of this.held) if (this.client.sharing.isOffered && !this.guarded.has(lock)) this.guard(lock, lock.token);
-      const unguarded = [...this.held].filter((lock) => !this.guarded.get(lock));
+      const fresh = [...this.held].filter((lock) => this.client.sharing.isOffered && !this.guards.has(lock));
+      for (const lock of fresh) this.guard(lock, lock.token);
+      const unguarded = [...this.held].filter((lock) => !this.guards.get(lock)?.isLive && !fresh.includes(lock));
       if (unguarded.length === 0) await sleep(1000, this.ended);
       for (const lock of unguarded) {
+        if (this.guards.get(lock)?.isLive) continue; // since this round began
         await this.readLock(lock).catch(() => undefined); // in an outage, the lease ends the lock
         await sleep(1000 / Math.min(unguarded.length, maxLooks), this.ended);
       }
     }
   }
 
-  /** Watches the file of a lock after a revision. That watch has no queue, so no reader can delay the news. */
+  /** Watches the file of a lock after a revision. */
   private guard(lock: Lock, after: number): void {
     const spec = { glob: `${lock.path}/${this.name}-http`, after: String(Math.max(lock.token, after)), seen: lock.token };
-    const takeChange = (): boolean => {
-      void lock.release(); // a file that was overwritten must not block the queue
-      return false;
-    };
-    this.guarded.set(lock, true);
-    this.client.sharing.add({ spec, takeChange, takeEnd: () => this.guarded.set(lock, false) }, lock.lost);
+    const guard = new LockGuard(spec, this.client.nodes.choice, () => void lock.release()); // an overwritten file must not block the queue
+    this.guards.set(lock, guard);
+    this.client.sharing.add(guard, lock.lost);
   }
 
-  /** Ends a lock that has another holder. Otherwise guards it from now on, or else waits a while for its loss if it is the only one. */
+  /** Ends a lock that has another holder. Gives it a guard if it lacks one, or else waits a while for its loss if it is the only lock. */
   private async readLock(lock: Lock): Promise<void> {
+    const lacksGuard = this.guards.get(lock)?.hasEnded ?? true;
     let rev = 0;
-    if (this.client.sharing.isOffered) {
-      const answer = await this.client.ask("GET", "/v1/walk", { glob: `${lock.path}/${this.name}-http` }, { signal: lock.lost });
+    if (lacksGuard && this.client.sharing.isOffered) {
+      const answer = await this.client.ask("GET", "/v1/walk", { glob: `${lock.path}/${this.name}-http` }, { signal: lock.lost, queueTime });
       ({ rev } = (await answer.json()) as { rev: number });
     }
-    const waits = !rev && this.held.size === 1;
-    const holder = await readLeader(this.client, lock.path, waits ? lock.token : undefined, lock.lost);
+    const waits = lacksGuard && !rev && this.held.size === 1;
+    const holder = await readLeader(this.client, lock.path, waits ? lock.token : undefined, lock.lost, waits ? 0 : queueTime);
     if (holder?.token !== lock.token) void lock.release();
     else if (rev) this.guard(lock, rev);
   }
@@ -494,9 +495,9 @@ export interface Leader {
 }
 
 /** Returns the leader of an election. With `known`, it waits a while for one with another token. */
-export async function readLeader(client: Requester, path: string, known?: number, signal?: AbortSignal): Promise<Leader | undefined> {
+export async function readLeader(client: Requester, path: string, known?: number, signal?: AbortSignal, queueTime = 0): Promise<Leader | undefined> {
   const wait = known === undefined ? undefined : longestWait;
-  const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal });
+  const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal, queueTime });
   const { leader } = (await answer.json()) as { leader: { token: number; value?: string; base64?: string } | null };
   if (leader === null) return undefined;
   const value = valueIn(leader) ?? new Uint8Array();

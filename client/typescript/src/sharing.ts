@@ -37,6 +37,8 @@ export interface Subscription {
   takeChange(event: Event, told: Told): boolean;
   /** Notes why changes may be missing, or else that the watch is complete up to its position. `isProven`: its node is not cut off. */
   takeState?(problem: Unavailable | undefined, isProven: boolean): void;
+  /** Notes that no events come until another stream is open. */
+  takeGap?(): void;
   /** Notes that the stream no longer carries the watch. The event has the node's reason. */
   takeEnd(event?: Event): void;
 }
@@ -128,7 +130,7 @@ class SharedStream implements Source {
   }
 
   private reopenIfDue(): void {
-    if (this.isStale && !this.mature?.isMidway) this.mature?.stop();
+    if (this.isStale && !this.mature?.isMidway && !this.client.nodes.crowd.holdsWatches) this.mature?.stop();
   }
 
   glob(): string {
@@ -139,6 +141,7 @@ class SharedStream implements Source {
   async open(): Promise<Stream> {
     const [{ nodes, timeout }, { signal }] = [this.client, this];
     [this.listed, this.isStale, this.waste] = [[...this.subscriptions.keys()], false, 0];
+    for (const subscription of this.listed) subscription.takeGap?.();
     const content = { headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => spec) }) };
     const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
     const stream = await nodes.open({ ...request, ...content }, Infinity);

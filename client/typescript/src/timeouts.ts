@@ -55,6 +55,10 @@ export const firstLook = 8000;
 export const sickLook = 1000;
 /** These pauses double up to this. */
 export const lastLook = 30_000;
+/** Milliseconds for which a move from a sick node slows the next one: the moving clients may be the cause. */
+export const sickMemory = 1_200_000;
+/** The least and the most milliseconds before such a next move. */
+export const sickStay = [30_000, 480_000] as const;
 
 // Sessions; the parts of a lease are in nextRenewalStep
 

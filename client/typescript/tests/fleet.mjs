@@ -27,6 +27,17 @@ async function checkBeatAfterChange(node) {
   mirror.close();
 }
 
+/** If a proxy refuses only the shared stream, a mirror has its own. */
+async function checkProxyWithoutPost(node) {
+  const answer = node.answer.bind(node);
+  node.answer = (url, response) => (response.req.headers["doozer-check"] ? response.writeHead(204, { "Doozer-Position": 5 }).end() : answer(url, response));
+  node.refusals.set("/v1/watches", { status: 406 });
+  const mirror = await new Client(node.url, { timeout: 60_000 }).mirror("/m/*");
+  await until("the mirror has a stream", () => node.stream);
+  await mirror.wait(node.set("/m/a", "2"));
+  mirror.close();
+}
+
 /** A mirror is not returned without a watch. The error has its reason, also from a node that sends none. */
 async function checkRefusedWatch(node) {
   for (const refusal of [full, { status: 503, error: "OTHER", detail: "too many streams are open" }]) {
@@ -112,7 +123,7 @@ async function checkCutOff(node) {
   mirror.close();
 }
 
-for (const check of [checkCutOff, checkBeatAfterChange, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
+for (const check of [checkCutOff, checkProxyWithoutPost, checkBeatAfterChange, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
   const node = await new FakeNode().start();
   await check(node);
   node.close();

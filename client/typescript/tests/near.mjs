@@ -112,6 +112,11 @@ await withNodes(["near", "far", "far"], async (connect, own, sick, other) => {
   await until("the mirror has moved", () => beat() ?? other.stream);
   await db.walk("/m/*");
   assert.deepEqual([sick.asked, other.count("/v1/walk")], [[], 1]);
+
+  other.isSick = true; // a second move is slow
+  const begun = performance.now();
+  await db.walk("/m/*");
+  assert.ok(choice.lookAt >= begun + 30_000);
   mirror.close();
 });
 

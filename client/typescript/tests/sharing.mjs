@@ -128,6 +128,17 @@ async function checkOlderNode(db, keep) {
   assert.ok((await lock.waitLost(60_000)) && !db.sharing.isOffered);
 }
 
+/** A lost lock is noticed while requests work, and the stream does not open again. */
+async function checkLockWithoutStream(db, keep, carried) {
+  const [lock, open] = [await keep(await db.session()).lock(`${dir}/lock`), db.nodes.open.bind(db.nodes)];
+  await until("the lock is watched", () => [...carried][0]?.isLive);
+  db.nodes.open = (r, silence) => (r.body ? sleep(3_600_000, undefined, { signal: r.signal }) : open(r, silence));
+  keep(db.watch(`${dir}/any`));
+  await until("the stream has closed", () => ![...carried][0].isLive);
+  await admin.delete(lock.check.path);
+  assert.ok(await lock.waitLost(60_000));
+}
+
 /** Mistakes that would be silent name their cause. */
 async function checkWarnings(db, keep) {
   await db.set(`${dir}/report/schedule`, "");
@@ -138,7 +149,8 @@ async function checkWarnings(db, keep) {
   for (const text of ["/report/**", "schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
 }
 
-for (const check of [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
+const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram];
+for (const check of [...ofLoad, checkLockWithoutStream, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
   const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
   dials = 0;
   await check(db, (opened) => kept.push(opened) && opened, track(db));

@@ -11,7 +11,7 @@ from typing import Callable
 from ._crowd import Crowd
 from ._runtime import Runtime, Work
 from ._survey import survey, try_to_spawn
-from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SURVEY_TIME
+from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
 
 LOOK_JOB = "doozer-look"  # the name of the thread or task of such a look
 POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
@@ -34,6 +34,7 @@ class Choice:
         self._is_healthy = is_healthy
         self._sick: set[int] = set()  # by their latest answers
         self._flees = False  # the next look is planned because the first node is sick
+        self._flights, self._fled_at = 0, -inf  # the recent moves from sick nodes, and the time of the last one
         self.crowd = Crowd()
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
@@ -112,8 +113,15 @@ class Choice:
         if node != self.first:
             return
         if spread is not None and not self._flees:
-            self._look_pause, self._look_at = SICK_LOOK / 2, time.monotonic() + random.uniform(0, min(spread, LAST_LOOK))
+            self._look_pause, self._look_at = SICK_LOOK / 2, time.monotonic() + self._pause_before_flight(spread)
         self._flees = spread is not None
+
+    def _pause_before_flight(self, spread: float) -> float:
+        if time.monotonic() - self._fled_at >= SICK_MEMORY:
+            self._flights = 0
+            return random.uniform(0, min(spread, LAST_LOOK))
+        least, most = SICK_STAY
+        return random.uniform(least, min(least * 2 ** min(self._flights, 10), most))
 
     def is_sick(self, node: int) -> bool:
         """Return whether a majority of the members called a node sick when it last answered."""
@@ -166,6 +174,8 @@ class Choice:
 
     async def _move_if_healthy(self, old: int, new: int) -> None:
         if await self._is_healthy(new, SURVEY_TIME + self.crowd.extra_time) and self.first == old:
+            if self._flees:
+                self._flights, self._fled_at = self._flights + 1, time.monotonic()
             self._winner = new
             self.begin_with(new)
 

@@ -49,6 +49,10 @@ class Inbox(Subscription):
             is_confirmed = self._is_level and self.stream is not None and self.stream.is_proven
             self._put(Delivery({"id": self.spec["after"]} if self._is_level else {}, None, problem, time.time() if is_confirmed else 0))
 
+    def take_gap(self) -> None:
+        """See Subscription."""
+        self._is_level = False
+
     def take_end(self, event: Event | None) -> None:
         """See Subscription."""
         with self._changed:

@@ -535,7 +535,9 @@ def _node(url: str, tls: ssl.SSLContext | None) -> Node:
 
 def _error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
     """Return the error that a node has sent. Any other answer is an outage, and raises NoAnswer if a node may have got the request."""
-    if answer.status // 100 == 3:
+    is_for_now = answer.status in (408, 429) or (answer.status >= 500 and answer.status != 501)
+    forbids_sharing = path == WATCHES and not is_for_now  # a proxy may allow only GET, or only the routes that it knows
+    if answer.status // 100 == 3 and not forbids_sharing:
         place = urlsplit(answer.headers.get("Location", ""))
         shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
         return Unavailable(f"{url} redirects to {shown}: give the client the address of the nodes there")
@@ -551,10 +553,10 @@ def _error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError
 
     text = " ".join(body[:200].decode("utf-8", "replace").split())
     detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
+    if forbids_sharing:
+        return DoozerError(detail, "OTHER", answer.status)
     if answer.status >= 500:
         raise NoAnswer(detail)
-    if path == WATCHES:  # a proxy may allow only GET, or only the routes that it knows
-        return DoozerError(detail, "OTHER", answer.status) if answer.status in (401, 403, 404, 405, *_TOO_LARGE) else Unavailable(detail)
     if path.startswith("/v1/") and answer.status not in _TOO_LARGE:  # elsewhere, nodes send errors as text
         return Unavailable(detail)
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)

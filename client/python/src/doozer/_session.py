@@ -21,7 +21,7 @@ from ._nodes import Query, file_url
 from ._renewal import Renewer, now as _now
 from ._runtime import Flag, Job
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, WAIT
+from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
 from ._values import ANY, MISSING, Value, encode, wait_limit, value_in
 
 log = logging.getLogger(__package__)
@@ -196,19 +196,22 @@ class BaseSession:
             await self.client._sharing.settle()
 
     async def _watch_locks(self, attempts: Attempts) -> None:
-        """End each lock whose file another program deletes or writes. Locks that the shared stream does not carry are read in turn."""
+        """End each lock whose file another program deletes or writes. Locks without a live guard are read in turn."""
         guards: dict[tuple[str, int], LockGuard] = {}
         try:
             while self.alive and not attempts.abandoned.is_set and (held := self._held.copy().items()):
-                if self.client._sharing.is_offered:
-                    guards.update({(path, token): self._guard(path, token, token) for path, token in held - guards.keys()})
+                new = held - guards.keys() if self.client._sharing.is_offered else set()
+                guards.update({(path, token): self._guard(path, token, token) for path, token in new})
                 for released in guards.keys() - held:
                     guards.pop(released).leave()
 
-                unguarded = [lock for lock in held if lock not in guards or guards[lock].has_ended]
+                unguarded = [lock for lock in held - new if lock not in guards or not guards[lock].is_live]
                 for path, token in unguarded:
+                    guard = guards.get((path, token))
+                    if guard and guard.is_live:  # since this round began
+                        continue
                     with contextlib.suppress(DoozerError):  # in an outage, the lease ends the lock
-                        if guard := await self._read_lock(path, token, attempts):
+                        if guard := await self._read_lock(path, token, guard is None or guard.has_ended, attempts):
                             guards[path, token] = guard
                     await attempts.abandoned.wait(1 / min(len(unguarded), MAX_LOOKS))
                 if not unguarded:
@@ -218,17 +221,18 @@ class BaseSession:
                 guard.leave()
 
     def _guard(self, path: str, token: int, after: int) -> LockGuard:
-        guard = LockGuard(f"{path}/{self.name}-http", token, after, partial(self._lose, path, token))
+        guard = LockGuard(f"{path}/{self.name}-http", token, after, self.client._nodes.choice, partial(self._lose, path, token))
         self.client._sharing.add(guard)
         return guard
 
-    async def _read_lock(self, path: str, token: int, attempts: Attempts) -> LockGuard | None:
-        """End a lock that has another holder. Otherwise guard it from now on, or else wait a while for its loss if it is the only one."""
-        rev = 0
-        if self.client._sharing.is_offered:
+    async def _read_lock(self, path: str, token: int, lacks_guard: bool, attempts: Attempts) -> LockGuard | None:
+        """End a lock that has another holder. Give it a guard if it lacks one, or else wait a while for its loss if it is the only lock."""
+        rev, is_offered = 0, self.client._sharing.is_offered
+        waits = lacks_guard and not is_offered and len(self._held) == 1
+        attempts.queue_time = 0 if waits else QUEUE_TIME
+        if lacks_guard and is_offered:
             query = {"glob": f"{path}/{self.name}-http"}
             rev = (await self.client._nodes.ask("GET", "/v1/walk", query, timeout=self.client.timeout, attempts=attempts)).json()["rev"]
-        waits = not rev and len(self._held) == 1
         holder = await read_leader(self.client, path, token if waits else None, attempts)
         if holder is None or holder.token != token:
             self._lose(path, token)

@@ -47,6 +47,10 @@ class Subscription(ABC):
         """Note why changes may be missing, or with None that the watch is complete up to its position."""
 
     @abstractmethod
+    def take_gap(self) -> None:
+        """Note that no events come until another stream is open."""
+
+    @abstractmethod
     def take_end(self, event: Event | None) -> None:
         """Note that the stream no longer carries the watch. The event has the node's reason."""
 
@@ -128,8 +132,8 @@ class SharedStream(Resumer):
             self.job = try_to_spawn(self._runtime, self._run(), "doozer-stream")
             if self.job is None:
                 self._dissolve()
-        elif stream is not None and self._batch_left <= 0 and not stream.is_midway:
-            stream.stop()  # in all other cases, the job looks soon
+        elif stream is not None and self._batch_left <= 0 and self._may_reopen(stream):
+            stream.stop()  # in all other cases, the job looks with its next event at the latest
         return True
 
     def remove(self, subscription: Subscription) -> None:
@@ -155,6 +159,9 @@ class SharedStream(Resumer):
     @property
     def _batch_left(self) -> float:
         return self._opened + BATCH_TIME - time.monotonic()
+
+    def _may_reopen(self, stream: Stream) -> bool:
+        return not stream.is_midway and not self._nodes.crowd.holds_watches
 
     async def _run(self) -> None:
         try:
@@ -183,7 +190,7 @@ class SharedStream(Resumer):
         """Pass on one event, or find that the stream has to reopen."""
         stream = self._stream or await self._open()
         left = self._batch_left  # before the look at _is_stale, so that either this job or add ends the stream
-        if self._is_stale and left <= 0 and not stream.is_midway:
+        if self._is_stale and left <= 0 and self._may_reopen(stream):
             self._drop()
             return
         event = await self._receive(stream, left if left > 0 else inf)
@@ -203,6 +210,8 @@ class SharedStream(Resumer):
         await self._await_resume()
         self._is_stale, self._waste = False, 0
         self._listed = list(self.subscriptions)
+        for subscription in self._listed:
+            subscription.take_gap()
         body = json.dumps({"watches": [subscription.spec for subscription in self._listed]}).encode()
         timeout = max(self._timeout, self._nodes.round_time)
         stream = await self._nodes.open(WATCHES, {}, {"Content-Type": "application/json"}, timeout, BEAT, self._attempts, body)

@@ -26,6 +26,8 @@ AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
 FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
 SICK_LOOK = 1.0  # the same after a client at a sick node has found no healthy one
 LAST_LOOK = 30.0  # these pauses double up to this
+SICK_MEMORY = 1200.0  # seconds for which a move from a sick node slows the next one: the moving clients may be the cause
+SICK_STAY = 30.0, 480.0  # the least and the most seconds before such a next move
 
 # Sessions; the parts of a lease are in _renewal.next_renewal_step
 CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -9,7 +10,7 @@ import (
 
 // A forced quorum can continue from a tree that still has a file which a session has deleted. That
 // file would block its queue for as long as the session lives. So a session that has left a queue
-// looks for such files whenever the client moves to another cluster.
+// looks for such files whenever the client moves to a cluster that may lack writes.
 
 // widenGlob returns a glob for a directory, and for all that an earlier result matches. So a session
 // needs no list of its former locks, and a node searches only below their common parent.
@@ -31,25 +32,23 @@ func (s *Session) noteLeaving(dir string) {
 	s.leftDirs = widenGlob(s.leftDirs, dir)
 }
 
-// noteCluster starts the search for revived files if the client has moved to another cluster.
+// noteCluster starts the search for revived files if the client has moved to such a cluster.
 func (s *Session) noteCluster(now *cluster) {
 	s.mu.Lock()
-	moved, dirs := s.cluster != now, s.leftDirs
+	before, dirs := s.cluster, s.leftDirs
 	s.cluster = now
 	s.mu.Unlock()
-	if moved && dirs != "" {
-		s.startBackground(func() { s.deleteRevived(s.ctx, now, dirs) })
+	if dirs != "" && !now.isOrContinues(before) {
+		s.startBackground(func() { s.deleteRevived(s.ctx, dirs) })
 	}
 }
 
-// deleteRevived deletes the session's unwanted entries in some directories. It gives up when the
-// client leaves the cluster, since another search begins then.
-func (s *Session) deleteRevived(ctx context.Context, in *cluster, dirs string) {
-	again := func(err error) bool { return isTransient(err) && s.client.conns.currentCluster() == in }
+// deleteRevived deletes the session's unwanted entries in some directories.
+func (s *Session) deleteRevived(ctx context.Context, dirs string) {
+	again := func(err error) bool { return err != nil && !errors.Is(err, ErrPermission) }
 	links, err := s.client.readAll(ctx, selection{glob: ctl.Links + s.entryPrefix(dirs) + "*"}, 0, again)
 	if err != nil {
-		s.client.conns.cfg.Log.Debug("cannot look for revived locks", "session", s.name, "err", err)
-		return
+		return // the session has ended, or may not delete the files either
 	}
 	for link := range links.All() {
 		path := strings.TrimPrefix(link.Path, ctl.Links)

@@ -24,8 +24,8 @@ type session struct {
 	PatienceMS int64 `json:"patience_ms,omitempty"` // see patienceFor
 	NotRenewed bool  `json:"not_renewed,omitempty"` // see leaseHeader
 
-	// Epoch changes with each recovery, after which a client looks for locks that have returned.
-	Epoch int64 `json:"epoch,omitempty"`
+	// When Epoch changes, a client looks for released locks that have returned. See epochOf.
+	Epoch string `json:"epoch,omitempty"`
 }
 
 // patienceFor returns how long a client in doubt should wait for each node of a cluster with so
@@ -96,7 +96,7 @@ func (rq *request) renewForAtLeast(name string, leastMS int64) error {
 			return api.ErrNoSession
 		}
 	}
-	answer := describeSession(v, name)
+	answer := rq.describeSession(v, name)
 	if answer.NotRenewed = answer.LeaseMS < leastMS; answer.NotRenewed {
 		return rq.send(answer)
 	}
@@ -123,16 +123,31 @@ func (rq *request) commitSession(name string, rev int64, lease time.Duration, la
 	if _, err := rq.commitSteps(api.SessionSteps(rq.cfg.Store.View(), name, rev, lease, label), false); err != nil {
 		return api.WithoutStep(err)
 	}
-	return rq.send(describeSession(rq.cfg.Store.View(), name))
+	return rq.send(rq.describeSession(rq.cfg.Store.View(), name))
 }
 
-func describeSession(v store.View, name string) session {
+func (s *Server) describeSession(v store.View, name string) session {
 	lease := api.LeaseOf(v, name)
 	sessions, _ := v.Stat(ctl.Sessions)
-	_, epoch := v.Stat(ctl.Origin)
 	return session{
-		Name: name, LeaseMS: lease.Milliseconds(), PatienceMS: patienceFor(sessions, lease).Milliseconds(), Epoch: epoch,
+		Name: name, LeaseMS: lease.Milliseconds(), PatienceMS: patienceFor(sessions, lease).Milliseconds(),
+		Epoch: s.forcedIn(v).epoch,
 	}
+}
+
+// epochOf returns the id of the latest cluster in a tree's line that may have begun without some
+// writes, or "" if there is none.
+func epochOf(v store.View, line []ctl.Fork) string {
+	id, _ := v.Get(ctl.ID)
+	continues, _ := v.Get(ctl.Continues)
+	epoch := string(id)
+	if lossless := ctl.ParseContinues(continues, epoch); len(lossless) > 0 {
+		epoch = lossless[0].From
+	}
+	if len(line) == 0 || epoch == line[0].From {
+		return ""
+	}
+	return epoch
 }
 
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if

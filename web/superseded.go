@@ -50,6 +50,8 @@ type forcedValue struct {
 	rev  int64
 	line lineage.Line
 	text string
+
+	epoch string // see epochOf; each recovery writes ctl.Line
 }
 
 // forcedIn returns the value for a view. Each request needs it, so the latest one is kept.
@@ -58,7 +60,7 @@ func (s *Server) forcedIn(v store.View) *forcedValue {
 	own := s.forced.Load()
 	if own == nil || own.rev != rev {
 		line := ctl.ParseLine(file)
-		own = &forcedValue{rev, line, formatForced(line)}
+		own = &forcedValue{rev, line, formatForced(line), epochOf(v, line)}
 		s.forced.Store(own)
 	}
 	return own

@@ -265,6 +265,8 @@ func reviveLock(release faultStep) faultStep {
 	}
 }
 
+func useFastMode(tr *trial) error { return tr.set(ctl.Durable, ctl.DurableOff) }
+
 func restartNode(tr *trial) error {
 	tr.Kill(0)
 	return tr.Start(0)

@@ -80,9 +80,9 @@ func faultCases() []faultCase {
 			call("other-held", "true")}},
 		{name: "lock/overwritten", steps: steps{
 			call("campaign", ""), overwriteLock, call("await-loss", ""), awaitFiles("boss/*")}},
-		{name: "lock/revived by a recovery", lease: shortLease + 2*time.Second, steps: steps{
+		{name: "lock/revived by a lossy recovery", lease: shortLease + 2*time.Second, steps: steps{
 			call("lock-other", ""), deleteFile("other/*"), call("campaign", ""), reviveLock(call("resign", "")),
-			call("lock-other", ""), restartNode, awaitFiles("boss/*"), call("other-held", "true")}},
+			useFastMode, call("lock-other", ""), restartNode, awaitFiles("boss/*"), call("other-held", "true")}},
 
 		{name: "registration/deleted", steps: steps{
 			call("register", ""), deleteFile("server"), awaitFiles("server", "me"),

@@ -24,7 +24,7 @@ interface Granted {
   lease_ms: number;
   patience_ms?: number;
   not_renewed?: boolean;
-  epoch?: number;
+  epoch?: string;
 }
 
 /** The options of `Client.session`. */
@@ -63,7 +63,7 @@ export class Session<C extends Requester = Requester> {
     private patience: number, // milliseconds over which hedges are spread, if the cluster has many sessions
     private renewed: Stopwatch,
     readonly persistent: boolean,
-    private epoch: number, // of the latest search for revived places
+    private epoch: string | undefined, // of the latest search for revived places
   ) {
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
@@ -81,7 +81,7 @@ export class Session<C extends Requester = Requester> {
     const begun = new Stopwatch();
     const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
-    return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? 0);
+    return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
   }
 
   /** Is aborted when the session has ended. */
@@ -205,7 +205,7 @@ export class Session<C extends Requester = Requester> {
   }
 
   /** Counts the answer to a renewal that has assumed a lease. Answers can come in any order. */
-  private noteAnswer(begun: Stopwatch, assumed: number, { lease_ms: lease, patience_ms = 0, not_renewed, epoch = 0 }: Granted): void {
+  private noteAnswer(begun: Stopwatch, assumed: number, { lease_ms: lease, patience_ms = 0, not_renewed, epoch = "" }: Granted): void {
     if (epoch !== this.epoch) void this.leaveRevivedPlaces(epoch);
     this.patience = patience_ms;
     this.client.nodes.crowd.hint = patience_ms;
@@ -297,8 +297,8 @@ export class Session<C extends Requester = Requester> {
     }
   }
 
-  /** After a recovery, deletes the places that are back: a forced quorum can lose the release of a lock. */
-  private async leaveRevivedPlaces(epoch: number): Promise<void> {
+  /** After a lossy recovery, deletes the places that are back: a forced quorum can lose the release of a lock. */
+  private async leaveRevivedPlaces(epoch: string): Promise<void> {
     this.epoch = epoch;
     if (this.leftLocks === "") return;
     const name = `/${this.name}-http`;
@@ -308,7 +308,7 @@ export class Session<C extends Requester = Requester> {
         if (!this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
       }
     } catch (why) {
-      if (!(why instanceof Denied)) this.epoch = -1; // the next renewal repeats the search
+      if (!(why instanceof Denied)) this.epoch = undefined; // the next renewal repeats the search
     }
   }
 

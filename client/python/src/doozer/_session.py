@@ -70,7 +70,7 @@ class BaseSession:
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
         self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk
         self._left_locks = ""  # a glob for the locks whose place this session has deleted
-        self._epoch = self._searched_epoch = 0  # of the latest renewal, and of the latest search for revived places
+        self._epoch = self._searched_epoch = ""  # of the latest renewal, and of the latest search for revived places
         self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
         self._lost_at = -inf  # when a doubt last cost the program its locks
@@ -100,7 +100,7 @@ class BaseSession:
             self._renewed = _now()
             told = (await self.client._nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
             self.name, self._lease = told["session"], told["lease_ms"] / 1000
-            self._epoch = self._searched_epoch = told.get("epoch", 0)
+            self._epoch = self._searched_epoch = told.get("epoch", "")
             self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
@@ -274,7 +274,7 @@ class BaseSession:
     def _note_answer(self, begun: float, assumed: float, told: dict[str, Any]) -> None:
         """Count the answer to a renewal that has assumed a lease. Answers can come in any order."""
         lease = told["lease_ms"] / 1000
-        self._epoch = told.get("epoch", 0)
+        self._epoch = told.get("epoch", "")
         self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
         if not told.get("not_renewed"):
             is_latest = begun >= self._renewed and assumed == self._lease
@@ -460,7 +460,7 @@ class BaseSession:
                         del self._doubts[path]
 
     async def _find_revived_places(self) -> None:
-        """After a recovery, mark the places for deletion that are back: a forced quorum can lose the release of a lock."""
+        """After a lossy recovery, mark the places for deletion that are back: a forced quorum can lose the release of a lock."""
         epoch, name = self._epoch, f"/{self.name}-http"
         if epoch != self._searched_epoch and self._left_locks:
             with contextlib.suppress(Denied):  # then it may not delete them either

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -77,6 +78,7 @@ func (v *joinVerb) awaitNode(ctx context.Context) error {
 	addr, listens := v.machine.Addr(), v.machine.Listens()
 	others := slices.DeleteFunc(slices.Clone(v.cluster.Peers), func(peer string) bool { return peer == addr })
 	v.warnOfOtherCAs(ctx, others)
+	warned := false
 	return v.awaitService(ctx, nodeUnit, func(isActive bool) string {
 		if isActive && v.hasQuorum(ctx) {
 			v.awaitJournals(ctx)
@@ -85,6 +87,7 @@ func (v *joinVerb) awaitNode(ctx context.Context) error {
 		if len(unreachable(ctx, []string{listens})) > 0 {
 			return ""
 		}
+		warned = warned || v.warnOfDecision(ctx)
 		missing := unreachable(ctx, others)
 		if len(missing) == 0 || len(missing) < len(others) && v.hasQuorum(ctx) {
 			return ""
@@ -92,6 +95,19 @@ func (v *joinVerb) awaitNode(ctx context.Context) error {
 		return "The node runs, and waits for " + strings.Join(missing, ", ") +
 			". Join those machines, or check the firewall."
 	})
+}
+
+// warnOfDecision reports whether the machine's node waits for an operator, and prints why.
+func (v *joinVerb) warnOfDecision(ctx context.Context) bool {
+	ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
+	defer cancel()
+	_, err := askStatus(ctx, nodeLogin(v.machine), dialable(v.machine.Listens()))
+	refused, ok := errors.AsType[*client.Error](err)
+	if !ok || !health.NeedsOperator(refused.Reason) {
+		return false
+	}
+	v.warn(refused.Detail)
+	return true
 }
 
 // warnOfOtherCAs names the peers that have joined with another cluster file.

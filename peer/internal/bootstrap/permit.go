@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -18,6 +19,10 @@ import (
 // PermitName is the name of the permit.
 const PermitName = "may-bootstrap"
 
+// permitLife is how long a permit counts. A disk that is mounted before the node's first start hides
+// the permit, which no node can remove then.
+const permitLife = 24 * time.Hour
+
 func (cfg *Config) permitPath() string { return filepath.Join(cfg.Recover, PermitName) }
 
 // awaitsData reports whether no empty cluster may be founded with this node.
@@ -25,8 +30,8 @@ func (cfg *Config) awaitsData(ctx context.Context) bool {
 	if !cfg.Once || cfg.Restore != nil {
 		return false
 	}
-	_, err := fsenv.Of(ctx).Stat(cfg.permitPath())
-	return err != nil
+	written, err := fsenv.Of(ctx).ModTime(cfg.permitPath())
+	return err != nil || time.Since(written) > permitLife
 }
 
 // RemovePermit removes the permit, if there is one. Otherwise a disk that is mounted over the
@@ -54,5 +59,5 @@ func withoutPermit(round []seedReply) (addrs []string) {
 func waitForData(addrs []string) recovery.StartStep {
 	return recovery.WaitFor(needsDecision("no node has data, and -bootstrap-once forbids an empty cluster; " +
 		"stop the nodes, mount their disks or restore a backup, and start them; only to begin without any data, " +
-		"create the file " + PermitName + " in the data directory of " + strings.Join(addrs, ", ")))
+		"touch the file " + PermitName + " in the data directory of " + strings.Join(addrs, ", ")))
 }

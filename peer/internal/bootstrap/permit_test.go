@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -20,6 +21,9 @@ func TestEmptyClusterNeedsEachPermit(t *testing.T) {
 	var nodes []*testNode
 	dirs := make(map[string]string)
 	for _, h := range all.list {
+		expired := filepath.Join(h.dir, PermitName)
+		must(t, os.WriteFile(expired, nil, 0o600))
+		must(t, os.Chtimes(expired, time.Time{}, time.Now().Add(-permitLife-time.Minute)))
 		nodes, dirs[h.addr] = append(nodes, h.start(once)), h.dir
 	}
 	for i, addr := range seeds { // the founder gets its permit first
@@ -29,7 +33,7 @@ func TestEmptyClusterNeedsEachPermit(t *testing.T) {
 			})
 			assert.Equal(t, "", n.cluster())
 		}
-		must(t, os.WriteFile(filepath.Join(dirs[addr], PermitName), nil, 0o600))
+		must(t, os.Chtimes(filepath.Join(dirs[addr], PermitName), time.Time{}, time.Now()))
 	}
 	untilTogether(t, nodes...)
 }

@@ -89,7 +89,8 @@ func (e *env) printStatus(h *status.Journal) error {
 	if h.LastContact.IsZero() {
 		fmt.Fprintf(e.out, "lag        %d revisions, %.1f s\n", h.LagRevs, h.LagSeconds)
 	} else {
-		fmt.Fprintf(e.out, "lag        unknown revisions, %.1f s since the last contact\n", h.Updated.Sub(h.LastContact).Seconds())
+		fmt.Fprintf(e.out, "lag        %d revisions, %.1f s since the last contact\n",
+			h.LagRevs, h.Updated.Sub(h.LastContact).Seconds())
 	}
 	fmt.Fprintf(e.out, "snapshot   %d, of %s\n", h.Snapshot, showTime(h.SnapshotTime))
 	_, err := fmt.Fprintf(e.out, "gaps       %d, %d of them since it was started\n", h.JournalGaps, h.Gaps)

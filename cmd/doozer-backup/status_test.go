@@ -59,7 +59,7 @@ func TestStatusFile(t *testing.T) {
 	h.LastContact = h.Updated.Add(-time.Minute)
 	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
 	_, out, _ = asked(t, dir)
-	assert.T(t, strings.Contains(out, showTime(h.LastContact)+"\nlag        unknown revisions, 60.0 s since"), out)
+	assert.T(t, strings.Contains(out, showTime(h.LastContact)+"\nlag        0 revisions, 60.0 s since"), out)
 }
 
 // A status is of a tool that has the folder's lock.

@@ -99,10 +99,16 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 		return err
 	}
 	if opt.mode == modeRaiseRevisions {
-		if err := peer.RaiseRevisions(ctx, cfg, confirm); err != nil {
+		result := "Nothing was changed: the cluster has met no side with higher revisions.\n" +
+			"If a side was erased before they met, see doozer help doc/recover.md#raise-the-revisions"
+		err := peer.RaiseRevisions(ctx, cfg, func(plan string) (bool, error) {
+			result = "The cluster serves above the revisions of both sides."
+			return confirm(plan)
+		})
+		if err != nil {
 			return fmt.Errorf("-raise-revisions: %w", err)
 		}
-		_, err = fmt.Fprintln(stdout, "The cluster serves above all revisions that the node knows of.")
+		_, err = fmt.Fprintln(stdout, result)
 		return err
 	}
 	if err := peer.Follow(ctx, cfg, opt.follow, confirm); err != nil {

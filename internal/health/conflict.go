@@ -93,5 +93,6 @@ func (f Facts) lowRevisions() Finding {
 	}
 	return Finding{AtRisk, causeRevisions,
 		"new revisions and fencing tokens are below those of the other side of a split brain",
-		"Run doozerd -raise-revisions on the machine of one member, with the node's settings. It loses no write"}
+		"Run doozerd -raise-revisions on the machine of one member, with the node's settings. It loses no write, " +
+			"but clients wait, which with a large tree can cost them their locks"}
 }

@@ -39,7 +39,7 @@ func CheckNewFolder(path string) error {
 }
 
 // upToComment matches a value up to what looks like a comment, and on to the next slash.
-var upToComment = regexp.MustCompile(`^(.*\s)?[#;][^/]*`)
+var upToComment = regexp.MustCompile(`^(.*\s[#;]|.*[#;]\s|[#;])[^/]*`)
 
 // checkComment returns an error if a setting would create a folder with a comment in its name.
 // literal is the value with its quotes, which make it a name. So does a folder that exists.
@@ -49,7 +49,7 @@ func checkComment(s Setting, literal string) error {
 	if s.Flag != "data-dir" || named == "" || isQuoted {
 		return nil
 	}
-	if _, err := os.Lstat(named); err == nil {
+	if _, err := os.Lstat(named); !os.IsNotExist(err) {
 		return nil
 	}
 	return fmt.Errorf("%s: %s: there is no folder %.200q: a comment needs a line of its own, and such a name needs quotes",

@@ -35,7 +35,7 @@ func TestCommentIsNoPartOfNewFolder(t *testing.T) {
 	assert.Equal(t, nil, os.Mkdir("disk #1", 0o700))
 	for value, valid := range map[string]bool{
 		"data  # on the SSD": false, "data\t; was /srv": false, `"data" # SSD`: false, "# none": false, "disk #1/a # b": false,
-		"data#1": true, "disk #1": true, "disk #1/new": true, `"disk #2"`: true,
+		"data# SSD": false, "data#1": true, "disk #1": true, "disk #1/new": true, `"disk #2"`: true,
 	} {
 		for text, variable := range map[string]string{"data-dir = " + value: "", "": "P_DATA_DIR=" + value} {
 			fs, p := program(), Places{Prefix: "P_", Environ: []string{"P_CONFIG=conf", variable}, FileFlag: "config"}

@@ -82,7 +82,7 @@ func TestRestoredDiskWaitsForOperator(t *testing.T) {
 
 	h.expectRun(t, 0, "/kept", "doozer-backup", "show", h.followAsLogged(t, 2))
 	assert.Equal(t, "paid", getAfterOutage(t, dial(t, h.addrs[2]), "/later"))
-	h.expectRun(t, 0, "serves above all", h.doozerdAt(2, "-raise-revisions")...) // the restored disk never served
+	h.expectRun(t, 0, "Nothing was changed", h.doozerdAt(2, "-raise-revisions")...) // the restored disk never served
 	assert.Equal(t, id, h.clusterID(t))
 }
 

@@ -33,6 +33,9 @@ type RecoveryStatus struct {
 
 	// The other side of a split brain has used this revision, and this cluster is not above it yet.
 	RaiseAbove int64 `json:"raise_above,omitempty"`
+
+	// While the members change, a write needs a quorum of each of these groups of journals.
+	Groups [][]string `json:"groups,omitempty"`
 }
 
 // Loss says that a backup has acknowledged writes which the cluster lacks.

@@ -103,7 +103,9 @@ func (all *obstacles) checkMembers(f Facts, syncs *Syncs, stopping []string) {
 	for _, view := range f.nodes() {
 		if stays := view.Member && !slices.Contains(stopping, view.ID); stays || view == f.Status {
 			all.checkQuorum(f, view, syncs, stopping)
-			all.checkJournals(f, view, syncs, stopping)
+			for _, group := range journalGroups(recoveryOf(view)) {
+				all.checkJournals(f, group, syncs, stopping)
+			}
 		}
 	}
 }
@@ -136,12 +138,24 @@ func (all *obstacles) checkQuorum(f Facts, view *proto.Status, syncs *Syncs, sto
 	}
 }
 
-// checkJournals checks the journals that count in one node's view. One can count without a member.
-func (all *obstacles) checkJournals(f Facts, view *proto.Status, syncs *Syncs, stopping []string) {
-	journals, working := recoveryOf(view).Journals, 0
-	for _, j := range journals {
+// journalGroups returns the ids of the journals in each group of which a write needs a quorum.
+func journalGroups(r *proto.RecoveryStatus) [][]string {
+	if r.Groups != nil {
+		return r.Groups
+	}
+	var ids []string
+	for _, j := range r.Journals {
+		ids = append(ids, j.ID)
+	}
+	return [][]string{ids}
+}
+
+// checkJournals checks a group of journals. One can count without a member.
+func (all *obstacles) checkJournals(f Facts, journals []string, syncs *Syncs, stopping []string) {
+	working := 0
+	for _, id := range journals {
 		if slices.ContainsFunc(f.nodes(), func(n *proto.Status) bool {
-			return recoveryOf(n).Journal == j.ID && syncs.hasSynced(n.ID) && !slices.Contains(stopping, n.ID)
+			return recoveryOf(n).Journal == id && syncs.hasSynced(n.ID) && !slices.Contains(stopping, n.ID)
 		}) {
 			working++
 		}

@@ -72,6 +72,9 @@ func TestObstacles(t *testing.T) {
 		"a rotation": {3, func(_ *Facts, a, _ *proto.Status) {
 			a.Rotations = map[string]proto.Rotation{"b:1": {OldSecrets: true}}
 		}, "rotation", ""},
+		"the journals grow from A's alone": {3, func(_ *Facts, _, b *proto.Status) {
+			b.Recovery.Groups = [][]string{{"JA"}, {"JA", "JB", "JC"}}
+		}, "", "needed"},
 		"a journal counts without a member": {3, func(_ *Facts, _, b *proto.Status) {
 			b.Recovery.Journals = append(b.Recovery.Journals, proto.JournalStatus{ID: "lost"})
 		}, "", "needed"},

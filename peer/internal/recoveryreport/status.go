@@ -39,6 +39,12 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 
 	s.BehindMS = behind(s.Durable).Milliseconds()
 	s.RaiseAbove = recovery.RaiseAbove(v)
+	if len(groups) > 1 {
+		for _, g := range groups {
+			s.Groups = append(s.Groups, g)
+		}
+	}
+
 	addrs := addrsByJournal(v)
 	for _, id := range recovery.Union(groups) {
 		rev := recovery.SavedBy(v, id)

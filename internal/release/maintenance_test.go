@@ -239,6 +239,7 @@ func (h hosts) checkDailyChanges(t *testing.T) {
 	h.expect(false, "ssh 10.0.0.2 sudo systemctl restart doozer-journal <prod.cluster", "failed")
 	h.expect(false, "sudo doozer status -may-stop 10.0.0.1 -t 4", "no: ")
 	second.mustRun("sh", "-c", "echo JOURNAL_FLAGS=-keep-age 1h >/etc/doozer/journal; systemctl restart doozer-journal")
+	h.expect(true, "sudo doozer status -may-stop 10.0.0.1", "yes") // the journal has read the file that changes next
 
 	second.mustRun("sed", "-i", "/^data-dir/c data-dir = /srv/doozer", "/etc/doozer/doozerd.conf")
 	h.expect(false, check, "ReadWritePaths=")

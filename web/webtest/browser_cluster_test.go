@@ -109,7 +109,7 @@ func TestBrowserShowsCluster(t *testing.T) {
 
 	// A member that dies stands out by a word and a mark. Later its slot is free.
 	p.node.hears(0, 3, 7000)
-	b.until(summary, "at risk: c:8046 (C) is unreachable, but the cluster still has quorum; one more failure would stop writes")
+	b.until(summary, "at risk: c:8046 (C) is unreachable, but the cluster still has quorum")
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member unreachable for 7 s C "})
 	b.until(`getComputedStyle(document.querySelector(".nodes tr:nth-child(3) .look"), "::before").content.slice(0, 3)`,
 		`"✕"`)

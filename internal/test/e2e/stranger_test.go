@@ -102,7 +102,7 @@ func TestStrangersGarbage(t *testing.T) {
 	n := startNode(t, "A")
 	random := rand.New(rand.NewPCG(5, 6))
 	const times = 20
-	unharmed(t, n, 2*times, func() { // one when the link begins, one when it ends
+	unharmed(t, n, 3*times, func() { // the link's beginning, the fault, and its end
 		for i := range times {
 			c := stranger(t, n, i)
 			b := append(header(1000), 1<<3|2, 5, 0xff)

@@ -102,6 +102,7 @@ func TestStrangersGarbage(t *testing.T) {
 	n := startNode(t, "A")
 	random := rand.New(rand.NewPCG(5, 6))
 	const times = 20
+	begun, logged := time.Now(), countLines(n)
 	unharmed(t, n, 3*times, func() { // the link's beginning, the fault, and its end
 		for i := range times {
 			c := stranger(t, n, i)
@@ -113,6 +114,11 @@ func TestStrangersGarbage(t *testing.T) {
 			ends(t, c)
 		}
 	})
+
+	// The logs of links and of errors each pass 20 lines in 10 s.
+	lines := countLines(n) - logged
+	windows := 1 + int(time.Since(begun)/(10*time.Second))
+	assert.T(t, lines <= 40*windows, lines, windows)
 }
 
 // Consensus messages from a stranger, for any sequence number, change nothing and do not stop the

@@ -87,13 +87,12 @@ func VerifyStop(f Facts, syncs *Syncs, stopping []string) []Obstacle {
 
 // areOdd reports whether each of some nodes is known to have another tree than the majority.
 func (f Facts) areOdd(ids []string) bool {
-	isOdd := make(map[string]bool)
-	for _, st := range f.nodes() {
-		for _, n := range st.Trees.Odd {
-			isOdd[n.ID] = true
+	for _, id := range ids {
+		if !slices.ContainsFunc(f.nodes(), func(st *proto.Status) bool { return st.Trees.IsOdd(id) }) {
+			return false
 		}
 	}
-	return !slices.ContainsFunc(ids, func(id string) bool { return !isOdd[id] })
+	return true
 }
 
 // checkMembers checks the members that stay. During a change of members their lists differ, so each

@@ -138,10 +138,14 @@ func TestSickMemberDelaysNobody(t *testing.T) {
 			t.Run(fmt.Sprint(a.name, " of ", members), func(t *testing.T) {
 				h := newAiling(t, Params{Members: members}, nextDoor)
 				healthy := h.latency(1, 0.99)
+				assert.T(t, !h.c.nodes[1].m.Info().Strained)
 				h.ails[0] = a
 				h.pass(8)
 				for node := range members {
 					assert.Equal(t, []int{0}, h.sickAt(node), node)
+					info := h.c.nodes[node].m.Info()
+					assert.T(t, info.Strained, node)
+					assert.Equal(t, node == 0, info.Forwarded > 0, node)
 				}
 
 				use := h.c.nodes[1].m.Info().Use

@@ -279,8 +279,8 @@ outages: product chaos-program
 	./bin/chaos -recoveries 200 $(CHAOS)
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 
-# Measure all tables of doc/bench.md and the figures of the README, and print goals. The tables with a simulated network
-# need root. BENCHFLAGS='-without regions,near,sick' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
+# Measure the tables of doc/bench-appendix.md, and derive those of doc/bench.md and the README. A simulated network needs
+# root: BENCHFLAGS='-without sick,regions' leaves those tables out. BENCHFLAGS='-only NAME' measures one table.
 bench: build
 	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
 
@@ -288,15 +288,15 @@ bench: build
 bench-peers: build
 	./bin/doozer-bench -peers -o doc/bench.md -readme README.md $(BENCHFLAGS)
 
-# Measure Doozer and etcd across zones and regions, as root.
+# Measure Doozer and etcd across zones and regions, as root. This only prints, since doc/bench.md is from one build.
 bench-regions: build
-	./bin/doozer-bench -only regions,near -o doc/bench.md
+	./bin/doozer-bench -only regions
 
 # Record which code of doozerd takes the processor time. The Go compiler optimizes that code.
 profile: build
 	./bin/doozer-bench -profile cmd/doozerd/default.pgo
 
-# Measure operations in small and in large stores, and write the table in doc/bench.md.
+# Measure operations in small and in large stores, and write the table in doc/bench-appendix.md.
 scale: build
 	./bin/doozer-bench -only growth -o doc/bench.md
 

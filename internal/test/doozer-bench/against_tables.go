@@ -20,6 +20,16 @@ func rival[T any](b *bench, etcd, old T) T {
 	return etcd
 }
 
+// unpublishedSections returns the tables that only compare two builds.
+func (b *bench) unpublishedSections() []section {
+	return []section{
+		{"durable", nil, true, "three nodes, on disk",
+			b.compare([]string{"set", "get", "kill"}, b.settled(3), b.old.settled(3)), nil},
+		{"etcdapi", nil, true, secureTitle,
+			b.compare([]string{"set", "get", "watch"}, b.startEtcdAPI, b.old.startEtcdAPI), nil},
+	}
+}
+
 // compareBuilds prints a section's figures for both builds, with the spread of the rounds.
 func (s selection) compareBuilds(ctx context.Context) error {
 	t, measure := &table{columns: []string{s.title}}, s.measure

@@ -27,14 +27,12 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 		return []step{func(s *system, add record) error { return b.measureWatchers(ctx, s, add) }}
 	case "kill":
 		return []step{func(s *system, add record) error { return s.killNode(ctx, add) }}
-	case mixPart:
-		return []step{b.mixStep(ctx, round)}
-	case burstPart:
+	case "mixed":
 		return []step{b.burstStep(ctx, round)}
 	}
 
-	k := kindOfPart[part]
-	for _, outstanding := range append([]int{some, many}, slices.Repeat([]int{1}, loneTimes)...) {
+	k, concurrent := kindOfPart[part], rival(b, []int{some}, []int{some, many})
+	for _, outstanding := range append(concurrent, slices.Repeat([]int{1}, loneTimes)...) {
 		steps = append(steps, func(s *system, add record) error {
 			got, err := b.measureFastest(ctx, s, k, outstanding, round)
 			if outstanding == 1 {
@@ -82,9 +80,9 @@ func (b *bench) measureFastest(ctx context.Context, s *system, k kind, outstandi
 
 // compare returns a measurement that starts systems, and measures parts of them in turn. The table
 // gets a column for each system.
-func (b *bench) compare(folder string, parts []string, starters ...starter) measurement {
+func (b *bench) compare(parts []string, starters ...starter) measurement {
 	return func(ctx context.Context, t *table) error {
-		all, err := startSystems(ctx, folder, starters...)
+		all, err := startSystems(ctx, b.disk, starters...)
 		if err != nil {
 			return err
 		}
@@ -97,7 +95,7 @@ func (b *bench) compare(folder string, parts []string, starters ...starter) meas
 			for round := range b.rounds {
 				for _, measure := range b.stepsOf(ctx, part, round) {
 					for i, s := range all {
-						if s.onlyWrites && part != "set" {
+						if part == "kill" && s.replace == nil {
 							continue
 						}
 						if err := measure(s, t.column(1+i)); err != nil {

@@ -168,14 +168,6 @@ func setMode(ctx context.Context, addr string, durable bool) error {
 	}
 }
 
-// compareEtcdAPI compares both systems by etcd's client. Doozer should be ahead in each row.
-func (b *bench) compareEtcdAPI(ctx context.Context, t *table) error {
-	other := rival(b, startSecureEtcd, b.old.startEtcdAPI)
-	err := b.compare(b.disk, []string{"set", "get", "watch"}, b.startEtcdAPI, other)(ctx, t)
-	t.goals = t.aheadInEachRow()
-	return err
-}
-
 // addEtcdAPI starts a doozer-etcd, and returns its address when it serves.
 func (s *system) addEtcdAPI(ctx context.Context, program string, flags ...string) (string, error) {
 	addr, err := testcluster.FreeAddr()

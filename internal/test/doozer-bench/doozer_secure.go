@@ -52,6 +52,9 @@ func (b build) shippedWith(base testcluster.Config) starter {
 	}
 }
 
+// withEtcdClient follows the name of a build in the column of startEtcdAPI.
+const withEtcdClient = " with etcd's client"
+
 // startEtcdAPI starts the shipped cluster, whose nodes each run a doozer-etcd. Loads use etcd's
 // client, and log in as the restricted user.
 func (b build) startEtcdAPI(ctx context.Context, s *system) error {
@@ -74,7 +77,8 @@ func (b build) startEtcdAPI(ctx context.Context, s *system) error {
 	if err := afterSettling(b.shippedWith(cfg))(ctx, s); err != nil {
 		return err
 	}
-	s.addrs, s.dial = gateways, s.user.dialEtcd
+	s.name, s.addrs, s.dial = b.name+withEtcdClient, gateways, s.user.dialEtcd
+	s.replace = nil // a restarted node would serve etcd's API at another address
 	return errors.Join(s.checkRestricted(ctx, rpctypes.ErrPermissionDenied), s.writeFiles(ctx))
 }
 

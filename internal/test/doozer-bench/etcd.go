@@ -30,23 +30,20 @@ advertise-client-urls: http://%[3]s
 listen-peer-urls: http://%[4]s
 initial-advertise-peer-urls: http://%[4]s
 initial-cluster: %[5]s
-unsafe-no-fsync: %[6]t
 log-level: error
 `
 
 // startEtcd starts three members, and writes the files.
-func startEtcd(noFsync bool) starter {
-	return func(ctx context.Context, s *system) error {
-		if err := s.startEtcdMembers(ctx, noFsync, func(config string) string { return config }); err != nil {
-			return err
-		}
-		s.httpAddrs = s.addrs
-		return s.writeFiles(ctx)
+func startEtcd(ctx context.Context, s *system) error {
+	if err := s.startEtcdMembers(ctx, func(config string) string { return config }); err != nil {
+		return err
 	}
+	s.httpAddrs = s.addrs
+	return s.writeFiles(ctx)
 }
 
 // startEtcdMembers starts three members. edit can change the configuration of each.
-func (s *system) startEtcdMembers(ctx context.Context, noFsync bool, edit func(config string) string) error {
+func (s *system) startEtcdMembers(ctx context.Context, edit func(config string) string) error {
 	s.name, s.dial, s.findLeader, s.readTerm = "etcd", s.user.dialEtcd, s.findEtcdLeader, s.readEtcdTerm
 	s.replace = func(ctx context.Context, node int) error { // by itself, with the data that it has
 		return errors.Join(s.startAgain(node), s.awaitServers(ctx))
@@ -59,7 +56,7 @@ func (s *system) startEtcdMembers(ctx context.Context, noFsync bool, edit func(c
 	all := fmt.Sprintf("m0=http://%s,m1=http://%s,m2=http://%s", addrs[0], addrs[1], addrs[2])
 	for i, name := range []string{"m0", "m1", "m2"} {
 		dir := filepath.Join(s.dir, name)
-		config := []byte(edit(fmt.Sprintf(etcdConfig, name, dir, addrs[3+i], addrs[i], all, noFsync)))
+		config := []byte(edit(fmt.Sprintf(etcdConfig, name, dir, addrs[3+i], addrs[i], all)))
 		err = errors.Join(err, os.WriteFile(dir+".yaml", config, 0o600), s.startSelf(etcdCommand, dir+".yaml"))
 	}
 	return errors.Join(err, s.awaitServers(ctx))

@@ -43,7 +43,7 @@ func startSecureEtcd(ctx context.Context, s *system) error {
 	}
 	member := issued[0]
 	s.admin, s.user = login{TLS: issued[1]}, login{TLS: issued[2]}
-	if err := s.startEtcdMembers(ctx, false, func(config string) string {
+	if err := s.startEtcdMembers(ctx, func(config string) string {
 		return strings.ReplaceAll(config, "http://", "https://") +
 			fmt.Sprintf(etcdTLSConfig, member.CA, member.Cert, member.Key)
 	}); err != nil {

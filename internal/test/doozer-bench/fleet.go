@@ -29,7 +29,6 @@ type fleetKind struct {
 const (
 	fleetOverTCP     = "tcp"
 	fleetOverHTTP    = "http"
-	fleetAtEtcd      = "etcd"
 	fleetAtZooKeeper = "zookeeper"
 )
 
@@ -37,7 +36,6 @@ func (b *bench) fleetKinds() []fleetKind {
 	return []fleetKind{
 		{fleetOverTCP, "Doozer", true, b.shipped(), dialDoozerCluster},
 		{fleetOverHTTP, "Doozer by HTTP", true, b.shipped(), dialDoozerCluster},
-		{fleetAtEtcd, "etcd", false, startSecureEtcd, dialEtcdCluster},
 		{fleetAtZooKeeper, "ZooKeeper, without TLS or a user", false, startZooKeeper, dialZooKeeperCluster},
 	}
 }
@@ -64,24 +62,27 @@ type fleetPlan struct {
 	programs int
 	kinds    []fleetKind
 	faults   []fleetFault
-	compares bool // it has the cost at rest, and goals for costs and times
 }
 
-// fleetSections returns the table of a fleet at all systems, and that of a larger one at Doozer.
+// fleetSections returns the table of Go programs, and that of programs that use HTTP.
 func (b *bench) fleetSections() []section {
-	kinds := slices.DeleteFunc(b.fleetKinds(), func(k fleetKind) bool { return !b.systems.selects(k.name) })
-	own := slices.DeleteFunc(slices.Clone(kinds), func(k fleetKind) bool { return !k.isDoozer })
-	faults := slices.DeleteFunc(fleetFaults(), func(f fleetFault) bool { return !b.faults.selects(f.name) })
-	return []section{
-		b.fleetSection("fleet", fleetPlan{b.programs, rival(b, kinds, own), faults, true}),
-		b.fleetSection("fleet5000", fleetPlan{5000, own, faults, false}),
-	}
+	return []section{b.fleetSection("fleet", fleetOverTCP, fleetAtZooKeeper), b.fleetSection("fleethttp", fleetOverHTTP)}
 }
 
-func (b *bench) fleetSection(name string, p fleetPlan) section {
+// fleetSection returns a table of some kinds, unless -systems names others.
+func (b *bench) fleetSection(name string, kinds ...string) section {
+	if len(b.systems) > 0 {
+		kinds = b.systems
+	}
+	isLeftOut := func(k fleetKind) bool { return !slices.Contains(kinds, k.name) || (b.hasOld() && !k.isDoozer) }
+	p := fleetPlan{
+		programs: b.programs,
+		kinds:    slices.DeleteFunc(b.fleetKinds(), isLeftOut),
+		faults:   slices.DeleteFunc(fleetFaults(), func(f fleetFault) bool { return !b.faults.selects(f.name) }),
+	}
 	measure := func(ctx context.Context, t *table) error { return b.measureFleet(ctx, p, t) }
 	title := humanize.Comma(int64(p.programs)) + " programs, with TLS and a user"
-	return section{name, nil, p.compares && !b.hasOld(), leastRounds, title, measure, p.goals()}
+	return section{name, nil, false, title, measure, p.goals()}
 }
 
 // addFleetFlags defines the flags that choose a part of a fleet's table.
@@ -93,7 +94,7 @@ func (b *bench) addFleetFlags(flags *flag.FlagSet) {
 	for _, f := range fleetFaults() {
 		faults = append(faults, f.name)
 	}
-	flags.Func("systems", "the `names` of a fleet's columns (default all): "+strings.Join(kinds, ", "),
+	flags.Func("systems", "the `names` of a fleet's columns (default: the published ones): "+strings.Join(kinds, ", "),
 		func(list string) error { return b.systems.addNames(list, kinds) })
 	flags.Func("faults", "the `names` of a fleet's faults (default all): "+strings.Join(faults, ", "),
 		func(list string) error { return b.faults.addNames(list, faults) })
@@ -108,16 +109,12 @@ func (p fleetPlan) goals() (goals []goal) {
 		atMost(unfinishedRow, 0)
 		atMost(rereadsRow, 0)
 		atMost(missingRow(startStep), 0)
+		atMost(startRow, 60)
 		for _, f := range p.faults {
 			atMost(missingRow(f.title), 0)
+			atMost(staleRow(f.title), 0)
 		}
-		if p.compares {
-			atMost(startRow, 60)
-			for _, f := range p.faults {
-				atMost(staleRow(f.title), 0)
-			}
-		}
-		if p.compares && kind.name == fleetOverTCP {
+		if kind.name == fleetOverTCP {
 			goals = append(goals, p.costGoals()...)
 		}
 	}
@@ -133,10 +130,9 @@ func (p fleetPlan) costGoals() []goal {
 		{row: dialsRow(rollFault), most: n * 2},
 		{row: handshakesRow(pauseFault), most: n / 2},
 	}
-	shares := map[string]float64{fleetAtEtcd: 0.6, fleetAtZooKeeper: 1}
 	for i, kind := range p.kinds {
 		if !kind.isDoozer {
-			goals = append(goals, goal{row: restRow, to: 1 + i, most: shares[kind.name]})
+			goals = append(goals, goal{row: restRow, to: 1 + i, most: 1})
 		}
 	}
 	return goals
@@ -161,7 +157,7 @@ func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 			if kind.isDoozer && !b.hasOld() { // the nodes of 1.2.0 do not count handshakes
 				d.handshakes = make(counters)
 			}
-			err := d.run(ctx, b.disk, p.faults, p.compares)
+			err := d.run(ctx, b.disk, p.faults)
 			isOverloaded := d.nodes != nil && errors.Is(err, context.DeadlineExceeded) // unfinishedRow shows it
 			if ctx.Err() == nil && (isOverloaded || err != nil && !kind.isDoozer) {
 				b.printProgress("%s gets no further figures in this round: %v", kind.title, err)

@@ -7,10 +7,6 @@ import (
 	"sync"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
-
 	"github.com/ha/doozer/client"
 )
 
@@ -97,30 +93,4 @@ func (c *doozerCluster) countMissing(ctx context.Context, programs int) (int, er
 
 func (c *doozerCluster) checkNode(ctx context.Context, node int) error {
 	return c.nodes.awaitMember(ctx, node)
-}
-
-// etcdCluster is a fleetCluster.
-type etcdCluster struct {
-	etcdClient
-	nodes *system
-}
-
-func dialEtcdCluster(_ context.Context, s *system) (fleetCluster, error) {
-	redial := backoff.Config{BaseDelay: operatorBackoff, MaxDelay: operatorBackoff, Multiplier: 1}
-	c, err := s.user.newEtcdClient(s.addrs,
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: answerTime}))
-	return etcdCluster{etcdClient{c}, s}, err
-}
-
-func (c etcdCluster) countMissing(ctx context.Context, programs int) (int, error) {
-	got, err := c.Get(ctx, programsDir+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-	if err != nil {
-		return 0, err
-	}
-	return programs - int(got.Count), nil
-}
-
-func (c etcdCluster) checkNode(ctx context.Context, node int) error {
-	p := c.nodes.procs[node]
-	return p.Await(ctx, "it is ready", func() bool { return p.Stdout.String() != "" })
 }

@@ -50,7 +50,7 @@ type drill struct {
 
 // run starts a cluster and a fleet, and takes them through the faults. It ends early when most
 // services are gone, since the rest would measure a smaller fleet.
-func (d *drill) run(ctx context.Context, folder string, faults []fleetFault, rests bool) error {
+func (d *drill) run(ctx context.Context, folder string, faults []fleetFault) error {
 	all, err := startSystems(ctx, folder, d.kind.start)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (d *drill) run(ctx context.Context, folder string, faults []fleetFault, res
 	if err := d.runStep(ctx, startStep, (*drill).startFleet); err != nil {
 		return err
 	}
-	if rests && d.missing <= d.programs/2 {
+	if d.missing <= d.programs/2 {
 		if err := d.measureRest(ctx); err != nil {
 			return err
 		}

@@ -182,8 +182,6 @@ func runFleet(arg string) error {
 	switch part.Kind {
 	case fleetOverHTTP:
 		run = runHTTPProgram
-	case fleetAtEtcd:
-		run = runEtcdProgram
 	case fleetAtZooKeeper:
 		run = runZooKeeperProgram
 	}

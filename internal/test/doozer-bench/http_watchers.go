@@ -52,7 +52,7 @@ func (b *bench) jsonWatches() []jsonWatch {
 	create := fmt.Sprintf(`{"create_request":{"key":%q,"range_end":%q}}`,
 		inBase64([]byte(watchDir+"/")), inBase64([]byte(watchDir+"0"))) // '0' follows '/'
 	etcd := jsonWatch{
-		start:   startEtcd(false),
+		start:   startEtcd,
 		request: httpRequest{method: "POST", target: "/v3/watch", body: create},
 		encode:  inBase64,
 	}

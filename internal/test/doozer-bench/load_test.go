@@ -16,13 +16,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// listen serves every connection with a function.
-func listen(t *testing.T, serve func(net.Conn)) *system {
-	t.Helper()
-	return listenIn(t.Context(), t, serve)
-}
-
-// listenIn is listen in the network of a context.
+// listenIn serves every connection with a function, in the network of a context.
 func listenIn(ctx context.Context, t *testing.T, serve func(net.Conn)) *system {
 	t.Helper()
 	l, err := netenv.Listen(ctx, "127.0.0.1:0")
@@ -40,15 +34,13 @@ func listenIn(ctx context.Context, t *testing.T, serve func(net.Conn)) *system {
 	return &system{addrs: []string{l.Addr().String()}, echoes: true}
 }
 
-func echoAll(c net.Conn) { serveEcho(c, false, nil) }
-
 // The load counts the echoes of all its requests, which are a multiple of those outstanding at the
 // start.
 func TestFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := netenv.With(t.Context(), new(memnet.Network))
 		l := load{
-			on: listenIn(ctx, t, echoAll), kind: writes, level: level{300, 7},
+			on: listenIn(ctx, t, serveEcho), kind: writes, level: level{300, 7},
 			warm: time.Millisecond, time: 10 * time.Millisecond, traced: true,
 		}
 		got, err := l.measure(ctx)
@@ -197,37 +189,6 @@ func TestLongestPause(t *testing.T) {
 		assert.Equal(t, time.Millisecond, got.longestPause(begun.Add(500*time.Millisecond), begun.Add(time.Second)))
 		assert.Equal(t, time.Second, got.longestPause(begun.Add(time.Hour), begun.Add(time.Hour+time.Second)))
 	})
-}
-
-// A durable write ends when two of three echoes have answered.
-func TestBareLoop(t *testing.T) {
-	silent := listen(t, func(net.Conn) {})
-	for _, c := range []struct {
-		echoes int
-		ends   bool
-	}{{3, true}, {2, true}, {1, false}} {
-		var addrs []string
-		for i := range 3 {
-			s := silent
-			if i < c.echoes {
-				s = listen(t, echoAll)
-			}
-			addrs = append(addrs, s.addrs...)
-		}
-
-		b, err := dialAll(t.Context(), addrs)
-		assert.Equal(t, nil, err)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		if !c.ends {
-			time.AfterFunc(10*time.Millisecond, cancel)
-		}
-
-		for range 2 {
-			assert.Equal(t, c.ends, b.set(ctx, "", fileValue(1)) == nil, c)
-		}
-		cancel()
-		assert.Equal(t, nil, b.Close())
-	}
 }
 
 // Writes go on until there are enough and the last journal has a snapshot, but not without limit.

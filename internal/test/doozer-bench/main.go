@@ -2,15 +2,15 @@
 //
 // It starts what it measures, on free ports of the loopback. The sections (plan.go) measure several
 // systems or loads in turn, round after round, and check all answers. Each prints a table of
-// medians and its goals, and with -o it replaces that table in a page. -against compares doozerd
-// with an older build (against.go), and -profile writes a profile for the compiler (profile.go).
+// medians and its goals, and with -o it replaces that table in a page's appendix. -against compares
+// doozerd with an older build (against.go). -profile writes a profile for the compiler (profile.go).
 //
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
 // client library (library.go). doozer.go, etcd.go and echo.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
-// writes the results. fleet.go kills and restarts nodes under many programs, and failover.go under
-// a few. regions.go puts the nodes far apart, and sick.go gives one an ailment. published.go reads
-// the page for its chart and the README.
+// writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
+// nodes far apart, and sick.go gives one an ailment. published.go reads the appendix, from which
+// summaries.go and chart.go derive the page and the README's table.
 package main
 
 import (
@@ -34,7 +34,7 @@ import (
 type bench struct {
 	build           // that is measured
 	old      build  // to compare it with; without a doozerd: none
-	out      string // the page whose tables are replaced; empty: none
+	out      string // the page whose tables and appendix are replaced; empty: none
 	readme   string // the page that gets the main figures; empty: none
 	clients  string // the folder with the clients for Python and TypeScript
 	profile  string // the file for a profile of the nodes; empty: none
@@ -47,7 +47,7 @@ type bench struct {
 	temp     string // a folder for data that need no disk
 	disk     string // a folder for data that do
 	round    time.Duration
-	rounds   int    // 0: as many as each section has
+	rounds   int    // 0: the default
 	programs int    // of a fleet
 	watchers int    // over HTTP
 	version  string // of doozerd
@@ -75,19 +75,21 @@ func main() {
 			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
+		case throttleCommand:
+			exitWith(runThrottle(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
 		}
 	}
 
-	b := &bench{build: build{name: "Doozer"}, stdout: os.Stdout, progress: os.Stderr, fastest: make(map[use]int)}
+	b := &bench{build: build{name: doozerColumn}, stdout: os.Stdout, progress: os.Stderr, fastest: make(map[use]int)}
 	flag.StringVar(&b.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure")
 	flag.StringVar(&b.old.backup, "backup", "",
 		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
 	flag.StringVar(&b.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd, next to doozerd")
-	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md")
+	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md, with those of its appendix")
 	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures of -o, README.md")
-	redraw := flag.Bool("redraw", false, "measure nothing: write the chart and -readme from the tables of -o")
+	redraw := flag.Bool("redraw", false, "measure nothing: derive -o, its chart and -readme from the appendix")
 	flag.StringVar(&b.clients, "clients", "client", "the `folder` with the clients for Python and TypeScript")
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
 		strings.Join(allParts(), ", "), b.only.Set)
@@ -100,8 +102,8 @@ func main() {
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 0,
 		"how long to count answers at least, for each figure of a round (default 2s; for the ratios of -against 400ms)")
-	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3 to 5)")
-	flag.IntVar(&b.programs, "programs", 3000, "how many programs the table fleet has")
+	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3; for the ratios of -against 5)")
+	flag.IntVar(&b.programs, "programs", 3000, "how many programs a fleet has")
 	b.addFleetFlags(flag.CommandLine)
 	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")

@@ -9,17 +9,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// The parts of the table with reads and writes at the same time.
-const (
-	mixPart   = "mix"
-	burstPart = "burst"
-)
-
-// Its rows that have goals.
-const (
-	mixRow       = "90 % reads and 10 % writes: requests per second, 64 concurrent"
-	recoveredRow = "the same, relative to before them"
-)
+// recoveredRow compares reads after a full load of writes with those before it.
+const recoveredRow = "the same, relative to before them"
 
 // burstPhase is a time relative to a full load of writes.
 type burstPhase int32
@@ -47,26 +38,9 @@ func (p burstPhase) p99Row() string    { return p.row() + ", p99, µs" }
 
 func mixedGoals() []goal {
 	return []goal{
-		{row: mixRow, to: 2, least: 10},
 		{row: duringBurst.medianRow(), to: 2, most: 1},
 		{row: duringBurst.p99Row(), to: 2, most: 1},
 		{row: recoveredRow, most: 1.25}, // without a read lease, a read takes twice as long or more
-	}
-}
-
-// mixStep measures reads and writes of the same files, by the same clients.
-func (b *bench) mixStep(ctx context.Context, round int) step {
-	return func(s *system, add record) error {
-		got, err := b.measureFastest(ctx, s, mixed, some, round)
-		if err != nil {
-			return err
-		}
-		add(mixRow, got.rate)
-		add("CPU of all servers for such a request, µs", got.cpu)
-
-		got, err = b.measureBriefly(ctx, s, mixed, level{some, busy.conns}, round)
-		add("such requests per second over 48 connections", got.rate)
-		return err
 	}
 }
 

@@ -61,7 +61,7 @@ type neighbourhood struct {
 // compareNeighbours measures each part on a new cluster, while no other one runs.
 func (b *bench) compareNeighbours(ctx context.Context, t *table) error {
 	t.columns, t.counted = append(t.columns, b.name, rival(b, "etcd", b.old.name)), true
-	starters := []starter{b.journaled(true), rival(b, startEtcd(false), b.old.journaled(true))}
+	starters := []starter{b.journaled(true), rival(b, startEtcd, b.old.journaled(true))}
 	lost := make([]losses, len(starters))
 	for round := range b.rounds {
 		for _, part := range b.only.selected(largeWritesPart, deletionsPart) {

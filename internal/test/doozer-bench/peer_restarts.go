@@ -48,7 +48,7 @@ type restarter interface {
 func (b *bench) compareRestarts(files int) measurement {
 	return func(ctx context.Context, t *table) error {
 		t.counted = true
-		all, err := startSystems(ctx, b.disk, b.journaled(true), rival(b, startEtcd(false), b.old.journaled(true)))
+		all, err := startSystems(ctx, b.disk, b.journaled(true), rival(b, startEtcd, b.old.journaled(true)))
 		if err != nil {
 			return err
 		}

@@ -12,95 +12,86 @@ import (
 // measurement fills a table.
 type measurement func(ctx context.Context, t *table) error
 
-// section measures what a table of the page shows.
+// section measures what a table of the appendix shows.
 type section struct {
-	name    string   // of the table's markers on the page; -only selects the whole table by it
+	name    string   // of the table's markers there; -only selects the whole table by it
 	parts   []string // that -only selects
 	peers   bool     // it has etcd
-	rounds  int      // unless -rounds is given
 	title   string   // of the column with the rows' names
 	measure measurement
 	goals   []goal
 }
 
-// leastRounds is how many rounds a table needs to be published.
+// leastRounds is how many rounds a table needs to be published, and the default.
 const leastRounds = 3
 
 // Rows that have goals.
 const (
 	someWritesRow      = "writes per second, 64 concurrent"
-	manyWritesRow      = "writes per second, 256 concurrent"
 	someReadsRow       = "reads per second, 64 concurrent"
 	loneWriteMicrosRow = "a sequential write, median, µs"
 )
 
+// The tables that the page summarizes.
+const (
+	secureSection  = "secure"
+	sickSection    = "sick"
+	regionsSection = "regions"
+)
+
+const secureTitle = "three nodes, on disk, with TLS and a user"
+
 // plan returns all sections. Nodes have journals and are in the durable mode, and etcd has its
-// defaults, except in "inmemory".
+// defaults.
 func (b *bench) plan() []section {
-	requests, all := []string{"set", "get"}, []string{"set", "get", "watch", "kill"}
-	headline := []string{"set", "get", "kill"}
-	doozer, etcd := b.settled(3), rival(b, startEtcd(false), b.old.settled(3))
-	secureEtcd := rival(b, startSecureEtcd, afterSettling(b.old.shipped()))
+	requests, headline := []string{"set", "get"}, []string{"set", "get", "kill"}
+	plain := []starter{b.settled(3), rival(b, startEtcd, b.old.settled(3))}
+	secure := append([]starter{afterSettling(b.shipped())},
+		rival(b, []starter{b.startEtcdAPI, startSecureEtcd}, []starter{afterSettling(b.old.shipped())})...)
 	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
 	return slices.Concat([]section{
-		{headlineTable, headline, true, 3, "three nodes, on disk, with TLS and a user",
-			b.compare(b.disk, b.only.selected(headline...), afterSettling(b.shipped()), secureEtcd), []goal{
-				{row: someWritesRow, to: 2, least: 4},
-				{row: someReadsRow, to: 2, least: 20},
-				{row: writePause, most: killPauseGoal},
-				{row: readPause, most: killPauseGoal},
-			}},
-		{"durable", all, true, 3, "three nodes, on disk, without TLS",
-			b.compare(b.disk, b.only.selected(all...), doozer, etcd, startBareLoop), []goal{
-				{row: someWritesRow, to: 2, least: 5},
-				{row: manyWritesRow, to: 2, least: 5},
-				{row: loneWriteMicrosRow, to: 2, most: 0.4},
-				{row: someWritesRow, to: 3, least: 0.8},
-				{row: manyWritesRow, to: 3, least: 0.8},
-				{row: loneWriteMicrosRow, to: 3, most: 1 / 0.8},
-				{row: someReadsRow, to: 2, least: 15},
-				{row: watchRow, to: 2, least: 3},
-				{row: writePause, most: killPauseGoal},
-				{row: readPause, most: killPauseGoal},
-			}},
-		{"mixed", []string{mixPart, burstPart}, true, 5, "three nodes, on disk",
-			b.compare(b.disk, b.only.selected(mixPart, burstPart), doozer, etcd), mixedGoals()},
-		{"sick", nil, true, 3, "", b.measureSickMember, nil},
-		{"inmemory", nil, true, 3, "three nodes, in memory",
-			b.compare(b.temp, []string{"set"}, b.inMemory(3), rival(b, startEtcd(true), b.old.inMemory(3))), []goal{
-				{row: someWritesRow, to: 2, least: 10},
-				{row: manyWritesRow, to: 2, least: 10},
-				{row: loneWriteMicrosRow, to: 2, most: 0.25},
-			}},
-		{etcdAPITable, nil, true, 3, "three nodes, on disk, with TLS and a user, by etcd's client", b.compareEtcdAPI, nil},
-		{"httpwatch", nil, true, 3, "three nodes, on disk", b.compareHTTPWatchers, []goal{
+		{secureSection, headline, true, secureTitle, b.compare(b.only.selected(headline...), secure...), []goal{
+			{row: someWritesRow, to: 3, least: 4},
+			{row: someReadsRow, to: 3, least: 20},
+			{row: writePause, most: killPauseGoal},
+			{row: readPause, most: killPauseGoal},
+			{row: someWritesRow, column: 2, to: 3, least: 1},
+			{row: someReadsRow, column: 2, to: 3, least: 1},
+			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
+		}},
+		{sickSection, nil, true, "", b.measureSickMember, nil},
+		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
+		{"slow", nil, true, "three nodes, on disk", b.measureSlowFollowers(plain), nil},
+		{"mixed", nil, true, "three nodes, on disk", b.compare([]string{"mixed"}, plain...), mixedGoals()},
+		{"watch", nil, true, "three nodes, on disk", b.compare([]string{"watch"}, plain...), []goal{
+			{row: watchRow, to: 2, least: 3},
+		}},
+		{"httpwatch", nil, true, "three nodes, on disk", b.compareHTTPWatchers, []goal{
 			{row: rowOfWatchers(b.watchers, lastWatcherRow), to: 2, most: 0.5},
 			{row: rowOfWatchers(b.watchers, watcherMemoryRow), to: 2, most: 1},
 			{row: tenfoldTimeRow, most: 10},
 			{row: tenfoldCPURow, most: 10},
 		}},
-		{"neighbours", []string{largeWritesPart, deletionsPart}, true, 3, "three nodes, on disk",
+		{"neighbours", []string{largeWritesPart, deletionsPart}, true, "three nodes, on disk",
 			b.compareNeighbours, neighbourGoals()},
-		{"restart100mb", nil, true, 3, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
-		{"restart1gb", nil, true, 3, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
-		{"requests", requests, false, 3, "concurrent requests", b.measureRequests, nil},
-		{"members", []string{"sessions", "sizes"}, false, 3, "a cluster", b.measureMembers, []goal{
+		{"restart100mb", nil, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
+		{"restart1gb", nil, true, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
+		{"requests", requests, false, "concurrent requests", b.measureRequests, nil},
+		{"members", []string{"sessions", "sizes"}, false, "a cluster", b.measureMembers, []goal{
 			{row: "of 5 members", to: 2, least: 0.7},
 			{row: "of 7 members", to: 2, least: 0.5},
 		}},
 	}, b.fleetSections(), []section{
-		{"failover", nil, false, 3, "with TLS and a user, the clients' node", b.measureFailover, nil},
-		{"memory", nil, false, 3, "memory of a node for", b.measureMemory, nil},
-		{"growth", nil, false, 3, "operation", b.measureGrowth, nil},
-		{restTable, nil, false, 3, restTitle, b.measureRest, nil},
-		{"regions", regionParts(), true, 3, "", b.measureRegions, nil},
-		{"near", nil, false, 3, "Go clients, without TLS", b.measureNearNodes, nil},
-	})
+		{"memory", nil, false, "memory of a node for", b.measureMemory, nil},
+		{"growth", nil, false, "operation", b.measureGrowth, nil},
+		{restTable, nil, false, restTitle, b.measureRest, nil},
+	}, rival(b, nil, b.unpublishedSections()))
 }
 
 // allParts returns all names that -only accepts.
 func allParts() (names []string) {
-	for _, s := range new(bench).plan() {
+	b := new(bench)
+	for _, s := range append(b.plan(), b.unpublishedSections()...) {
 		for _, name := range append([]string{s.name}, s.parts...) {
 			if !slices.Contains(names, name) {
 				names = append(names, name)
@@ -156,8 +147,8 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 	return parts, len(parts) > 0
 }
 
-// selectSections returns the selected sections. If there is a page, it needs a place for the table
-// of each, and the table has to be complete.
+// selectSections returns the selected sections. If there is a page, its appendix needs a place for the
+// table of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []selection, err error) {
 	if b.out != "" && len(b.systems)+len(b.faults) > 0 {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -systems and -faults", b.out)
@@ -165,9 +156,12 @@ func (b *bench) selectSections() (sections []selection, err error) {
 	if b.out != "" && !b.sick.isDefault() {
 		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -span and -alone", b.out)
 	}
-	if b.readme != "" {
-		if _, err := pageWith(b.readme, headlineMarker, ""); err != nil {
-			return nil, err
+	if err := b.checkSummaryMarkers(); err != nil {
+		return nil, err
+	}
+	for _, s := range b.unpublishedSections() {
+		if slices.Contains(b.only, s.name) && !b.hasOld() {
+			return nil, fmt.Errorf("-only %s compares two builds, and needs -against", s.name)
 		}
 	}
 	plan := b.plan()
@@ -183,7 +177,7 @@ func (b *bench) selectSections() (sections []selection, err error) {
 			continue
 		}
 		own := *b
-		own.only, own.rounds = parts, cmp.Or(b.rounds, s.rounds)
+		own.only, own.rounds = parts, cmp.Or(b.rounds, leastRounds)
 		sections = append(sections, selection{own.plan()[i], &own})
 
 		switch {
@@ -194,7 +188,7 @@ func (b *bench) selectSections() (sections []selection, err error) {
 		case own.rounds < leastRounds:
 			return nil, fmt.Errorf("the table %s needs at least %d rounds to replace that in %s", s.name, leastRounds, b.out)
 		}
-		if _, err := pageWith(b.out, s.name, ""); err != nil {
+		if _, err := pageWith(b.appendixPath(), s.name, ""); err != nil {
 			return nil, err
 		}
 	}

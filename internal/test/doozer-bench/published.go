@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,8 +9,8 @@ import (
 	"strings"
 )
 
-// published is the text of the page of benchmarks. The chart and the README take their figures from
-// it, so they agree with it even if the tables are from different runs.
+// published is the text of the appendix, which has all measured tables. The page, its chart and the
+// README take their figures from it, so they cannot disagree.
 type published string
 
 // between returns the text between the two comments that have a name.
@@ -19,36 +20,52 @@ func (p published) between(name string) string {
 	return strings.TrimSpace(text)
 }
 
+// footer returns the line below a table, with its rounds and its setting.
+func (p published) footer(name string) string {
+	text := p.between(name)
+	return text[strings.LastIndex(text, "\n")+1:]
+}
+
 // setting returns the versions and the machine of a table.
 func (p published) setting(name string) string {
-	_, footer, _ := strings.Cut(p.between(name), "\nTable `")
+	footer := p.footer(name)
 	return footer[max(0, strings.Index(footer, "Doozer ")):]
 }
 
-// result is a row's figures for both systems.
-type result struct {
-	doozer, etcd float64
-	lead         float64 // how many times better Doozer is; below 1, etcd is ahead
-}
+// publishedRow has the figures of a row by the titles of their columns.
+type publishedRow map[string]string
 
-// find returns the first row of that name in a table. A single round does not count.
-func (p published) find(name, row string) (r result, found bool) {
-	text := p.between(name)
-	_, rest, _ := strings.Cut(text, "\n| "+row+" |")
-	cells := strings.SplitN(strings.ReplaceAll(rest, ",", ""), "|", 3)
-	if len(cells) < 3 || strings.Contains(text, oneRound) {
-		return r, false
-	}
-	for i, figure := range []*float64{&r.doozer, &r.etcd} {
-		var err error
-		if *figure, err = strconv.ParseFloat(strings.TrimSpace(cells[i]), 64); err != nil || *figure <= 0 {
-			return r, false
+// findRow returns a row from the part of a table that has a title, or an empty one.
+func (p published) findRow(name, title, row string) publishedRow {
+	split := func(line string) []string { return strings.Split(strings.Trim(line, "| \n"), " | ") }
+	found := make(publishedRow)
+	for part := range strings.SplitSeq(p.between(name), "\n\n") {
+		header, body, _ := strings.Cut(part, "\n")
+		columns := split(header)
+		for line := range strings.Lines(body) {
+			if cells := split(line); columns[0] == title && cells[0] == row && len(cells) == len(columns) {
+				for i, column := range columns {
+					found[column] = cells[i]
+				}
+			}
 		}
 	}
-	if r.lead = r.etcd / r.doozer; isRate(row) {
-		r.lead = r.doozer / r.etcd
+	return found
+}
+
+// figures returns the cells of some columns, with slashes between them.
+func (r publishedRow) figures(columns ...string) string {
+	var cells []string
+	for _, column := range columns {
+		cells = append(cells, cmp.Or(r[column], "-"))
 	}
-	return r, true
+	return strings.Join(cells, " / ")
+}
+
+// number returns the figure of a column, or 0 if it has none.
+func (r publishedRow) number(column string) float64 {
+	value, _ := strconv.ParseFloat(strings.ReplaceAll(r[column], ",", ""), 64)
+	return value
 }
 
 // formatRatio formats a ratio with about two digits.
@@ -59,16 +76,29 @@ func formatRatio(ratio float64) string {
 	return strconv.FormatFloat(ratio, 'f', 1, 64) + "×"
 }
 
-// publishSummaries writes the chart of the page, and the figures of the README if that is given.
+func (b *bench) appendixPath() string { return strings.TrimSuffix(b.out, ".md") + "-appendix.md" }
+
+// checkSummaryMarkers returns an error unless each summary has its place.
+func (b *bench) checkSummaryMarkers() error {
+	for _, s := range b.summaries() {
+		if _, err := pageWith(s.page, s.marker, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// publishSummaries writes the tables and the chart of the page, and the README's table.
 func (b *bench) publishSummaries() error {
-	page, err := os.ReadFile(b.out)
+	text, err := os.ReadFile(b.appendixPath())
 	if err != nil {
 		return err
 	}
-	chart := filepath.Join(filepath.Dir(b.out), chartFile)
-	err = errors.Join(os.MkdirAll(filepath.Dir(chart), 0o755), os.WriteFile(chart, []byte(published(page).chart()), 0o644))
-	if err != nil || b.readme == "" {
-		return err
+	appendix, chart := published(text), filepath.Join(filepath.Dir(b.out), chartFile)
+	for _, s := range b.summaries() {
+		if err := replaceInPage(s.page, s.marker, s.derive(appendix)); err != nil {
+			return err
+		}
 	}
-	return replaceInPage(b.readme, headlineMarker, published(page).headline())
+	return errors.Join(os.MkdirAll(filepath.Dir(chart), 0o755), os.WriteFile(chart, []byte(appendix.chart()), 0o644))
 }

@@ -86,10 +86,11 @@ type spread struct {
 	nodes   []*testcluster.Process // by site
 	clients []siteClient           // by site; nil: its node is down
 
-	mu      sync.Mutex
-	timings map[string][][]timing // by row and site
-	failed  map[string]int        // requests, by row
-	near    map[string]float64    // by language: the percentage of clients that use the node at their site
+	mu          sync.Mutex
+	timings     map[string][][]timing // by row and site
+	failed      map[string]int        // requests, by row
+	failedEarly int                   // those of all rows that began during a warm-up
+	near        map[string]float64    // by language: the percentage of clients that use the node at their site
 }
 
 // timing is how long something took, and what the distances allow.
@@ -121,7 +122,8 @@ type regionPhase struct {
 
 // measure takes a cluster through all phases.
 func (s *spread) measure(ctx context.Context) error {
-	return s.runPhases(ctx, []regionPhase{
+	return s.runInSites(ctx, []regionPhase{
+		{"start", s.startAll},
 		{"sequential writes", s.measureLoneWrites},
 		{"loads", s.measureLoads},
 		{"a lossy link", s.measureBadLine},
@@ -131,12 +133,7 @@ func (s *spread) measure(ctx context.Context) error {
 	})
 }
 
-// runPhases creates the sites, takes a new cluster through some phases, and removes both.
-func (s *spread) runPhases(ctx context.Context, phases []regionPhase) error {
-	return s.runInSites(ctx, append([]regionPhase{{"start", s.startAll}}, phases...))
-}
-
-// runInSites is runPhases for phases that start the cluster themselves.
+// runInSites creates the sites, runs phases of which the first starts a cluster, and removes both.
 func (s *spread) runInSites(ctx context.Context, phases []regionPhase) (err error) {
 	if s.dir, err = os.MkdirTemp(s.bench.temp, "doozer-bench-"); err != nil {
 		return err

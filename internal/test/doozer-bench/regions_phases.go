@@ -177,6 +177,9 @@ func (s *spread) runStreams(ctx context.Context, warm, span time.Duration, strea
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.failed[st.row]++
+			if !begun.After(from) {
+				s.failedEarly++
+			}
 		case begun.After(from):
 			s.addTiming(st.row, st.site, time.Since(begun), st.limit)
 		}

@@ -124,7 +124,7 @@ func (spreadEtcd) prepareNode(t *topology, site int, dir string) ([]string, erro
 		all = append(all, fmt.Sprintf("m%d=http://%s", i, addrAt(i, etcdPeerPort)))
 	}
 	config := fmt.Appendf(nil, etcdConfig, fmt.Sprint("m", site), dir,
-		addrAt(site, etcdPort), addrAt(site, etcdPeerPort), strings.Join(all, ","), false)
+		addrAt(site, etcdPort), addrAt(site, etcdPeerPort), strings.Join(all, ","))
 	self, err := os.Executable()
 	return []string{self, etcdCommand, dir + ".yaml"}, errors.Join(err, os.WriteFile(dir+".yaml", config, 0o600))
 }

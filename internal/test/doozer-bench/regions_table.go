@@ -130,12 +130,14 @@ const (
 	trustedP99Lateness    = 5 * time.Millisecond
 )
 
+const busyWarning = "**The machine was too busy: do not trust these figures.**"
+
 // describeLateness says whether the figures can be trusted.
 func describeLateness(median, p99 time.Duration) string {
 	text := fmt.Sprintf("Packets were late by %s ms (median) and %s ms (p99).",
 		formatFigure(median.Seconds()*1e3), formatFigure(p99.Seconds()*1e3))
 	if median > trustedMedianLateness || p99 > trustedP99Lateness {
-		text += " **The machine was too busy: do not trust these figures.**"
+		text += " " + busyWarning
 	}
 	return text
 }

@@ -104,6 +104,24 @@ func TestStreams(t *testing.T) {
 	})
 }
 
+// A failure belongs to the time at which its request began.
+func TestFailuresOfWarmUpCountApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, begun := new(bench).newSpread(spreadEtcd{}, zones), time.Now()
+		var early atomic.Int64
+		hang := stream{rate: 50, request: func(ctx context.Context) error {
+			if time.Since(begun) <= regionWarm {
+				early.Add(1)
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		assert.Equal(t, nil, s.runStreams(t.Context(), regionWarm, regionSpan, []stream{hang}))
+		assert.Equal(t, int(early.Load()), s.failedEarly)
+		assert.T(t, s.failed[""] > s.failedEarly, s.failed)
+	})
+}
+
 // evenSpread returns a cluster in which everything took the same time.
 func evenSpread(on *topology, system spreadSystem, took time.Duration) *spread {
 	s := new(bench).newSpread(system, on)

@@ -20,6 +20,15 @@ const (
 	programsGroup = "programs that know all members"
 )
 
+// The titles of the table's parts, and of etcd's columns.
+const (
+	pinnedTitle   = pinnedGroup + ", p99, ms"
+	programsTitle = programsGroup + ", p99, ms"
+	lossesTitle   = "all clients"
+	sickFollower  = "etcd, sick follower"
+	sickLeader    = "etcd, sick leader"
+)
+
 // sickOptions has the section's flags. The zero value measures the published table.
 type sickOptions struct {
 	ailments only
@@ -46,7 +55,7 @@ func (o sickOptions) isDefault() bool {
 
 func (o sickOptions) selects(a ailment) bool {
 	if len(o.ailments) == 0 {
-		return a.isPublished
+		return a.label != ""
 	}
 	return o.ailments.selects(a.name) || o.ailments.selects("all")
 }
@@ -58,16 +67,40 @@ type sickColumn struct {
 	sickSite int
 }
 
-// sickStages returns the columns. Those of one stage run at the same time. Doozer runs alone, since
-// its goals are a few milliseconds, and a wait for a processor would count.
-func (b *bench) sickStages(members int) [][]sickColumn {
+func (b *bench) sickColumns(members int) []sickColumn {
 	last := members - 1
 	own := []sickColumn{{b.name, spreadDoozer{b.build}, last}}
 	if b.sick.alone && !b.hasOld() {
-		return [][]sickColumn{own}
+		return own
 	}
-	etcd := []sickColumn{{"etcd, sick follower", spreadEtcd{}, last}, {"etcd, sick leader", spreadEtcd{}, 0}}
-	return [][]sickColumn{own, rival(b, etcd, []sickColumn{{b.old.name, spreadDoozer{b.old}, last}})}
+	etcd := []sickColumn{{sickFollower, spreadEtcd{}, last}, {sickLeader, spreadEtcd{}, 0}}
+	return append(own, rival(b, etcd, []sickColumn{{b.old.name, spreadDoozer{b.old}, last}})...)
+}
+
+// planSickRound returns the runs of a round, by ailment and column, and in stages. Those of one
+// stage run at the same time. A cluster that can answer in a few milliseconds runs alone, since a
+// wait for a processor would count. Clusters whose clients all wait for the ailment run in pairs.
+func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages [][]*sickRun) {
+	var waiting []*sickRun
+	for _, a := range ailments {
+		var row []*sickRun
+		for i, column := range b.sickColumns(members) {
+			if column.title == sickLeader && !a.hasSickMember() {
+				row = append(row, row[i-1]) // one cluster serves both of etcd's columns
+				continue
+			}
+			r := b.newSickRun(column.system, members, column.sickSite)
+			r.ailment, row = a, append(row, r)
+			if column.title == sickLeader || a.slowsAllClients() {
+				waiting = append(waiting, r)
+			} else {
+				stages = append(stages, []*sickRun{r})
+			}
+		}
+		cells = append(cells, row)
+	}
+	slices.Reverse(waiting) // an odd number leaves the throttled leader alone, which is short of processor time
+	return cells, slices.AppendSeq(stages, slices.Chunk(waiting, 2))
 }
 
 // measureSickMember measures each selected ailment on new clusters.
@@ -76,25 +109,25 @@ func (b *bench) measureSickMember(ctx context.Context, t *table) error {
 	if members < 3 || members > 7 || span < time.Second {
 		return errors.New("-members has to be 3 to 7, and -span at least 1s")
 	}
-	stages := b.sickStages(members)
-	figures := newSickTable(slices.Concat(stages...))
+	figures := newSickTable(b.sickColumns(members))
 	t.counted, t.parts = true, []*table{figures.pinned, figures.programs, figures.losses}
 	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return !b.sick.selects(a) })
 
-	for _, a := range slices.Repeat(ailments, b.rounds) {
-		var runs []*sickRun
+	for round := range b.rounds {
+		cells, stages := b.planSickRound(ailments, members)
 		for _, stage := range stages {
 			running := newGroup(ctx)
-			for _, column := range stage {
-				r := b.newSickRun(column.system, members, column.sickSite)
-				runs = append(runs, r)
-				running.start(func(ctx context.Context) error { return r.measureAilment(ctx, a, span) })
+			for _, r := range stage {
+				running.start(func(ctx context.Context) error { return r.measureAilment(ctx, span) })
 			}
 			if err := running.wait(); err != nil {
 				return err
 			}
 		}
-		figures.addRound(a, runs)
+		for i, a := range ailments {
+			figures.addRound(a, cells[i])
+		}
+		b.printProgress("sick, after round %d of %d:\n\n%s", round+1, b.rounds, t)
 	}
 	figures.addGoals(ailments)
 	return nil
@@ -116,14 +149,15 @@ func newSickTable(columns []sickColumn) *sickTable {
 		return t
 	}
 	return &sickTable{
-		pinned: newPart(pinnedGroup + ", p99, ms"), programs: newPart(programsGroup + ", p99, ms"),
-		losses: newPart("all clients"),
+		pinned: newPart(pinnedTitle), programs: newPart(programsTitle), losses: newPart(lossesTitle),
 	}
 }
 
 func sickRow(subject string, k kind) string { return fmt.Sprintf("%s: %ss", subject, k) }
 
-func (a ailment) failedRow() string { return "most failed requests: " + a.name }
+func (a ailment) onsetRow() string { return "most failed requests at the onset: " + a.name }
+
+func (a ailment) failedRow() string { return "most failed requests afterwards: " + a.name }
 
 func (a ailment) lostRow() string { return "most lost sessions: " + a.name }
 
@@ -137,7 +171,8 @@ func (t *sickTable) addRound(a ailment, runs []*sickRun) {
 				failed += r.failed[sickRow(group, k)]
 			}
 		}
-		t.losses.add(a.failedRow(), 1+i, float64(failed))
+		t.losses.add(a.onsetRow(), 1+i, float64(r.failedEarly))
+		t.losses.add(a.failedRow(), 1+i, float64(failed-r.failedEarly))
 		t.losses.add(a.lostRow(), 1+i, float64(r.lostSessions))
 
 		if a.name == noAilment { // with jitter, packets also wait for earlier ones
@@ -148,7 +183,8 @@ func (t *sickTable) addRound(a ailment, runs []*sickRun) {
 	}
 }
 
-// addGoals allows no loss, and limits each p99 to a multiple of that of writes in a healthy cluster.
+// addGoals allows no lost session, and no failed request in the measured span. It limits each p99
+// to a multiple of that of writes in a healthy cluster.
 func (t *sickTable) addGoals(ailments []ailment) {
 	for _, a := range ailments {
 		limit := func(part *table, group string, factor float64) {

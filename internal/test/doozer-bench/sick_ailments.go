@@ -17,37 +17,45 @@ import (
 
 // ailment is a lasting fault of one member, or of the network.
 type ailment struct {
-	name        string
-	isPublished bool
-	hiddenFrom  []string // the groups of clients whose latency should not show it
-	cause       cause
+	name       string
+	label      string   // of its row on the page; empty: it is not published
+	hiddenFrom []string // the groups of clients whose latency should not show it
+	cause      cause
 }
 
 // cause keeps up a fault until ctx ends. It fails if the fault had no effect.
 type cause func(ctx context.Context, r *sickRun) error
 
-// noAilment names the run to which the goals refer.
-const noAilment = "healthy"
+// The ailments that treat all members alike.
+const (
+	noAilment  = "healthy" // the goals refer to it
+	congestion = "congested"
+)
+
+func (a ailment) hasSickMember() bool { return a.name != noAilment && a.name != congestion }
+
+func (a ailment) slowsAllClients() bool { return a.name != noAilment && len(a.hiddenFrom) == 0 }
 
 func allAilments() []ailment {
 	const ms = time.Millisecond
 	all := []string{pinnedGroup, programsGroup}
 	return []ailment{
-		{noAilment, true, nil, func(context.Context, *sickRun) error { return nil }},
-		{"throttled", true, all, stopRegularly(80*ms, 100*ms)},
-		{"stutters", false, all, stopRegularly(50*ms, 250*ms)},
-		{"stalls", true, all, stopRegularly(300*ms, 1500*ms)},
-		{"slow-disk", false, all, delaySyncs(200 * ms)},
-		{"loss-2", true, all, losePackets(func(sickPacket) bool { return rand.Float64() < 0.02 })},
-		{"loss-10", true, all, losePackets(func(sickPacket) bool { return rand.Float64() < 0.1 })},
+		{noAilment, "no fault", nil, func(context.Context, *sickRun) error { return nil }},
+		{"throttled", "stopped for 80 ms of each 100", all, stopRegularly(80*ms, 100*ms)},
+		{"stutters", "", all, stopRegularly(50*ms, 250*ms)},
+		{"stalls", "stopped for 0.3 s of each 1.5", all, stopRegularly(300*ms, 1500*ms)},
+		{"slow-disk", "", all, delaySyncs(200 * ms)},
+		{"loss-2", "loses 2 % of its packets", all, losePackets(func(sickPacket) bool { return rand.Float64() < 0.02 })},
+		{"loss-10", "loses 10 % of its packets", all, losePackets(func(sickPacket) bool { return rand.Float64() < 0.1 })},
 		// A steady delay is distance, so programs may stay at that member.
-		{"delay", false, []string{pinnedGroup}, delayPackets(func() time.Duration { return 25 * ms })},
-		{"jitter", false, all, delayPackets(func() time.Duration { return rand.N(60 * ms) })},
-		{"flaps", true, all, losePackets(func(p sickPacket) bool { return p.sinceOnset%(3*time.Second) < time.Second })},
-		{"one-link", false, all, losePackets(func(p sickPacket) bool { return p.otherSite == 1 })},
-		{"deaf", false, all, losePackets(func(p sickPacket) bool { return p.isInbound })},
-		{"congested", true, nil, congestNetwork(false)},
-		{"congested-1-down", false, nil, congestNetwork(true)},
+		{"delay", "", []string{pinnedGroup}, delayPackets(func() time.Duration { return 25 * ms })},
+		{"jitter", "", all, delayPackets(func() time.Duration { return rand.N(60 * ms) })},
+		{"flaps", "cut off for 1 s of each 3", all,
+			losePackets(func(p sickPacket) bool { return p.sinceOnset%(3*time.Second) < time.Second })},
+		{"one-link", "", all, losePackets(func(p sickPacket) bool { return p.otherSite == 1 })},
+		{"deaf", "", all, losePackets(func(p sickPacket) bool { return p.isInbound })},
+		{congestion, "each packet between members takes 50 to 350 ms", nil, congestNetwork(false)},
+		{"congested-1-down", "", nil, congestNetwork(true)},
 	}
 }
 

@@ -22,6 +22,7 @@ const (
 // others.
 type sickRun struct {
 	*spread
+	ailment  ailment
 	members  int
 	sickSite int
 
@@ -37,15 +38,15 @@ func (b *bench) newSickRun(system spreadSystem, members, sickSite int) *sickRun 
 func (r *sickRun) programsSite() int { return r.members }
 
 // measureAilment starts the cluster, measures it for a span, and removes it.
-func (r *sickRun) measureAilment(ctx context.Context, a ailment, span time.Duration) error {
-	r.part = a.name
+func (r *sickRun) measureAilment(ctx context.Context, span time.Duration) error {
+	r.part = r.ailment.name
 	start := r.startEtcd
 	if d, isDoozer := r.system.(spreadDoozer); isDoozer {
 		start = func(ctx context.Context) error { return r.startDoozer(ctx, d.build) }
 	}
 	return r.runInSites(ctx, []regionPhase{
 		{"start", start},
-		{"load", func(ctx context.Context) error { return r.applyLoad(ctx, a, span) }},
+		{"load", func(ctx context.Context) error { return r.applyLoad(ctx, r.ailment, span) }},
 	})
 }
 

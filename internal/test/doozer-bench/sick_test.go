@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -52,10 +53,31 @@ func TestSickGoals(t *testing.T) {
 			r.addTiming(s.row, 0, took, 0)
 			r.failed[s.row] = i
 		}
+		r.failedEarly = i
 		figures.addRound(ailments[i], []*sickRun{r})
 	}
 	figures.addGoals(ailments)
 	assert.Equal(t, 2, strings.Count(figures.pinned.checkGoals(), "goal MISSED"))
 	assert.Equal(t, 2, strings.Count(figures.programs.checkGoals(), "goal met"))
-	require.Contains(t, figures.losses.checkGoals(), "MISSED: most failed requests: flaps, Doozer: at most 0, and it is 4")
+	require.Contains(t, figures.losses.String(), "at the onset: flaps | 1 |")
+	assert.Equal(t, 1, strings.Count(figures.losses.checkGoals(), "goal MISSED"))
+	require.Contains(t, figures.losses.checkGoals(), "afterwards: flaps, Doozer: at most 0, and it is 3")
+}
+
+// Each cluster runs once, and etcd with a sick follower has the machine to itself, as Doozer does.
+func TestSickStagesAreFair(t *testing.T) {
+	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return a.label == "" })
+	cells, stages := new(bench).planSickRound(ailments, 3)
+	assert.Equal(t, 3*len(ailments)-2, len(slices.Concat(stages...)))
+	var got []string
+	for _, row := range cells {
+		sizes := row[0].ailment.name + " "
+		for _, r := range row {
+			stage := slices.IndexFunc(stages, func(s []*sickRun) bool { return slices.Contains(s, r) })
+			sizes += strconv.Itoa(len(stages[stage]))
+		}
+		got = append(got, sizes)
+	}
+	const want = "healthy 111, throttled 111, stalls 112, loss-2 112, loss-10 112, flaps 112, congested 222"
+	assert.Equal(t, want, strings.Join(got, ", "))
 }

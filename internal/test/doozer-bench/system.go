@@ -25,9 +25,8 @@ type system struct {
 	dial   func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
 	echoes bool                                                          // it answers with what it receives
 
-	httpAddrs  []string // of the nodes, if they serve HTTP
-	journals   []string // the folders of Doozer's journals
-	onlyWrites bool     // it neither reads nor watches, and has no nodes that can fail
+	httpAddrs []string // of the nodes, if they serve HTTP
+	journals  []string // the folders of Doozer's journals
 
 	cluster     *testcluster.Cluster // if it has started the processes
 	user, admin login                // of the loads, and of the operator

@@ -67,7 +67,7 @@ func (t *table) String() string {
 		return strings.Join(texts, "\n")
 	}
 
-	text := fmt.Sprintf("| %s |\n|---|%s\n", strings.Join(t.columns, " | "), strings.Repeat("---:|", len(t.columns)-1))
+	text := formatHeader(t.columns...)
 	for _, row := range t.rows {
 		text += "| " + row
 		for column := 1; column < len(t.columns); column++ {
@@ -86,6 +86,12 @@ func (t *table) String() string {
 		text += "\n" + t.note + "\n"
 	}
 	return text
+}
+
+func formatRow(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+func formatHeader(columns ...string) string {
+	return formatRow(columns...) + "|---|" + strings.Repeat("---:|", len(columns)-1) + "\n"
 }
 
 // summarize returns the median, or the greatest value if the row has the worst case.
@@ -128,18 +134,6 @@ type goal struct {
 // isRate reports whether a row has a rate. Of a rate more is better, and of all else less.
 func isRate(row string) bool { return strings.Contains(row, " per second") }
 
-// aheadInEachRow returns the goals that the first column beats the second one.
-func (t *table) aheadInEachRow() (goals []goal) {
-	for _, row := range t.rows {
-		if isRate(row) {
-			goals = append(goals, goal{row: row, to: 2, least: 1})
-		} else {
-			goals = append(goals, goal{row: row, to: 2, most: 1})
-		}
-	}
-	return goals
-}
-
 // checkGoals returns a line for each goal whose row was measured.
 func (t *table) checkGoals() (text string) {
 	for _, part := range t.parts {
@@ -175,14 +169,11 @@ func (t *table) checkGoals() (text string) {
 	return text
 }
 
-// oneRound stands below a table that has no medians.
-const oneRound = "One round"
-
-// publishTable prints a table, and replaces it in the page, if there is one.
+// publishTable prints a table, and replaces it in the appendix, if there is a page.
 func (b *bench) publishTable(name string, t *table) error {
 	rounds := fmt.Sprintf("Medians of %d rounds", b.rounds)
 	if t.once || b.rounds == 1 {
-		rounds = oneRound
+		rounds = "One round"
 	}
 	if !t.once && !t.counted {
 		rounds += fmt.Sprint(" of at least ", b.round)
@@ -197,7 +188,7 @@ func (b *bench) publishTable(name string, t *table) error {
 	if b.out == "" {
 		return nil
 	}
-	return replaceInPage(b.out, name, text)
+	return replaceInPage(b.appendixPath(), name, text)
 }
 
 // replaceInPage replaces the text between the two comments that have a name.

@@ -41,25 +41,14 @@ func TestGoalWithoutAnswers(t *testing.T) {
 	assert.T(t, strings.HasPrefix(b.checkGoals(), "goal MISSED"), b.checkGoals())
 }
 
-// Doozer is ahead with a higher rate, and with less of all else.
-func TestAheadInEachRow(t *testing.T) {
-	for verdict, ours := range map[string][2]float64{"goal met": {3, 1}, "goal MISSED": {1, 3}} {
-		b := &table{columns: []string{"three nodes", "Doozer", "etcd"}}
-		b.add(watchRow, 1, ours[0], 2)
-		b.add(loneWriteMicrosRow, 1, ours[1], 2)
-		b.goals = b.aheadInEachRow()
-		assert.Equal(t, 2, strings.Count(b.checkGoals(), verdict), b.checkGoals())
-	}
-}
-
 // A name selects its whole table, and a part only itself.
 func TestSelection(t *testing.T) {
 	for want, b := range map[string]*bench{
-		"durable set,get,watch,kill; requests get": {only: only{"durable", "get"}},
-		"secure get; durable get":                  {only: only{"get"}, peers: true},
-		"secure kill; durable kill; regions world": {only: only{"kill", "world"}},
-		"memory ": {only: only{"memory", "regions"}, without: only{"regions"}},
-		"":        {only: only{"memory"}, peers: true},
+		"secure set,get,kill; requests get": {only: only{"secure", "get"}},
+		"secure get":                        {only: only{"get"}, peers: true},
+		"secure kill; regions world":        {only: only{"kill", "world"}},
+		"memory ":                           {only: only{"memory", "regions"}, without: only{"regions"}},
+		"":                                  {only: only{"memory"}, peers: true},
 	} {
 		sections, err := b.selectSections()
 		var got []string
@@ -71,6 +60,8 @@ func TestSelection(t *testing.T) {
 	}
 	_, err := (&bench{without: only{"set"}}).selectSections()
 	assert.NotEqual(t, nil, err)
+	_, err = (&bench{only: only{"secure", "durable"}}).selectSections()
+	assert.T(t, err != nil && strings.Contains(err.Error(), "needs -against"), err)
 }
 
 func TestDropSingleRounds(t *testing.T) {
@@ -84,7 +75,7 @@ func TestDropSingleRounds(t *testing.T) {
 
 // The pages have a place for each table, and only a complete table replaces the old one.
 func TestPage(t *testing.T) {
-	b := &bench{out: "../../../doc/bench.md", readme: "../../../README.md"}
+	b := realPages()
 	sections, err := b.selectSections()
 	assert.Equal(t, nil, err)
 	assert.Equal(t, len(b.plan()), len(sections))
@@ -94,11 +85,11 @@ func TestPage(t *testing.T) {
 	assert.NotEqual(t, nil, b.only.Set("set,nothing"))
 
 	b.out = filepath.Join(t.TempDir(), "page.md")
-	assert.Equal(t, nil, os.WriteFile(b.out, []byte("before\n<!-- a -->old<!-- end of a -->\nafter\n"), 0o600))
+	assert.Equal(t, nil, os.WriteFile(b.appendixPath(), []byte("before\n<!-- a -->old<!-- end of a -->\nafter\n"), 0o600))
 	b.stdout = new(strings.Builder)
 	assert.Equal(t, nil, b.publishTable("a", &table{columns: []string{"of", "kB"}}))
 	assert.NotEqual(t, nil, b.publishTable("b", &table{columns: []string{"of", "kB"}}))
-	page, err := os.ReadFile(b.out)
+	page, err := os.ReadFile(b.appendixPath())
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.HasPrefix(string(page), "before\n<!-- a -->\n\n| of | kB |\n"), string(page))
 	assert.T(t, strings.HasSuffix(string(page), b.describeSetting()+"\n\n<!-- end of a -->\nafter\n"), string(page))

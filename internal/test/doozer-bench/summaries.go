@@ -1,0 +1,109 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The columns of the appendix that summaries read, apart from etcd's in the table "sick".
+const (
+	doozerColumn  = "Doozer"
+	gatewayColumn = doozerColumn + withEtcdClient
+	etcdColumn    = "etcd"
+)
+
+// headlineAilment stands for a sick member in the README and the chart.
+const headlineAilment = "stalls"
+
+// summary is a short table that is derived from the appendix.
+type summary struct {
+	page, marker string
+	derive       func(published) string
+}
+
+// summaries returns those whose page is given.
+func (b *bench) summaries() []summary {
+	return slices.DeleteFunc([]summary{
+		{b.out, secureSection, published.secureSummary},
+		{b.out, sickSection, published.sickSummary},
+		{b.out, regionsSection, published.regionsSummary},
+		{b.readme, "figures", published.headline},
+	}, func(s summary) bool { return s.page == "" })
+}
+
+// summaryFooter returns the line below a summary. It repeats a warning of the full table.
+func (p published) summaryFooter(name string) string {
+	text := "\n" + p.footer(name)
+	if strings.Contains(p.between(name), busyWarning) {
+		text += " The appendix says of at least one part: " + busyWarning
+	}
+	return text + "\n"
+}
+
+// secureRows returns a table with some rows of the secure cluster.
+func (p published) secureRows(title string, rows ...string) string {
+	text := formatHeader(title, doozerColumn, gatewayColumn, etcdColumn)
+	for _, name := range rows {
+		row := p.findRow(secureSection, secureTitle, name)
+		text += formatRow(name, row.figures(doozerColumn), row.figures(gatewayColumn), row.figures(etcdColumn))
+	}
+	return text
+}
+
+func (p published) secureSummary() string {
+	return p.secureRows(secureTitle, someWritesRow, loneWriteMicrosRow, "a sequential write, p99, µs",
+		someReadsRow, "a sequential read, median, µs", "a sequential read, p99, µs", writePause, readPause) +
+		p.summaryFooter(secureSection)
+}
+
+// sickSummary has a row for each ailment.
+func (p published) sickSummary() string {
+	text := formatHeader("Doozer / etcd with a sick follower / with a sick leader",
+		"programs: a write, p99, ms", "at the healthy members: a write, p99, ms",
+		"most failed requests in the first 10 s", "most failed requests afterwards")
+	cell := func(title, row string) string {
+		return p.findRow(sickSection, title, row).figures(doozerColumn, sickFollower, sickLeader)
+	}
+	for _, a := range allAilments() {
+		if row := sickRow(a.name, writes); a.label != "" {
+			text += formatRow("`"+a.name+"`: "+a.label, cell(programsTitle, row), cell(pinnedTitle, row),
+				cell(lossesTitle, a.onsetRow()), cell(lossesTitle, a.failedRow()))
+		}
+	}
+	return text + p.summaryFooter(sickSection)
+}
+
+// regionsSummary has a column for each topology.
+func (p published) regionsSummary() string {
+	columns := []string{"Doozer / etcd"}
+	for _, places := range slices.Concat(regionStages()...) {
+		columns = append(columns, places.title)
+	}
+	text := formatHeader(columns...)
+	for _, row := range []string{
+		loneWriteRow, mixedWriteRow, badLineWriteRow, mixedReadRow, lockRow,
+		firstDeathRow, otherDeathRow, lastDeathRow, returnRow,
+	} {
+		cells := []string{row}
+		for _, title := range columns[1:] {
+			cells = append(cells, p.findRow(regionsSection, title, row).figures(doozerColumn, etcdColumn))
+		}
+		text += formatRow(cells...)
+	}
+	return text + p.summaryFooter(regionsSection)
+}
+
+// headline returns the README's table.
+func (p published) headline() string {
+	sick := func(label, title string) string {
+		row := p.findRow(sickSection, title, sickRow(headlineAilment, writes))
+		return formatRow(label, row.figures(doozerColumn), "-",
+			fmt.Sprintf("follower: %s, leader: %s", row.figures(sickFollower), row.figures(sickLeader)))
+	}
+	settings := slices.Compact([]string{p.setting(secureSection), p.setting(sickSection)})
+	return p.secureRows("three nodes", someWritesRow, someReadsRow, loneWriteMicrosRow, writePause) +
+		sick("a write while one member stalls, p99, ms", programsTitle) +
+		sick("the same, for clients of only the healthy members", pinnedTitle) +
+		"\n" + strings.Join(settings, " The last two rows: ") + "\n"
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.3.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.4.0 name these pages and sections,
 // and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
 // each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
@@ -26,7 +26,7 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"hacking":             "",
 		"http":                "",
 		"kubernetes":          "change-the-number-of-nodes",
-		"maintenance":         "replace-all-machines",
+		"maintenance":         "another-data-directory replace-all-machines rolling-restart",
 		"mirrors":             "a-saved-copy",
 		"moving":              "",
 		"operations":          "prometheus-and-grafana",
@@ -38,7 +38,8 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 			the-backup-is-behind the-port-for-etcd-fails the-store-is-full writes-are-not-saved
 			a-certificate-expires force-a-new-quorum quorum-is-lost restore-from-a-backup two-clusters-have-met
 			a-member-keeps-restarting a-rotation-is-unfinished acknowledged-writes-are-missing
-			the-addresses-lead-to-different-clusters`,
+			the-addresses-lead-to-different-clusters a-log-entry-has-two-values a-node-has-given-up-its-tree
+			raise-the-revisions the-network-is-slow the-trees-differ`,
 		"regions":         "",
 		"security":        "client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates",
 		"services":        "",

@@ -72,7 +72,8 @@ type Config struct {
 	// gives up the node and starts another one, with a new id.
 	Recover string
 
-	// OwnJournal, if not nil, returns the state of this journal, for the node's status.
+	// OwnJournal, if not nil, returns the state of this journal, for the node's status and its
+	// failure detector. The node calls it several times a second.
 	OwnJournal func() *proto.OwnJournal
 
 	// Settings, if not nil, compares the node's files with its settings, for the node's status.

@@ -1,9 +1,12 @@
 package peer
 
 import (
+	"context"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/wire"
+	"github.com/ha/doozer/proto"
 )
 
 // Each node tells the others what the journal next to it has on disk. Durable writes wait until a
@@ -63,21 +66,22 @@ func (k *link) sendNews(now int64, news wire.News) {
 	k.conn.Flush()
 }
 
-// noteSyncs tells the failure detector how long the journal's new syncs took. The count begins again
-// with each start of the journal's program, and is 0 while its status cannot be read.
-func (l *loop) noteSyncs() {
-	if l.cfg.OwnJournal == nil {
-		return
-	}
-	journal := l.cfg.OwnJournal()
-	if journal == nil {
-		return
-	}
+// followSyncs tells the failure detector how long the journal's new syncs took, until ctx ends. It
+// runs outside the loop, because Config.OwnJournal may wait for a disk. The count begins again with
+// each start of the journal's program, and is 0 while its status cannot be read.
+func (n *node) followSyncs(ctx context.Context) {
+	var known proto.SyncTimes
+	for n.cfg.OwnJournal != nil && wait.Sleep(ctx, upkeepEvery) {
+		journal := n.cfg.OwnJournal()
+		if journal == nil {
+			continue
+		}
 
-	before := l.syncs
-	l.syncs = journal.Syncs
-	if before.N() > 0 && l.syncs.N() > before.N() {
-		took := (l.syncs.Seconds - before.Seconds) * float64(time.Second)
-		l.machine.NoteSyncs(int64(l.syncs.N()-before.N()), int64(took))
+		count := int64(journal.Syncs.N()) - int64(known.N())
+		took := int64((journal.Syncs.Seconds - known.Seconds) * float64(time.Second))
+		if known.N() > 0 && count > 0 {
+			n.inbox.call(func(l *loop) { l.machine.NoteSyncs(count, took) })
+		}
+		known = journal.Syncs
 	}
 }

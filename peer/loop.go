@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/proto"
 )
 
 const (
@@ -35,7 +34,6 @@ type loop struct {
 	// the journal next to this node has the tree on disk up to this revision, by its latest report;
 	// 0: none
 	saved int64
-	syncs proto.SyncTimes // of that journal, as far as the machine knows them
 
 	batch    batch
 	out      consensus.Output
@@ -119,7 +117,6 @@ func (l *loop) tick() {
 		l.clients.expire(l.now)
 		l.keepLinks()
 		l.keepTime()
-		l.noteSyncs()
 		l.noteSickness()
 	}
 }

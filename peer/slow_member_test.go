@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,5 +82,27 @@ func TestSlowDiskShows(t *testing.T) {
 		for _, r := range nodes {
 			assert.Equal(t, []string{nodes[2].ID}, slowMembers(t, r))
 		}
+	})
+}
+
+// A program that embeds a node may read the state of the journal from a disk that hangs.
+func TestHungJournalStateStopsNoWrite(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		var hangs atomic.Bool
+		nodes, _ := startOnHosts(t, 3, func(_ int, cfg *Config) {
+			cfg.OwnJournal = func() *proto.OwnJournal {
+				if hangs.Load() {
+					<-t.Context().Done()
+				}
+				return nil
+			}
+		})
+		hangs.Store(true)
+		time.Sleep(time.Second)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := nodes[0].node.setMembersFile(ctx, "/a", client.Clobber, nil)
+		assert.Equal(t, nil, err)
 	})
 }

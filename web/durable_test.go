@@ -52,8 +52,9 @@ func startJournaled(t *testing.T) (journaled, string) {
 	return n, url
 }
 
-func newJournaled(t *testing.T) journaled {
-	w := newWriter(t, store.Config{})
+func newJournaled(t *testing.T) journaled { return withJournal(newWriter(t, store.Config{})) }
+
+func withJournal(w *writer) journaled {
 	n := journaled{lone{w}, durable.New(w.Store, func(v store.View) durable.Rule {
 		value, _ := v.Get(report)
 		rev, _ := strconv.ParseInt(string(value), 10, 64)
@@ -206,4 +207,18 @@ func TestLatencyIncludesTheDisks(t *testing.T) {
 	assert.Equal(t, http.StatusGatewayTimeout, call(t, "PUT", url+"/v1/files/a?durable=1", "x").status)
 	got := counts.Writes.Load()
 	assert.T(t, got.N() == 1 && got.Sum >= n.disk.WriteLimit, got)
+}
+
+// A client that repeats a refused write would hide the latency of all others.
+func TestLatencyOmitsRefusedWrites(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	counted := func(node Node) int {
+		counts := new(tally.Counters)
+		_, url := start(t, Config{Store: w.Store, Node: node, Counts: counts})
+		call(t, "PUT", url+"/v1/files/x/a", "x")
+		got := counts.Writes.Load()
+		return int(got.N())
+	}
+	assert.Equal(t, 0, counted(full{}))
+	assert.Equal(t, 1, counted(cutOff{}), "an unknown outcome counts")
 }

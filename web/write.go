@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -191,7 +192,8 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err, time.Now()); waits {
 		err = rq.awaitDurable(&wait)
 	}
-	if rq.mayWait == 0 { // the node counts a gathered renewal, without its deliberate wait
+	wasProposed := rev > 0 || errors.Is(err, api.ErrOutcomeUnknown) || rq.ctx.Err() != nil
+	if wasProposed && rq.mayWait == 0 { // the node counts a gathered renewal, without its deliberate wait
 		rq.cfg.Counts.Writes.Add(time.Since(began), 1)
 	}
 	if err != nil && rq.ctx.Err() != nil {

@@ -48,7 +48,7 @@ type sharedWatch struct {
 	sent    watchPosition  // after the last change that the client has
 	isDue   bool           // it sends its position as soon as it is quiet
 
-	mayLeave bool // it has done so since the stream was sent away
+	mayLeave bool // it has done so, or has ended, since the stream was sent away
 }
 
 var errNoWatchLeft = errors.New("all watches have ended")
@@ -222,6 +222,7 @@ func (w *sharedWatch) sendEnd(why error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	w.changes = nil
+	w.noteNoBacklog()
 	st.ended++
 	w.addIndex()
 	err := st.out.sendEvent("end", "", problemOf(why))
@@ -247,10 +248,19 @@ func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
 	if offered > w.sent.rev {
 		w.sent = watchPosition{rev: offered}
 	}
-	w.isDue, w.mayLeave = false, w.stream.sentAway.Load()
+	w.isDue = false
+	w.noteNoBacklog()
 	w.addIndex()
 	w.stream.out.addPosition(w.sent)
 	return true
+}
+
+// noteNoBacklog wakes a stream that was sent away, since it may wait only for this watch.
+func (w *sharedWatch) noteNoBacklog() {
+	if !w.mayLeave && w.stream.sentAway.Load() {
+		w.mayLeave = true
+		w.stream.askForPositions()
+	}
 }
 
 // AwaitShown implements sight.Receiver.
@@ -283,9 +293,6 @@ func (w *sharedWatch) Idle() (wake <-chan time.Time, err error) {
 	defer st.mu.Unlock()
 	if !w.addPositionIfDue() {
 		return nil, nil
-	}
-	if w.mayLeave {
-		st.askForPositions()
 	}
 	return nil, st.out.flush()
 }

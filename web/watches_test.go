@@ -190,6 +190,27 @@ func TestSharedWatchWaitsForDisks(t *testing.T) {
 	})
 }
 
+func TestHandOverContinuesWhenWatchEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := withJournal(newWriter(t, store.Config{History: 20}))
+		n.set(ctl.Journals, "J")
+		saved := n.set(ctl.Durable, ctl.DurableOn)
+		n.save(saved)
+		rev := n.set("/a", "")
+		s := &Server{cfg: Config{Store: n.Store}, limits: ownLimits(2), durable: n.disk}
+		heard := runShared(t, s, saved, "/a", "/b")
+		heard()
+		for range 50 { // the first watch waits for the disks, and falls off the history
+			rev = n.set("/a", "")
+		}
+		s.limits.HandOver.Run(t.Context(), 0)
+		heard()
+		n.save(rev)
+		_, rest, _ := strings.Cut(heard(), "watch: 0\nevent: end")
+		require.Contains(t, rest, "event: leave")
+	})
+}
+
 // A client can reopen its stream although the history is shorter than a beat.
 func TestQuietPositionStaysInHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

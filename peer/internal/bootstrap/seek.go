@@ -127,23 +127,8 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			continue
 		}
 
-		s.learnAddr(now)
-		s.noteHolder(own, now)
-		if !slices.ContainsFunc(now, seedReply.hasTree) {
-			s.reader.readAtOnce(ctx)
-		}
-		own.turns = s.turns.Turns(time.Now(), repliesOf(now), recovery.LimitsFor(s.me.Load().Times.Longest()))
-		next := decideNext(own, len(s.seeds), before, now)
-		s.turns.NoteStep(next)
-		if next.Kind != recovery.StartAttach {
-			s.failing = time.Time{}
-		}
+		next := s.decideRound(ctx, own, before, now)
 		before = now
-		if !next.IsRecovering() {
-			s.ready = time.Time{}
-		} else if s.ready.IsZero() {
-			s.ready = time.Now()
-		}
 
 		news, why := s.news(), s.latestWait()
 		switch next.Kind {
@@ -185,6 +170,29 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// decideRound notes the answers of a complete round, and returns the next step. It also starts and
+// stops the timers that measure how long a step has been due.
+func (s *seeker) decideRound(ctx context.Context, own ownState, before, now []seedReply) recovery.StartStep {
+	s.learnAddr(now)
+	s.noteHolder(own, now)
+	if !slices.ContainsFunc(now, seedReply.hasTree) {
+		s.reader.readAtOnce(ctx)
+	}
+	own.turns = s.turns.Turns(time.Now(), repliesOf(now), recovery.LimitsFor(s.me.Load().Times.Longest()))
+	next := decideNext(own, len(s.seeds), before, now)
+
+	s.turns.NoteStep(next)
+	if next.Kind != recovery.StartAttach {
+		s.failing = time.Time{}
+	}
+	if !next.IsRecovering() {
+		s.ready = time.Time{}
+	} else if s.ready.IsZero() {
+		s.ready = time.Now()
+	}
+	return next
 }
 
 // explainWait adds the other nodes and the operator's commands to an obstacle, and lets this node

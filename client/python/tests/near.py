@@ -128,6 +128,20 @@ def check_way_back() -> None:
         assert (own.asked, next_nearest.asked, far.asked, mirror.problem) == (["/v1/watch"], ["/v1/watch"], [], None)
 
 
+def check_stream_after_hedge() -> None:
+    """A working stream stays when a hedge has moved the requests. The next one opens at their node."""
+    own, other = Node("near"), Node("far")
+    db = doozer.Client([own.url, other.url], timeout=600)
+    with db.mirror("/*") as mirror:
+        db.nodes.choice.look_around = lambda: None
+        db.nodes.choice.begin_with(1)
+        own.events.put('id: 6\n\nevent: set\nid: 7\ndata: {"path": "/a", "rev": 7, "value": ""}\n\n')
+        mirror.wait(7)
+        assert not other.asked
+        own.events.put("")
+        repeat(lambda: None, until=lambda: other.asked)
+
+
 def check_sick_node() -> None:
     """A client stays at a sick node while the others are sick or far. Then it moves with its mirror, which notices nothing."""
     own, sick, other = nodes = [Node("near"), Node("far"), Node("far")]
@@ -188,7 +202,7 @@ def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _choice.SURVEY_TIME = vars(sys.modules["doozer._nodes"])["SURVEY_TIME"] = 60
-    for check in (check_rule, check_first_request, check_no_probes, check_way_back, check_sick_node, check_late_answers):
+    for check in (check_rule, check_first_request, check_no_probes, check_way_back, check_stream_after_hedge, check_sick_node, check_late_answers):
         check()
     asyncio.run(check_close(), debug=False)  # that would report the skipped time
     print("all is well")

@@ -95,6 +95,20 @@ await withNodes(["near", "far", "far"], async (connect, own, next, far) => {
   mirror.close();
 });
 
+// A working stream stays when a hedge has moved the requests. The next one opens at their node.
+await withNodes(["near", "far"], async (connect, own, other) => {
+  const db = connect();
+  const mirror = await db.mirror("/m/*");
+  db.nodes.choice.lookAround = () => undefined;
+  db.nodes.choice.beginWith(1);
+  own.beat();
+  await mirror.wait(own.set("/m/a", "2"));
+  assert.deepEqual(other.asked, []);
+  own.stream.destroy();
+  await until("the stream has followed", () => other.stream);
+  mirror.close();
+});
+
 // A client stays at a sick node while the others are sick or far. Then it moves with its mirror, which notices nothing.
 await withNodes(["near", "far", "far"], async (connect, own, sick, other) => {
   const db = connect();

@@ -21,7 +21,7 @@ from typing import Callable
 from urllib.parse import parse_qsl, urlsplit
 
 from first_node import begin_at_first
-from stalls import ignore_stalls
+from stalls import ignore_stalls, skip
 
 import doozer
 from doozer import _attempts, _mirror, _saved_copy
@@ -45,6 +45,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.cluster = "A"
         self.is_old = False  # it does not know values=1
         self.checks = False  # it knows Doozer-Check
+        self.answer_post: Callable[[], int] = lambda: 501  # returns the status
         self.requests: list[tuple] = []
         self.watches: list[queue.Queue] = []  # for the text of each stream; None ends it
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -105,6 +106,10 @@ class Answer(http.server.BaseHTTPRequestHandler):
         else:
             shown = (lambda value: {"value": value}) if "values" in query else (lambda value: {"text": value[:200], "cut": len(value) > 200})
             self.send_json(200, {"rev": node.rev, "files": [{"path": path, "rev": 1, **shown(value)} for path, value in node.files.items()]})
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_text(self.server.answer_post(), "", {})
 
     def send_json(self, status: int, told: dict) -> None:
         self.send_text(status, json.dumps(told), {"Content-Type": "application/json"})
@@ -173,6 +178,17 @@ def check_proxy_without_post(node: Node, _: Path) -> None:
     with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
         await_true(lambda: node.watches)
         assert mirror.wait(node.change("/m/a", "2"))["/m/a"].text == "2"
+
+
+def check_proxy_without_route(node: Node, _: Path) -> None:
+    """If only the shared stream times out, twice, a mirror has its own for good."""
+    node.checks, node.answer_post = True, lambda: skip(20) or 503
+    db = doozer.Client(node.url, timeout=20)
+    with db.mirror("/m/*") as mirror:
+        await_true(lambda: len(node.watches) == 3)
+        assert mirror.wait(node.change("/m/a", "2"))["/m/a"].text == "2"
+    skip(3600)
+    assert not db._sharing.is_offered
 
 
 def check_refused_watch(node: Node, _: Path) -> None:
@@ -607,7 +623,8 @@ def main() -> None:
     copies += check_rejected_states, check_hidden_files, check_copy_survives, check_other_file
     if "ON_LOOP" not in globals():  # see on_loop.py
         copies += check_daemon, check_close_during_read, check_forked_worker
-    for check in (check_loading, check_proxy_without_post, check_beat_after_change, check_refused_watch, check_watch_refused_later, check_rights, *copies):
+    proxies = check_proxy_without_post, check_proxy_without_route
+    for check in (check_loading, *proxies, check_beat_after_change, check_refused_watch, check_watch_refused_later, check_rights, *copies):
         with Node() as node, tempfile.TemporaryDirectory() as folder:
             check(node, Path(folder, "copy.json"))
     print("all is well")

@@ -1,5 +1,5 @@
 // The stream that carries all watches of a client. doc/design.md has the reasons for its rules.
-import type { Unavailable } from "./errors.js";
+import { Unavailable } from "./errors.js";
 import type { Event, Stream } from "./exchange.js";
 import { watchesPath } from "./nodes.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
@@ -8,6 +8,7 @@ import { batchTime, unsharedTime } from "./timeouts.js";
 
 const maxWatches = 1024; // of one stream; further ones begin another stream
 const maxWaste = 1 << 18; // bytes for watches that have left, after which the stream reopens without them
+const maxMisses = 2; // in a row; the first one can be the end of an outage
 
 /** Returns about how many bytes of memory an event takes. */
 export const sizeOf = (event: Event): number => 256 + (event.get("data")?.length ?? 0);
@@ -45,6 +46,11 @@ export interface Subscription {
 
 /** The shared streams of a client. It has one for each `maxWatches` watches. */
 export class Sharing {
+  /** A shared stream has opened. */
+  hasWorked = false;
+  /** How often in a row none has, while the stream of a single watch did. */
+  misses = 0;
+
   private refusedAt = -Infinity;
   #streams: SharedStream[] = []; // with "#", JSON.stringify finds no circle in a client
   readonly #client: Asker;
@@ -55,7 +61,7 @@ export class Sharing {
 
   /** Whether watches should try to share a stream. */
   get isOffered(): boolean {
-    return performance.now() - this.refusedAt >= unsharedTime;
+    return this.misses < maxMisses && performance.now() - this.refusedAt >= unsharedTime;
   }
 
   /** Notes that a node is too old or too full for a shared stream, or that a proxy forbids it. */
@@ -72,7 +78,7 @@ export class Sharing {
     this.#streams = this.#streams.filter((stream) => !stream.signal.aborted);
     let stream = this.#streams.find(({ hasRoom }) => hasRoom);
     if (!stream) {
-      stream = new SharedStream(this.#client, () => this.noteRefusal());
+      stream = new SharedStream(this.#client, this);
       this.#streams.push(stream);
     }
     stream.add(subscription, signal);
@@ -99,7 +105,7 @@ class SharedStream implements Source {
 
   constructor(
     private readonly client: Asker,
-    private readonly onRefusal: () => void,
+    private readonly sharing: Sharing,
   ) {
     this.resumer = new Resumer(client, this);
   }
@@ -138,13 +144,31 @@ class SharedStream implements Source {
     return first?.spec.glob ?? "";
   }
 
+  /** After a failure, throws if only single watches work. A proxy that buffers or drops the route looks like an outage. */
+  private async checkRoute(): Promise<void> {
+    const [{ nodes, timeout }, { sharing, signal }] = [this.client, this];
+    try {
+      (await nodes.open({ path: "/v1/watch", query: { glob: this.glob() }, timeout, repeatable: true, inBackground: true, signal }, Infinity)).close();
+      sharing.misses++;
+    } catch (why) {
+      if (!(why instanceof Unavailable)) throw why;
+      sharing.misses = 0;
+    }
+    if (sharing.misses < maxMisses) return;
+    const blocked = new Error(`POST ${watchesPath} does not get through, so each watch uses a connection of its own`);
+    console.warn(`doozer: ${blocked.message}`);
+    throw blocked;
+  }
+
   async open(): Promise<Stream> {
+    if (this.progress.problem && !this.sharing.hasWorked) await this.checkRoute();
     const [{ nodes, timeout }, { signal }] = [this.client, this];
     [this.listed, this.isStale, this.waste] = [[...this.subscriptions.keys()], false, 0];
     for (const subscription of this.listed) subscription.takeGap?.();
     const content = { headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => spec) }) };
     const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
     const stream = await nodes.open({ ...request, ...content }, Infinity);
+    this.sharing.hasWorked = true;
     void sleep(batchTime, signal).then(() => {
       this.mature = stream;
       this.reopenIfDue();
@@ -165,7 +189,7 @@ class SharedStream implements Source {
         this.reopenIfDue();
       }
     } catch {
-      if (!this.signal.aborted) this.onRefusal(); // each watch finds out with its own request whether the error is final for it
+      if (!this.signal.aborted) this.sharing.noteRefusal(); // each watch finds out with its own request whether the error is final for it
     }
     this.resumer.drop();
     for (const subscription of this.subscriptions.keys()) this.remove(subscription);
@@ -183,7 +207,7 @@ class SharedStream implements Source {
     if (data === undefined) {
       subscription.takeState?.(this.progress.problem, this.isProven);
     } else if (event.get("event") === "end") {
-      if ((JSON.parse(data) as { reason?: string }).reason === "NODE_FULL") this.onRefusal();
+      if ((JSON.parse(data) as { reason?: string }).reason === "NODE_FULL") this.sharing.noteRefusal();
       this.remove(subscription, event);
     } else {
       const told = JSON.parse(data) as Told;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Client, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
-import { ignoreStalls } from "./stalls.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
 
 ignoreStalls();
 const full = { status: 503, error: "OTHER", detail: "in other words", reason: "NODE_FULL" };
@@ -36,6 +36,26 @@ async function checkProxyWithoutPost(node) {
   await until("the mirror has a stream", () => node.stream);
   await mirror.wait(node.set("/m/a", "2"));
   mirror.close();
+}
+
+/** If only the shared stream times out, twice, a mirror has its own for good. */
+async function checkProxyWithoutRoute(node) {
+  const [answer, { warn }, warnings] = [node.answer.bind(node), console, []];
+  console.warn = (text) => warnings.push(text);
+  node.answer = (url, response) => {
+    if (response.req.headers["doozer-check"]) return response.writeHead(204, { "Doozer-Position": 5 }).end();
+    if (url !== "/v1/watches") return answer(url, response);
+    skip(20_000);
+    return response.writeHead(503).end();
+  };
+  const db = new Client(node.url, { timeout: 20_000 });
+  const mirror = await db.mirror("/m/*");
+  await until("the mirror has a stream", () => node.count("/v1/watch") === 3);
+  await mirror.wait(node.set("/m/a", "2"));
+  mirror.close();
+  skip(3_600_000);
+  assert.deepEqual([db.sharing.isOffered, warnings.length], [false, 1]);
+  console.warn = warn;
 }
 
 /** A mirror is not returned without a watch. The error has its reason, also from a node that sends none. */
@@ -123,7 +143,8 @@ async function checkCutOff(node) {
   mirror.close();
 }
 
-for (const check of [checkCutOff, checkProxyWithoutPost, checkBeatAfterChange, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
+const ofProxies = [checkProxyWithoutPost, checkProxyWithoutRoute];
+for (const check of [checkCutOff, ...ofProxies, checkBeatAfterChange, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
   const node = await new FakeNode().start();
   await check(node);
   node.close();

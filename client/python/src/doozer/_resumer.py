@@ -97,9 +97,13 @@ class Resumer:
             await self._read_rev()
         self._is_alone = nodes.served_at >= self._suspected
 
+    def _readable_glob(self) -> str:
+        """Return a glob that the user may read."""
+        return self._glob
+
     async def _read_rev(self) -> int:
         """Return the revision of the cluster."""
-        answer = await self._nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._timeout, attempts=self._attempts)
+        answer = await self._nodes.ask("GET", "/v1/walk", {"glob": self._readable_glob(), "limit": 1}, timeout=self._timeout, attempts=self._attempts)
         return int(answer.json()["rev"])
 
     def _follow_choice(self) -> None:

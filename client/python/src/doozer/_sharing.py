@@ -24,6 +24,7 @@ log = logging.getLogger(__package__)
 
 MAX_WATCHES = 1024  # of one stream; further ones begin another stream
 MAX_WASTE = 1 << 18  # bytes for watches that have left, after which the stream reopens without them
+MAX_MISSES = 2  # in a row; the first one can be the end of an outage
 
 
 def size_of(event: Event) -> int:
@@ -67,11 +68,13 @@ class Sharing:
         self.nodes, self.runtime, self.timeout = nodes, runtime, timeout
         self.streams: dict[tuple[object, int], SharedStream] = {}  # by scope and number; setdefault needs no lock, which a fork could break
         self._refused_at = -inf
+        self.has_worked = False  # a shared stream has opened
+        self.misses = 0  # how often in a row none has, while the stream of a single watch did
 
     @property
     def is_offered(self) -> bool:
         """Whether watches should try to share a stream."""
-        return time.monotonic() - self._refused_at >= UNSHARED_TIME
+        return self.misses < MAX_MISSES and time.monotonic() - self._refused_at >= UNSHARED_TIME
 
     def note_refusal(self) -> None:
         """Note that a node is too old or too full for a shared stream, or that a proxy forbids it."""
@@ -173,10 +176,25 @@ class SharedStream(Resumer):
                     if not self._waits and not self.is_over:
                         log.warning("the watches wait for a node: %s", why)
                     self._waits = True
+                    if await self._is_blocked():
+                        log.warning("POST %s does not get through, so each watch uses a connection of its own", WATCHES)
+                        return
         except DoozerError:  # each watch finds out with its own request whether the error is final for it
             self._sharing.note_refusal()
         finally:
             self._dissolve()
+
+    async def _is_blocked(self) -> bool:
+        """After a failure, return whether only single watches work. A proxy that buffers or drops the route looks like an outage."""
+        sharing = self._sharing
+        if sharing.has_worked or self.is_over:
+            return False
+        try:
+            (await self._nodes.open("/v1/watch", {"glob": self._readable_glob()}, {}, self._timeout, BEAT, self._attempts)).close()
+            sharing.misses += 1
+        except OUTAGES:
+            sharing.misses = 0
+        return sharing.misses >= MAX_MISSES
 
     def _dissolve(self) -> None:
         with self._lock:
@@ -215,13 +233,11 @@ class SharedStream(Resumer):
         body = json.dumps({"watches": [subscription.spec for subscription in self._listed]}).encode()
         timeout = max(self._timeout, self._nodes.round_time)
         stream = await self._nodes.open(WATCHES, {}, {"Content-Type": "application/json"}, timeout, BEAT, self._attempts, body)
-        self._waits = False
+        self._waits, self._sharing.has_worked = False, True
         return self._adopt(stream)
 
-    async def _read_rev(self) -> int:
-        for subscription in list(self.subscriptions)[:1]:  # a glob that the user may read
-            self._glob = subscription.spec["glob"]
-        return await super()._read_rev()
+    def _readable_glob(self) -> str:
+        return next((str(subscription.spec["glob"]) for subscription in list(self.subscriptions)), "")
 
     def _pass_on(self, subscription: Subscription, event: Event) -> None:
         if subscription.stream is None:  # it has left from another thread than that of the event loop

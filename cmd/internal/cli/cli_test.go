@@ -102,9 +102,9 @@ func TestWrongLines(t *testing.T) {
 		"three -loud=no": "-loud takes no value",
 		"one -to=":       "-to: the value is empty: is a variable not set? Leave the flag out if you do not need it",
 		"two a":          "usage: prog two <arg>",
-		"tow":            "there is no verb tow (is it two? See prog help)",
-		"thr":            "there is no verb thr (is it two, or three? See prog help)",
-		"x":              "there is no verb x (prog help lists them)",
+		"tow":            "there is no subcommand tow (is it two? See prog help)",
+		"thr":            "there is no subcommand thr (is it two, or three? See prog help)",
+		"x":              "there is no subcommand x (prog help lists them)",
 	} {
 		_, errs, err := run(line)
 		assert.T(t, errors.As(err, new(UsageError)), line)

@@ -186,7 +186,7 @@ func (p *Program) findVerb(name string) (*Verb, error) {
 	if len(near) > 0 {
 		hint = "is it " + strings.Join(near, ", or ") + "? See " + p.Name + " help"
 	}
-	return nil, HintedError{Usagef("there is no verb %s", name), hint}
+	return nil, HintedError{Usagef("there is no subcommand %s", name), hint}
 }
 
 // IsFlag reports whether an argument has the form of a flag.

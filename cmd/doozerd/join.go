@@ -94,13 +94,12 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 		err = v.printStart(ctx)
 	case v.dryRun: // it also works without systemd
 		err = nil
-	case err != nil:
-	case v.due:
+	case !v.due: // the pending changes are only a note here, so their error does not count
+		err = v.runService(ctx, plan, changed)
+	case err == nil:
 		var answer string
 		answer, err = v.answerDue(ctx, effectOf(pending))
 		fmt.Fprint(stdout, answer)
-	default:
-		err = v.runService(ctx, plan, changed)
 	}
 	if err == nil && v.exitCode && len(changed) > 0 {
 		return errChanged

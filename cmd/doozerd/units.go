@@ -105,7 +105,16 @@ func checkJournalUnit(ctx context.Context, dir string, starts bool) error {
 	if !journal.InUse(dir) {
 		err = checkSandbox(shown, dir)
 	}
+	if shown["MainPID"] != "0" && !hasNewJournalFlags(ctx) {
+		return err // it runs with these flags, and has the port that they name
+	}
 	return errors.Join(err, checkJournalFlags(ctx, dir))
+}
+
+// hasNewJournalFlags reports whether JOURNAL_FLAGS may have changed since the journal started.
+func hasNewJournalFlags(ctx context.Context) bool {
+	newer, err := changedSinceStart(ctx, journalUnit, []string{packageFile(journalFlagsFile)})
+	return err != nil || len(newer) > 0
 }
 
 // checkSandbox returns an error if a service with some properties cannot write to dir.
@@ -114,7 +123,8 @@ func checkSandbox(shown map[string]string, dir string) error {
 	covers := func(path string) bool { return isWithin(dir, strings.TrimLeft(path, "-+")) }
 	isState := func(name string) bool { return covers("/var/lib/" + name) }
 	hasOwnMounts := shown["BindPaths"]+shown["RootDirectory"] != "" // it sees other files than this process
-	if hasOwnMounts || slices.ContainsFunc(strings.Fields(shown["StateDirectory"]), isState) {
+	isOutdated := shown["NeedDaemonReload"] == "yes"                // join reloads the units when it enables one
+	if hasOwnMounts || isOutdated || slices.ContainsFunc(strings.Fields(shown["StateDirectory"]), isState) {
 		return nil
 	}
 

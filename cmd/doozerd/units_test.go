@@ -18,6 +18,7 @@ func TestSandboxOfTheJournal(t *testing.T) {
 		{"/var/lib/doozer-journal2", "", "", "ReadWritePaths="},
 		{disk + "/new", "ReadWritePaths", "/other -" + disk, "<nil>"},
 		{disk + "/new", "ReadWritePaths", disk + "/new", "cannot create"},
+		{disk, "NeedDaemonReload", "yes", "<nil>"},
 		{link, "ReadWritePaths", disk, "<nil>"},
 		{disk, "ProtectSystem", "full", "<nil>"},
 		{"/home/ann/data", "ProtectHome", "yes", "ProtectHome="},

@@ -238,13 +238,19 @@ func (h hosts) checkDailyChanges(t *testing.T) {
 	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "-keep-ago")
 	h.expect(false, "ssh 10.0.0.2 sudo systemctl restart doozer-journal <prod.cluster", "failed")
 	h.expect(false, "sudo doozer status -may-stop 10.0.0.1 -t 4", "no: ")
-	second.mustRun("sh", "-c", "echo JOURNAL_FLAGS=-keep-age 1h >/etc/doozer/journal; systemctl restart doozer-journal")
+	second.mustRun("sh", "-c", "echo JOURNAL_FLAGS=-listen 127.0.0.1:9100 >/etc/doozer/journal; systemctl restart doozer-journal")
 	h.expect(true, "sudo doozer status -may-stop 10.0.0.1", "yes") // the journal has read the file that changes next
 
 	second.mustRun("sed", "-i", "/^data-dir/c data-dir = /srv/doozer", "/etc/doozer/doozerd.conf")
 	h.expect(false, check, "ReadWritePaths=")
 	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "#another-data-directory")
 	second.mustRun("sh", "-ec", printed.Block(t, "maintenance.md", "ReadWritePaths"))
-	h.roll(true, "2", "")
+	h.roll(true, "2", "") // the journal of the old directory still has its port
 	second.mustRun("ls", "/srv/doozer/id")
+
+	// Containers can have a substitute for systemctl, which shows fewer properties.
+	second.mustRun("install", "-D", "/dev/null", "/substitute/systemctl")
+	second.write("/substitute/systemctl", "#!/bin/sh\n/bin/systemctl \"$@\" | sed /Timestamp/d\n")
+	h.expect(true, "ssh 10.0.0.2 sudo PATH=/substitute:$PATH doozerd join - <prod.cluster", "The node serves")
+	h.expect(false, "ssh 10.0.0.2 sudo PATH=/substitute:$PATH doozerd join -due - <prod.cluster", "start time")
 }

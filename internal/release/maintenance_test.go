@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ func (h hosts) roll(succeeds bool, restarts, hook string) string {
 		script += fmt.Sprintf("%s) shift; %s \"$@\";;\n", addr, strings.Join(b.command().Args, " "))
 	}
 	script += `*) return 255;; esac; }
-		ssh() { echo "$ ssh $*" >&2; to=$1; shift 2; on "$to" sh -c "$*" || return; ` + hook + "\n}\n"
+		ssh() { echo "$ ssh $* # $(date +%T)" >&2; to=$1; shift 2; on "$to" sh -c "$*" || return; ` + hook + "\n}\n"
 
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+printed.Block(t, "maintenance.md", "-may-stop"))
 	cmd.Dir = first.path(home)
@@ -69,15 +70,48 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 	h.startClients(t)
 
 	for _, change := range []func(*testing.T){h.upgrade, h.tryBadSettings, h.rotate} {
-		begun := time.Now()
-		change(t)
-		h.roll(true, "", probe)
-		h.expect(true, "sudo doozer status -wait -t 3m", "yes")
-		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
-		h.checkClients(t)
+		h.checkChange(t, change)
 	}
 	h.powerDown(t)
 	h.rebootWithoutDisks(t)
+}
+
+// checkChange makes a change, which has to leave the cluster well and its clients undisturbed.
+func (h hosts) checkChange(t *testing.T, change func(*testing.T)) {
+	begun := time.Now()
+	defer func() {
+		if t.Failed() {
+			t.Log("what has happened:\n" + h.timeline(begun.Add(-10*time.Second))) // with the last renewals
+		}
+		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
+	}()
+	change(t)
+	h.roll(true, "", probe)
+	h.expect(true, "sudo doozer status -wait -t 3m", "yes")
+	h.checkClients(t)
+}
+
+// timeline merges the logs of all hosts with the stalls of the machine. For a lost session, look at
+// the seconds after its last line from "renewals". A stall there explains the loss. Otherwise the
+// client or its node has failed if the other session was renewed meanwhile, and else the cluster.
+func (h hosts) timeline(since time.Time) string {
+	var lines []string
+	for addr, b := range h.at {
+		log, err := b.run("journalctl", "-q", "--utc", "--no-hostname", "-o", "short-iso-precise",
+			"--since", fmt.Sprint("@", since.Unix()))
+		if err != nil {
+			log += fmt.Sprintln("journalctl:", err)
+		}
+		for line := range strings.Lines(log) {
+			lines = append(lines, strings.Replace(line, " ", " "+addr+" ", 1))
+		}
+	}
+	for end, length := range h.meter.ProcessorStalls(since) {
+		stamp := end.UTC().Format("2006-01-02T15:04:05.000000-0700")
+		lines = append(lines, fmt.Sprintf("%s STALL: the test has waited %v for a processor\n", stamp, length))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
 }
 
 // powerDown follows the steps for planned work. A majority is enough to serve again.
@@ -103,10 +137,11 @@ const (
 	refreshMonitor = "sed -n 's/^DOOZER_METRICS_SECRET *= *//p' prod.cluster >metrics-secret"
 )
 
-// background runs a command in a service that is never restarted. Its output goes to <unit>.out.
+// background runs a command in a service that is never restarted. Its output goes to <unit>.out,
+// and its errors go to the log.
 func (h hosts) background(unit, command string) {
-	h.at[firstHost].mustRun("systemd-run", "--unit", unit, "--working-directory", home,
-		"sh", "-c", fmt.Sprintf("exec %s >%s.out 2>%[2]s.log", command, unit))
+	h.at[firstHost].mustRun("systemd-run", "--unit", unit, "--working-directory", home, "-p", "SyslogIdentifier="+unit,
+		"sh", "-c", fmt.Sprintf("exec >%s.out %s", unit, command))
 }
 
 // startClients starts a session and a watch of each API, as a restricted user.
@@ -120,6 +155,7 @@ func (h hosts) startClients(t *testing.T) {
 	h.await("sudo doozer status | grep -c 'port at .* serves'", "3")
 
 	rev := strings.TrimSpace(h.at[firstHost].mustRun("doozer", "rev"))
+	h.background("renewals", "doozer watch -o json '/ctl/sess/*' >&2")
 	h.background("watch", "doozer -client-file web.client watch -r "+rev+" /web/n")
 	h.background("lock", "doozer -client-file web.client lock /web/lock sh -c 'echo locked; sleep infinity'")
 	h.background("holder", "./holder `cat endpoints login` ca.pem /web/n")
@@ -128,15 +164,12 @@ func (h hosts) startClients(t *testing.T) {
 
 // checkClients checks that the sessions last, and that each watch has seen each write once.
 func (h hosts) checkClients(t *testing.T) {
-	h.expect(true, "tail *.log", "")
+	h.expect(true, "sudo journalctl -q -t watch -t lock -t holder", "")
 	for _, unit := range []string{"watch", "lock", "holder"} {
-		if h.at[firstHost].showUnit(unit, "ActiveState") == "ActiveState=active" {
-			continue
+		state := h.at[firstHost].showUnit(unit, "ActiveState,ExecMainStatus,ExecMainExitTimestamp")
+		if !strings.Contains(state, "ActiveState=active") {
+			t.Fatalf("%s has ended: %s", unit, state)
 		}
-		for _, addr := range nodeHosts {
-			t.Logf("%s:\n%s", addr, h.at[addr].mustRun("journalctl", "-o", "cat", "-u", "doozerd"))
-		}
-		t.Fatalf("%s has ended: %s", unit, h.at[firstHost].showUnit(unit, "ExecMainExitTimestamp"))
 	}
 	for _, file := range []string{"watch.out", "holder.out"} {
 		h.await("grep '^[0-9]' "+file+" | cmp - written && echo same", "same")
@@ -165,7 +198,7 @@ func (h hosts) tryBadSettings(t *testing.T) {
 	require.Contains(t, h.roll(false, "", probe), "-hist")
 
 	h.background("squatter", "systemd-socket-activate --accept -l 2380 /bin/true")
-	h.await("cat squatter.log", "Listening")
+	h.await("sudo journalctl -t squatter", "Listening")
 	h.expect(true, "sed s/:2379/:2380/ good.cluster >prod.cluster", "")
 	require.Contains(t, h.roll(false, "1", probe), "not ready")
 	h.at["10.0.0.2"].mustRun("grep", "-x", "etcd = :2379", "/etc/doozer/doozerd.conf")

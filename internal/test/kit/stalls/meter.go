@@ -67,6 +67,19 @@ func (m *Meter) StalledSince(began time.Time) bool {
 	return slices.Max(m.processor.delaysSince(began)) >= standstill
 }
 
+// ProcessorStalls returns the lengths of the waits for a processor after a time, by their ends.
+func (m *Meter) ProcessorStalls(since time.Time) map[time.Time]time.Duration {
+	m.processor.mu.Lock()
+	defer m.processor.mu.Unlock()
+	lengths := make(map[time.Time]time.Duration)
+	for _, d := range m.processor.delays {
+		if d.end.After(since) {
+			lengths[d.end] = d.length
+		}
+	}
+	return lengths
+}
+
 // probe repeats an action, and records when that completes late.
 type probe struct {
 	mu     sync.Mutex

@@ -44,7 +44,7 @@ REST_PARTS := api race modules robustness e2e packages unit browser kubernetes d
 ALL_PARTS  := lint race e2e packages unit modules browser sim kubernetes mutants robustness shortchaos darwin api
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest rpm shellcheck spin systemd unbound zsh
+TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest rpm shellcheck spin systemd unbound zsh
 
 # The further packages of `make recipes` and `make etcd-proof`.
 RECIPE_TOOLS := patroni postgresql python3-etcd python3-idna
@@ -137,6 +137,7 @@ tools:
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(TOOLS); }
 	command -v npm >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends npm
 	npm install --global --prefix $(CHECKERS) --ignore-scripts --no-audit --no-fund $(NPM_CHECKERS)
+	command -v resolvectl >/dev/null || $(MAKE) $(CHECKERS)/bin/resolvectl
 	set -e; cd $(CHECKERS); if command -v micromamba >/dev/null; then \
 		grep -qsxF '$(RUFF) $(CONDA_TOOLS)' conda/versions || \
 			micromamba create -q -y -p "$$PWD/conda" -c conda-forge --no-deps $(RUFF) $(CONDA_TOOLS); \
@@ -146,6 +147,14 @@ tools:
 		apt-get install -y -q python3-venv; python3 -m venv venv; venv/bin/pip install -q $(RUFF); ln -sf ../venv/bin/ruff bin/; \
 		echo 'Some tests need actionlint, helm, kubectl and kube-apiserver. Install micromamba, and run make tools again.' >&2; \
 	fi
+
+# systemd-resolved is only unpacked, because its installation replaces /etc/resolv.conf.
+$(CHECKERS)/bin/resolvectl:
+	set -e; folder=$$(mktemp -d); trap 'rm -rf "$$folder"' EXIT; cd "$$folder"; \
+		apt-get download -q systemd-resolved=$$(dpkg-query -W -f '$${Version}' systemd) || \
+			{ apt-get update -q && apt-get download -q systemd-resolved; }; \
+		dpkg-deb -x *.deb $(CHECKERS)/resolved
+	ln -sf ../resolved/usr/bin/resolvectl $@
 
 # Check the Go code of the main module, and the files in other languages.
 lint:

@@ -22,6 +22,7 @@ func TestClientsUnderSystemd(t *testing.T) {
 	checkElectionUnit(t, b)
 	checkServiceUnits(t, b)
 	checkPodsClientFile(t, b)
+	checkResolved(t, b)
 }
 
 func (b *booted) write(path, text string) { b.mustRun("sh", "-c", `printf %s "$1" >"$0"`, path, text) }

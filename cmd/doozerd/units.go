@@ -133,11 +133,14 @@ func checkSandbox(shown map[string]string, dir string) error {
 	var info unix.Stat_t
 	err := unix.Stat(dir, &info)
 	isForRoot := err == nil && info.Uid == 0 && info.Mode&0o022 == 0
+	hasOwnCommand := shown["ExecStartPre"] != "" && !strings.Contains(shown["ExecStartPre"], " -check") // the last one
 	switch {
 	case shown["ProtectHome"] == "yes" && slices.ContainsFunc([]string{"/home", "/root"}, covers):
 		return fmt.Errorf("-data-dir: ProtectHome= hides %s from %s.service: choose a directory elsewhere", dir, journalUnit)
 	case shown["ProtectSystem"] == "strict" && !isListed:
 		return fmt.Errorf("-data-dir: %s is read-only for %s.service: add it to ReadWritePaths=; %s", dir, journalUnit, steps)
+	case hasOwnCommand, slices.ContainsFunc(strings.Fields(shown["RequiresMountsFor"]), covers):
+		// A drop-in may create or mount the directory when the service starts.
 	case shown["User"] == "doozer" && isForRoot:
 		return fmt.Errorf("-data-dir: only root can write to %s: mount its disk, or give it to the user doozer; %s", dir, steps)
 	case errors.Is(err, os.ErrNotExist) && slices.Contains(strings.Fields(writable), dir):

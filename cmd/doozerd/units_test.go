@@ -28,3 +28,16 @@ func TestSandboxOfTheJournal(t *testing.T) {
 		require.Contains(t, fmt.Sprint(checkSandbox(shown, c.dir)), c.want)
 	}
 }
+
+func TestDropInMayPrepareTheDataDir(t *testing.T) {
+	disk := t.TempDir()
+	for _, c := range []struct{ property, value, want string }{
+		{"RequiresMountsFor", "/var/lib/doozer-journal", "cannot create"},
+		{"RequiresMountsFor", "/var/lib/doozer-journal " + disk, "<nil>"},
+		{"ExecStartPre", "{ argv[]=/usr/bin/doozer-backup run -check }", "cannot create"},
+		{"ExecStartPre", "{ argv[]=/usr/local/bin/prepare-disk }", "<nil>"},
+	} {
+		shown := map[string]string{"ReadWritePaths": disk + "/new", c.property: c.value}
+		require.Contains(t, fmt.Sprint(checkSandbox(shown, disk+"/new")), c.want)
+	}
+}

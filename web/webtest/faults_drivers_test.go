@@ -53,7 +53,7 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 		tr.saveIn(folder)
 		target := strings.TrimSpace(p.Stdout.String()) + "/?" + url.Values{
 			"dir": {tr.dir}, "copy": {tr.copy}, "file": {tr.saveClientFile()},
-			"timeout": {fmt.Sprint(cmp.Or(tr.timeout, 30*time.Second).Seconds())},
+			"timeout": {fmt.Sprint(cmp.Or(tr.timeout, time.Minute).Seconds())},
 		}.Encode() + "&call="
 		tr.t.Cleanup(func() { // otherwise the client would go on dialing ports that other tests get
 			limit := 5 * time.Minute

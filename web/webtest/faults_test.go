@@ -18,12 +18,15 @@ type faultCase struct {
 	httpOnly bool
 	lease    time.Duration // of sessions. Unless it is 0 or shortLease, the case has its own node
 	ownUser  bool
-	timeout  time.Duration // of an HTTP client's requests; by default 30 s
+	timeout  time.Duration // of an HTTP client's requests; by default a minute
 	steps    []faultStep
 }
 
 // shortLease leaves a busy machine 4.5 s for a renewal at a second node.
 const shortLease = 18 * time.Second
+
+// restartLease leaves a busy machine 42 s to restart a node and to renew there.
+const restartLease = 90 * time.Second
 
 // faultCases returns the table for all clients. goDriver defines the calls.
 func faultCases() []faultCase {
@@ -80,7 +83,7 @@ func faultCases() []faultCase {
 			call("other-held", "true")}},
 		{name: "lock/overwritten", steps: steps{
 			call("campaign", ""), overwriteLock, call("await-loss", ""), awaitFiles("boss/*")}},
-		{name: "lock/revived by a lossy recovery", lease: shortLease + 2*time.Second, steps: steps{
+		{name: "lock/revived by a lossy recovery", lease: restartLease, steps: steps{
 			call("lock-other", ""), deleteFile("other/*"), call("campaign", ""), reviveLock(call("resign", "")),
 			useFastMode, call("lock-other", ""), restartNode, awaitFiles("boss/*"), call("other-held", "true")}},
 

@@ -8,10 +8,10 @@ async function until(holds) {
   while (!holds()) await sleep(100);
 }
 
-/** Aborts a call after a moment, until it has a result. */
-async function poll(call) {
-  for (;;) {
-    const signal = AbortSignal.timeout(500);
+/** Aborts a call after a moment, until it has a result. Each attempt has `more` milliseconds more. */
+async function poll(call, more = 0) {
+  for (let ms = 500; ; ms += more) {
+    const signal = AbortSignal.timeout(ms);
     try {
       const result = await call(signal);
       if (result) return result;
@@ -46,7 +46,7 @@ async function callsOf({ file, dir, copy, timeout }) {
       await own.watch.next(); // so the stream is open
     },
     "next-change": () => nextChange(own.watch),
-    "poll-change": () => poll((signal) => nextChange(db.watch(path, { rev: own.rev + 1, signal }))),
+    "poll-change": () => poll((signal) => nextChange(db.watch(path, { rev: own.rev + 1, signal })), 50), // each attempt needs a whole handshake
     mirror: () => keep("mirror", db.mirror(path, { save: copy })),
     "await-mirror": () => until(() => own.mirror.get(path).text !== "old").then(() => own.mirror.get(path).text),
     campaign: async () => keep("office", (await session()).campaign(`${dir}boss`, "me")),

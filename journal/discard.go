@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,6 +22,8 @@ const (
 	// replacesInfix marks a snapshot that replaces all other files, which readers then ignore. It
 	// stands between the snapshot's usual name and the folder for these files, if they are kept.
 	replacesInfix = ".replaces-"
+
+	disputedName = "disputed" // see MarkDisputed
 )
 
 // discardedName returns the name for the data of a cluster up to a revision.
@@ -48,13 +51,31 @@ func (j *Journal) SaveDiscarded() (path string, err error) {
 	})
 }
 
+// MarkDisputed durably notes that the newest tree in a folder differs from the one with which its
+// node continues. The writer has to call SaveDistrusted before it changes the journal.
+func (d Disk) MarkDisputed(dir string) error {
+	return fsenv.ReplaceFile(d.FS(), filepath.Join(dir, disputedName), nil, 0o600)
+}
+
+// IsDisputed reports whether the folder has the note of MarkDisputed.
+func (j *Journal) IsDisputed() (bool, error) {
+	_, err := j.disk.FS().Stat(filepath.Join(j.dir, disputedName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// EndDispute removes the note of MarkDisputed.
+func (j *Journal) EndDispute() error { return j.disk.FS().Remove(filepath.Join(j.dir, disputedName)) }
+
 // SaveDistrusted is SaveDiscarded for a journal that may no longer count because of ExpectRev. It does
 // nothing if that snapshot exists.
 func (j *Journal) SaveDistrusted() (path string, err error) {
 	_, id := j.Cluster()
 	path = filepath.Join(j.dir, discardedName(id, j.Rev())+".snap")
 	if _, err := j.disk.FS().Stat(path); err == nil {
-		return path, nil
+		return path, j.disk.syncDir(j.dir) // an earlier call may have ended before that
 	}
 
 	a, err := j.disk.Read(j.dir)

@@ -39,6 +39,7 @@
 //   - superseded-by: the node's note that a forced quorum has superseded its cluster.
 //   - discarded-*.snap: a tree that the node has given up for another one. No reader uses it.
 //   - discarded-*: a folder with the journal's files from before that.
+//   - disputed: an empty file. The writer has to save the newest tree as discarded-*.snap.
 //   - may-bootstrap: an empty file. A node with -bootstrap-once may found an empty cluster.
 //   - ages.json: how long the tool has run, and when each snapshot appeared.
 //   - keep.less: an empty file. The journal has the lower default limits of a member's journal.

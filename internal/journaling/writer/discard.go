@@ -14,6 +14,9 @@ import (
 // few cases that package recovery allows. The node decides that, and tells its writer. A backup
 // decides by itself: see backup.go.
 
+// discardedPrefix begins the names of the snapshots and folders that a journal has set aside.
+const discardedPrefix = "discarded-"
+
 // admitOwnNode returns errOtherCluster unless the journal can follow the connected node. If the node
 // has given up the journal's tree, it saves that as a snapshot, and begins the journal again. The old
 // files move to a folder, because only they show which changes the other cluster lacks.
@@ -82,6 +85,35 @@ func (f *follower) saveDiscarded() error {
 		return fmt.Errorf("save the tree of the cluster that the journal leaves: %w", err)
 	}
 	return nil
+}
+
+// saveIfDisputed saves the journal's tree if this node or an earlier one has given it up for a
+// differing one. It can be the last right copy, so the journal must not change after an error.
+func (m *member) saveIfDisputed() error {
+	isMarked, err := m.j.IsDisputed()
+	if err != nil || (!isMarked && !m.isWrong()) {
+		return err
+	}
+	var path string
+	err = m.runLong(func() (err error) {
+		path, err = m.j.SaveDistrusted()
+		return err
+	})
+	switch {
+	case err == nil:
+		m.log.Warn("saved its differing tree; delete the file when you no longer need it", "file", path)
+	case isJournalDefect(err), m.j.Rev() == 0:
+		m.log.Warn("the journal has no complete tree to save", "err", err)
+	default:
+		if m.isWrong() {
+			err = errors.Join(err, m.j.ExpectRev(m.j.Rev()+1)) // see distrustJournal
+		}
+		return fmt.Errorf("%w: save the journal's tree, which differs from the cluster's: %w", errStopped, err)
+	}
+	if !isMarked {
+		return nil
+	}
+	return m.j.EndDispute()
 }
 
 // replaceJournal begins the journal again with a snapshot of another cluster, which may have lower

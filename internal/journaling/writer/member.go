@@ -172,6 +172,9 @@ func (m *member) followNode(ctx, work context.Context) error {
 	if err := m.prepareDisk(work); err != nil {
 		return err
 	}
+	if err := m.saveIfDisputed(); err != nil {
+		return err
+	}
 
 	if err := m.finishSupersede(work); err != nil && !isOutage(err) && work.Err() == nil {
 		m.log.Warn("cannot look for snapshots of an interrupted recovery; the newest tree is right", "err", err)
@@ -220,7 +223,7 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	}
 
 	rev := m.j.Rev()
-	if 0 < rev && rev <= m.c.JournalWrongUpTo() {
+	if m.isWrong() {
 		return 0, m.distrustJournal(ctx)
 	}
 	_, cluster := m.j.Cluster()
@@ -256,23 +259,16 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	return rev, nil
 }
 
+// isWrong reports whether the connected node has found another tree in the journal than it has now.
+func (m *member) isWrong() bool { return 0 < m.j.Rev() && m.j.Rev() <= m.c.JournalWrongUpTo() }
+
 // distrustJournal makes the journal count for no recovery until it has a later snapshot. It returns
-// an error while the node has no later revision, or the journal's tree is not saved: that can be the
-// last right copy.
+// an error while the node has no later revision.
 func (m *member) distrustJournal(ctx context.Context) error {
 	end := m.j.Rev()
-	var saved string
-	unsaved := m.runLong(func() (err error) { // first, because no later node compares a journal that does not count
-		saved, err = m.j.SaveDistrusted()
-		return err
-	})
 	if err := m.j.ExpectRev(end + 1); err != nil {
 		return err
 	}
-	if unsaved != nil && !isJournalDefect(unsaved) {
-		return fmt.Errorf("%w: save the journal's tree, which differs from the cluster's: %w", errStopped, unsaved)
-	}
-
 	rev, err := m.clusterRev(ctx)
 	if err != nil {
 		return err
@@ -281,7 +277,7 @@ func (m *member) distrustJournal(ctx context.Context) error {
 		return fmt.Errorf("the journal differs from the cluster, and waits for a revision after %d", end)
 	}
 	m.log.Warn("the node has found another tree in the journal than the cluster has; it begins again with a snapshot",
-		"has", end, "saved", saved, "err", unsaved)
+		"has", end)
 	return nil
 }
 

@@ -29,6 +29,7 @@ type layout struct {
 	follower       bool // there is one
 	followerAlone  bool // it has -a without -members
 	founderAlone   bool // the first node has no -a; the cluster begins with it, and gets slots for the others
+	bootstrapOnce  bool // -bootstrap-once
 	fast           bool // -fast-writes
 	shortTimeout   bool // -timeout is shorter than many faults, and not a minute
 	shortHistory   bool // it holds some seconds of the load
@@ -72,16 +73,17 @@ func (l layout) seeds() (addrs []string) {
 // nodeConfig returns the settings of the node on a host, with the defaults of doozerd.
 func (l layout) nodeConfig(name rune) peer.Config {
 	cfg := peer.Config{
-		Addr:         addrOf(name),
-		Attach:       l.seeds(),
-		Members:      l.members,
-		Recover:      journalDir,
-		FastWrites:   l.fast,
-		Drain:        10 * time.Second,
-		History:      360_000,
-		HistoryBytes: 256 << 20,
-		MaxBytes:     1e9,
-		MaxBytesFits: true,
+		Addr:          addrOf(name),
+		Attach:        l.seeds(),
+		Members:       l.members,
+		Recover:       journalDir,
+		BootstrapOnce: l.bootstrapOnce,
+		FastWrites:    l.fast,
+		Drain:         10 * time.Second,
+		History:       360_000,
+		HistoryBytes:  256 << 20,
+		MaxBytes:      1e9,
+		MaxBytesFits:  true,
 	}
 	if l.shortTimeout {
 		cfg.Timeout = 3 * time.Second

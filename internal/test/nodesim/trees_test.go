@@ -2,11 +2,13 @@ package nodesim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/difflog"
+	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto"
 )
@@ -76,6 +79,24 @@ func TestDifferingTree(t *testing.T) {
 			time.Sleep(time.Second)
 			c.expectReports("abc", "", "")
 		},
+		"destroys no tree on a full disk": func(c flipped) {
+			c.refuseFile('b', "disputed", syscall.ENOSPC)
+			c.doSteps(kill.on("b"), cutLink.on("bc"), start.on("b"), seconds(12))
+			why := c.hosts['b'].lastProblem()
+			c.expect(strings.Contains(why, "cannot note that its tree differs"), "b does not wait for its disk: "+why)
+
+			// The next node finds a journal that does not count, so it compares nothing.
+			c.refuseFile('b', "discarded-", syscall.ENOSPC)
+			c.doSteps(seconds(5), cutPower.on("b"), heal.on("b"), expectWhole.on(""))
+			c.expectSavedTree('b')
+			_, err := c.hosts['b'].disk.Start().Stat(journalDir + "/disputed")
+			c.expect(errors.Is(err, os.ErrNotExist), "the tree stays disputed")
+		},
+		"wins at a node without write access": func(c flipped) {
+			c.refuseFile('b', "disputed", syscall.EROFS)
+			c.doSteps(kill.on("b"), cutLink.on("bc"), start.on("b"), seconds(12))
+			c.expectSavedTree('b')
+		},
 		"in the newest journal stops no recovery": func(c flipped) {
 			c.doSteps(pauseJournal.on("b"), mark.on(""), cutPower.on("abc"), forgeJournal.on("a"), start.on("ab"),
 				expectServing.on("ab"))
@@ -111,6 +132,16 @@ func runFlipped(t *testing.T, script func(flipped)) {
 	c.expect(difflog.Find(c.log.String()) != "", "no log has the difference")
 }
 
+// refuseFile lets the disk of a host fail to create the files with some text in their names.
+func (c flipped) refuseFile(host rune, text string, err error) {
+	c.hosts[host].disk.Intercept(func(call memdisk.Call) error {
+		if call.Op == memdisk.Create && strings.Contains(call.Path, text) {
+			return err
+		}
+		return nil
+	})
+}
+
 func (c flipped) expectValue(hosts, want string) {
 	c.t.Helper()
 	for _, name := range hosts {
@@ -141,8 +172,8 @@ func (c flipped) expectReports(hosts, odd, unconfirmed string) {
 
 func (c flipped) expectSavedTree(name rune) {
 	c.t.Helper()
-	saved := matches(c.log.String(), string(name)+`/journal .* saved=(\S*discarded-\S+)`)
-	c.expect(len(saved) > 0, "a tree is not saved")
+	saved := matches(c.log.String(), string(name)+`/journal .* file=(\S*discarded-\S+)`)
+	c.expect(len(slices.Compact(saved)) == 1, fmt.Sprint("want one saved tree, got ", saved))
 	c.must(c.hosts[name].withJournal(func(d journal.Disk, _ *journal.Archive) error {
 		b, err := d.FS().ReadFile(saved[0])
 		c.must(err)

@@ -191,7 +191,7 @@ func (s *seeker) noteFounding(err error) {
 
 // offeredBy returns the tree that a node offers, which may be this one.
 func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.Store, err error) {
-	me, own := s.me.Load(), s.ownTree()
+	me, own := s.me.Load(), s.ownTree(ctx)
 	if from.ID == me.ID {
 		return own.st, nil
 	}

@@ -3,11 +3,15 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
@@ -25,16 +29,36 @@ type ownTree struct {
 	release  func()       // drops all other references to st
 	findings *Findings    // of the node; set if st is
 	dispute  *dispute     // of the node; set if st is
+	disk     journal.Disk // with the journal
 	yields   bool         // it gives way to a tree that differs
 }
 
-// giveUp logs why the node copies all files, and frees the memory of its own tree for them.
-func (own *ownTree) giveUp(log *slog.Logger, why string) {
-	if own.st != nil {
-		logWholeCopy(log, why)
-		own.st = nil
-		own.release()
+// giveUp logs why the node copies all files, and frees the memory of its own tree for them. After
+// an error the node keeps that tree, and must not copy another one.
+func (own *ownTree) giveUp(cfg *Config, why string) error {
+	if err := own.markIfDisputed(cfg); err != nil || own.st == nil {
+		return err
 	}
+	logWholeCopy(cfg.Log, why)
+	own.st = nil
+	own.release()
+	return nil
+}
+
+// markIfDisputed ensures that the journal's writer saves a tree that may be the last right copy.
+// Findings.WrongUpTo tells it too, but ends with this process.
+func (own *ownTree) markIfDisputed(cfg *Config) error {
+	if cfg.Recover == "" || own.dispute == nil || !own.dispute.isOpen() {
+		return nil
+	}
+	switch err := own.disk.MarkDisputed(cfg.Recover); {
+	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission): // a node can run without write access
+		cfg.Log.Warn("may not note that its tree differs; do not restart it before its journal has saved that tree",
+			"err", err)
+	case err != nil:
+		return fmt.Errorf("its disk: cannot note that its tree differs: %w", err)
+	}
+	return nil
 }
 
 func logWholeCopy(log *slog.Logger, why string) { log.Info("copies the whole tree", "why", why) }
@@ -73,22 +97,30 @@ func (own *ownTree) fetch(
 			undoes = t.Undoes(own.st)
 			return t.Replay(cfg.Limits, own.st)
 		}
-		own.giveUp(cfg.Log, t.WhyWhole())
+		if err := own.giveUp(cfg, t.WhyWhole()); err != nil {
+			return nil, err
+		}
 		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
+	}
+	fetchWhole := func(why error) error {
+		if err := own.giveUp(cfg, why.Error()); err != nil {
+			return err
+		}
+		return fetchFrom(nil, build)
 	}
 
 	err := fetchFrom(own.st, build)
 	switch {
 	case errors.Is(err, snapshot.ErrWrongBase):
-		cfg.Log.Warn("the journal differs from the tree of another node", "addr", addr, "err", err)
+		if !own.dispute.has(addr) {
+			cfg.Log.Warn("the journal differs from the tree of another node", "addr", addr, "err", err)
+		}
 		own.dispute.note(addr, rev, own.st.View())
 		if own.yields {
-			own.giveUp(cfg.Log, snapshot.ErrWrongBase.Error())
-			err = fetchFrom(nil, build)
+			err = fetchWhole(snapshot.ErrWrongBase)
 		}
 	case err != nil && undoes:
-		own.giveUp(cfg.Log, err.Error())
-		err = fetchFrom(nil, build)
+		err = fetchWhole(err)
 	}
 	if err == nil && isWhole {
 		own.noteReplaced(cfg.Log)
@@ -112,8 +144,8 @@ func (own *ownTree) noteReplaced(log *slog.Logger) {
 }
 
 // ownTree returns the tree that this node offers, if it has read one.
-func (s *seeker) ownTree() *ownTree {
-	own := &ownTree{release: s.releaseOffer, findings: &s.findings, dispute: &s.dispute}
+func (s *seeker) ownTree(ctx context.Context) *ownTree {
+	own := &ownTree{release: s.releaseOffer, findings: &s.findings, dispute: &s.dispute, disk: journal.DiskOf(ctx)}
 	if o := s.reader.current; o != nil {
 		own.st = o.tree
 	}

@@ -83,7 +83,7 @@ func (b *backup) findOpenLoss(losses []loss) (proto.Loss, error) {
 	}
 	for _, l := range slices.Backward(losses) {
 		for _, e := range slices.Backward(entries) {
-			if strings.HasPrefix(e.Name(), "discarded-"+l.Cluster+"-") {
+			if strings.HasPrefix(e.Name(), discardedPrefix+l.Cluster+"-") {
 				path, err := filepath.Abs(filepath.Join(b.dir, e.Name()))
 				return proto.Loss{Backup: b.cfg.Report, Rev: l.Rev, Snapshot: path}, err
 			}

@@ -37,7 +37,7 @@ func (m *member) measureRoom() {
 	if err != nil || size == 0 {
 		return
 	}
-	if own, err := m.folderBytes(); err == nil {
+	if own, _, err := m.folderBytes(); err == nil {
 		m.saved.setRoom(m.gauge.add(roomFor(free + own - m.reserved())))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,6 +30,8 @@ type disk struct {
 	history    int64 // files of the journal that only the past needs
 	snapshot   int64 // the newest snapshot
 	changes    int64 // the segments after it
+
+	hasDiscarded bool // the folder has discarded trees
 }
 
 // measureDisk returns the state of the file system with a journal.
@@ -38,13 +41,13 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 		return disk{}, err
 	}
 
-	own, err := f.folderBytes()
+	own, hasDiscarded, err := f.folderBytes()
 	if err != nil {
 		return disk{}, err
 	}
 
 	reserved := f.reserved()
-	d := disk{size: size, free: free, usable: free + own - reserved, reserved: reserved}
+	d := disk{size: size, free: free, usable: free + own - reserved, reserved: reserved, hasDiscarded: hasDiscarded}
 	var newest journal.Snapshot
 	if n := len(a.Snapshots); n > 0 {
 		newest = a.Snapshots[n-1]
@@ -55,14 +58,17 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 }
 
 // folderBytes returns the size of all files of the journal, including an unfinished snapshot.
-func (f *follower) folderBytes() (n int64, err error) {
+// Discarded trees count like the files of other programs, because only an operator frees their space.
+func (f *follower) folderBytes() (n int64, hasDiscarded bool, err error) {
 	entries, err := f.storage.FS().ReadDir(f.dir)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // otherwise it was removed meanwhile
+		if strings.HasPrefix(e.Name(), discardedPrefix) {
+			hasDiscarded = true
+		} else if info, err := e.Info(); err == nil { // otherwise it was removed meanwhile
 			n += info.Size()
 		}
 	}
-	return n, err
+	return n, hasDiscarded, err
 }
 
 // readDisk opens the journal, and measures its disk.
@@ -121,15 +127,20 @@ func (d disk) warning(member bool) error {
 	if d.size == 0 {
 		return nil
 	}
+	var hint string
+	if d.hasDiscarded {
+		hint = "; move " + discardedPrefix + "* out of the directory first, since no limit prunes it"
+	}
+
 	margin := min(d.size/16, maxMargin)
 	if !member && d.free < max(d.snapshot, margin) {
-		return fmt.Errorf("the disk is nearly full: %s are free, and the next snapshot takes about %s: free some space, or keep less (-keep-size)",
-			quantity.FormatSize(d.free), quantity.FormatSize(d.snapshot))
+		return fmt.Errorf("the disk is nearly full: %s are free, and the next snapshot takes about %s: free some space, or keep less (-keep-size)%s",
+			quantity.FormatSize(d.free), quantity.FormatSize(d.snapshot), hint)
 	}
 
 	if member && (d.usable < 3*d.snapshot || d.usable-d.needed() < margin) {
-		return fmt.Errorf("the disk is nearly full: a tree of %s needs twice its size, and the journal can use %s: make the disk larger, or delete files from the tree",
-			quantity.FormatSize(d.snapshot), quantity.FormatSize(d.usable))
+		return fmt.Errorf("the disk is nearly full: a tree of %s needs twice its size, and the journal can use %s: make the disk larger, or delete files from the tree%s",
+			quantity.FormatSize(d.snapshot), quantity.FormatSize(d.usable), hint)
 	}
 	return nil
 }

@@ -1,6 +1,8 @@
 package writer
 
 import (
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -123,4 +125,20 @@ func TestMakeRoom(t *testing.T) {
 	latest, err := journal.LoadLatest(dir)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(120), latest.Head.Rev)
+}
+
+func TestDiscardedTreeIsNoRoom(t *testing.T) {
+	dir := t.TempDir()
+	assert.Equal(t, nil, testjournal.Make(dir, false))
+	assert.Equal(t, nil, os.WriteFile(dir+"/discarded-A-1.snap", make([]byte, mb), 0o600))
+	f := quietFollower(t, memberConfig(dir, ""))
+	defer f.j.Close()
+	_, d, err := f.readDisk()
+	assert.Equal(t, nil, err)
+	assert.T(t, d.usable-d.free < mb, d)
+
+	d.free, d.usable = 0, 0
+	for _, member := range []bool{false, true} {
+		assert.T(t, strings.Contains(d.warning(member).Error(), "move discarded-*"), member)
+	}
 }

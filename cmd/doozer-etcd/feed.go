@@ -36,6 +36,8 @@ type feed struct {
 	memory *feedMemory
 	older  *semaphore.Weighted // for watches that read older changes from the cluster: see feedMemory.runCount
 
+	prepare func(context.Context) error // is called before the feed reads its floor; can be nil
+
 	mu     sync.Mutex // also protects the fields of watch that say so
 	index  watchIndex
 	asking map[*watchStream]struct{} // whose clients asked for their progress
@@ -175,6 +177,11 @@ func (run *feedRun) announce(err error) {
 }
 
 func (f *feed) follow(ctx context.Context, run *feedRun) error {
+	if f.prepare != nil {
+		if err := f.prepare(ctx); err != nil {
+			return err
+		}
+	}
 	is, err := f.keys.latest(ctx).state()
 	if err != nil {
 		return err

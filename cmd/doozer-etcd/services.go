@@ -63,6 +63,7 @@ func (s *server) newServices(c *client.Client, user string) *services {
 		feed:          newFeed(keys, s.memory),
 		progressEvery: cmp.Or(s.opt.progressEvery, defaultProgressEvery),
 	}
+	watches.feed.prepare = s.keys.markDeletions
 
 	of := &services{byName: make(map[string]any), watches: watches, etcd: clientv3.NewCtxClient(context.Background())}
 	of.etcd.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), of.etcd)

@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"iter"
 	"strconv"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -25,7 +26,8 @@ type keyStore struct {
 	cluster uint64         // its ID for etcd's clients
 	imports *client.Mirror // of the file that exists while an import is in progress; nil for the import itself
 
-	hasRules bool // client is that of a user, so some keys may be hidden
+	hasRules bool        // client is that of a user, so some keys may be hidden
+	isMarked atomic.Bool // markDeletions has succeeded
 }
 
 // open prepares the cluster for keys, and reads what the store needs to know.
@@ -69,32 +71,47 @@ func (s *keyStore) prepare(ctx context.Context) error {
 		}
 	}
 
-	err = s.markDeletions(ctx)
-	if errors.Is(err, client.ErrRevMismatch) || errors.Is(err, client.ErrPermission) { // another doozer-etcd does it
-		return nil
-	}
-	return err
+	return s.markDeletions(ctx)
 }
 
 // markDeletions makes the cluster keep the revision of the latest deletion of a key, unless it does
-// already. Nodes that have copied the tree lack its history. They would return an earlier revision
-// than other nodes after the deletion of the newest key.
+// already. Without it, a deletion that has left a node's history no longer counts as a change, and
+// watches would miss it. Nodes up to 1.3.0 refuse that to a user with rules, and all nodes to a
+// reader. The next call then tries again.
 func (s *keyStore) markDeletions(ctx context.Context) error {
-	mark := ctl.DeletionMark(string(s.dir))
-	if _, rev, err := s.client.Get(ctx, mark); err != nil || rev != client.Missing {
+	if s.isMarked.Load() {
+		return nil
+	}
+	_, rev, err := s.client.Get(ctx, ctl.DeletionMark(string(s.dir)))
+	if (err == nil && rev == client.Missing) || errors.Is(err, client.ErrPermission) { // users may only create it
+		err = s.createMark(ctx)
+	}
+	switch {
+	case err == nil, errors.Is(err, client.ErrRevMismatch):
+		s.isMarked.Store(true)
+	case !errors.Is(err, client.ErrPermission):
 		return err
 	}
+	return nil
+}
 
+// createMark creates the deletion mark. If the directory shows any trace of keys, that counts as a
+// deletion, because it stands for all earlier ones.
+func (s *keyStore) createMark(ctx context.Context) error {
 	_, rev, err := s.client.Stat(ctx, string(s.dir))
+	if err != nil {
+		return err
+	}
+	is, err := s.latest(ctx).state() // it includes hidden keys
 	if err != nil {
 		return err
 	}
 
 	var value []byte
-	if rev == client.Missing {
+	if rev == client.Missing && is.Changed == noChange {
 		value = []byte(ctl.NoDeletion) // so that the first revision is 1, as in an etcd without keys
 	}
-	_, err = s.client.Set(ctx, mark, client.Missing, value)
+	_, err = s.client.Set(ctx, ctl.DeletionMark(string(s.dir)), client.Missing, value)
 	return err
 }
 

@@ -122,6 +122,12 @@ func (w *watch) sendByKeys(from, floor int64, late error) error {
 
 // provenChanges is changesByKeys, unless the client may have seen a change that the cluster lacks.
 func (w *watch) provenChanges(v *view, from, floor int64) (changes []*change, ok bool, err error) {
+	if floor == noChange && from > noChange+1 { // the client may have seen keys from before the mark
+		mark, err := w.gateway.latest(w.ctx).file(ctl.DeletionMark(string(w.dir)))
+		if err != nil || mark.Created == 0 || mark.Created >= from {
+			return nil, false, err
+		}
+	}
 	if from != floor { // that is a change which the cluster has, so the client has seen none that was dropped
 		if kept, err := v.keptAllSince(from, floor); !kept || from > floor {
 			return nil, kept, err

@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"net"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -68,7 +70,8 @@ func watchWithoutHistory(t *testing.T, files ...store.File) (*watch, *refusingNo
 	c, err := client.Dial(ctx, l.Addr().String())
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
-	stream := &watchStream{watchServer: &watchServer{keyStore: &keyStore{client: c, dir: "/etcd"}}, ctx: ctx}
+	keys := &keyStore{client: c, dir: "/etcd"}
+	stream := &watchStream{watchServer: &watchServer{keyStore: keys, gateway: keys}, ctx: ctx}
 	return &watch{watchStream: stream, q: new(pb.WatchCreateRequest), keys: rangeOf([]byte("/barrier"), nil)}, node
 }
 
@@ -254,36 +257,71 @@ func TestUserWatchesFromBeforeFirstKey(t *testing.T) {
 	assert.Equal(t, put.Header.Revision, a.Events[0].Kv.ModRevision)
 }
 
-// A gateway that runs as a user creates no deletion mark, so a deleted key leaves no trace. That the
-// history begins with an empty directory is then no proof, even if the mark was added in between.
+// A client has seen a key whose deletion has left the history. The directory gets its deletion mark
+// before or after that.
 func TestWatchFromBeforeForgottenDeletion(t *testing.T) {
 	t.Parallel()
-	ctx := patientContext(t)
 	_, node := startNodeIn(t,
 		append(os.Environ(), "DOOZER_RWSECRET="+rootSecret, "DOOZER_ROSECRET=the secret for reads"), "-hist", "100")
-	admin, err := client.Config{Secret: rootSecret}.Dial(ctx, node)
+	admin, err := client.Config{Secret: rootSecret}.Dial(patientContext(t), node)
 	assert.Equal(t, nil, err)
 	defer admin.Close()
 	secret, err := rights.NewSecret("1", parentSecret)
 	assert.Equal(t, nil, err)
-	_, err = admin.Set(ctx, rights.FilePath("gateway"), client.Missing, []byte(secret.String()+"\nwrite /etcd/**\n"))
-	assert.Equal(t, nil, err)
 
-	uri := "doozer:?ca=" + node + "&sk="
-	asUser := dialClient(t, startServer(t, uri+"gateway:"+parentSecret))
-	for _, op := range []clientv3.Op{clientv3.OpPut("/a", ""), clientv3.OpDelete("/a")} {
-		_, err := asUser.Do(ctx, op)
-		assert.Equal(t, nil, err)
-	}
-	asAdmin := dialClient(t, startServer(t, uri+strings.ReplaceAll(rootSecret, " ", "%20")))
-	trimHistory(t, admin)
-	_, err = asUser.Put(ctx, "/b", "")
-	assert.Equal(t, nil, err)
+	user, root := "gateway:"+parentSecret, strings.ReplaceAll(rootSecret, " ", "%20")
+	for name, c := range map[string]struct {
+		secret, firstRight string
+		startsFirst        bool
+		keys               []string // the first one is deleted
+	}{
+		"user-first":       {user, "write", true, []string{"/a", "/b"}},
+		"user-later":       {user, "write", false, []string{"/a", "/b"}},
+		"user-refused":     {user, "read", true, []string{"/a", "/b"}},
+		"user-later-empty": {user, "write", false, []string{"/a"}},
+		"root-later-empty": {root, "write", false, []string{"/a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, dir := patientContext(t), keyDir("/"+name)
+			set := func(path, value string) int64 {
+				rev, err := admin.Set(ctx, path, client.Clobber, []byte(value))
+				assert.Equal(t, nil, err)
+				return rev
+			}
+			allow := func(right string) { set(rights.FilePath("gateway"), fmt.Sprintf("%v\n%s %s/**", secret, right, dir)) }
+			gateway := sync.OnceValue(func() *clientv3.Client {
+				addr, _ := startWith(t, "doozer:?ca="+node+"&sk="+c.secret, &options{dir: string(dir)})
+				return dialClient(t, addr)
+			})
+			allow(c.firstRight)
+			if c.startsFirst {
+				gateway()
+			}
 
-	for name, c := range map[string]*clientv3.Client{"a user": asUser, "an administrator": asAdmin} {
-		a := <-c.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithRev(noChange+1))
-		if a.CompactRevision == 0 || len(a.Events) > 0 {
-			t.Errorf("the gateway of %s sends %v and the error %v, want a compaction", name, a.Events, a.Err())
-		}
+			var seen int64
+			for _, key := range c.keys {
+				seen = set(dir.path(key), "")
+			}
+			assert.Equal(t, nil, admin.Del(ctx, dir.path(c.keys[0]), client.Clobber))
+			allow("write")
+			trimHistory(t, admin)
+			watchAfter := func(rev int64) clientv3.WatchChan {
+				return gateway().Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithRev(rev+1))
+			}
+			resumed := watchAfter(seen)
+			list, err := gateway().Get(ctx, "/", clientv3.WithPrefix())
+			assert.Equal(t, nil, err)
+			trimHistory(t, admin)
+			fresh := watchAfter(list.Header.Revision)
+			set(dir.path("/c"), "")
+
+			a := <-resumed
+			assert.T(t, a.CompactRevision > 0 && len(a.Events) == 0, "want a compaction, got", a.Events, a.Err())
+			a = <-fresh
+			assert.T(t, len(a.Events) == 1, "want a watch from a new list to work, got", a.Err())
+			if len(c.keys) > 1 {
+				assert.NotEqual(t, int64(0), (<-watchAfter(noChange)).CompactRevision)
+			}
+		})
 	}
 }

@@ -3,7 +3,10 @@ package rights
 import (
 	"cmp"
 	"errors"
+	"path"
+	"strings"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -85,12 +88,25 @@ func (u *User) mayStep(s *store.Step) bool {
 		ok, _ = u.May(Read, s.Path)
 	case store.Set, store.Del:
 		ok, _ = u.May(Write, s.Path)
+		ok = ok || u.mayCreateMark(s)
 	case store.CompareRange:
 		ok = u.extentIn(Read, s.Range()) == Everywhere
 	case store.DelRange:
 		ok = u.extentIn(Write, s.Range()) == Everywhere
 	}
 	return ok
+}
+
+// mayCreateMark reports whether a step creates the ctl.DeletionMark of a directory in which the user
+// may write a file. Without it, watches of etcd's API could miss that user's deletions. Other users
+// rely on the mark too, so none may change it, or put a directory in its place.
+func (u *User) mayCreateMark(s *store.Step) bool {
+	parent, name := path.Split(s.Path)
+	dir := path.Clean(strings.TrimPrefix(parent, ctl.Deletions))
+	isMark := s.Path == ctl.DeletionMark(dir) && path.IsAbs(dir) && !ctl.Contains(dir)
+	blocksOther := strings.Contains(parent, "/"+name+"/")
+	creates := s.Kind == store.Set && s.Rev == store.Missing && (len(s.Value) == 0 || string(s.Value) == ctl.NoDeletion)
+	return isMark && !blocksOther && creates && u.extentBy(store.Glob.DirectlyIn, Write, store.Range{Dir: dir}) != Nowhere
 }
 
 // Guard returns the mutation to propose, after Decide has allowed it.

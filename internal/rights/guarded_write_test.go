@@ -154,3 +154,28 @@ func TestSessionsHaveOwners(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, NewGuardedWrite(l).Decide(b.st.View(), m))
 }
+
+func TestUserMayOnlyCreateDeletionMarks(t *testing.T) {
+	u := newTable(t).login("read /**\nwrite /a/**\nwrite /b/app*\nwrite /c/d/**").User()
+	for dir, want := range map[string]bool{
+		"/a": true, "/a/x": true, "/b": true, "/c/d": true,
+		"/": false, "/c": false, "/other": false, "/a/-": false, "a": false, ctl.Links + "/a": false,
+	} {
+		for _, value := range []string{"", ctl.NoDeletion} {
+			s := store.Step{Kind: store.Set, Path: ctl.DeletionMark(dir), Value: []byte(value)}
+			assert.Equal(t, want, u.mayStep(&s), dir)
+		}
+	}
+
+	mark := ctl.DeletionMark("/a")
+	for _, s := range []store.Step{
+		{Kind: store.Set, Path: mark, Rev: store.Clobber},
+		{Kind: store.Set, Path: mark, Rev: 5},
+		{Kind: store.Set, Path: mark, Value: []byte("other")},
+		{Kind: store.Set, Path: ctl.Deletions + "/a/x"},
+		{Kind: store.Del, Path: mark},
+		{Kind: store.Check, Path: mark},
+	} {
+		assert.T(t, !u.mayStep(&s), s)
+	}
+}

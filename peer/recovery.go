@@ -136,10 +136,13 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 	if asker.Tree != "" && asker.Tree != recovery.ClusterOf(v) || len(n.contacts.listConflicts()) > 0 {
 		state.Written, state.Files = recovery.WrittenIn(n.st.View()), recovery.FilesIn(v)
 	}
+	trees := n.trees.Status()
 	return &proto.Offer{
 		Quorum: quorum && !n.isFounding(), Member: member, Highest: recovery.HighestIn(n.st.View()),
 		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), Declares: true, RaiseAbove: recovery.RaiseAbove(v),
 		Known: slices.Concat([]string{n.me.Addr}, bootstrap.RegisteredAddrs(v), slices.Collect(maps.Keys(n.contacts.current()))),
+
+		TreesDiffer: len(trees.Odd) > 0 || len(trees.Disputed) > 0,
 	}
 }
 

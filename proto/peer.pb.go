@@ -517,6 +517,7 @@ type Offer struct {
 	Declares      bool                   `protobuf:"varint,9,opt,name=declares,proto3" json:"declares,omitempty"`                            // the sender knows Decision.supersede and Decision.overrule
 	AwaitsData    bool                   `protobuf:"varint,10,opt,name=awaits_data,json=awaitsData,proto3" json:"awaits_data,omitempty"`     // no empty cluster may be founded with the sender
 	RaiseAbove    int64                  `protobuf:"varint,11,opt,name=raise_above,json=raiseAbove,proto3" json:"raise_above,omitempty"`     // the sender's cluster has yet to pass this revision, by Decision.raise; 0: none
+	TreesDiffer   bool                   `protobuf:"varint,12,opt,name=trees_differ,json=treesDiffer,proto3" json:"trees_differ,omitempty"`  // the sender knows of running nodes in its cluster whose trees differ
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -626,6 +627,13 @@ func (x *Offer) GetRaiseAbove() int64 {
 		return x.RaiseAbove
 	}
 	return 0
+}
+
+func (x *Offer) GetTreesDiffer() bool {
+	if x != nil {
+		return x.TreesDiffer
+	}
+	return false
 }
 
 // TreeState identifies a state of the tree. package recovery explains the fields.
@@ -1641,7 +1649,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x03R\x03rev\x12\x1a\n" +
-	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\xc6\x02\n" +
+	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\xe9\x02\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +
@@ -1657,7 +1665,8 @@ const file_peer_proto_rawDesc = "" +
 	" \x01(\bR\n" +
 	"awaitsData\x12\x1f\n" +
 	"\vraise_above\x18\v \x01(\x03R\n" +
-	"raiseAbove\"\xca\x02\n" +
+	"raiseAbove\x12!\n" +
+	"\ftrees_differ\x18\f \x01(\bR\vtreesDiffer\"\xca\x02\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +

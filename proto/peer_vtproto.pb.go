@@ -478,6 +478,16 @@ func (m *Offer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TreesDiffer {
+		i--
+		if m.TreesDiffer {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x60
+	}
 	if m.RaiseAbove != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RaiseAbove))
 		i--
@@ -1665,6 +1675,9 @@ func (m *Offer) SizeVT() (n int) {
 	}
 	if m.RaiseAbove != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.RaiseAbove))
+	}
+	if m.TreesDiffer {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n

@@ -135,8 +135,9 @@ func (op Operator) RaiseRevisions(ctx context.Context) error {
 
 	plan := fmt.Sprintf("The cluster %s is at revision %d, and the other side of a split brain has used %d.\n"+
 		"The members will recover it above that. Clients wait while they read their journals.\n"+
-		"If that takes more than about half a session lease, holders give up their locks.\n"+
-		"No write is lost. Files keep their revisions, and locks their tokens.\n",
+		"If that takes about half a session lease, clients give up their locks and sessions.\n"+
+		"To prevent that with a large tree, see doozer help doc/recover.md#raise-the-revisions\n"+
+		"No write is lost. Files keep their revisions, and the holders of locks their tokens.\n",
 		s.own.State.Cluster, s.own.State.Rev, s.own.RaiseAbove)
 	if err := op.confirmPlan(s, plan, nodes); err != nil {
 		return err

@@ -143,7 +143,7 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 		if w.Offer != nil {
 			r.State, r.Highest = handshake.DecodeState(w.Offer.State), w.Offer.Highest
 			r.Quorum, r.Member, r.RaiseAbove = w.Offer.Quorum, w.Offer.Member, w.Offer.RaiseAbove
-			r.SupersededBy = ctl.ParseLine(w.Offer.SupersededBy)
+			r.SupersededBy, r.TreesDiffer = ctl.ParseLine(w.Offer.SupersededBy), w.Offer.TreesDiffer
 			if w.Offer.Time != 0 {
 				r.Time = time.Unix(0, w.Offer.Time)
 			}

@@ -239,6 +239,9 @@
 // An operator's command causes such a recovery: the members give up their trees, and take none of the
 // same cluster while the command lasts. For the rules above that is a restart of these members, so it
 // needs no further argument. The command refuses the fast mode, where a recovery can lose writes.
+// It also refuses while trees differ, since a recovery takes the newest one, right or wrong.
+//
+// Files keep their revisions, also those in the queue of a lock: see ctl.TokenFloor.
 //
 // # Progress
 //

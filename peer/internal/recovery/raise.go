@@ -45,6 +45,7 @@ func NeedsNote(v store.View, rev int64) bool { return IsOn(v) && rev > HighestIn
 // enough. It returns an error unless these nodes can recover the cluster at once, and without a loss.
 func PlanRaise(own Reply, replies []Reply) (nodes []Reply, err error) {
 	rival := slices.IndexFunc(replies, func(r Reply) bool { return r.Journal != "" && InConflict(own, r) })
+	witness := slices.IndexFunc(replies, func(r Reply) bool { return r.TreesDiffer && r.State.Cluster == own.State.Cluster })
 	switch {
 	case !own.Quorum:
 		return nil, fmt.Errorf("the node at %s does not serve with quorum: see doozer status", own.Addr)
@@ -52,6 +53,9 @@ func PlanRaise(own Reply, replies []Reply) (nodes []Reply, err error) {
 		return nil, fmt.Errorf("%s still has the data of another cluster: settle that first", replies[rival].Addr)
 	case own.RaiseAbove == 0:
 		return nil, nil
+	case witness >= 0:
+		return nil, fmt.Errorf("%s reports that the trees differ, and a recovery could spread the wrong one: "+
+			"first follow doozer help doc/recover.md#the-trees-differ", replies[witness].Addr)
 	case own.State.Fast:
 		return nil, errors.New("a recovery can lose writes in the fast mode: first run doozer put " + ctl.Durable + " true")
 	}

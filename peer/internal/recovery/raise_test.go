@@ -15,6 +15,7 @@ func TestPlanRaise(t *testing.T) {
 		"0 <nil>":           func(r []Reply) { r[0].RaiseAbove = 0 },
 		"needs a quorum":    func(r []Reply) { r[1].RaiseAbove, r[2] = 0, Reply{} },
 		"does not serve":    func(r []Reply) { r[0].Quorum = false },
+		"the trees differ":  func(r []Reply) { r[2].TreesDiffer = true },
 		"in the fast mode":  func(r []Reply) { r[0].State.Fast = true },
 		"settle that first": func(r []Reply) { r[2].State.Root, r[2].State.Cluster = "X", "X" },
 	} {

@@ -134,6 +134,7 @@ type Reply struct {
 
 	SupersededBy lineage.Line // of the cluster for which the node has stopped; nil: none
 	RaiseAbove   int64        // of its tree: see the function of this name. Older releases send none
+	TreesDiffer  bool         // it knows of running nodes in its cluster whose trees differ
 
 	// Only in the reply of a node to itself.
 	Decision Decision

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/client/internal/reconnect"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // Errors of locks.
@@ -42,6 +43,7 @@ type Lock struct {
 
 // Lock waits for the lock at path. The session holds it until Unlock, or until the session ends or
 // is in doubt. A session in doubt keeps its place in the queue. ctx limits only the wait.
+// After a forced quorum or a split brain it queues again, to get a higher token.
 //
 // path is a directory that is used for this lock only. After an error the session does not keep its
 // place in the queue: its file is deleted in the background, or with the session. The error is
@@ -81,16 +83,9 @@ func (s *Session) acquireLock(
 ) (*Lock, error) {
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
-	var l *Lock
-	p, err := s.enqueue(ctx, path, value)
-	if err == nil {
-		err = wait(p, ctx)
-		if err == nil {
-			l, err = p.awaitGrant(ctx)
-		}
-		if err != nil {
-			_ = p.deleteFile(ctx) // otherwise it is deleted in the background
-		}
+	l, err := s.queueForLock(ctx, path, value, wait)
+	for errors.Is(err, errLowToken) {
+		l, err = s.queueForLock(ctx, path, value, wait)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, s.endReasonOr(ctx, err))
@@ -104,9 +99,56 @@ func (s *Session) acquireLock(
 	return l, nil
 }
 
+// queueForLock is one attempt of acquireLock. After an error, the session leaves the queue.
+func (s *Session) queueForLock(
+	ctx context.Context,
+	path string,
+	value []byte,
+	wait func(*queueEntry, context.Context) error,
+) (l *Lock, err error) {
+	p, err := s.enqueue(ctx, path, value)
+	if err != nil {
+		return nil, err
+	}
+	if err = wait(p, ctx); err == nil {
+		l, err = p.awaitGrant(ctx)
+	}
+	if err != nil {
+		_ = p.deleteFile(ctx) // otherwise it is deleted in the background
+	}
+	return l, err
+}
+
+var errLowToken = errors.New("the other side of a split brain may have granted a higher token")
+
+// checkToken returns errLowToken unless the entry is above ctl.TokenFloor. Only an entry from before
+// a recovery costs requests.
+func (p *queueEntry) checkToken(ctx context.Context) error {
+	c := p.session.client
+	_, first := c.conns.currentCluster().getID()
+	if p.file.Rev >= first {
+		return nil
+	}
+	line, _, err := c.Get(ctx, ctl.Line)
+	var above []byte
+	if err == nil {
+		above, _, err = c.Get(ctx, ctl.Above)
+	}
+	if err != nil && !errors.Is(err, ErrPermission) { // older releases hide these files from users
+		return err
+	}
+	if p.file.Rev <= ctl.TokenFloor(first, line, above) {
+		return errLowToken
+	}
+	return nil
+}
+
 // awaitGrant returns the lock for an entry that is the first, once its session is alive.
 func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 	for {
+		if err := retry(ctx, isTransient, func() error { return p.checkToken(ctx) }); err != nil {
+			return nil, err
+		}
 		l := p.session.grantLock(p)
 		if l != nil {
 			return l, nil

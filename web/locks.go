@@ -40,7 +40,7 @@ type place struct {
 type lockState struct {
 	Path  string `json:"path"`
 	Held  bool   `json:"held"`
-	Token int64  `json:"token"` // the holder's fencing token; while the session waits, the one that it will have
+	Token int64  `json:"token"` // the holder's fencing token; while the session waits, the revision of its place
 	// how many sessions come first, without those whose files the client may not read
 	Ahead int `json:"ahead,omitempty"`
 	// the first file of the queue, if it belongs to no session
@@ -136,7 +136,7 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return rq.whyLocked(v, lock)
 	}
 	if token > 0 {
-		return nil
+		return rq.raiseLowToken(v, lock, file)
 	}
 
 	_, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
@@ -144,6 +144,37 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
 	}
 	return err
+}
+
+// raiseLowToken moves a waiter's file to the end of its queue, unless it is above ctl.TokenFloor.
+//
+// A holder can repeat its request, and has to keep its token. So the first file moves only if the
+// history shows that it still waited when the cluster was recovered. The others move at their first
+// request, because the history may be too short when their turn comes.
+func (rq *request) raiseLowToken(v store.View, lock, file string) error {
+	_, first := v.Stat(ctl.ID)
+	line, _ := v.Get(ctl.Line)
+	above, _ := v.Get(ctl.Above)
+	token, before := placeOf(v, lock, file)
+	if token > ctl.TokenFloor(first, line, above) {
+		return nil
+	}
+	if recovered, err := rq.cfg.Store.At(first); err == nil && before == "" {
+		_, before = placeOf(recovered, lock, file)
+	}
+	if before == "" {
+		return nil
+	}
+
+	value, _ := v.Get(file)
+	_, err := rq.commitSteps([]store.Step{
+		{Kind: store.Check, Path: file, Rev: token},
+		{Kind: store.Set, Path: file, Value: value, Rev: token},
+	}, false)
+	if errors.Is(err, store.ErrRevMismatch) {
+		return nil // a repeated request has moved the file, or it is deleted
+	}
+	return api.WithoutStep(err)
 }
 
 // awaitLock waits until file is the first one in the queue of a lock, or until the time is over.

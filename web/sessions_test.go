@@ -141,6 +141,40 @@ func TestLocks(t *testing.T) {
 	assert.Equal(t, 200, status)
 }
 
+// After a raise of the revisions, a holder keeps its token, and the next one is above the other side.
+func TestLockAfterRaise(t *testing.T) {
+	for _, waits := range []bool{false, true} { // the waiter returns after the release, or before
+		w := newWriter(t, store.Config{})
+		s, url := start(t, Config{Store: w.Store, Node: lone{w}})
+		a, b := beginTestSession(t, url), beginTestSession(t, url)
+		lock := func(method, session string) (state lockState) {
+			got := call(t, method, url+"/v1/locks/l?session="+session, "")
+			_ = json.Unmarshal([]byte(got.body), &state) // after an error it is not held
+			return state
+		}
+		held := lock("POST", a)
+		w.set("/l/"+b+ownPlace, b)
+		above := w.View().Applied() + 1
+		w.set(ctl.Above, fmt.Sprint(above))
+		w.set(ctl.ID, "RAISED")
+
+		taken := make(chan lockState, 1)
+		take := func() { taken <- lock("POST", b+"&wait=50") }
+		if waits {
+			go take()
+			waitForWaiter(t, s)
+		}
+		assert.Equal(t, held, lock("POST", a))
+		lock("DELETE", a)
+		if !waits {
+			take()
+		}
+		next := <-taken
+		assert.T(t, next.Held && next.Token > above, waits, next)
+		assert.Equal(t, next, lock("POST", b))
+	}
+}
+
 // repeating is a node that gets each write twice, as from a client that has repeated its request,
 // and answers the second.
 type repeating struct{ lone }

@@ -69,9 +69,11 @@ func isPublic(top string) bool {
 }
 
 // isLineageFile reports whether a file says which clusters came before this one. It has only their
-// ids and revisions, which the backup of any user needs to follow recoveries.
+// ids and revisions, which the backup of any user needs to follow recoveries, and a lock for
+// ctl.TokenFloor.
 func isLineageFile(path string) bool {
-	return path == ctl.Begun || path == ctl.Lost || path == ctl.Line || path == ctl.Restored || path == ctl.Inherited
+	return path == ctl.Begun || path == ctl.Lost || path == ctl.Line || path == ctl.Restored || path == ctl.Inherited ||
+		path == ctl.Above
 }
 
 // extentInCtl is extentBelow for ctl.Dir and the directories below it.

@@ -59,6 +59,7 @@ func TestRightsInCtl(t *testing.T) {
 		{ctl.Begun, Read, Read, Read},
 		{ctl.Lost, Read, Read, Read},
 		{ctl.Line, Read, Read, Read},
+		{ctl.Above, Read, Read, Read},
 		{ctl.Journals, None, Read, None},
 		{ctl.Err, None, Read, None},
 		{ctl.Quotas + "/app", None, Read, None},

@@ -91,26 +91,31 @@ func withRivals(t *testing.T, test func(*rivals)) { withRivalsIn(t, three, test)
 func withRivalsIn(t *testing.T, l layout, test func(*rivals)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstDay))
-		r := &rivals{world: newWorld(on(l), 0), t: t, granted: make(chan grantSeen, 1)}
+		r := &rivals{world: newWorld(on(l), 0), t: t}
 		defer r.closeAndCheck(t)
 		r.must(r.begin())
 		r.load.close()
-
-		var c *client.Client
-		var err error
-		_, r.holder = r.startProgram(0)
-		c, r.waiter = r.startProgram(1)
-		r.service, err = c.Register(t.Context(), "/services", "a", nil)
-		r.must(err)
-		r.held, err = r.holder.Lock(t.Context(), "/rivals")
-		r.must(err)
-		go func() {
-			l, err := r.waiter.Lock(t.Context(), "/rivals")
-			r.granted <- grantSeen{l, err, r.waiter.State(), r.held.Context().Err() == nil}
-		}()
-		time.Sleep(time.Second) // until the waiter is in the queue
+		r.startRivals()
 		test(r)
 	})
+}
+
+// startRivals starts both programs.
+func (r *rivals) startRivals() {
+	r.granted = make(chan grantSeen, 1)
+	var c *client.Client
+	var err error
+	_, r.holder = r.startProgram(0)
+	c, r.waiter = r.startProgram(1)
+	r.service, err = c.Register(r.t.Context(), "/services", "a", nil)
+	r.must(err)
+	r.held, err = r.holder.Lock(r.t.Context(), "/rivals")
+	r.must(err)
+	go func() {
+		l, err := r.waiter.Lock(r.t.Context(), "/rivals")
+		r.granted <- grantSeen{l, err, r.waiter.State(), r.held.Context().Err() == nil}
+	}()
+	time.Sleep(time.Second) // until the waiter is in the queue
 }
 
 // survive expects that an outage costs the holder its lock, and that all else stays.

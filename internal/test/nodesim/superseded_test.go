@@ -17,12 +17,17 @@ func TestStoppedMemberTellsItsPeers(t *testing.T) {
 	}
 }
 
-// The side that is given up has the higher revisions. In a split, its clock is ahead, too.
-func TestRevisionsRiseAboveBothSides(t *testing.T) {
-	split := []step{allowSplit.on("abc"), cutLink.on("ab"), cutLink.on("ac"), sleep(reportTime), supersede.on("a"),
+// splitWithClockAhead lets a supersede b and c, which serve with higher revisions until they meet it.
+func splitWithClockAhead() []step {
+	return []step{allowSplit.on("abc"), cutLink.on("ab"), cutLink.on("ac"), sleep(reportTime), supersede.on("a"),
 		cutPower.on("bc"), setClock.on("bc").by(time.Hour), start.on("bc"), expectLedger.on("bc"), sleep(reportTime),
 		setClock.on("bc").by(0),
 		reconnect.on("")}
+}
+
+// The side that is given up has the higher revisions.
+func TestRevisionsRiseAboveBothSides(t *testing.T) {
+	split := splitWithClockAhead()
 	waits := []step{expectDecision.on("bc"), expectConflict.on("a")}
 	for name, steps := range map[string][]step{
 		"follows": slices.Concat(split, waits, []step{settleFor.on("a")}),

@@ -148,33 +148,34 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 
 // raiseLowToken moves a waiter's file to the end of its queue, unless it is above ctl.TokenFloor.
 //
-// A holder can repeat its request, and has to keep its token. So the first file moves only if the
-// history shows that it still waited when the cluster was recovered. The others move at their first
-// request, because the history may be too short when their turn comes.
+// The first file never moves: another node may have granted it the lock, and its successor would then
+// hold the lock too. So the move checks that the head of the queue is still there.
 func (rq *request) raiseLowToken(v store.View, lock, file string) error {
 	_, first := v.Stat(ctl.ID)
 	line, _ := v.Get(ctl.Line)
 	above, _ := v.Get(ctl.Above)
-	token, before := placeOf(v, lock, file)
-	if token > ctl.TokenFloor(first, line, above) {
-		return nil
-	}
-	if recovered, err := rq.cfg.Store.At(first); err == nil && before == "" {
-		_, before = placeOf(recovered, lock, file)
-	}
-	if before == "" {
-		return nil
-	}
+	floor := ctl.TokenFloor(first, line, above)
 
-	value, _ := v.Get(file)
-	_, err := rq.commitSteps([]store.Step{
-		{Kind: store.Check, Path: file, Rev: token},
-		{Kind: store.Set, Path: file, Value: value, Rev: token},
-	}, false)
-	if errors.Is(err, store.ErrRevMismatch) {
-		return nil // a repeated request has moved the file, or it is deleted
+	for ; ; v = rq.cfg.Store.View() { // each further attempt has fewer files ahead
+		value, token := v.Get(file)
+		if token <= 0 || token > floor {
+			return nil
+		}
+		head := store.Step{Kind: store.Check}
+		v.Oldest(lock, func(path string, rev int64) bool { head.Path, head.Rev = path, rev; return false })
+		if head.Path == file || !rq.may(rights.Read, head.Path) {
+			return nil
+		}
+
+		_, err := rq.commitSteps([]store.Step{
+			head,
+			{Kind: store.Check, Path: file, Rev: token},
+			{Kind: store.Set, Path: file, Value: value, Rev: token},
+		}, false)
+		if !errors.Is(err, store.ErrRevMismatch) {
+			return api.WithoutStep(err)
+		}
 	}
-	return api.WithoutStep(err)
 }
 
 // awaitLock waits until file is the first one in the queue of a lock, or until the time is over.

@@ -141,7 +141,7 @@ func TestLocks(t *testing.T) {
 	assert.Equal(t, 200, status)
 }
 
-// After a raise of the revisions, a holder keeps its token, and the next one is above the other side.
+// After a raise of the revisions, the first in the queue keeps its token, and a waiter gets a higher one.
 func TestLockAfterRaise(t *testing.T) {
 	for _, waits := range []bool{false, true} { // the waiter returns after the release, or before
 		w := newWriter(t, store.Config{})
@@ -170,9 +170,32 @@ func TestLockAfterRaise(t *testing.T) {
 			take()
 		}
 		next := <-taken
-		assert.T(t, next.Held && next.Token > above, waits, next)
+		assert.T(t, next.Held, waits, next)
+		assert.Equal(t, waits, next.Token > above, next)
 		assert.Equal(t, next, lock("POST", b))
 	}
+}
+
+// overtaken is a node at which another write commits just before each one.
+type overtaken struct {
+	lone
+	by func()
+}
+
+func (n overtaken) Commit(ctx context.Context, mutation []byte) (int64, error) {
+	n.by()
+	return n.lone.Commit(ctx, mutation)
+}
+
+func TestRaiseMovesNoWaiterThatHasBecomeFirst(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	for _, path := range []string{ctl.Sessions + "/s", "/l/holder", "/l/s" + ownPlace, "/l/next"} {
+		w.set(path, "")
+	}
+	w.set(ctl.Above, "5")
+	w.set(ctl.ID, "RAISED")
+	_, url := start(t, Config{Store: w.Store, Node: overtaken{lone{w}, func() { w.del("/l/holder") }}})
+	assert.Equal(t, `{"path":"/l","held":true,"token":3}`, call(t, "POST", url+"/v1/locks/l?session=s", "").body)
 }
 
 // repeating is a node that gets each write twice, as from a client that has repeated its request,

@@ -110,7 +110,7 @@ func (b *bench) measureSlowFollower(ctx context.Context, start starter, add reco
 	}
 	defer all.kill()
 	s := all[0]
-	leader, err := s.findLeader(ctx)
+	leader, term, err := s.findLeaderAndTerm(ctx)
 	if err != nil {
 		return err
 	}
@@ -123,5 +123,13 @@ func (b *bench) measureSlowFollower(ctx context.Context, start starter, add reco
 	if err := measure(""); err != nil {
 		return err
 	}
-	return s.whileSlow(ctx, (leader+1)%len(s.addrs), func() error { return measure(", while a follower is slow") })
+	err = s.whileSlow(ctx, (leader+1)%len(s.addrs), func() error { return measure(", while a follower is slow") })
+	if err != nil {
+		return err
+	}
+	_, later, err := s.findLeaderAndTerm(ctx)
+	if err == nil && later != term {
+		err = fmt.Errorf("the term rose from %d to %d, so the nodes may not have stayed followers", term, later)
+	}
+	return err
 }

@@ -64,7 +64,7 @@ func (m *Machine) chooseNominator() *node {
 	if m.forwards.waitsSince == 0 {
 		m.forwards.waitsSince = m.now
 	}
-	if m.now-m.forwards.waitsSince < 2*m.detector.AnswerWait() {
+	if m.now-max(m.forwards.waitsSince, to.refusalsDue) < 2*m.detector.AnswerWait() {
 		return nil
 	}
 	m.forwards.writesTo, m.forwards.waitsSince = to, 0
@@ -87,7 +87,7 @@ func (m *Machine) forward(p *proposal, x *node) bool {
 		m.forwards.asDelayer++
 	}
 	m.forwards.lastNum++
-	p.via, p.viaNum = x, m.forwards.lastNum
+	p.via, p.viaNum, p.sentAt = x, m.forwards.lastNum, m.now
 	m.forwards.open[p.viaNum] = p
 	if p.from != nil {
 		p.from.passedOn++
@@ -185,7 +185,10 @@ func (m *Machine) onForwardRefused(x *node, msg *Message) {
 	}
 	m.endForward(p)
 	p.via = nil
-	m.forwards.writesTo = nil // so that later mutations wait until all that are under way have come back
+
+	// Later mutations wait until all that are under way have come back, or x would refuse them too,
+	// without end. That takes a round trip, which a follower knows only from this answer.
+	m.forwards.writesTo, x.refusalsDue = nil, m.now+(m.now-p.sentAt)
 	pause := int64(m.cfg.Fill) / 4
 	if x.IsPartitioned() {
 		pause *= 16 // it will go on refusing, and each attempt sends all waiting mutations

@@ -97,3 +97,32 @@ func TestRefusedIsNotPassedOnInALoop(t *testing.T) {
 	c.pass(DefaultFill)
 	assert.T(t, passes > 1 && passes < 10, passes)
 }
+
+// Each write that z sends while a refusal is on its way is refused, too.
+func TestOneRefusalOnSlowLinkCausesNoChain(t *testing.T) {
+	for _, rtt := range []int64{200 * ms, 400 * ms, 1000 * ms} {
+		c := clusterWithLinks(t, "ab ac ad az")
+		isCut, arriving := c.drop, map[int64][]Message{}
+		c.drop = func(from, to ID, msg *Message) bool {
+			if msg.Kind == ForwardRefused {
+				arriving[c.now+rtt] = append(arriving[c.now+rtt], *msg)
+			}
+			return msg.Kind == ForwardRefused || isCut(from, to, msg)
+		}
+		pass := func(span int64) {
+			for end := c.now + span; c.now < end; c.pass(2 * time.Millisecond) {
+				c.ms["z"].Step(c.now, "a", arriving[c.now])
+			}
+		}
+
+		c.ms["a"].byID["z"].openForwards += MaxForwards
+		c.propose("z", 1)
+		pass(rtt / 2)
+		c.ms["a"].byID["z"].openForwards -= MaxForwards
+		c.propose("z", 2)
+		pass(int64(DefaultTimeout))
+
+		assert.T(t, c.mustEnd("z", 1, OK).Seqn < c.mustEnd("z", 2, OK).Seqn, rtt)
+		assert.Equal(t, int64(4), c.ms["z"].forwards.lastNum, rtt)
+	}
+}

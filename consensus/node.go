@@ -30,6 +30,7 @@ type node struct {
 	granted readGrant // the read lease that it granted this node
 
 	refusesUntil int64 // nothing is forwarded to it until then
+	refusalsDue  int64 // when the mutations that were under way at its last refusal will have come back
 	retired      bool  // nothing is forwarded to it any more
 	refusalHeard int64 // the highest number that it refused, of those that this node gave to forwarded mutations
 	refusalSent  int64 // the highest number that this node refused, of those that it gave

@@ -21,6 +21,7 @@ type proposal struct {
 	s      int64 // the slot at which it was nominated, or 0
 	via    *node // the node to which it was forwarded, under viaNum, or nil
 	viaNum int64
+	sentAt int64 // when it was forwarded
 	at     int64 // where via applied it, with the result code, before this node did; or 0
 	code   int32
 }

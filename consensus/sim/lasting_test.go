@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,6 +28,41 @@ func TestQuorumServes(t *testing.T) {
 	first := uint64(time.Now().UnixNano())
 	report(t, fmt.Sprintf("lasting faults, seeds from %d on", first),
 		runSeeds(RunLasting, first, *schedules, time.Now().Add(*simtime/2), workers))
+}
+
+// The only member that a follower reaches is cut off for a moment, and refuses its writes meanwhile.
+func TestFollowerOnSlowNetworkGetsOverRefusals(t *testing.T) {
+	for seed := range uint64(8) {
+		p := drawLasting(seed)
+		p.Members, p.Extra, p.OpEvery, p.PRead = 3, 1, 25*ms, 0
+		res := p.runSchedule(nil, func(c *Cluster) bool {
+			follower := slices.IndexFunc(c.nodes, func(n *node) bool { return !n.isVoter() })
+			member := (follower + 1) % 4
+			c.slowLink(member, follower, lag{pick(c.rand, maxLastingDelay/2, maxLastingDelay), maxLastingDelay})
+			c.keepClientsBusy()
+			c.run(onsetSpan, nil)
+			for _, other := range []int{(follower + 2) % 4, (follower + 3) % 4} {
+				c.cutLink(c.nodes[follower], c.nodes[other])
+				c.disconnect(follower, other, ms)
+				c.after(onsetSpan, func() {
+					c.after(200*ms, c.cutLink(c.nodes[member], c.nodes[other]))
+					c.disconnect(member, other, ms)
+				})
+			}
+			c.run(c.now+onsetSpan+settleTime, nil)
+			settled := len(c.ops)
+			c.run(c.now+serveTime, nil)
+			for _, o := range c.ops[settled:] {
+				if o.end > 0 && o.status != consensus.OK {
+					c.fail("liveness: a write at %s failed: %s", o.node.id, describeOp(o))
+				}
+			}
+			return c.err == nil
+		})
+		if res.Err != nil {
+			t.Error(res.Err)
+		}
+	}
 }
 
 // Members 0 and 1 have no link, and each has a quorum with 2 and 3. If each filled the entries of the

@@ -93,9 +93,10 @@ func (p *Peer) answerDue(sentAt int64) int64 {
 	return sentAt + p.trips.Base + p.trips.Base/8 + p.d.fill/paceMargin
 }
 
-// reviewComplaints compares the late time of each member with that of the most prompt quorum. The
-// least limit is 1 % of the time, from which on a member shows in the p99. Half of the limit renews
-// a complaint, so that a member near it has one long episode.
+// reviewComplaints compares the late time of each member with that of the most prompt quorum. A
+// member shows in the p99 once it is late for 1 % of the time. That is no single pause if a quarter
+// of it remains without the worst one. Half of each limit renews a complaint, so that a member near
+// them has one long episode.
 func (d *Detector) reviewComplaints() {
 	if d.now-d.periodBegun >= CalmFills*d.fill {
 		d.periodBegun = d.now
@@ -112,11 +113,11 @@ func (d *Detector) reviewComplaints() {
 		return
 	}
 	for _, p := range d.groups[0].members {
-		limit := d.fill + lostPackets*p.trips.Base + lateFactor*usual
+		excused, least := lostPackets*p.trips.Base+lateFactor*usual, d.fill
 		if p.complaint.lasts(d.now) {
-			limit /= 2
+			excused, least = excused/2, least/2
 		}
-		if p.late.repeated() > limit {
+		if p.late.total()-excused > least && p.late.repeated()-excused > least/4 {
 			p.complaint.renew(d.now, d.fill)
 		}
 	}

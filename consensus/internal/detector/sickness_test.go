@@ -45,6 +45,21 @@ func TestOnePauseIsNoSickness(t *testing.T) {
 	}
 }
 
+// Most lost packets cost milliseconds, and some a timeout of TCP.
+func TestShortDelaysCountNextToOnePause(t *testing.T) {
+	for pause, want := range map[int64][]string{0: nil, 200: {"c"}} {
+		d := newTrio()
+		d.pass(4000, prompt, prompt)
+		d.stall(pause, d.c)
+		for range 6 {
+			d.pass(1120, prompt, prompt)
+			d.stall(10, d.c)
+		}
+		d.pass(100, prompt, prompt)
+		assert.Equal(t, want, d.own.Complaints, pause)
+	}
+}
+
 func TestNoComplaintIfAllAreLate(t *testing.T) {
 	d := newTrio()
 	d.stutter(20, d.b, d.c)

@@ -22,5 +22,8 @@ func spreadFor(clients int, hasTLS bool) time.Duration {
 }
 
 // Spread returns the time over which the present clients spread their moves to other nodes. It is 0
-// for fewer than 100 clients.
-func (s *Server) Spread() time.Duration { return spreadFor(s.limits.Usage().Clients, s.cfg.HasTLS) }
+// for fewer than 100 connections. A stream over HTTP counts twice, since its program also moves the
+// connection for its requests.
+func (s *Server) Spread() time.Duration {
+	return spreadFor(s.limits.Usage().Clients+s.limits.HandOver.Count(), s.cfg.HasTLS)
+}

@@ -5,7 +5,20 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/api"
 )
+
+type idleStream int
+
+func (idleStream) SendAway() {}
+
+func TestSpreadAllowsForSecondConnectionOfStreams(t *testing.T) {
+	s := &Server{limits: new(api.Limits)}
+	for i := range 200 {
+		s.limits.HandOver.Add(idleStream(i))
+	}
+	assert.Equal(t, 2*spreadPerHundred, s.Spread())
+}
 
 func TestSpreadGrowsWithClients(t *testing.T) {
 	for clients, want := range map[int]time.Duration{

@@ -55,6 +55,13 @@ func (h *HandOver) Remove(w Movable) {
 	delete(h.watches, w)
 }
 
+// Count returns how many watches Run would send away.
+func (h *HandOver) Count() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.watches)
+}
+
 // Run sends all watches away, at an even pace over the time spread. It returns after the last one,
 // or when ctx ends.
 func (h *HandOver) Run(ctx context.Context, spread time.Duration) {

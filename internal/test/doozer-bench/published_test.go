@@ -99,3 +99,20 @@ func TestFewRoundsAreNotPublished(t *testing.T) {
 	_, err := (&bench{out: "../../../doc/bench.md", rounds: 2}).selectSections()
 	assert.T(t, err != nil && strings.Contains(err.Error(), "at least 3 rounds"), err)
 }
+
+// Readers compare the tables of the page with each other.
+func TestPageIsFromOneBuild(t *testing.T) {
+	const repair = "run sudo make bench BENCHFLAGS='-only secure,sick,regions'"
+	page := published(readText(t, realPages().out))
+	appendix := published(readText(t, realPages().appendixPath()))
+	setting := appendix.setting(secureSection)
+	require.Contains(t, setting, "Doozer v")
+	assert.Equal(t, strings.Count(string(page), "\n|---|"), strings.Count(string(page), setting), repair)
+
+	for _, g := range chartGroups() {
+		for _, b := range g.bars {
+			_, found := appendix.findLead(g, b)
+			assert.T(t, found, "the chart lacks", g.label, b.label)
+		}
+	}
+}

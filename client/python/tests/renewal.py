@@ -61,7 +61,7 @@ def check_rule() -> None:
 
 
 def check_one_for_each_node() -> None:
-    """Each node gets one renewal, which stays open while it can count. The session goes on at the node that answers."""
+    """Each node gets one renewal, which stays open. The session goes on at the node that answers."""
     session, sent = hold_renewals()
     with session:
         for part, count in ((0.34, 1), (0.2, 1), (0.02, 2), (0.17, 3), (0.2, 3)):
@@ -70,34 +70,7 @@ def check_one_for_each_node() -> None:
         sent[1].told = {}
         until(lambda: session.alive)
         advance(0.2, sent, 4)
-        assert sent[0].attempts.abandoned.is_set and not sent[2].attempts.abandoned.is_set
         assert sent[3].node == sent[1].node == session.client.nodes.choice.first
-
-
-def check_handshake_ends() -> None:
-    """A renewal that has been overtaken closes its connection, also in the middle of the handshake."""
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        silent.settimeout(60)
-        db, nodes = doozer.Client([f"https://127.0.0.1:{port}" for port in (silent.getsockname()[1], 1)]), []
-        db.nodes.choice.begin_with(int(db._nodes._nodes[0].port == 1))
-        db.nodes.choice.look_around, really_ask = lambda: None, db._nodes.ask
-
-        async def ask(method: str, *more: Any, **named: Any) -> Any:
-            nodes.append(named.get("node"))
-            if len(nodes) == 2:
-                return await really_ask(method, *more, **named)
-            return _nodes.Answer(200, None, json.dumps({"session": "s", "lease_ms": 1000 * LEASE}))
-
-        db._nodes.ask = ask
-        with db.session(persistent=True):
-            skip(0.34 * LEASE)
-            with silent.accept()[0] as late:
-                late.settimeout(60)
-                assert late.recv(1)
-                skip(0.22 * LEASE)
-                while late.recv(4096):
-                    pass
-            assert len(nodes) == 3, nodes
 
 
 def check_only_address() -> None:
@@ -182,7 +155,7 @@ def check_silent_watch() -> None:
 
 ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
-for check in (check_rule, check_one_for_each_node, check_handshake_ends, check_only_address, check_crowd, check_shorter_lease):
+for check in (check_rule, check_one_for_each_node, check_only_address, check_crowd, check_shorter_lease):
     check()
 if "ON_LOOP" not in globals():
     check_silent_watch()

@@ -319,9 +319,7 @@ export class Nodes {
     const url = this.urls[index]!;
     const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
     // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
-    // Neither does a renewal, whose signal says that the connection is no longer needed.
-    const keepsHandshake = this.count > 1 && !(r.node !== undefined && r.signal);
-    const handshakeTime = !keepsHandshake ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
+    const handshakeTime = this.count === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
     const sent = performance.now();
     const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh: r.afresh }, this.carrier);
     if (!r.query?.["wait"]) this.pools[index]!.latency = performance.now() - sent;

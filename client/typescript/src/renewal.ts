@@ -36,15 +36,9 @@ export interface Renewable {
   send(timeout: number, route: Route): Promise<unknown>;
 }
 
-interface OpenRenewal {
-  node: number;
-  begun: Stopwatch;
-  stop: AbortController;
-}
-
-/** Renews a session. A late renewal stays open while it can still count, because a new one would cost its node a handshake. */
+/** Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake. */
 export class Renewer {
-  private readonly open: OpenRenewal[] = []; // the oldest first
+  private readonly open: { node: number; begun: Stopwatch; stop: AbortController }[] = []; // the oldest first
   private readonly failed = new Set<number>(); // the nodes of this round
   private rounds = 0; // that have failed in a row
   private resume = 0; // when the next round may begin, by performance.now()
@@ -98,10 +92,10 @@ export class Renewer {
     return order.find((node) => this.open.filter((renewal) => renewal.node === node).length < room && !this.failed.has(node));
   }
 
-  /** Ends the renewals that can no longer count. At an overloaded node, their handshakes would delay those of other sessions. */
-  private abortUseless(earlier: OpenRenewal[]): void {
+  /** Frees the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node. */
+  private abortUseless(): void {
     const { age } = this.session.look();
-    for (const { begun, stop } of earlier) if (begun.elapsed > age) stop.abort();
+    for (const { begun, stop } of this.open) if (begun.elapsed > age) stop.abort();
   }
 
   /** Renews at one node. Requests move there if its answer overtakes that of their own. */
@@ -112,9 +106,8 @@ export class Renewer {
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
       await this.session.send(Math.max(lease, longestAttempt), { node, afresh: isHedge && isBalanced, queueTime: wait, signal: renewal.stop.signal });
-      const earlier = this.open.slice(0, this.open.indexOf(renewal));
-      this.abortUseless(earlier);
-      const overtaken = earlier.map((open) => open.node);
+      if (isBalanced) this.abortUseless();
+      const overtaken = this.open.slice(0, this.open.indexOf(renewal)).map((earlier) => earlier.node);
       if ([...overtaken, ...this.failed].includes(this.choice.first)) this.choice.beginWith(node);
       this.failed.clear();
       [this.rounds, this.resume] = [0, 0];

@@ -1,8 +1,6 @@
 // Checks when and where sessions are renewed, and when a silent watch moves. The arguments are the table and the module of the rule.
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
@@ -44,39 +42,15 @@ async function withSession(granted, check, ports = [1, 2, 3]) {
   await session.close();
 }
 
-// Each node gets one renewal, which stays open while it can count. The session goes on at the node that answers.
+// Each node gets one renewal, which stays open. The session goes on at the node that answers.
 await withSession({}, async (session, sent, advance) => {
   await advance([0.34, 1], [0.2, 1], [0.02, 2], [0.17, 3], [0.2, 3]);
   assert.deepEqual([sent.map(({ node }) => node).sort(), session.state], [[0, 1, 2], "in doubt"]);
   sent[1].answer({});
   await until("it is alive", () => session.alive);
   await advance([0.2, 4]);
-  assert.deepEqual(sent.map(({ signal }) => signal.aborted), [true, false, false, false]);
   assert.deepEqual([sent[3].node, session.client.nodes.choice.first], [sent[1].node, sent[1].node]);
 });
-
-// A renewal that has been overtaken closes its connection, also in the middle of the handshake.
-{
-  const silent = createServer().listen(0, "127.0.0.1");
-  await once(silent, "listening");
-  const db = new Client([silent.address().port, 1].map((port) => `https://127.0.0.1:${port}`));
-  const [ask, setQuickTimeout] = [db.nodes.ask.bind(db.nodes), setTimeout];
-  globalThis.setTimeout = (call, ms) => setQuickTimeout(call, ms === 2000 ? 60_000 : ms); // the time to connect
-  let requests = 0;
-  db.nodes.choice.beginWith(db.nodes.urls.findIndex((url) => !url.endsWith(":1")));
-  db.nodes.choice.lookAround = () => undefined;
-  db.nodes.ask = async (request) => (++requests === 2 ? ask(request) : new Response(JSON.stringify({ session: "s", lease_ms: lease })));
-  const session = await db.session({ persistent: true });
-  skip(0.34 * lease);
-  const [late] = await once(silent, "connection");
-  await once(late, "data");
-  skip(0.22 * lease);
-  await until("the handshake ends", () => late.destroyed);
-  assert.equal(requests, 3);
-  await session.close();
-  silent.close();
-  globalThis.setTimeout = setQuickTimeout;
-}
 
 // At an only address a hedge takes no idle connection, and its answer frees the place of the late renewal.
 await withSession({}, async (session, sent, advance) => {

@@ -62,8 +62,8 @@ func (n *httpNode) exchange(ctx context.Context, r httpCall, handshakeTime, pati
 	if !r.isStream {
 		for c := n.takeIdle(); c != nil; c = n.takeIdle() {
 			// Node.js notices the end of an idle connection, and does not count it as a failure.
-			err := n.exchangeOn(ctx, c, r, deadline)
-			if err == nil || statusOf(err) != 0 || errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil {
+			err := n.exchangeOn(c, r, deadline)
+			if err == nil || statusOf(err) != 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 				return err
 			}
 		}
@@ -72,11 +72,10 @@ func (n *httpNode) exchange(ctx context.Context, r httpCall, handshakeTime, pati
 	if err != nil {
 		return err
 	}
-	return n.exchangeOn(ctx, c, r, deadline)
+	return n.exchangeOn(c, r, deadline)
 }
 
-func (n *httpNode) exchangeOn(ctx context.Context, c *httpConn, r httpCall, deadline time.Time) error {
-	defer context.AfterFunc(ctx, func() { c.Close() })()
+func (n *httpNode) exchangeOn(c *httpConn, r httpCall, deadline time.Time) error {
 	body, err := c.send(r.httpRequest, deadline)
 	if err == nil {
 		err = r.read(c, body)
@@ -120,9 +119,6 @@ func (n *httpNode) connect(ctx context.Context, limit time.Duration) (_ *httpCon
 			return nil, err
 		}
 		return newHTTPConn(h.conn, n.addr), nil
-	case <-ctx.Done():
-		h.conn.Close()
-		return nil, ctx.Err()
 	case <-late:
 	}
 

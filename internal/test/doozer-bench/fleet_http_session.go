@@ -47,7 +47,6 @@ type httpGrant struct {
 // httpRenewal is a renewal at one node. The last two fields are its result.
 type httpRenewal struct {
 	node  int
-	abort context.CancelFunc
 	sent  time.Time
 	grant httpGrant
 	err   error
@@ -131,10 +130,8 @@ func (s *httpSession) renewAt(ctx context.Context, node int, step renewalStep) {
 	if step == sendRenewal {
 		call.queueTime = min(time.Duration(s.grant.LeaseMS)*time.Millisecond/20, httpQueueTime)
 	}
-	ctx, r.abort = context.WithCancel(ctx)
 	s.renewals.Add(1)
 	go func() {
-		defer r.abort()
 		r.err = s.attempt(ctx, node, call, httpLongestAttempt, httpLongestAttempt)
 		s.renewals.Add(-1)
 		s.ended <- r
@@ -145,23 +142,21 @@ func (s *httpSession) renewAt(ctx context.Context, node int, step renewalStep) {
 func (s *httpSession) noteResult(r *httpRenewal) {
 	at := slices.Index(s.open, r)
 	s.open = slices.Delete(s.open, at, at+1)
-	if !r.sent.After(s.renewed) {
-		return // a later one has overtaken it
+	if r.sent.After(s.renewed) {
+		s.isFailing.Store(r.err != nil)
 	}
-	s.isFailing.Store(r.err != nil)
 	if r.err != nil {
 		s.failed = append(s.failed, r.node)
 		return
 	}
 
-	s.renewed = r.sent
+	if r.sent.After(s.renewed) {
+		s.renewed = r.sent
+	}
 	first := s.choice.order()[0]
 	isOvertaken := slices.ContainsFunc(s.open[:at], func(earlier *httpRenewal) bool { return earlier.node == first })
 	if isOvertaken || slices.Contains(s.failed, first) {
 		s.choice.beginWith(r.node)
-	}
-	for _, useless := range s.open[:at] {
-		useless.abort()
 	}
 	s.grant, s.failed, s.rounds, s.resume = r.grant, nil, 0, time.Time{}
 }

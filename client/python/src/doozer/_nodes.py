@@ -214,7 +214,7 @@ class Nodes:
             self._pools[index] = Pool()
         return self._pools[index]
 
-    async def _connect(self, index: int, request: Request, attempts: Attempts, timeout: float, extra_time: float) -> Connection:
+    async def _connect(self, index: int, request: Request, timeout: float, extra_time: float) -> Connection:
         """Return an idle connection to a node, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
         pool = self._pool_of(index)
         try:
@@ -222,32 +222,24 @@ class Nodes:
             if connection is not None and not is_fresh and not request.repeatable:
                 answer = await self._ping(index, connection, "/livez", timeout)
                 connection = connection if answer.frees_connection else None
-            handshake_time, owner = (timeout + extra_time, None) if request.node is None else (request.timeout, attempts)
-            connection = connection or await self._dial(index, timeout, handshake_time, owner)
+            connection = connection or await self._dial(index, timeout, timeout + extra_time if request.node is None else request.timeout)
         except OSError:
             pool.note_dial(has_failed=True)
             raise
         pool.note_dial(has_failed=False)
         return connection
 
-    async def _dial(self, index: int, timeout: float, handshake_time: float, owner: Attempts | None = None) -> Connection:
-        """Continue the handshake of an earlier request, or else open a connection. An interrupt of the owner ends the handshake."""
-        node, pool, owner = self._nodes[index], self._pool_of(index), owner or Attempts(self._runtime)
+    async def _dial(self, index: int, timeout: float, handshake_time: float) -> Connection:
+        """Continue the handshake of an earlier request, or else open a connection."""
+        node, pool = self._nodes[index], self._pool_of(index)
         while True:
             earlier = pool.take_unfinished()
             connection = earlier or await self._runtime.connect(node.host, node.port, node.tls, timeout)
-            owner.connection = connection
             try:
-                if owner.abandoned.is_set:
-                    raise ConnectionAbortedError("the request was given up")
                 await connection.secure(handshake_time)
                 if earlier is None or connection.is_quiet():
                     return connection
             except BaseException as why:
-                owner.connection = None
-                if owner.abandoned.is_set:
-                    connection.discard()
-                    raise
                 # An only address may be a load balancer, where the next connection reaches another node.
                 if isinstance(why, (socket.timeout, CancelledError)) and len(self.choice.order()) > 1:
                     pool.keep_unfinished(connection)
@@ -459,7 +451,7 @@ class Nodes:
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
-            connection = await self._connect(index, request, attempts, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
+            connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
             slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             connection.silence, connection.end = request.patience + slowness, failover.end
             outcome = await self._exchange(index, connection, request, read, attempts)

@@ -69,7 +69,7 @@ class _Renewal:
 
 
 class Renewer:
-    """Renews a session. A late renewal stays open while it can still count, because a new one would cost its node a handshake."""
+    """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake."""
 
     def __init__(self, session: Renewable, nodes: Nodes) -> None:
         self._session, self._nodes, self._choice = session, nodes, nodes.choice
@@ -85,7 +85,8 @@ class Renewer:
         """Renew the session until it ends."""
         try:
             while self._session.state != "ended":
-                await self._collect()
+                self._collect()
+                await self._abort_useless()
                 await self.wake.wait(min(await self._step(), CLOCK_CHECK))
                 self.wake.clear()
         finally:
@@ -100,10 +101,9 @@ class Renewer:
             if renewal.job is not None:
                 await renewal.job.stop()
 
-    async def _collect(self) -> None:
+    def _collect(self) -> None:
         """Forget the renewals that have ended. Requests move to a node whose answer has overtaken that of their own."""
-        finished = [renewal for renewal in self._open if renewal.state != "open"]
-        for ended in finished:
+        for ended in [renewal for renewal in self._open if renewal.state != "open"]:
             overtaken = [renewal.node for renewal in self._open[: self._open.index(ended)]]
             self._open.remove(ended)
             if ended.state == "failed":
@@ -115,16 +115,14 @@ class Renewer:
             self._backoff.reset()
             self._resume = 0.0
             self._choice.look_around()
-        if any(ended.state == "answered" for ended in finished):
-            await self._abort_useless()
 
     @property
     def _is_balanced(self) -> bool:
         return len(self._choice.order()) == 1
 
     async def _abort_useless(self) -> None:
-        """End the renewals that can no longer count. At an overloaded node, their handshakes would delay those of other sessions."""
-        for useless in [renewal for renewal in self._open if renewal.begun < self._session._renewed]:
+        """Free the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node."""
+        for useless in [renewal for renewal in self._open if renewal.begun < self._session._renewed and self._is_balanced]:
             useless.attempts.interrupt()
             if useless.job is not None:
                 await useless.job.stop()

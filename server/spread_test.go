@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -13,11 +14,12 @@ type idleStream int
 func (idleStream) SendAway() {}
 
 func TestSpreadAllowsForSecondConnectionOfStreams(t *testing.T) {
-	s := &Server{limits: new(api.Limits)}
+	s := &Server{limits: api.NewLimits(api.LimitsConfig{Clients: 1000, HostClients: 1000})}
 	for i := range 200 {
+		assert.Equal(t, nil, s.limits.AdmitClient(nil, netip.Addr{}, false))
 		s.limits.HandOver.Add(idleStream(i))
 	}
-	assert.Equal(t, 2*spreadPerHundred, s.Spread())
+	assert.Equal(t, 4*spreadPerHundred, s.Spread())
 }
 
 func TestSpreadGrowsWithClients(t *testing.T) {

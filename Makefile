@@ -60,7 +60,7 @@ export PATH  := $(CHECKERS)/bin:$(PATH)
 $(ALL_PARTS) vet-darwin soak fuzz recipes maintenance: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The latest release. It has the exported names of all earlier ones, since each passed `make api`.
-RELEASED := 47c1ac86
+RELEASED := 43ab01a8
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0

@@ -21,7 +21,7 @@ func TestEmptyClusterNeedsEachPermit(t *testing.T) {
 	var nodes []*testNode
 	dirs := make(map[string]string)
 	for _, h := range all.list {
-		expired := filepath.Join(h.dir, PermitName)
+		expired := filepath.Join(h.dir, "may-bootstrap") // an empty file, as release 1.4.0 writes it
 		must(t, os.WriteFile(expired, nil, 0o600))
 		must(t, os.Chtimes(expired, time.Time{}, time.Now().Add(-permitLife-time.Minute)))
 		nodes, dirs[h.addr] = append(nodes, h.start(once)), h.dir

@@ -104,7 +104,8 @@ type Config struct {
 
 	// BootstrapOnce lets the node take part in founding an empty cluster only while the folder Recover
 	// has the file BootstrapPermit. So nodes whose disks are all missing wait for an operator. The node
-	// deletes that file once it is in a cluster.
+	// deletes that file once it is in a cluster. A member that returns with another journal reports that
+	// in the status, until an operator confirms it.
 	BootstrapOnce bool
 
 	// AttachTimeout is how long the node tries the addresses in Attach while none answers.

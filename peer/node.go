@@ -144,6 +144,7 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		FastWrites:   cfg.FastWrites,
 		Keys:         cfg.Keys,
 		OldSecrets:   cfg.Secrets.HasOld(),
+		ExpectsDisk:  cfg.BootstrapOnce,
 		Returns:      cfg.meetsOthers(),
 	})
 }

@@ -36,6 +36,10 @@ type RecoveryStatus struct {
 
 	// While the members change, a write needs a quorum of each of these groups of journals.
 	Groups [][]string `json:"groups,omitempty"`
+
+	// The addresses of the members that have returned with another journal, by the id of that
+	// journal, until an operator confirms it. Releases up to 1.4.0 send none.
+	NewJournals map[string]string `json:"new_journals,omitempty"`
 }
 
 // Loss says that a backup has acknowledged writes which the cluster lacks.

@@ -130,7 +130,14 @@ const (
 
 	// Saved is a directory. Saved/<journal> has the SavedReport of a journal.
 	Saved = Recovery + "/saved"
+
+	// NewJournals is a directory of reports, which an operator deletes. NewJournals/<journal> has the
+	// id of the journal that a member had before it returned with this one. Recoveries keep them.
+	NewJournals = Recovery + "/new"
 )
+
+// NewJournalFile returns the path of the report about a journal in NewJournals.
+func NewJournalFile(journal string) string { return NewJournals + "/" + journal }
 
 // The values of Durable. Without the file, the cluster is in the fast mode.
 const (

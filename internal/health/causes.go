@@ -35,6 +35,7 @@ var (
 	causeJournalFails  = Cause{"journal-fails", "a-journal-fails"}
 	causeJournalBehind = Cause{"journal-behind", "a-journal-fails"}
 	causeNoJournal     = Cause{"no-journal", "a-node-has-no-journal"}
+	causeNewJournal    = Cause{"new-journal", "a-member-has-a-new-journal"}
 	causeFull          = Cause{"full", "the-store-is-full"}
 	causeRefuses       = Cause{"refuses", "a-node-refuses-clients"}
 	causeEtcd          = Cause{"etcd", "the-port-for-etcd-fails"}

@@ -121,7 +121,8 @@ func Assess(f Facts) Verdict {
 	if len(found) == 0 {
 		found = collect(f.suspectMajority())
 	}
-	found = append(found, collect(f.unfinishedRotation())...) // it lasts for days, and must hide nothing
+	// These can last for days, and must hide nothing.
+	found = append(found, collect(f.newJournals(), f.unfinishedRotation())...)
 	if len(found) == 0 {
 		return Verdict{f.well()}
 	}

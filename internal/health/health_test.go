@@ -146,6 +146,8 @@ var situations = []struct {
 		f.Status.Recovery.Conflicts = []proto.Conflict{{Addr: "x:1", Cluster: "K", Own: "L", Loss: true, OwnFiles: 10}}
 	}, "at risk conflict: two clusters have met: x:1 has data of the cluster K that this one (L) lacks: " +
 		"a recovery has lost durable changes; L has 10 to 99 files, and K has an unknown number of files"},
+	{3, func(f *Facts) { f.Status.Recovery.NewJournals = map[string]string{"K": "b:1"} },
+		"at risk new-journal: b:1 has returned with a new journal, so a data disk may not be mounted"},
 	{3, func(f *Facts) { f.Status.Recovery.RaiseAbove = 5 },
 		"at risk revisions: new revisions and fencing tokens are below those of the other side of a split brain"},
 

@@ -73,6 +73,21 @@ func (f Facts) missingJournals() Finding {
 		"Start every node with -data-dir"}
 }
 
+func (f Facts) newJournals() Finding {
+	var addrs, commands []string
+	for journal, addr := range recoveryOf(f.Status).NewJournals {
+		addrs = append(addrs, addr)
+		commands = append(commands, "for "+addr+", doozer rm "+ctl.NewJournalFile(journal))
+	}
+	if addrs == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, causeNewJournal,
+		subject(addrs, "has", "have") + " returned with a new journal, so a data disk may not be mounted",
+		"Reboot no other member. Stop the node and its journal, mount the disk, and start them, on one machine at a " +
+			"time. If you have replaced the disk, confirm that: " + list(commands, "; ")}
+}
+
 func (f Facts) lateBackups() Finding {
 	var late []string
 	for _, b := range recoveryOf(f.Status).Backups {

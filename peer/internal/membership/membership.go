@@ -3,7 +3,8 @@
 //
 //   - a node registers (registration.go), takes a free slot, and says which revision it has applied
 //     (membership.go)
-//   - a node that restarts takes over the slot of its predecessor (predecessor.go)
+//   - a node that restarts takes over the slot of its predecessor (predecessor.go), and reports if
+//     it has another journal (new_journal.go)
 //   - while recovery is on, members change only as the journals allow it (journal_groups.go,
 //     guard.go, journal_probe.go)
 //   - the members agree on the size of the tree (registration.go)
@@ -95,6 +96,7 @@ type Config struct {
 	FastWrites   bool
 	Keys         *secure.Keys
 	OldSecrets   bool // the node also accepts the previous secrets
+	ExpectsDisk  bool // BootstrapOnce
 
 	// Returns says that the node takes over the slot of the node that was at its address before.
 	Returns bool

@@ -47,10 +47,19 @@ func (k *Keeper) registerSelf(ctx context.Context, v store.View) error {
 	for _, f := range k.registration() {
 		steps = append(steps, store.Step{Kind: store.Set, Path: f.Path, Value: f.Value, Rev: store.Clobber})
 	}
+	expected := k.expectedJournal(v)
+	if expected != "" {
+		steps = append(steps, k.newJournalSteps(v, expected)...)
+	}
 	if err := k.writeSteps(ctx, steps); err != nil {
 		return err
 	}
+
 	k.Log.Info("registered", "node", k.Me.ID, "addr", k.Me.Addr)
+	if expected != "" {
+		k.Log.Warn("this member has a new journal: check that its data disk is mounted, and run doozer status",
+			"journal", k.Me.Journal, "expected", expected)
+	}
 	return nil
 }
 

@@ -28,10 +28,13 @@ const absentMark = "ABSENT"
 // AbsentJournal turns a random id into such an id.
 func AbsentJournal(id string) string { return absentMark + id[len(absentMark):] }
 
+// IsAbsentJournal reports whether an id is one that AbsentJournal has made.
+func IsAbsentJournal(id string) bool { return strings.HasPrefix(id, absentMark) }
+
 // expectsRestored reports whether the restore that began a cluster may still be under way on other
 // machines. Otherwise a new restore of the same files is an attempt to go back to them.
 func (s State) expectsRestored(journal string) bool {
-	isOwn := func(listed string) bool { return listed == journal || strings.HasPrefix(listed, absentMark) }
+	isOwn := func(listed string) bool { return listed == journal || IsAbsentJournal(listed) }
 	return s.Line.IsFirstAfterRestore() || slices.ContainsFunc(Union(s.Groups), isOwn)
 }
 

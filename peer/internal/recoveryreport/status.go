@@ -38,7 +38,7 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 	}
 
 	s.BehindMS = behind(s.Durable).Milliseconds()
-	s.RaiseAbove = recovery.RaiseAbove(v)
+	s.RaiseAbove, s.NewJournals = recovery.RaiseAbove(v), readNewJournals(v)
 	if len(groups) > 1 {
 		for _, g := range groups {
 			s.Groups = append(s.Groups, g)
@@ -268,4 +268,19 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 		return
 	}
 	log.Warn("the cluster was recovered: changes after this revision are missing, if there were any", args...)
+}
+
+// readNewJournals returns the addresses of the nodes whose journals have a report in ctl.NewJournals,
+// by those journals, or nil. So a report ends when its node returns with the old disk, or is removed.
+func readNewJournals(v store.View) (addrs map[string]string) {
+	for journal, addr := range addrsByJournal(v) {
+		if _, rev := v.Get(ctl.NewJournalFile(journal)); rev <= 0 {
+			continue
+		}
+		if addrs == nil {
+			addrs = make(map[string]string)
+		}
+		addrs[journal] = addr
+	}
+	return addrs
 }

@@ -48,6 +48,8 @@ func (g Given) Choose() (addr string, f *File, err error) {
 		f, err = Read(path)
 	case addr == "":
 		f, err = g.readDefault()
+	case g.Addr != "" && !g.HasCA:
+		f, _ = g.readDefault() // an unreadable file lists no address, and the command may need none
 	}
 
 	switch {

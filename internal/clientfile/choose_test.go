@@ -27,7 +27,12 @@ func TestSecretGoesOnlyToItsCluster(t *testing.T) {
 	}{
 		{addr: "home:8046", secret: "ann:1"},
 		{given: Given{HasSecret: true}, addr: "home:8046"},
-		{given: Given{Addr: "home"}, addr: "home"},
+		{given: Given{Addr: "home"}, addr: "home", secret: "ann:1"},
+		{given: Given{Addr: "home", HasSecret: true}, addr: "home"},
+		{given: Given{Addr: "home", HasCA: true}, addr: "home"},
+		{given: Given{Addr: "home,other"}, addr: "home,other"},
+		{given: Given{Addr: "home:1"}, addr: "home:1"},
+		{uri: "home", addr: "home"},
 		{uri: "other", addr: "other"},
 		{given: Given{HasSecret: true}, file: named, addr: "a:8046,b:8046", secret: "web:2 "},
 		{given: Given{Path: named}, uri: "other", addr: "a:8046,b:8046", secret: "web:2 "},
@@ -47,6 +52,13 @@ func TestSecretGoesOnlyToItsCluster(t *testing.T) {
 		}
 		assert.Equal(t, []any{c.addr, c.secret, c.addr == ""}, []any{addr, f.Secret, err != nil}, c, err)
 	}
+}
+
+func TestAddressNeedsNoValidDefaultFile(t *testing.T) {
+	env := map[string]string{"HOME": t.TempDir()}
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(env["HOME"], homeFile), []byte("damaged"), 0o600))
+	addr, f, err := Given{Addr: "a", Getenv: func(name string) string { return env[name] }}.Choose()
+	assert.Equal(t, []any{"a", (*File)(nil), nil}, []any{addr, f, err})
 }
 
 func TestFileNeverTurnsTLSOff(t *testing.T) {

@@ -26,7 +26,7 @@ type ClientFile struct {
 func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 	fs.StringVar(&c.Path, "client-file", "",
 		"the `file` with the cluster's addresses, its CA and a secret (default: "+clientfile.Variable+
-			"; without -a and DOOZER_URI also ~/.doozer-client, or else /etc/doozer/client)")
+			"; without DOOZER_URI also ~/.doozer-client, or else /etc/doozer/client, if it lists -a)")
 }
 
 // Choose reads the file that applies, sets its CA in tls, and returns the address to dial. addr is

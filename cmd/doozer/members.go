@@ -172,21 +172,29 @@ func (ch *memberChange) membersWithout(id string) []*node {
 	return slices.DeleteFunc(ch.members(), func(n *node) bool { return n.ID == id })
 }
 
-// bestSpare returns the node that has applied most, of those that answer and have no slot. It
-// returns nil if there is none.
-func (ch *memberChange) bestSpare() (best *node) {
-	for _, n := range ch.nodes {
-		if n.Slot == "" && n.Addr != "" && n.Answers && (best == nil || n.Applied > best.Applied) {
+// bestSpare returns the one of some nodes that is most fit for a slot, or nil if none of those
+// without a slot answers. A journal counts first, and then the applied revision.
+func bestSpare(nodes []*node) (best *node) {
+	for _, n := range nodes {
+		switch {
+		case n.Slot != "" || n.Addr == "" || !n.Answers:
+		case best == nil, best.lacksJournal() && !n.lacksJournal(),
+			best.lacksJournal() == n.lacksJournal() && n.Applied > best.Applied:
 			best = n
 		}
 	}
 	return best
 }
 
+// lacksJournal reports whether a node cannot become a member, because its cluster needs journals.
+func (n *node) lacksJournal() bool {
+	return n.journal == "" && n.Says != nil && n.Says.Recovery != nil && n.Says.Recovery.On
+}
+
 // nodeForSlot returns the node that will take a slot: the named one, or else a spare one.
 func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 	if id == "" {
-		if n := ch.bestSpare(); n != nil {
+		if n := bestSpare(ch.nodes); n != nil {
 			return n, nil
 		}
 		return nil, fmt.Errorf("%w: no node without a slot answers", errRefused)
@@ -333,7 +341,7 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if ch.bestSpare() == nil {
+	if n := bestSpare(ch.nodes); n == nil || n.lacksJournal() {
 		return ch.inv.printf("slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
 	}
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -71,7 +72,7 @@ func (cl *cluster) findSuccessor(word string) *node {
 	if len(all) == 0 {
 		return nil
 	}
-	return all[max(0, slices.IndexFunc(others, func(n *node) bool { return n.Answers }))]
+	return cmp.Or(bestSpare(others), all[0])
 }
 
 // checkRepeatable returns an error if the word for a member also names its successor. The same

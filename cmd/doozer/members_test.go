@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // A change is refused if it leaves fewer than a majority alive, and no sooner.
@@ -33,6 +34,24 @@ func TestQuorumCheck(t *testing.T) {
 		ch.force = true
 		assert.Equal(t, c.members == 0, ch.checkQuorum(after) != nil, c)
 	}
+}
+
+// A follower without a journal is no spare, however far it is ahead.
+func TestSpareHasJournal(t *testing.T) {
+	says := &proto.Status{Recovery: &proto.RecoveryStatus{On: true}}
+	follower := &node{ID: "F", Addr: "b:1", Answers: true, Applied: 9, Says: says}
+	late := &node{ID: "L", Addr: "b:2", Answers: true, Applied: 1, Says: says, journal: "JL"}
+	spare := &node{ID: "S", Addr: "b:3", Answers: true, Applied: 2, Says: says, journal: "JS"}
+	for _, nodes := range [][]*node{{follower, late, spare}, {spare, late, follower}} {
+		ch := &memberChange{cluster: &cluster{nodes: nodes}}
+		for _, word := range []string{"", "b"} {
+			n, err := ch.nodeForSlot(word)
+			assert.Equal(t, []any{spare, nil}, []any{n, err}, word)
+		}
+	}
+
+	says.Recovery.On = false
+	assert.Equal(t, follower, bestSpare([]*node{spare, follower}))
 }
 
 // The columns continue below a free slot, whose line has no trailing blanks.

@@ -50,6 +50,7 @@ var statusVerb = verb{
 With -wait or -may-stop, it prints only a verdict, also with -o json. It exits
 with 0 for yes, and with 124 if -t passes first, which is 1m by default. Both
 need each remaining member to answer, and its journal to sync during the call.
+A follower may stop while a quorum does so.
 
     $ doozer status -may-stop a && ssh a sudo systemctl restart doozerd
     yes: a may stop
@@ -66,14 +67,22 @@ need each remaining member to answer, and its journal to sync during the call.
 			stopping = word
 			return nil
 		})
+		var excused []string
+		fs.Func("without", "with -may-stop: count this dead `member` as stopped, and do not wait for it; repeatable",
+			func(word string) error {
+				excused = append(excused, word)
+				return nil
+			})
 		return func(ctx context.Context, inv *invocation, _ []string) error {
 			switch {
+			case excused != nil && stopping == "":
+				return usageError("-without needs -may-stop")
 			case !*waits && stopping == "":
 				return showStatus(ctx, inv, *long)
 			case *long, *waits && stopping != "":
 				return usageError("give only one of -long, -wait and -may-stop")
 			}
-			return inv.awaitClearance(ctx, stopping)
+			return inv.awaitClearance(ctx, stopping, excused)
 		}
 	},
 }
@@ -94,7 +103,7 @@ func showStatus(ctx context.Context, inv *invocation, long bool) error {
 	} else {
 		inv.reportFaults(verdict)
 	}
-	inv.reportPendingSettings(cl)
+	inv.reportPendingSettings(cl, verdict.State())
 	if inv.showsVerdict() && !long {
 		inv.printGlance(cl)
 	} else {

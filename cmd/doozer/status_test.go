@@ -2,12 +2,16 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 )
 
@@ -48,6 +52,28 @@ func TestStatusAgrees(t *testing.T) {
 	assert.Equal(t, int64(0), *cl.nodes[0].Lag)
 	assert.Equal(t, int64(2), *cl.nodes[1].Lag)
 	assert.T(t, cl.nodes[2].Lag == nil)
+}
+
+// The refusal names -without only if the member may stop with it.
+func TestMayStopNamesTheWayOn(t *testing.T) {
+	for members, want := range map[int]bool{3: false, 5: true} {
+		cl, syncs := new(cluster), new(health.Syncs)
+		var all []proto.MemberStatus
+		for i := range members {
+			id := fmt.Sprint(i)
+			all = append(all, proto.MemberStatus{ID: id})
+			cl.nodes = append(cl.nodes, &node{ID: id, Slot: id, Addr: "h" + id + ":1"})
+		}
+		for rev := range int64(2) {
+			for _, n := range cl.nodes[1:] {
+				n.setStatus(&proto.Status{ID: n.ID, Member: true, Members: all, Quorum: members/2 + 1, Applied: rev}, time.Second)
+			}
+			syncs.Observe(cl.facts(nil), time.Now())
+		}
+		found := cl.verifyStop(cl.facts(nil), syncs, "h1", nil)
+		assert.Equal(t, want, strings.HasSuffix(found[0].Why, " -without h0:1"), found)
+		assert.Equal(t, want, cl.verifyStop(cl.facts(nil), syncs, "h1", []string{"h0", "gone"}) == nil)
+	}
 }
 
 func TestDescribeFreeSlots(t *testing.T) {

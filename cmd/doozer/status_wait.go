@@ -29,8 +29,8 @@ type clearance struct {
 }
 
 // awaitClearance waits until the nodes at an address or host may stop, or for "" until the whole
-// cluster is healthy. It prints the verdict.
-func (inv *invocation) awaitClearance(ctx context.Context, stopping string) error {
+// cluster is healthy. It prints the verdict. excused names dead members.
+func (inv *invocation) awaitClearance(ctx context.Context, stopping string, excused []string) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(inv.limit, clearanceLimit))
 	defer cancel()
 
@@ -38,7 +38,7 @@ func (inv *invocation) awaitClearance(ctx context.Context, stopping string) erro
 	var noted []health.Obstacle
 	last := clearance{Obstacles: []health.Obstacle{{Cause: health.ObstacleLate, Why: "not all nodes have answered yet"}}}
 	for begun := time.Now(); ; {
-		next, err := inv.surveyClearance(ctx, &syncs, stopping)
+		next, err := inv.surveyClearance(ctx, &syncs, stopping, excused)
 		if end, _ := ctx.Deadline(); time.Until(end) <= 0 { // this survey would blame healthy nodes
 			break
 		}
@@ -61,7 +61,9 @@ func (inv *invocation) awaitClearance(ctx context.Context, stopping string) erro
 }
 
 // surveyClearance asks all nodes once. It returns only errors that waiting cannot fix.
-func (inv *invocation) surveyClearance(ctx context.Context, syncs *health.Syncs, stopping string) (clearance, error) {
+func (inv *invocation) surveyClearance(
+	ctx context.Context, syncs *health.Syncs, stopping string, excused []string,
+) (clearance, error) {
 	var cl *cluster
 	err := inv.connect(ctx, false) // each time, since a recovery may have replaced the cluster
 	if err == nil {
@@ -81,7 +83,7 @@ func (inv *invocation) surveyClearance(ctx context.Context, syncs *health.Syncs,
 
 	var found []health.Obstacle
 	if err == nil && stopping != "" {
-		found = cl.verifyStop(facts, syncs, stopping)
+		found = cl.verifyStop(facts, syncs, stopping, excused)
 	} else {
 		found = health.VerifyCluster(facts, syncs)
 	}
@@ -91,19 +93,36 @@ func (inv *invocation) surveyClearance(ctx context.Context, syncs *health.Syncs,
 	return clearance{len(found) == 0, health.Assess(facts).State(), append([]health.Obstacle{}, found...)}, nil
 }
 
-// verifyStop is health.VerifyStop for the node with an id, or all nodes at an address or host.
-func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word string) []health.Obstacle {
-	var ids []string
+// idsOf returns the ids of the nodes that some words name, each by an id, an address or a host.
+func (cl *cluster) idsOf(words ...string) (ids []string) {
 	for _, n := range cl.nodes {
-		if n.ID == word || n.isAt(word) {
+		if slices.Contains(words, n.ID) || slices.ContainsFunc(words, n.isAt) {
 			ids = append(ids, n.ID)
 		}
 	}
+	return ids
+}
+
+// verifyStop is health.VerifyStop for the words of idsOf. It names -without if that would help.
+func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word string, excused []string) []health.Obstacle {
+	ids := cl.idsOf(word)
 	if ids == nil { // it may be a member under another name
 		why := "no node is at " + quotedWord(word) + "; the members are " + cl.listMemberAddrs()
 		return []health.Obstacle{{Cause: health.ObstacleUnknownNode, Why: why}}
 	}
-	return health.VerifyStop(facts, syncs, ids)
+	excusedIDs := cl.idsOf(excused...) // none for a member that has been replaced
+	found := health.VerifyStop(facts, syncs, ids, excusedIDs)
+
+	flags := ""
+	for _, n := range cl.members() {
+		if !n.Answers && !slices.Contains(ids, n.ID) && !slices.Contains(excusedIDs, n.ID) {
+			excusedIDs, flags = append(excusedIDs, n.ID), flags+" -without "+quotedWord(n.Addr)
+		}
+	}
+	if found != nil && flags != "" && health.VerifyStop(facts, syncs, ids, excusedIDs) == nil {
+		found[0].Why += ". If a member stays down, the others are still a quorum: add" + flags
+	}
+	return found
 }
 
 func (inv *invocation) printClearance(c clearance, stopping string) error {

@@ -44,10 +44,10 @@ func (inv *invocation) reportFaults(v health.Verdict) {
 }
 
 // reportPendingSettings names the nodes that do not run with their settings on disk.
-func (inv *invocation) reportPendingSettings(cl *cluster) {
+func (inv *invocation) reportPendingSettings(cl *cluster, state health.State) {
 	lines := ""
 	for _, st := range cl.statuses() {
-		switch why := cli.PrintableText(health.PendingSettings(st)); {
+		switch why := cli.PrintableText(health.PendingSettings(st, state)); {
 		case why == "":
 		case inv.showsVerdict():
 			lines += why + "\n"

@@ -44,6 +44,6 @@ func TestVerdictThroughTunnel(t *testing.T) {
 // A mistyped name must not pass for a node that the quorum does not need.
 func TestUnknownNodeMayNotStop(t *testing.T) {
 	cl := &cluster{nodes: []*node{memberThatHears("A", 0, 0, 0)}}
-	found := cl.verifyStop(cl.facts(nil), new(health.Syncs), "elsewhere")
+	found := cl.verifyStop(cl.facts(nil), new(health.Syncs), "elsewhere", nil)
 	assert.Equal(t, health.ObstacleUnknownNode, found[0].Cause)
 }

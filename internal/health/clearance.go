@@ -40,7 +40,8 @@ func (all *obstacles) add(cause, why string) {
 // VerifyCluster returns nil only if the whole cluster is healthy, and no change is under way.
 func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 	var found obstacles
-	for _, finding := range Assess(f) {
+	verdict := Assess(f)
+	for _, finding := range verdict {
 		if finding.State != Well {
 			found.add(finding.Name, finding.Why)
 		}
@@ -56,7 +57,7 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 		if n.Etcd != nil && !n.Etcd.Serves && n.Etcd.Problem == "" {
 			found.add(obstacleChanging, "etcd's port at "+name(n.Addr, n.ID)+" is starting")
 		}
-		if why := PendingSettings(n); why != "" {
+		if why := PendingSettings(n, verdict.State()); why != "" {
 			found.add(obstacleSettings, why)
 		}
 		if n.Settings != nil && n.Settings.Unknown {
@@ -73,16 +74,42 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 // VerifyStop returns nil only if the nodes with some ids may stop: all other members answer, hear
 // each other, sync, and are a quorum. Other faults do not count, because the restart may be their
 // fix. Differing trees do, since a node with the right tree could return with the wrong one.
-func VerifyStop(f Facts, syncs *Syncs, stopping []string) []Obstacle {
+//
+// The members in excused count as stopped. A follower only needs a working quorum.
+func VerifyStop(f Facts, syncs *Syncs, stopping, excused []string) []Obstacle {
 	if f.Status == nil {
 		return VerifyCluster(f, syncs)
 	}
 	var found obstacles
-	found.checkMembers(f, syncs, stopping)
+	if !f.areFollowers(stopping) || !f.hasWorkingQuorum(syncs) {
+		found.checkMembers(f, syncs, slices.Concat(stopping, excused))
+	}
 	if differs := f.differingTrees(); differs != (Finding{}) && !f.areOdd(stopping) {
 		found.add(differs.Name, differs.Why)
 	}
 	return found
+}
+
+// areFollowers reports whether no node counts on the votes or the journals of some nodes.
+func (f Facts) areFollowers(ids []string) bool {
+	var journals []string
+	for _, n := range f.nodes() {
+		isMember := func(m proto.MemberStatus) bool { return slices.Contains(ids, m.ID) }
+		if slices.ContainsFunc(n.Members, isMember) || slices.Contains(ids, n.ID) && (n.Member || n.Joining) {
+			return false
+		}
+		journals = append(journals, slices.Concat(journalGroups(recoveryOf(n))...)...)
+	}
+	return !slices.ContainsFunc(f.nodes(), func(n *proto.Status) bool {
+		return slices.Contains(ids, n.ID) && slices.Contains(journals, recoveryOf(n).Journal)
+	})
+}
+
+// hasWorkingQuorum reports whether a quorum of the members has just synced a new change.
+func (f Facts) hasWorkingQuorum(syncs *Syncs) bool {
+	f = f.withBestView()
+	working := f.members(func(m proto.MemberStatus) bool { return syncs.hasSynced(m.ID) })
+	return HearsMajority(f.Status) && len(working) >= f.Status.Quorum
 }
 
 // areOdd reports whether each of some nodes is known to have another tree than the majority.
@@ -182,13 +209,16 @@ func (all *obstacles) checkNode(n *proto.Status, syncs *Syncs) {
 }
 
 // PendingSettings says how a node's files differ from the settings that it runs with, or returns "".
+// It asks for no restart of a cluster that is down, where the node's memory may have the newest data.
 //
 // That is no Finding: scripts change the files of all nodes, and then wait for Well before each restart.
-func PendingSettings(st *proto.Status) string {
+func PendingSettings(st *proto.Status, cluster State) string {
 	switch s := st.Settings; {
 	case s == nil:
 	case s.Invalid:
 		return st.Addr + " could not restart with its settings on disk: run doozerd -check there"
+	case len(s.Pending) > 0 && cluster == Down:
+		return st.Addr + " does not run with these settings on disk yet: " + list(s.Pending, ", ")
 	case len(s.Pending) > 0:
 		return st.Addr + " needs a restart, because settings on disk have changed: " + list(s.Pending, ", ")
 	}

@@ -87,7 +87,50 @@ func TestObstacles(t *testing.T) {
 		}
 		syncs.Observe(f, time.Now())
 		assert.Equal(t, c.cluster, causesOf(VerifyCluster(f, &syncs)), name)
-		assert.Equal(t, c.stop, causesOf(VerifyStop(f, &syncs, []string{"A"})), name)
+		assert.Equal(t, c.stop, causesOf(VerifyStop(f, &syncs, []string{"A"}, nil)), name)
+	}
+}
+
+func TestStopNextToDeadMembers(t *testing.T) {
+	for _, c := range []struct {
+		members, dead     int    // the last ones are dead
+		stopping, excused string // a letter for each node; Z is a follower
+		journal           string // of Z
+		want              string
+	}{
+		{5, 1, "A", "", "", "silent"},
+		{5, 1, "A", "E", "", ""},
+		{5, 1, "A", "D", "", "silent"},
+		{5, 2, "A", "E", "", "silent"},
+		{5, 2, "A", "DE", "", "needed"},
+		{7, 2, "A", "FG", "", ""},
+		{3, 1, "A", "C", "", "needed"},
+		{3, 0, "A", "C", "", "needed"},
+		{3, 1, "Z", "", "", ""},
+		{3, 1, "Z", "", "JZ", ""},
+		{3, 1, "Z", "", "JC", "silent"},
+		{3, 1, "ZA", "", "", "silent"},
+		{3, 2, "Z", "", "", "silent"},
+	} {
+		var syncs Syncs
+		var f Facts
+		for _, rev := range []int64{10, 11} {
+			f = allAnswer(c.members, rev)
+			follower := allAnswer(c.members, rev).Status
+			follower.ID, follower.Member, follower.Recovery.Journal = "Z", false, c.journal
+			f.Others = append(f.Others[:len(f.Others)-c.dead], follower)
+			syncs.Observe(f, time.Now())
+		}
+		found := VerifyStop(f, &syncs, strings.Split(c.stopping, ""), strings.Split(c.excused, ""))
+		assert.Equal(t, c.want, causesOf(found), c)
+	}
+}
+
+func TestOutageAsksForNoRestart(t *testing.T) {
+	st := &proto.Status{Settings: &proto.SettingsStatus{Pending: []string{"timeout"}}}
+	for state, asks := range map[State]bool{Well: true, AtRisk: true, Down: false} {
+		why := PendingSettings(st, state)
+		assert.Equal(t, []bool{asks, true}, []bool{strings.Contains(why, "restart"), strings.Contains(why, "timeout")}, why)
 	}
 }
 

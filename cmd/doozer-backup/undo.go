@@ -83,7 +83,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 		return err
 	}
 	defer c.Close()
-	cluster, err := readLineage(ctx, c)
+	cluster, err := readRunningCluster(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
 
 // checkSaved returns an error if a saved tree must not replace the present files of a path: if it
 // is of another cluster, or has left out files, or all users or quotas.
-func (u *undoer) checkSaved(saved *journal.Tree, cluster lineage.Cluster, root string, is undo.Tree) error {
+func (u *undoer) checkSaved(saved *journal.Tree, cluster runningCluster, root string, is undo.Tree) error {
 	if len(is) == 0 {
 		return nil // nothing can be lost
 	}
@@ -215,7 +215,11 @@ func (u *undoer) checkSaved(saved *journal.Tree, cluster lineage.Cluster, root s
 	// Only the revisions of one cluster and its descendants can be compared.
 	isSame := place.ID != "" && place.ID == cluster.ID
 	if isSame || !u.foreign && place.ID != "" && cluster.ID != "" {
-		if hidden := unsavedFiles(saved, is, isSame); len(hidden) > 0 {
+		// A restore can bring back a deleted file with its old creation, so that it looks like a hidden
+		// one. It counts as hidden only if the saved tree lacks the users, too.
+		isRestored := !isSame && (!cluster.Recovered || cluster.restored > saved.Head.Rev)
+		byCreation := !isRestored || cluster.hasUsers && !hasAny(ctl.Users)
+		if hidden := unsavedFiles(saved, is, byCreation); len(hidden) > 0 {
 			return cli.Usagef("the saved state lacks %s that existed then, such as %s, as when its user may read only "+
 				"a part of the tree. So that none is deleted, nothing was written: name only paths that it has",
 				cli.Plural(len(hidden), "file", "files"), slices.Min(hidden))
@@ -225,12 +229,11 @@ func (u *undoer) checkSaved(saved *journal.Tree, cluster lineage.Cluster, root s
 }
 
 // unsavedFiles returns the present files that a saved tree lacks, although they existed at its
-// revision. A restore can bring back a deleted file with its old creation, so that only counts if
-// the tree is of the same cluster.
-func unsavedFiles(saved *journal.Tree, is undo.Tree, isSameCluster bool) (paths []string) {
+// revision: by their creation, or else by their latest change.
+func unsavedFiles(saved *journal.Tree, is undo.Tree, byCreation bool) (paths []string) {
 	for path, f := range is {
 		since := f.Rev
-		if isSameCluster && f.Created > 0 {
+		if byCreation && f.Created > 0 {
 			since = f.Created
 		}
 		if _, isSaved := saved.Files[path]; !isSaved && since <= saved.Head.Rev && f.Session == "" {
@@ -240,14 +243,28 @@ func unsavedFiles(saved *journal.Tree, is undo.Tree, isSameCluster bool) (paths 
 	return paths
 }
 
-// readLineage returns what a cluster says about its descent.
-func readLineage(ctx context.Context, c *client.Client) (cluster lineage.Cluster, failure error) {
-	cluster = lineage.Parse(func(path string) ([]byte, int64) {
+// runningCluster is what checkSaved has to know about the cluster that undo changes.
+type runningCluster struct {
+	lineage.Cluster
+	restored int64 // the revision of its latest restore; 0: none
+	hasUsers bool
+}
+
+func readRunningCluster(ctx context.Context, c *client.Client) (cluster runningCluster, failure error) {
+	get := func(path string) ([]byte, int64) {
 		value, rev, err := c.Get(ctx, path)
 		if failure == nil && !errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
 			failure = err
 		}
 		return value, rev
-	})
+	}
+	cluster.Cluster = lineage.Parse(get)
+	_, cluster.restored = get(ctl.Restored)
+
+	_, _, err := c.Get(ctx, ctl.Users)
+	cluster.hasUsers = errors.Is(err, client.ErrIsDir) || errors.Is(err, client.ErrPermission)
+	if !cluster.hasUsers {
+		failure = cmp.Or(failure, err)
+	}
 	return cluster, failure
 }

@@ -18,19 +18,26 @@ func TestUndoKeepsFilesThatWereHiddenFromTheBackup(t *testing.T) {
 		Head:  &journal.Head{Id: "A", Rev: 100},
 		Files: map[string]store.File{"/seen": {Path: "/seen", Rev: 50}},
 	}
-	same, later, other := lineage.Cluster{ID: "A"}, lineage.Cluster{ID: "B", Root: "A"}, lineage.Cluster{ID: "X"}
+	same, other := runningCluster{Cluster: lineage.Cluster{ID: "A"}}, runningCluster{Cluster: lineage.Cluster{ID: "X"}}
+	later := runningCluster{Cluster: lineage.Cluster{ID: "B", Root: "A", Recovered: true}, restored: 10}
+	restored := runningCluster{Cluster: lineage.Cluster{ID: "B", Root: "A"}}
+	restarted := runningCluster{Cluster: later.Cluster, restored: 4000}
+	withUsers := runningCluster{Cluster: restored.Cluster, hasUsers: true}
 	for name, c := range map[string]struct {
-		cluster lineage.Cluster
+		cluster runningCluster
 		file    undo.File
 		refused bool
 	}{
-		"unchanged":          {same, undo.File{Rev: 100}, true},
-		"changed":            {same, undo.File{Rev: 120, Created: 90}, true},
-		"after a recovery":   {later, undo.File{Rev: 90, Created: 90}, true},
-		"new":                {same, undo.File{Rev: 120, Created: 101}, false},
-		"of a session":       {same, undo.File{Rev: 90, Session: "s"}, false},
-		"after a restore":    {later, undo.File{Rev: 5000, Created: 90}, false},
-		"in another cluster": {other, undo.File{Rev: 90}, false},
+		"unchanged":            {same, undo.File{Rev: 100}, true},
+		"changed":              {same, undo.File{Rev: 120, Created: 90}, true},
+		"after a recovery":     {later, undo.File{Rev: 90, Created: 90}, true},
+		"new":                  {same, undo.File{Rev: 120, Created: 101}, false},
+		"of a session":         {same, undo.File{Rev: 90, Session: "s"}, false},
+		"changed, recovered":   {later, undo.File{Rev: 5000, Created: 90}, true},
+		"after a restore":      {restored, undo.File{Rev: 5000, Created: 90}, false},
+		"restored, recovered":  {restarted, undo.File{Rev: 5000, Created: 90}, false},
+		"restored, with users": {withUsers, undo.File{Rev: 5000, Created: 90}, true},
+		"in another cluster":   {other, undo.File{Rev: 90}, false},
 	} {
 		u := undoer{foreign: c.cluster == other}
 		err := u.checkSaved(saved, c.cluster, "/", undo.Tree{"/seen": {Rev: 50}, "/hidden": c.file})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"time"
 
@@ -89,11 +90,29 @@ const jsonType = "application/json"
 // writeJSON sends v as JSON.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", jsonType)
-	w.WriteHeader(status)
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(wholeBody{w, status})
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(v) // an error means that the client is gone
+	_ = enc.Encode(v) // it writes once. An error means that the client is gone
 }
+
+// wholeBody sends a single write as the answer, with its length. In HTTP/1.0, which nginx speaks to
+// nodes, an answer without a length ends with its connection, so a cut one would pass as whole.
+type wholeBody struct {
+	w      http.ResponseWriter
+	status int
+}
+
+// Write implements io.Writer.
+func (b wholeBody) Write(p []byte) (int, error) {
+	if len(p) > maxUnchunked {
+		b.w.Header().Set("Content-Length", strconv.Itoa(len(p)))
+	}
+	b.w.WriteHeader(b.status)
+	return b.w.Write(p)
+}
+
+// maxUnchunked is a size up to which net/http adds the length itself, without an allocation.
+const maxUnchunked = 1024
 
 // isAPI reports whether a request is for the API, where every error is JSON.
 func isAPI(r *http.Request) bool { return r.URL.Path == "/v1" || strings.HasPrefix(r.URL.Path, "/v1/") }

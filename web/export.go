@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -46,15 +47,31 @@ func (rq *request) serveExport() error {
 		return store.ErrNoEnt
 	}
 
+	// Only the length shows a cut download in HTTP/1.0. A first pass finds it, without a copy in memory.
+	paths := slices.SortedFunc(maps.Keys(files), journal.ComparePaths)
+	var length byteCounter
+	if err := writeExport(&length, dir, paths, files); err != nil {
+		return err
+	}
+	rq.w.Header().Set("Content-Length", strconv.FormatInt(int64(length), 10))
 	rq.w.Header().Set("Content-Type", "application/octet-stream") // so that a browser neither shows nor runs it
-	_ = writeExport(rq.w, dir, files)                             // the client sees that the connection broke
+	_ = writeExport(rq.w, dir, paths, files)                      // the client sees that bytes are missing
 	return nil
 }
 
-func writeExport(w io.Writer, dir string, files undo.Tree) error {
+// byteCounter counts the bytes that are written to it.
+type byteCounter int64
+
+// Write implements io.Writer.
+func (n *byteCounter) Write(p []byte) (int, error) {
+	*n += byteCounter(len(p))
+	return len(p), nil
+}
+
+func writeExport(w io.Writer, dir string, paths []string, files undo.Tree) error {
 	lines := json.NewEncoder(w)
 	lines.SetEscapeHTML(false)
-	for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
+	for _, path := range paths {
 		f, relative := files[path], strings.TrimPrefix(path, strings.TrimSuffix(dir, "/"))
 		line := exportedFile{Path: relative, Rev: f.Rev, wholeValue: newWholeValue(f.Value), Session: f.Session}
 		if f.Lifetime > 0 {

@@ -53,8 +53,8 @@ type plannedStep struct {
 	Value []byte `json:"base64,omitzero"`
 }
 
-// planCursor lets any node make the same plan again, and continue where an answer has ended. So no
-// node keeps a plan.
+// planCursor lets any node make the same plan again, and continue where an answer has ended. So a
+// node need not keep a plan.
 type planCursor struct {
 	now, last int64 // the present revision, and undoSource.last
 	changes   int   // in the whole plan
@@ -86,7 +86,7 @@ func (rq *request) serveUndoPlan() error {
 	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
 	defer cancel()
 	limited.ctx = ctx
-	plan, err := limited.planUndo(path, to, at)
+	plan, err := limited.planUndo(planQuery{rq.who.Name(), path, to}, at)
 	switch {
 	case err == nil:
 		return rq.send(plan)
@@ -102,16 +102,79 @@ func (rq *request) serveUndoPlan() error {
 	return err
 }
 
+// planQuery is what a user wants to bring back.
+type planQuery struct {
+	user, path string
+	to         int64 // 0: the state before the last change
+}
+
+// wholePlan is a plan before it is cut into answers.
+type wholePlan struct {
+	query  planQuery
+	start  planCursor // with nothing sent
+	head   undoPlan   // without transactions
+	parts  [][]undo.Change
+	limits undo.Size
+}
+
 // planUndo returns the part of a plan that begins at a cursor.
-func (rq *request) planUndo(path string, to int64, at planCursor) (*undoPlan, error) {
-	release := rq.plans.take(rq.ctx, rq.who.Name())
+func (rq *request) planUndo(q planQuery, at planCursor) (*undoPlan, error) {
+	release := rq.plans.take(rq.ctx, q.user)
 	if release == nil {
 		return nil, errSearchEnded
 	}
 	defer release()
 
+	p := rq.openPlans.take(q, at)
+	if p == nil || !rq.mayWriteAll(p.partsFrom(at.sent)) {
+		var err error
+		if p, err = rq.makePlan(q, at); err != nil {
+			return nil, err
+		}
+	}
+
+	answer, parts := p.head, p.partsFrom(at.sent)
+	answer.Transactions = make([]plannedTxn, len(parts))
+	for i, part := range parts {
+		answer.Transactions[i] = newPlannedTxn(undo.Steps(part, p.limits))
+	}
+	if sent := at.sent + len(parts); sent < len(p.parts) {
+		answer.Next = fmt.Sprintf(cursorFormat, p.start.now, p.start.last, p.start.changes, sent)
+		rq.openPlans.keep(p)
+	}
+	return &answer, nil
+}
+
+// partsFrom returns the transactions of one answer, after some that were sent.
+func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
+	rest, size, files := p.parts[min(sent, len(p.parts)):], 0, 0
+	for i, part := range rest {
+		if files += len(part); size > maxAnswer || files > maxWalk {
+			return rest[:i]
+		}
+		for j := range part {
+			size += len(part[j].Path) + len(part[j].Was.Value)
+		}
+	}
+	return rest
+}
+
+// mayWriteAll reports whether the sender still has the rights with which some parts were planned.
+func (rq *request) mayWriteAll(parts [][]undo.Change) bool {
+	for _, part := range parts {
+		for i := range part {
+			if !rq.may(rights.Write, part[i].Path) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// makePlan makes a new plan, or again that of a cursor.
+func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 	src, present := &undoSource{rq, at.last}, rq.cfg.Store.View()
-	g, err := rq.findGoal(src, path, cmp.Or(at.now, present.Applied()), to)
+	g, err := rq.findGoal(src, q, cmp.Or(at.now, present.Applied()))
 	if err != nil {
 		return nil, err
 	}
@@ -124,50 +187,42 @@ func (rq *request) planUndo(path string, to int64, at planCursor) (*undoPlan, er
 		return nil, otherError(http.StatusConflict, "the rights or the history have changed meanwhile: begin again")
 	}
 
-	answer := &undoPlan{
-		Rev: g.Now, To: g.Rev, Remarks: g.Remarks, Transactions: []plannedTxn{},
+	whole := &wholePlan{query: q, limits: undo.LimitsOf(present.Format()), head: undoPlan{
+		Rev: g.Now, To: g.Rev, Remarks: g.Remarks,
 		Sessions: newSomePaths(p.Sessions), Blocked: newSomePaths(p.Blocked), ReadOnly: newSomePaths(p.ReadOnly),
-	}
+	}}
 	if len(p.Changes) == 0 {
-		return answer, nil
+		return whole, nil
 	}
 	if at.sent == 0 {
 		authors := undo.Authors(rq.ctx, src, []*undo.Goal{g}, p.Changes)
 		if authors != "" {
-			answer.Remarks = append(answer.Remarks, "this takes back changes by "+authors)
+			whole.head.Remarks = append(whole.head.Remarks, "this takes back changes by "+authors)
 		}
 	}
 
-	limits := undo.LimitsOf(present.Format())
-	parts := undo.Split(p.Changes, limits)
-	if len(parts) > 1 || g.Begun > 0 {
-		undo.MarkParts(parts, cmp.Or(g.Begun, g.Now))
+	whole.start = planCursor{now: g.Now, last: src.last, changes: len(p.Changes)}
+	whole.parts = undo.Split(p.Changes, whole.limits)
+	if len(whole.parts) > 1 || g.Begun > 0 {
+		undo.MarkParts(whole.parts, cmp.Or(g.Begun, g.Now))
 	}
-	for i, size, files := at.sent, 0, 0; i < len(parts); i++ {
-		if size > maxAnswer || files+len(parts[i]) > maxWalk {
-			answer.Next = fmt.Sprintf(cursorFormat, g.Now, src.last, len(p.Changes), i)
-			break
-		}
-		txn, n := newPlannedTxn(undo.Steps(parts[i], limits))
-		answer.Transactions, size, files = append(answer.Transactions, txn), size+n, files+len(parts[i])
-	}
-	return answer, nil
+	return whole, nil
 }
 
-// findGoal returns the state of a path at revision to, or if that is 0 before its last change.
-func (rq *request) findGoal(src undo.Source, path string, now, to int64) (*undo.Goal, error) {
-	if to == 0 {
-		return undo.BeforeLastChange(rq.ctx, src, path, now, rq.who.Name())
+// findGoal returns the state that a query asks for. now is the present revision.
+func (rq *request) findGoal(src undo.Source, q planQuery, now int64) (*undo.Goal, error) {
+	if q.to == 0 {
+		return undo.BeforeLastChange(rq.ctx, src, q.path, now, q.user)
 	}
-	g := &undo.Goal{Root: path}
+	g := &undo.Goal{Root: q.path}
 	if err := g.ReadPresent(rq.ctx, src, now); err != nil {
 		return nil, err
 	}
-	return g, g.GoBackTo(rq.ctx, src, to)
+	return g, g.GoBackTo(rq.ctx, src, q.to)
 }
 
-// newPlannedTxn returns a result of undo.Steps as JSON, and the bytes of its paths and values.
-func newPlannedTxn(files [][]store.Step) (txn plannedTxn, size int) {
+// newPlannedTxn returns a result of undo.Steps as JSON.
+func newPlannedTxn(files [][]store.Step) (txn plannedTxn) {
 	txn.Files = make([][]plannedStep, len(files))
 	for i, steps := range files {
 		for _, s := range steps {
@@ -181,8 +236,8 @@ func newPlannedTxn(files [][]store.Step) (txn plannedTxn, size int) {
 			if s.Fields != nil {
 				txn.Note = origin.Note(s.Fields)
 			}
-			txn.Files[i], size = append(txn.Files[i], step), size+len(s.Path)+len(s.Value)
+			txn.Files[i] = append(txn.Files[i], step)
 		}
 	}
-	return txn, size
+	return txn
 }

@@ -6,38 +6,92 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/store"
 )
 
-// A large plan comes in parts, which are of one revision although the files change in between.
-func TestUndoPlanInParts(t *testing.T) {
-	w := newWriter(t, store.Config{})
+// deleteLargeDirectory writes and deletes /d, whose plan takes two answers, and returns the revision.
+func deleteLargeDirectory(w *writer) int64 {
 	var deletions []store.Step
 	for i := range 3 {
 		path := fmt.Sprint("/d/", i)
 		rev := w.set(path, strings.Repeat("x", maxAnswer/2+1))
 		deletions = append(deletions, store.Step{Kind: store.Del, Path: path, Rev: rev})
 	}
-	deleted := w.apply(store.EncodeTxn(deletions))
-	_, url := start(t, Config{Store: w.Store})
+	return w.apply(store.EncodeTxn(deletions))
+}
+
+// firstFiles returns a plan, and the first file of each of its transactions.
+func firstFiles(t *testing.T, answer string) (plan undoPlan, files string) {
+	assert.Equal(t, nil, json.Unmarshal([]byte(answer), &plan))
+	var paths []string
+	for _, txn := range plan.Transactions {
+		paths = append(paths, txn.Files[0][0].Path)
+	}
+	return plan, strings.Join(paths, " ")
+}
+
+// A large plan comes in parts, which are of one revision although the files change in between. Any
+// node continues it.
+func TestUndoPlanInParts(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	deleted := deleteLargeDirectory(w)
 
 	after := ""
 	for _, want := range []string{"/d/0 /d/1", "/d/2"} {
-		var plan undoPlan
-		assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/undo-plan?path=/d&after="+after))), &plan))
-		var paths []string
-		for _, txn := range plan.Transactions {
-			paths = append(paths, txn.Files[0][0].Path)
-		}
-		assert.Equal(t, want, strings.Join(paths, " "))
+		_, url := start(t, Config{Store: w.Store})
+		plan, files := firstFiles(t, body(t, get(t, url+"/v1/undo-plan?path=/d&after="+after)))
+		assert.Equal(t, want, files)
 		assert.Equal(t, [2]int64{deleted, deleted - 1}, [2]int64{plan.Rev, plan.To})
 		w.set("/d/later", "")
 		after = plan.Next
 	}
 	assert.Equal(t, "", after)
+}
+
+// The second answer needs no history, so the node has not made the plan again.
+func TestUndoPlanIsMadeOnce(t *testing.T) {
+	w := newWriter(t, store.Config{History: 10})
+	deleteLargeDirectory(w)
+	s, url := start(t, Config{Store: w.Store})
+	plan, _ := firstFiles(t, body(t, get(t, url+"/v1/undo-plan?path=/d")))
+	for range 100 {
+		w.set("/other", "")
+	}
+
+	rest := url + "/v1/undo-plan?path=/d&after=" + plan.Next
+	_, files := firstFiles(t, body(t, get(t, rest)))
+	assert.Equal(t, "/d/2", files)
+	assert.Equal(t, 0, len(s.openPlans.kept))
+	assert.Equal(t, http.StatusGone, get(t, rest).StatusCode)
+}
+
+func TestOpenPlanShowsNothingAfterRightsEnd(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	deleteLargeDirectory(w)
+	n := newGuardedNode(t, w.Store)
+	n.setRules("write /d/**")
+	plan, _ := firstFiles(t, n.ask(userPassword, "GET", "/v1/undo-plan?path=/d", "").body)
+	n.setRules("write /d/0")
+	assert.Equal(t, http.StatusConflict, n.ask(userPassword, "GET", "/v1/undo-plan?path=/d&after="+plan.Next, "").status)
+}
+
+func TestOpenPlansAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var o openPlans
+		for i := range int64(maxOpenPlans + 1) {
+			o.keep(&wholePlan{start: planCursor{now: i}})
+		}
+		assert.T(t, o.take(planQuery{}, planCursor{now: 0}) == nil, "the oldest")
+		assert.T(t, o.take(planQuery{user: "other"}, planCursor{now: 1}) == nil)
+		assert.T(t, o.take(planQuery{}, planCursor{now: 1, sent: 5}) != nil)
+		time.Sleep(openPlanLife + time.Second)
+		assert.T(t, o.take(planQuery{}, planCursor{now: 2}) == nil, "expired")
+	})
 }
 
 func TestUndoPlanRefusals(t *testing.T) {

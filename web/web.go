@@ -106,6 +106,8 @@ type Server struct {
 	permits listSemaphore
 	plans   listSemaphore // of undo
 
+	openPlans openPlans
+
 	searches, exports, checks listSemaphore // of values, of directories, of edits
 
 	// What all streams share.

@@ -8,6 +8,7 @@ import { commit } from "./undo.js";
 import { plural } from "./value.js";
 
 const KEEP = 60_000; // ms for the browser to begin saving a download
+const MOST_UNDONE = 100_000; // files in a plan of the node: maxPlanned
 
 /**
  * Makes the browser save the files below a directory, and returns the name of the download. A plain link could not
@@ -56,6 +57,9 @@ export function confirmDeletion({ path, count, owned }) {
   const details = ["All clients see the deletion at once."];
   if (owned > 0) {
     details.push(`Sessions own ${plural(owned, "file")} there, such as locks or services. Their programs may still run, and an undo does not bring these files back.`);
+  }
+  if (count > MOST_UNDONE) {
+    details.push(`This page cannot undo the deletion of more than ${plural(MOST_UNDONE, "file")}. Only doozer undo can, while the history or a journal has them.`);
   }
   const action = `Delete ${plural(count, "file")}`;
   return confirmAction({ question: `${action} below ${path}?`, details, action });

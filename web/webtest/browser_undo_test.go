@@ -116,4 +116,8 @@ func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
 	b.press("Write 1 file")
 	b.until(text("#file .notice"), "This is again as it was at revision 1.")
 	assert.Equal(t, "4 good", w.value("/a"))
+
+	// A deletion that is too large for a plan says so first.
+	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 })) && true`, true)
+	b.untilSays(".confirm", "cannot undo the deletion of more than 100,000 files")
 }

@@ -345,3 +345,13 @@ func TestUndoOfSwap(t *testing.T) {
 		}
 	}
 }
+
+func TestLongDifferenceIsSummarized(t *testing.T) {
+	c := newCluster(t)
+	good := c.put(manyFiles(20, "/d", strings.Repeat("a line\n", 5000)))
+	c.put(manyFiles(20, "/d", "bad"))
+	_, err := c.command(nil).BackToRev(t.Context(), []string{"/d"}, good)
+	assert.Equal(t, nil, err)
+	assert.T(t, c.said.Len() < maxDiffBytes+1000, c.said.Len())
+	assert.T(t, strings.Contains(c.said.String(), "In total:\n    /d: 0 to restore, 20 to change, 0 to delete\n"))
+}

@@ -26,9 +26,10 @@ func TimeText(t, now time.Time) string {
 
 // How much of a plan is shown, since nobody reads thousands of differences before a question.
 const (
-	maxDiffs  = store.MostSteps // beyond it, only some are shown, and the numbers for each directory
-	someDiffs = 10
-	maxListed = 20 // directories, or files that were left out
+	maxDiffs     = store.MostSteps // beyond it, only some are shown, and the numbers for each directory
+	someDiffs    = 10
+	maxDiffBytes = 256 << 10 // of all differences before a summary
+	maxListed    = 20        // directories, or files that were left out
 )
 
 // printDiffs prints how each file differs.
@@ -41,16 +42,38 @@ func printDiffs(w io.Writer, changes []undo.Change) error {
 	return nil
 }
 
-// printOverview prints the differences, or a summary if they are too many.
+// printOverview prints the differences, or a summary if they are too many or too long.
 // created is the phrase for files that are missing now.
 func printOverview(w io.Writer, changes []undo.Change, created string) {
-	if len(changes) <= maxDiffs {
-		printDiffs(w, changes)
-		return
+	most := len(changes)
+	if most > maxDiffs {
+		most = someDiffs
 	}
-	printDiffs(w, changes[:someDiffs])
-	fmt.Fprintf(w, "... and %s more: -dry-run prints all. In total:\n", filesText(len(changes)-someDiffs))
+	var texts []string
+	size := 0
+	for _, c := range changes[:most] {
+		text := cli.PrintableText(diffText(c))
+		if size += len(text); size > maxDiffBytes {
+			texts = texts[:min(len(texts), someDiffs)]
+			break
+		}
+		texts = append(texts, text)
+	}
 
+	io.WriteString(w, strings.Join(texts, ""))
+	switch len(texts) {
+	case len(changes):
+		return
+	case 0:
+		fmt.Fprintln(w, "The difference is too long: -dry-run prints all. In total:")
+	default:
+		fmt.Fprintf(w, "... and %s more: -dry-run prints all. In total:\n", filesText(len(changes)-len(texts)))
+	}
+	printSummary(w, changes, created)
+}
+
+// printSummary prints the numbers of changes in the directories with the most.
+func printSummary(w io.Writer, changes []undo.Change, created string) {
 	// Files are counted for the directory below the path that the user has named.
 	type counts struct{ created, changed, deleted int }
 	byDir := make(map[string]counts)

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -39,7 +40,7 @@ func (s *source) openArchive() (*journal.Archive, error) {
 		return nil, usageError("-rev and -at do not go together")
 	}
 
-	info, err := os.Stat(s.dir)
+	info, err := textfile.Stat(s.dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: %w", errNoFolder, cmp.Or(settings.CheckLocal(s.dir), err))

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/text/quantity"
 )
 
@@ -22,7 +24,7 @@ func (e *env) program(ctx context.Context) *cli.Program {
 			{Title: "Restore", Verbs: e.bindVerbs(ctx, undoVerb(), restoreVerb(), importVerb(), exportVerb())},
 			{
 				Title: "Inspect",
-				Verbs: e.bindVerbs(ctx, listVerb(), showVerb(), diffVerb(), logVerb(), verifyVerb()),
+				Verbs: e.bindVerbs(ctx, listVerb(), showVerb(), diffVerb(), logVerb(), verifyVerb(), versionVerb()),
 			},
 		},
 		Flags:  cli.NewFlags(),
@@ -31,6 +33,21 @@ func (e *env) program(ctx context.Context) *cli.Program {
 		Errs:   e.errs,
 
 		SwitchValues: true,
+	}
+}
+
+func versionVerb() verb {
+	return verb{
+		name:  "version",
+		brief: "print the version",
+		help: `Prints the version of this program, as -v does.
+
+    $ doozer-backup version
+`,
+		run: func(_ context.Context, e *env, _ []string) error {
+			_, err := fmt.Fprintln(e.out, "doozer-backup", version.Long())
+			return err
+		},
 	}
 }
 

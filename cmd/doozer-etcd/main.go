@@ -44,8 +44,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	p, opt := program(), new(options)
 	var err error
 	switch {
-	case slices.Equal(args, []string{"help"}):
-		err = flag.ErrHelp
+	case slices.Equal(args, []string{"help", pathVerb}):
+		p, err = pathProgram(), flag.ErrHelp
+	case slices.Equal(args, []string{"help", importVerb}):
+		p, err = importProgram(), flag.ErrHelp
+	case len(args) > 0 && args[0] == "help":
+		err = p.Help(stdout, args[1:])
+	case slices.Equal(args, []string{"version"}):
+		return run(ctx, []string{"-v"}, stdout, stderr)
 	case slices.Equal(args, []string{etcdchild.Arg}):
 		return runChild(ctx, os.Stdin, stdout, stderr)
 	case slices.Equal(args, []string{manArg}):
@@ -197,7 +203,7 @@ func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 func parseOnlyFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	err := parseFlags(fs, args, mayBeEmpty...)
 	if err == nil && fs.NArg() > 0 {
-		return cli.Usagef("unexpected argument %q (%s -h lists all flags)", fs.Arg(0), fs.Name())
+		return cli.Usagef("unexpected argument %q (%s -h lists all flags)", redact.Address(fs.Arg(0)), fs.Name())
 	}
 	return err
 }

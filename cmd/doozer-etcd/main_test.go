@@ -172,6 +172,7 @@ func TestWrongFlags(t *testing.T) {
 	for _, flags := range [][]string{
 		{"-x"},
 		{"more"},
+		{"help", "nosuch"},
 		{"-dir", "/ctl/x"},
 		{"-dir", "/"},
 		{"-dir", "x"},
@@ -187,5 +188,16 @@ func TestWrongFlags(t *testing.T) {
 		var errs bytes.Buffer
 		assert.Equal(t, cli.ExitUsage, run(t.Context(), flags, nil, &errs), flags)
 		assert.T(t, strings.HasPrefix(errs.String(), "doozer-etcd"), flags, errs.String())
+	}
+}
+
+func TestHelpAndVersionAsWords(t *testing.T) {
+	for args, want := range map[string]string{
+		"version": "doozer-etcd v", "help": "doozer-etcd [flags]", "help import": "doozer-etcd import",
+		"help path": "doozer-etcd path", "help clients": "-users-only",
+	} {
+		var out bytes.Buffer
+		assert.Equal(t, 0, run(t.Context(), strings.Fields(args), &out, &out), args)
+		assert.T(t, strings.Contains(out.String(), want), args, out.String())
 	}
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -129,6 +130,11 @@ func (inv *invocation) runVerb(words []string) (err error) {
 	}
 	if inv.rev != nil && !inv.at.IsZero() {
 		return usageError("-r and -at do not go together")
+	}
+	if strings.HasPrefix(v.args, "<path> <value>") && !strings.HasPrefix(words[0], "/") &&
+		strings.HasPrefix(words[1], "/") { // the usual error would repeat the value
+		return exitError{int(client.ErrBadPath.Code),
+			errors.New(`the path comes before the value, and begins with "/": doozer ` + v.name + " " + v.args)}
 	}
 	if v.compares {
 		if inv.rev, err = parseRev(words[1]); err != nil {

@@ -56,7 +56,7 @@ func (inv *invocation) runInSession(ctx context.Context, files []string) error {
 	for _, file := range files {
 		path, _, ok := strings.Cut(file, "=")
 		if !ok {
-			return cli.Usagef("-set: %q is not path=value", file)
+			return usageError("-set takes path=value")
 		}
 		if err := validate.Path(path, false); err != nil {
 			return err

@@ -187,7 +187,7 @@ type step struct {
 }
 
 // parseStep parses a step in the form of words or of a JSON object. It returns an error if a part
-// of the step is missing or superfluous.
+// of the step is missing or superfluous. No error quotes the line, which can have a secret.
 func parseStep(line string) (st step, err error) {
 	line = strings.TrimLeft(line, " \t")
 	isObject := strings.HasPrefix(line, "{")
@@ -205,17 +205,16 @@ func parseStep(line string) (st step, err error) {
 	st.parsed, err = st.Step()
 	switch kind := st.parsed.Kind; {
 	case !isObject && kind > store.Del:
-		err = fmt.Errorf("%s has to be a JSON object (doozer help txn): %.80q", st.Op, line)
+		err = fmt.Errorf("%s has to be a JSON object (doozer help txn)", st.Op)
 	case err != nil && isObject && st.Op != "":
 	case err != nil:
-		err = fmt.Errorf("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>: %.80q",
-			line)
+		err = errors.New("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>")
 	case st.parsed.Of == store.Value:
 		err = st.Check()
 	case kind != store.Set && (st.Value != nil || st.Base64 != nil):
-		err = fmt.Errorf("this step takes no value: %.80q", line)
+		err = errors.New("this step takes no value")
 	case st.Rev == nil:
-		err = fmt.Errorf("there is no revision: %.80q", line)
+		err = errors.New("there is no revision")
 	case *st.Rev < client.Clobber:
 		err = fmt.Errorf(`"%d" is not a revision`, *st.Rev)
 	case kind == store.Set && !isObject && st.Value == nil:

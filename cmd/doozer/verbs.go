@@ -234,7 +234,10 @@ func choiceFlag(value *string, byDefault string, words ...string) wordFlag {
 
 func parseRev(s string) (*int64, error) {
 	rev, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || rev < client.Clobber {
+	if err != nil { // probably a value in its place
+		return nil, usageError("the revision has to be a number, as in 16385, or 0 or -1")
+	}
+	if rev < client.Clobber {
 		return nil, cli.Usagef("%.40q is not a revision, as in 16385, or 0 or -1", s)
 	}
 	return &rev, nil

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"slices"
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -39,8 +40,13 @@ func main() {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) > 0 && findSetupVerb(args[0]) != nil {
+	switch {
+	case len(args) > 0 && findSetupVerb(args[0]) != nil:
 		return runSetup(ctx, args, stdout, stderr)
+	case len(args) > 1 && args[0] == "help" && findSetupVerb(args[1]) != nil:
+		return runSetup(ctx, []string{args[1], "-h"}, stdout, stderr)
+	case slices.Equal(args, []string{"version"}):
+		args = []string{"-v"}
 	}
 
 	opt, err := parseSettings(args, stdout)

@@ -78,6 +78,19 @@ func TestWrongFlags(t *testing.T) {
 	assert.Equal(t, 0, status)
 }
 
+func TestHelpAndVersionAsWords(t *testing.T) {
+	for args, want := range map[string]string{
+		"version": "doozerd v", "help": "doozerd [flags]", "help join": "doozerd join [flags]",
+		"help tls": "-tlscert", "help disaster recovery": "-force-quorum", "help settings": "Each flag can also be set",
+	} {
+		var out bytes.Buffer
+		assert.Equal(t, 0, run(t.Context(), strings.Fields(args), &out, io.Discard), args)
+		assert.T(t, strings.Contains(out.String(), want), args, out.String())
+	}
+	status, out := exit(t, "help", "nosuch")
+	assert.T(t, status == 2 && strings.Contains(out, "there are: the cluster, "), status, out)
+}
+
 func assertOneLine(t *testing.T, args, out string) {
 	t.Helper()
 	assert.T(t, strings.HasPrefix(out, "doozerd: ") && strings.Count(out, "\n") == 1, args, out)

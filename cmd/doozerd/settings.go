@@ -27,8 +27,8 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	if len(args) == 1 && args[0] == markdownArg {
 		return &options{mode: modeManual, manual: program().Markdown()}, nil
 	}
-	if len(args) == 1 && args[0] == "help" {
-		args = []string{"-h"}
+	if len(args) > 0 && args[0] == "help" {
+		return nil, cmp.Or(program().Help(help, args[1:]), flag.ErrHelp)
 	}
 
 	asked := new(options)

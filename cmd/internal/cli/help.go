@@ -37,6 +37,10 @@ func (p *Program) Help(out io.Writer, words []string) error {
 		}
 	}
 
+	if len(words) > 0 && len(p.Groups) == 0 {
+		return p.printTopic(out, strings.Join(words, " "))
+	}
+
 	text := p.overviewText()
 	if len(words) > 0 {
 		for _, t := range p.allTopics() {
@@ -60,6 +64,24 @@ func (p *Program) Help(out io.Writer, words []string) error {
 		}
 	}
 	_, err := io.WriteString(out, text)
+	return err
+}
+
+// printTopic prints a topic of a program without verbs. Its name can have several words, so a part
+// of it is enough.
+func (p *Program) printTopic(out io.Writer, name string) error {
+	topics := slices.DeleteFunc(slices.Clone(p.Topics), func(t Topic) bool { return t.Name == "" })
+	i := slices.IndexFunc(topics, func(t Topic) bool { return strings.EqualFold(t.Name, name) })
+	if i < 0 {
+		i = slices.IndexFunc(topics, func(t Topic) bool {
+			return strings.Contains(" "+strings.ToLower(t.Name), " "+strings.ToLower(name))
+		})
+	}
+	if i < 0 {
+		return Usagef("there is no topic %.40q (there are: %s; %s help prints all)",
+			name, strings.Join(p.topicNames()[1:], ", "), p.Name)
+	}
+	_, err := io.WriteString(out, topics[i].String())
 	return err
 }
 

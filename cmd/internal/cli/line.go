@@ -63,6 +63,15 @@ func (l *line) commandIsNext() bool {
 	return err == nil && v.Runs && len(l.words) > v.Min
 }
 
+// valueIsNext reports whether the next argument is the value of a file, which no error may repeat.
+func (l *line) valueIsNext() bool {
+	if len(l.words) == 0 {
+		return false
+	}
+	v := l.p.LookupVerb(l.words[0])
+	return v != nil && slices.Index(strings.Fields(v.usage()), "<value>") == len(l.words)
+}
+
 // takeFlag takes -name or -name=value. It reports whether a command to run follows.
 func (l *line) takeFlag(arg string) (runs bool, err error) {
 	name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")
@@ -73,6 +82,8 @@ func (l *line) takeFlag(arg string) (runs bool, err error) {
 
 	f, runs := l.p.lookupFlag(name)
 	switch {
+	case f == nil && (l.valueIsNext() || !settings.MayBeFlagName(name)):
+		return false, Usagef("%s (%s)", settings.NoFlag, l.helpCommand())
 	case f == nil:
 		return false, HintedError{Usagef("there is no flag -%s", name), l.helpCommand()}
 	case !IsSwitch(f) && !given:

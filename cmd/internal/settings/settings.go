@@ -229,6 +229,16 @@ func suggestName(prefix, wrong string, names map[string]string) string {
 // wrongValue matches the error of package flag about a value.
 var wrongValue = regexp.MustCompile(`(?s)^invalid (boolean )?value (".*") for (?:flag )?-([^ ]+): (.*)$`)
 
+// flagName matches the name of a flag, also of other programs, and clusters such as -rf.
+var flagName = regexp.MustCompile(`^([A-Za-z0-9]{1,3}|[a-z][a-z_.-]{0,39})$`)
+
+// MayBeFlagName reports whether an error may repeat an unknown flag. Anything else after a dash is
+// probably a value, such as a key or a password.
+func MayBeFlagName(name string) bool { return flagName.MatchString(name) }
+
+// NoFlag is the error for such a value.
+const NoFlag = "an argument begins with a dash, and is no flag: write -- before such a value"
+
 // ExplainFlag shortens an error of package flag. It leaves out the value, which may contain a
 // secret. The error of a flag's Set shows the right form.
 func ExplainFlag(err error) error {
@@ -240,6 +250,8 @@ func ExplainFlag(err error) error {
 		}
 	} else if strings.HasPrefix(text, "bad flag syntax") {
 		text = "a flag is written as -name or -name=value"
+	} else if name, ok := strings.CutPrefix(text, "flag provided but not defined: -"); ok && !MayBeFlagName(name) {
+		text = NoFlag
 	}
 	return errors.New(redact.Message(text))
 }

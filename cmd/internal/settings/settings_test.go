@@ -101,6 +101,7 @@ func TestExplainFlag(t *testing.T) {
 		"-pprof=yes":              `-pprof: "yes" is neither true nor false`,
 		"-fill=doozer:?sk=GEHEIM": "-fill: parse error",
 		"-nosuch":                 "flag provided but not defined: -nosuch",
+		"-GEHEIM42":               NoFlag,
 		"-=sk=GEHEIM":             "a flag is written as -name or -name=value",
 	} {
 		err := program().Parse([]string{args})

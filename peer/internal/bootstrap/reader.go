@@ -60,7 +60,8 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		r.current = nil
 	}
 	if errors.Is(err, journal.ErrNoID) {
-		return unusableJournal("its journal: there is none in " + dir + ", until doozer-backup creates it")
+		return unusableJournal("its journal: there is none in " + dir + ", until doozer-backup creates it; " +
+			"if this lasts, check that the data disk is mounted, and run systemctl status doozer-journal")
 	}
 	if err != nil {
 		return unusableJournal("its journal: " + err.Error())

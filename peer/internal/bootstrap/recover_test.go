@@ -267,7 +267,7 @@ func TestJournalGrows(t *testing.T) {
 	must(t, os.Remove(all.list[0].dir+"/id"))
 	a := all.list[0].start()
 	poll.Until(t, "there is no journal", func() bool {
-		return a.waited("there is none in", "until doozer-backup creates it")
+		return a.waited("there is none in", "until doozer-backup creates it", "is mounted", "doozer-journal")
 	})
 	must(t, os.WriteFile(all.list[0].dir+"/id", []byte(all.list[0].journal+"\n"), 0o600))
 	set(t, st, "/user", "1")

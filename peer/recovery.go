@@ -142,6 +142,7 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), Declares: true, RaiseAbove: recovery.RaiseAbove(v),
 		Known: slices.Concat([]string{n.me.Addr}, bootstrap.RegisteredAddrs(v), slices.Collect(maps.Keys(n.contacts.current()))),
 
+		Time:        recovery.TimeIn(v, state.Rev),
 		TreesDiffer: len(trees.Odd) > 0 || len(trees.Disputed) > 0,
 	}
 }

@@ -1,6 +1,10 @@
 package nodesim
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+	"time"
+)
 
 // A recovery from an old disk and from a journal that was down loses writes. The status says so as
 // soon as one witness returns: the member with the last copy, or the backup.
@@ -28,4 +32,23 @@ func TestForcedQuorumWithoutWitness(t *testing.T) {
 	if o := runLogged(t, s, 0); o.failure != nil {
 		t.Fatal(describe(s, 0, o))
 	}
+}
+
+// The survivor's memory is ahead of its journal, and has no time of its own.
+func TestForcedQuorumNamesTimeOfLastChange(t *testing.T) {
+	withRivals(t, func(r *rivals) {
+		r.doSteps(pauseJournal.on("a"))
+		_, err := r.write("/later", "")
+		r.must(err)
+		r.doSteps(seconds(1), cutPower.on("bc"))
+		failed := time.Now()
+		r.doSteps(seconds(60))
+		time.AfterFunc(5*time.Second, func() { _ = r.do(resume.on("a")) }) // it cannot fail
+		r.doSteps(supersede.on("a"))
+
+		s, err := r.readRecovery(r.hosts['a'])
+		r.must(err)
+		r.expect(!s.Last.Time.After(failed) && failed.Sub(s.Last.Time) < 2*time.Second,
+			fmt.Sprintf("the data is said to be of %v; want %v", s.Last.Time, failed))
+	})
 }

@@ -57,13 +57,13 @@ func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, 
 		o.began = lineage.Of(onDisk.Store.View()).Began
 		o.addTree(onDisk.Store, onDisk.Head.ChangeTime())
 	}
-	o.addTree(memory, time.Now().UnixNano()) // until a moment ago
+	o.addTree(memory, 0)
 	o.memory = memory != nil && o.tree == memory
 	return o
 }
 
 // addTree offers a tree that had its latest revision at a time, unless the tree is nil, or older
-// than the present one.
+// than the present one. If at is 0, the tree's history has the time.
 func (o *offer) addTree(st *store.Store, at int64) {
 	if st == nil {
 		return
@@ -74,6 +74,9 @@ func (o *offer) addTree(st *store.Store, at int64) {
 	s.MayLack, s.Written, s.Files = isDoubtfulRecovery(v), recovery.WrittenIn(v), recovery.FilesIn(v)
 	if len(s.Groups) == 0 {
 		s.Groups = recovery.GroupsBefore(recovery.JournalsOf(v, slices.Collect(registry.Nodes(v))))
+	}
+	if at == 0 || s.Rev < v.Rev() { // the later revisions are of a recovery that never served
+		at = recovery.TimeIn(v, s.Rev)
 	}
 	if o.tree == nil || s.Compare(o.state) > 0 {
 		o.tree, o.state, o.time = st, s, at

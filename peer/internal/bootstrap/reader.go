@@ -50,7 +50,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	if dir == "" {
 		if r.current == nil {
 			r.current = &offer{}
-			r.current.addTree(r.cfg.Memory, time.Now().UnixNano())
+			r.current.addTree(r.cfg.Memory, 0)
 		}
 		return ownState{state: journalNone}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
 
@@ -280,4 +281,23 @@ func FilesIn(v store.View) int64 {
 		return -1
 	}
 	return int64(files)
+}
+
+// maxTimeSearch limits the changes that TimeIn examines. Nearly all changes have a time, or none has.
+const maxTimeSearch = 1000
+
+// TimeIn returns the time of a tree's last change up to a revision, in nanoseconds since 1970, or 0
+// if it is unknown. It can be that of an earlier change, and never of a later one, so it hides no loss.
+func TimeIn(v store.View, rev int64) int64 {
+	changes, _ := v.ChangedPaths()
+	examined := 0
+	for changed, path := range changes {
+		if f, ok := v.File(path); ok && changed <= rev && f.Rev == changed && origin.TimeOf(f.Fields) != 0 {
+			return origin.TimeOf(f.Fields)
+		}
+		if examined++; examined == maxTimeSearch {
+			break
+		}
+	}
+	return 0
 }

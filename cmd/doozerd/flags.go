@@ -130,7 +130,7 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		"do not start doozer-backup: a separate service writes the journal, and connects to this unix `socket`")
 	fs.BoolVar(&cfg.BootstrapOnce, "bootstrap-once", false,
 		"wait for an operator if no node has data, as when the disks are not mounted. An empty cluster then needs "+
-			"the file "+peer.BootstrapPermit+" in each data directory, which a machine's first join creates")
+			"the file "+peer.BootstrapPermit+" in each data directory, which a first join creates within a day of init")
 	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
 		"bootstrap in fast mode: acknowledge writes once a quorum has them in memory, not on disk. An outage can "+
 			"lose the latest ones")

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/hostport"
@@ -58,8 +59,31 @@ const (
 // DefaultHTTPPort is the port of the web UI if no setting names one.
 const DefaultHTTPPort = 8080
 
+// writtenPrefix begins the line with the time at which a file was created. It is a comment, because
+// releases up to 1.4.0 refuse a line that they do not know.
+const writtenPrefix = "# Created at "
+
+// newFor is how long a cluster file counts as that of a cluster which has no data yet.
+const newFor = 24 * time.Hour
+
+// timestamp returns the present time for the line with writtenPrefix.
+func timestamp() string { return time.Now().UTC().Format(time.RFC3339) }
+
+// oldDate returns the time in the file if that is not within newFor of the present, and otherwise "".
+// A time far ahead counts too, since a new machine may not have set its clock.
+func (c *Cluster) oldDate() string {
+	for _, line := range textfile.Lines(c.text) {
+		date, ok := strings.CutPrefix(strings.TrimSpace(line), writtenPrefix)
+		if at, err := time.Parse(time.RFC3339, date); ok && err == nil && time.Since(at).Abs() > newFor {
+			return date
+		}
+	}
+	return ""
+}
+
 const clusterHead = `# A Doozer cluster. "doozerd join" installs it on a machine: see doozer help doc/production.md.
 # This file gives full control of the cluster. Keep it private, and keep a copy for later machines.
+` + writtenPrefix + `%s
 
 # Further settings of doozerd can follow these.
 cluster-name = %s
@@ -94,7 +118,7 @@ func NewText(name string, addrs []string, httpPort int, switches ...string) (str
 	for _, name := range switches {
 		further += asSetting(name, "true") + "\n"
 	}
-	return fmt.Sprintf(clusterText, name, strings.Join(peers, ", "), len(peers), httpPort, further,
+	return fmt.Sprintf(clusterText, timestamp(), name, strings.Join(peers, ", "), len(peers), httpPort, further,
 		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 

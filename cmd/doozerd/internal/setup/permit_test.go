@@ -2,7 +2,10 @@ package setup
 
 import (
 	"os"
+	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 )
@@ -29,4 +32,28 @@ func TestOnlyFirstJoinPermitsBootstrap(t *testing.T) {
 	assert.T(t, !permits(m, edit(once, "bootstrap-once = true", ""), Request{}), "without the setting")
 	p := install(t, m, once, Request{})
 	assert.T(t, !p.permit && p.Effect == NoRestart, "an existing cluster turns it on", p.Changes)
+}
+
+func TestOnlyNewFilePermitsBootstrap(t *testing.T) {
+	text, err := NewText("prod", []string{"db1", "db2"}, 8080, "bootstrap-once")
+	assert.Equal(t, nil, err)
+	line := regexp.MustCompile(`(?m)^# Created at 20.*Z\n`).FindString(text)
+	assert.NotEqual(t, "", line)
+	aged := func(hours time.Duration) string {
+		return "# Created at " + time.Now().Add(-hours*time.Hour).Format(time.RFC3339) + "\r\n"
+	}
+
+	for date, want := range map[string]bool{"": true, aged(23): true, aged(-1): true, aged(25): false, aged(-25): false} {
+		c, err := parse(edit(text, line, date))
+		assert.Equal(t, nil, err)
+		rotated, err := c.Rotate() // it does not make a file new
+		assert.Equal(t, nil, err)
+		for _, text := range []string{c.text, rotated} {
+			m := newMachine(t, "db1")
+			p := install(t, m, text, Request{})
+			_, err = os.Stat(m.Path("data/may-bootstrap"))
+			assert.Equal(t, want, err == nil, date)
+			assert.Equal(t, !want, strings.Contains(p.Warning, "touch "+m.Path("data/may-bootstrap")), date, p.Warning)
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -91,7 +93,9 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 		text = r.putInto(text)
 	}
 	p.texts[SettingsFile] = text
-	p.permit = next.isOn("bootstrap-once") && !m.MayHaveNode() && slices.Contains(c.Peers, addr)
+	if next.isOn("bootstrap-once") && !m.MayHaveNode() && slices.Contains(c.Peers, addr) {
+		m.planPermit(p, c)
+	}
 	if m.MayHaveNode() {
 		p.Effect = NoRestart
 		p.noteSettings(m.settings, next)
@@ -99,6 +103,19 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 		p.Kept = m.unrecorded(c)
 	}
 	return p, err
+}
+
+// planPermit lets a machine's first join allow an empty cluster, unless the cluster file is old. Then
+// the machines were probably rebuilt, and their disks may be missing.
+func (m *Machine) planPermit(p *Plan, c *Cluster) {
+	date := c.oldDate()
+	if p.permit = date == ""; p.permit {
+		return
+	}
+	p.Warning = strings.TrimSpace(fmt.Sprintf("%s\nthe cluster file is of %s, and the data directory is empty: "+
+		"the node joins the running cluster, or waits for its disk or a restore. "+
+		"Only to begin an empty cluster, run this on each machine: touch %s",
+		p.Warning, date, filepath.Join(m.DataDir, peer.BootstrapPermit)))
 }
 
 // nodeSettings returns the settings that join decides. Those with the value "" have to go.

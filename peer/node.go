@@ -137,6 +137,7 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		GiveUp:       n.giveUp,
 		Timeout:      cfg.Timeout,
 		Fill:         cfg.Fill,
+		Prefer:       string(cfg.Prefer),
 		Pulse:        cfg.Pulse,
 		Drain:        cfg.Drain,
 		MaxBytes:     cfg.MaxBytes,

@@ -20,6 +20,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
 	s.Certificates, s.Rotations = n.members.Certificates(), n.members.Rotations()
+	s.Timing = n.members.DifferingTiming()
 	if f := n.faults.Load(); f != nil {
 		s.Uncallable, s.Restarting, s.Unresolved = f.Uncallable, f.Restarting, f.Unresolved
 	}

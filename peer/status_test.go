@@ -6,8 +6,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/store"
 )
 
 // TestReadLeasesFollowReads: a node has read leases while clients read there, although the machine
@@ -34,5 +36,30 @@ func TestReadLeasesFollowReads(t *testing.T) {
 			return time.Since(begun) > 1500*time.Millisecond
 		})
 		poll.Until(t, "the read leases to end", func() bool { return !leased() })
+	})
+}
+
+func TestStatusNamesDifferingTiming(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := cluster(t, 2, testConfig)
+		c := nodes[0].dial(t)
+		timing := func() map[string]string {
+			s, err := c.Status(t.Context())
+			assert.Equal(t, nil, err)
+			return s.Timing
+		}
+		cfg := testConfig(nodes[0].Started.Addr)
+		cfg.Fill = time.Second
+		odd := start(t, cfg)
+		<-odd.Joined
+		assert.Equal(t, 0, len(timing()), "a follower has no read lease")
+
+		_, err := c.Set(t.Context(), ctl.SlotFile("2"), store.Missing, nil)
+		assert.Equal(t, nil, err)
+		poll.Until(t, "a third member", func() bool { return len(nodes[0].members()) == 3 })
+		const usual = "-fill 70ms -prefer writes"
+		assert.Equal(t, map[string]string{
+			nodes[0].Started.Addr: usual, nodes[1].Started.Addr: usual, odd.Started.Addr: "-fill 1s -prefer reads",
+		}, timing())
 	})
 }

@@ -82,6 +82,8 @@ type Status struct {
 	Rights Rights `json:"rights,omitempty"`
 	// nil if the node has no settings file; 1.3.0 does not send it either
 	Settings *SettingsStatus `json:"settings,omitempty"`
+	// the members' -fill and -prefer by their addresses, only if they differ; 1.4.0 does not send it either
+	Timing map[string]string `json:"timing,omitempty"`
 }
 
 // SettingsStatus compares the files of a node with the settings that it runs with.

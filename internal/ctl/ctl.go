@@ -175,6 +175,7 @@ const (
 	Writable = "writable"  // "true" while it is a member that takes writes itself
 	Leaving  = "leaving"   // "true" once it hands over its work, and ends
 	MaxBytes = "max-bytes" // the largest tree that it has room for
+	Timing   = "timing"    // its -fill and -prefer, as flags
 	Journal  = "journal"   // the id of the journal next to it, from which it can recover the tree
 	Knows    = "format"    // the highest format of mutations that it knows
 	Locks    = "locks"     // DurableLocks, if it is next to a journal, and grants and releases locks only on disk

@@ -24,6 +24,7 @@ var (
 	causeStuck         = Cause{"stuck", "a-node-is-stuck"}
 	causeCertificate   = Cause{"certificate", "a-certificate-expires"}
 	causeRotation      = Cause{"rotation", "a-rotation-is-unfinished"}
+	causeTiming        = Cause{"timing", "the-timing-differs"}
 	causeSilent        = Cause{"silent", "a-member-is-missing"}
 	causeSlot          = Cause{"slot", "a-member-is-missing"}
 	causeCut           = Cause{"cut", "a-member-is-cut-off"}

@@ -89,6 +89,7 @@ type Config struct {
 	// As in peer.Config.
 	Timeout      time.Duration
 	Fill         time.Duration
+	Prefer       string
 	Pulse        time.Duration
 	Drain        time.Duration
 	MaxBytes     int64

@@ -24,7 +24,8 @@ import (
 
 // registration returns the files by which this node registers.
 func (k *Keeper) registration() []store.File {
-	return append(registry.NewFiles(k.Me), registry.NewFile(k.Me.ID, ctl.MaxBytes, fmt.Sprint(k.MaxBytes)))
+	return append(registry.NewFiles(k.Me), registry.NewFile(k.Me.ID, ctl.MaxBytes, fmt.Sprint(k.MaxBytes)),
+		registry.NewFile(k.Me.ID, ctl.Timing, k.ownTiming()))
 }
 
 // isRegistered reports whether a tree has the whole registration of this node.

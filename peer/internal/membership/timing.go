@@ -1,0 +1,34 @@
+package membership
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/registry"
+)
+
+// The length of read leases depends on -fill and -prefer, and a recovery waits for the old leases by
+// the founder's own settings. So each node registers with them, and the status reports a difference.
+
+// maxTimingEntry is more characters than the entry needs. A longer one is cut.
+const maxTimingEntry = 64
+
+// ownTiming returns the value of this node's entry ctl.Timing.
+func (k *Keeper) ownTiming() string { return fmt.Sprintf("-fill %v -prefer %s", k.Fill, k.Prefer) }
+
+// DifferingTiming returns the entries ctl.Timing of the members by their addresses, or nil if they
+// agree. Releases up to 1.4.0 write none, and do not count.
+func (k *Keeper) DifferingTiming() map[string]string {
+	v, all := k.Store.View(), make(map[string]string)
+	for _, id := range registry.Members(v) {
+		if timing := registry.Entry(v, id, ctl.Timing); timing != "" {
+			all[registry.Addr(v, id)] = fmt.Sprintf("%.*s", maxTimingEntry, timing)
+		}
+	}
+	if len(slices.Compact(slices.Sorted(maps.Values(all)))) < 2 {
+		return nil
+	}
+	return all
+}

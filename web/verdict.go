@@ -69,6 +69,6 @@ func healthMetrics(to metrics, v health.Verdict) {
 	gauge(to, "health", "The state of the cluster, as this node sees it: 0 well, 1 at risk, 2 down.", v.State().Rank())
 	for _, f := range v {
 		gauge(to, "health_info", "Always 1; a series for each line that doozer status begins with.",
-			1, "state", string(f.State), "cause", f.Cause.Name, "why", f.Why, "cure", f.Cure)
+			1, "state", string(f.State), "cause", f.Cause.Name, "why", f.Why, "cure", f.Cure, "section", f.Section())
 	}
 }

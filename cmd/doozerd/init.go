@@ -69,6 +69,11 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 	if len(c.Peers)%2 == 0 {
 		fmt.Fprintf(stderr, "doozerd: warning: %d members survive no more failures than %d\n", len(c.Peers), len(c.Peers)-1)
 	}
+	if !v.once {
+		fmt.Fprintf(stderr, "doozerd: note: without -bootstrap-once, nodes that all start without their disks begin "+
+			"an empty cluster.\nFor production, add the line \"bootstrap-once = true\" to %s before you join.\n",
+			quoteForShell(path))
+	}
 	return printWritten(stdout, path, c)
 }
 

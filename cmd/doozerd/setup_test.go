@@ -37,6 +37,7 @@ func TestInit(t *testing.T) {
 
 	expect(0, "init trial 127.0.0.1:8046 127.0.0.1:8047", "    doozerd join -dir <directory> -advertise <address> trial.cluster\n")
 	expect(0, "init apart db1 db2 db3", "    ssh <machine> sudo doozerd join - <apart.cluster\n")
+	expect(0, "init forgetful db1", `without -bootstrap-once, nodes that all start without their disks`)
 	expect(0, "init -bootstrap-once prod db1,10.0.0.2:9000 fd00::3", "db1:8046, 10.0.0.2:9000, [fd00::3]:8046")
 	first, err := os.ReadFile("prod.cluster")
 	assert.Equal(t, nil, err)

@@ -30,8 +30,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, instance: a}
             exp_annotations:
-              steps: doozer help doc/security.md#rotate-certificates
-              runbook_url: file:///usr/share/doc/doozer/doc/security.md#rotate-certificates
+              steps: doozer help doc/recover.md#a-certificate-expires
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-certificate-expires
               summary: "the certificate of a expires in 30s: new connections will then fail"
               cure: "overwrite the files of the certificate, and find out why it was not renewed"
       - eval_time: 2m
@@ -39,8 +39,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, instance: a}
             exp_annotations:
-              steps: doozer help doc/security.md#rotate-certificates
-              runbook_url: file:///usr/share/doc/doozer/doc/security.md#rotate-certificates
+              steps: doozer help doc/recover.md#a-certificate-expires
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-certificate-expires
               summary: "the certificate of a has expired: new connections fail"
               cure: "overwrite the files of the certificate, and find out why it was not renewed"
 
@@ -78,6 +78,39 @@ tests:
               runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
               summary: "down: second"
               cure: start b
+
+  - name: an alert names the section for its cause, unless the node is of an older release
+    interval: 1m
+    input_series:
+      - {series: 'up{job="doozer", instance="a"}', values: 1x5}
+      - {series: 'doozerd_health_info{job="doozer", instance="a", state="down", cause="waits", why="w", cure="c", section="recover.md#nodes-wait"}', values: 1x5}
+      - {series: 'doozerd_health_info{job="doozer", instance="b", state="at risk", cause="etcd", why="w", cure="c", section="etcd.md#when-the-port-does-not-work"}', values: 1x5}
+      - {series: 'doozerd_health_info{job="doozer", instance="c", state="at risk", cause="backup", why="w", cure="c"}', values: 1x5}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: DoozerDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: doozer}
+            exp_annotations:
+              steps: doozer help doc/recover.md#nodes-wait
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#nodes-wait
+              summary: "down: w"
+              cure: c
+      - eval_time: 3m
+        alertname: DoozerAtRisk
+        exp_alerts:
+          - exp_labels: {severity: warning, job: doozer, cause: etcd}
+            exp_annotations:
+              steps: doozer help doc/etcd.md#when-the-port-does-not-work
+              runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#when-the-port-does-not-work
+              summary: "at risk: w"
+              cure: c
+          - exp_labels: {severity: warning, job: doozer, cause: backup}
+            exp_annotations:
+              steps: doozer help doc/recover.md#find-your-case
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
+              summary: "at risk: w"
+              cure: c
 
   - name: a node that waits is no outage while a node of an older release has a majority
     interval: 15s

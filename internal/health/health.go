@@ -3,7 +3,7 @@
 // /readyz?verbose, the metrics, the alerts and the service manager show its words unchanged.
 //
 // The words contain no figure that changes while a fault lasts, such as an age: they are labels of
-// a metric, where each new text is a new series. doc/recover.md has a table of them.
+// a metric, where each new text is a new series.
 package health
 
 import (
@@ -96,7 +96,8 @@ func Assess(f Facts) Verdict {
 	switch {
 	case f.Stuck != nil:
 		return Verdict{{Down, causeStuck, "this node does not report its state: " + f.Stuck.Error(),
-			"Ask another node. Restart this one only if the others have quorum without it"}}
+			"Ask another node. Restart this one only if the others have quorum without it. " +
+				"Unless its machine was frozen or out of memory, report a bug with its log"}}
 	case f.Status == nil && len(f.Waiting) == 0:
 		return Verdict{cmp.Or(f.certificates(), Finding{Down, causeUnreachable, "all nodes are unreachable",
 			"Start the nodes. If they run, check the addresses, the network and the certificates"})}

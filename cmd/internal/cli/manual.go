@@ -18,8 +18,8 @@ var (
 	headingLine = regexp.MustCompile(`^(#+) +(.*)`)
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 
-	// renamedHeading matches a heading, and below it the anchor that earlier releases print for it.
-	renamedHeading = regexp.MustCompile(`(?m)^(#+ +(.*)\n)<a id="(.*)"></a>\n`)
+	// renamedHeading matches a heading, and below it the anchors that earlier releases print for it.
+	renamedHeading = regexp.MustCompile(`(?m)^(#+ +(.*)\n)(<a id=".*"></a>)\n`)
 )
 
 // listPages prints the name and the title of each page of the manual.
@@ -98,7 +98,7 @@ func sectionOf(page, anchor string) string {
 // currentAnchor translates the former anchor of a renamed heading, and returns any other unchanged.
 func currentAnchor(page, anchor string) string {
 	for _, renamed := range renamedHeading.FindAllStringSubmatch(page, -1) {
-		if renamed[3] == anchor {
+		if strings.Contains(renamed[3], `<a id="`+anchor+`">`) {
 			return anchorOf(renamed[2])
 		}
 	}

@@ -3,9 +3,9 @@
 # section of the manual, and "runbook_url" is its address on a machine with the package.
 # The rules expect the names doozer, doozer-backup and doozer-etcd for the Prometheus jobs of these programs.
 #
-# Alerts about the state of the cluster have the words of doozer status, from doozerd_health_info. They look them up
-# in their annotations: as labels of the alert, each new word would begin its "for" again. The text after "else" is
-# for nodes that do not answer, or are of an older release.
+# Alerts about the state of the cluster have the words and the section of doozer status, from doozerd_health_info.
+# They look them up in their annotations: as labels of the alert, each new word would begin its "for" again. The text
+# after "else" or "or" is for nodes that do not answer, or are of an older release.
 #
 # Rules about members and journals count only nodes with quorum: to one that is cut off, all seem unreachable.
 groups:
@@ -21,8 +21,14 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          steps: doozer help doc/recover.md#find-your-case
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
+          steps: doozer help doc/
+            {{- with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
+            {{ or (. | first | label "section") "recover.md#find-your-case" }}
+            {{- else -}} recover.md#no-node-answers {{- end }}
+          runbook_url: file:///usr/share/doc/doozer/doc/
+            {{- with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
+            {{ or (. | first | label "section") "recover.md#find-your-case" }}
+            {{- else -}} recover.md#no-node-answers {{- end }}
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -77,8 +83,14 @@ groups:
         expr: max by (job, cause) (doozerd_health_info{cause=~"differs|unconfirmed|contradiction"})
         labels: {severity: critical}
         annotations:
-          steps: doozer help doc/recover.md#the-trees-differ
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#the-trees-differ
+          steps: doozer help doc/
+            {{- with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ or (. | first | label "section") "recover.md#the-trees-differ" }}
+            {{- else -}} recover.md#the-trees-differ {{- end }}
+          runbook_url: file:///usr/share/doc/doozer/doc/
+            {{- with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ or (. | first | label "section") "recover.md#the-trees-differ" }}
+            {{- else -}} recover.md#the-trees-differ {{- end }}
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -94,8 +106,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/recover.md#find-your-case
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
+          steps: doozer help doc/
+            {{- with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ or (. | first | label "section") "recover.md#find-your-case" }}
+            {{- else -}} recover.md#find-your-case {{- end }}
+          runbook_url: file:///usr/share/doc/doozer/doc/
+            {{- with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ or (. | first | label "section") "recover.md#find-your-case" }}
+            {{- else -}} recover.md#find-your-case {{- end }}
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
@@ -291,8 +309,8 @@ groups:
         expr: doozerd_certificate_expires_seconds - time() < 7 * 24 * 3600
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/security.md#rotate-certificates
-          runbook_url: file:///usr/share/doc/doozer/doc/security.md#rotate-certificates
+          steps: doozer help doc/recover.md#a-certificate-expires
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-certificate-expires
           summary: "the certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}: new connections will then fail{{ else }}has expired: new connections fail{{ end }}"
           cure: "overwrite the files of the certificate, and find out why it was not renewed"
 
@@ -403,8 +421,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/recover.md#find-your-case
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
+          steps: doozer help doc/
+            {{- with printf "doozerd_health_info{job=%q,instance=%q}" $labels.job $labels.instance | query -}}
+            {{ or (. | first | label "section") "recover.md#find-your-case" }}
+            {{- else -}} recover.md#find-your-case {{- end }}
+          runbook_url: file:///usr/share/doc/doozer/doc/
+            {{- with printf "doozerd_health_info{job=%q,instance=%q}" $labels.job $labels.instance | query -}}
+            {{ or (. | first | label "section") "recover.md#find-your-case" }}
+            {{- else -}} recover.md#find-your-case {{- end }}
           summary: "{{ $labels.instance }} cannot confirm reads, or does not know the outcome of writes"
           cure: "usually a member has just died. If it lasts, see DoozerNoQuorum"
 

@@ -352,7 +352,8 @@ func (m *monitored) findAlert(name, severity string, found health.Finding) error
 	alerts, err := m.firingAlerts()
 	for _, a := range alerts {
 		if a.Labels["alertname"] == name && a.Labels["severity"] == severity &&
-			a.Annotations["summary"]+". "+a.Annotations["cure"]+"." == found.String() {
+			a.Annotations["summary"]+". "+a.Annotations["cure"]+"." == found.String() &&
+			a.Annotations["steps"] == found.Steps() {
 			return nil
 		}
 	}

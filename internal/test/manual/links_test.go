@@ -98,8 +98,10 @@ func anchors(text string) map[string]bool {
 		name := left.ReplaceAllString(strings.ToLower(m[1]), "")
 		found[strings.ReplaceAll(name, " ", "-")] = true
 	}
-	for _, m := range regexp.MustCompile(`(?m)^#+ .*\n<a id="(.*)"></a>$`).FindAllStringSubmatch(text, -1) {
-		found[m[1]] = true
+	for _, m := range regexp.MustCompile(`(?m)^#+ .*\n(<a id=".*"></a>)$`).FindAllStringSubmatch(text, -1) {
+		for _, id := range regexp.MustCompile(`<a id="(.*?)"></a>`).FindAllStringSubmatch(m[1], -1) {
+			found[id[1]] = true
+		}
 	}
 	return found
 }

@@ -51,6 +51,12 @@ type sharedWatch struct {
 	mayLeave bool // it has done so, or has ended, since the stream was sent away
 }
 
+// watchEnd is the data of a watch's last event.
+type watchEnd struct {
+	Watch int `json:"watch"`
+	problem
+}
+
 var errNoWatchLeft = errors.New("all watches have ended")
 
 // run sends until ctx ends, a write fails, or no watch is left.
@@ -214,7 +220,7 @@ func (w *sharedWatch) addChange(ev *store.Event) {
 	defer st.mu.Unlock()
 	w.sent = positionAfter(ev, w.changes)
 	w.addIndex()
-	st.encodeChange(&st.out, ev, w.sent)
+	st.encodeChange(&st.out, ev, w.sent, w.index)
 }
 
 func (w *sharedWatch) sendEnd(why error) error {
@@ -225,14 +231,14 @@ func (w *sharedWatch) sendEnd(why error) error {
 	w.noteNoBacklog()
 	st.ended++
 	w.addIndex()
-	err := st.out.sendEvent("end", "", problemOf(why))
+	err := st.out.sendEvent("end", "", watchEnd{w.index, problemOf(why)})
 	if st.ended == len(st.watches) {
 		return errNoWatchLeft
 	}
 	return err
 }
 
-// addIndex begins an event of this watch.
+// addIndex begins an event of this watch. Standard parsers drop the field, so data has the index too.
 func (w *sharedWatch) addIndex() {
 	out := &w.stream.out
 	out.borrow()

@@ -1,12 +1,14 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -142,12 +144,18 @@ func (f *frames) addEvent(kind, id string, data any) {
 	f.addData("data: ", data, "\n\n")
 }
 
-// addChange adds an event of a watch. Its data is shared with other watches, so a large one is not
-// copied.
-func (f *frames) addChange(kind string, id watchPosition, data []byte) {
+// noIndex is the index of a watch that has a stream of its own.
+const noIndex = -1
+
+// addChange adds an event of a watch. Its data, a JSON object, is shared with other watches, so a
+// large one is not copied. The watch's index becomes the first key.
+func (f *frames) addChange(kind string, id watchPosition, index int, data []byte) {
 	f.borrow()
 	f.buf = append(append(append(f.buf, "event: "...), kind...), "\nid: "...)
 	f.buf = append(id.appendTo(f.buf), "\ndata: "...)
+	if keys, isObject := bytes.CutPrefix(data, []byte("{")); isObject && index != noIndex {
+		f.buf, data = append(strconv.AppendInt(append(f.buf, `{"watch":`...), int64(index), 10), ','), keys
+	}
 	if len(data) <= maxCopied {
 		f.buf = append(f.buf, data...)
 	} else if f.flush() == nil {

@@ -204,7 +204,7 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 
 func (w *watchStream) addChange(ev *store.Event) {
 	w.sent = positionAfter(ev, w.changes)
-	w.encodeChange(&w.out, ev, w.sent)
+	w.encodeChange(&w.out, ev, w.sent, noIndex)
 }
 
 // positionAfter returns the position after the change that was last received from a watch.
@@ -218,14 +218,14 @@ func positionAfter(ev *store.Event, from *sight.Changes) watchPosition {
 }
 
 // encodeChange adds the event of a change to a stream.
-func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition) {
+func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition, index int) {
 	kind := "set"
 	if ev.Del {
 		kind = "del"
 	}
 	data, err := s.encoded.encode(ev)
 	out.err = cmp.Or(out.err, err)
-	out.addChange(kind, id, data)
+	out.addChange(kind, id, index, data)
 }
 
 // AwaitShown implements sight.Receiver. Meanwhile it shows that the stream is alive.

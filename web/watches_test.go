@@ -3,6 +3,7 @@ package web
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -66,7 +67,21 @@ func (r *sharedReader) nextData(watch int) (ev event) {
 		ev = r.next(watch)
 	}
 	recordExchange(r.t, exchange{EventKind: ev.kind, EventData: ev.data})
+	var told struct{ Watch *int } // all that a standard parser shows of the index
+	assert.Equal(r.t, nil, json.Unmarshal([]byte(ev.data), &told))
+	assert.Equal(r.t, &watch, told.Watch)
 	return ev
+}
+
+// A large value is written from the buffer that all watches share.
+func TestLargeChangeHasIndexOfEachWatch(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	value := strings.Repeat("x", 2*maxCopied)
+	w.set("/a", value)
+	r := openShared(t, url, watchAfter("/a", 0), watchAfter("/?", 0))
+	for watch := range 2 {
+		require.Contains(t, r.nextData(watch).data, `"`+value+`"`)
+	}
 }
 
 func TestSharedWatchesHaveTheirOwnPositions(t *testing.T) {

@@ -17,6 +17,11 @@ import { SeenChanges } from "./seen.js";
 import type { Progress } from "./resumer.js";
 import { beginWatch, changesOf, type Change } from "./watch.js";
 
+// Mirrors, sessions and registrations cannot import this module, and programs use their `client` as a whole `Client`.
+declare module "./requester.js" {
+  interface Requester extends Client {}
+}
+
 export interface Options {
   /** A secret of the cluster, or of a user as in `deploy:secret`. The content of a secret file will do. */
   secret?: Value;

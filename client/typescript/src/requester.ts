@@ -4,7 +4,7 @@ import type { SeenChanges } from "./seen.js";
 import type { Sharing } from "./sharing.js";
 import type { Step } from "./steps.js";
 
-/** The part of `Client` on which watches, mirrors, sessions and registrations are built. That class describes it. */
+/** The client of a watch, mirror, session or registration. These are the members that they use: client.ts describes them, and adds the rest. */
 export interface Requester extends Asker {
   readonly sharing: Sharing;
   readonly seenChanges: SeenChanges;

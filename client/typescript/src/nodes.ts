@@ -10,7 +10,7 @@ import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, isReady, ping } from "./probe.js";
 import { sleep, within } from "./time.js";
-import { connectTime, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime } from "./timeouts.js";
+import { connectTime, lookupLate, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
@@ -221,9 +221,9 @@ export class Nodes {
     const [content, count, order] = [this.#content, this.count, this.choice.order()];
     failover.count = count;
     const left = () => failover.end - performance.now();
-    if (this.prefetched < this.urls.length) await this.prefetchNames((left() * 2) / 3, r.signal);
     let attempt = 0;
     for (; left() > (attempt && shortest); attempt++) {
+      if (this.prefetched < this.urls.length && (this.transport || count > 1 || attempt > 0)) await this.prefetchNames((left() * 2) / 3, r.signal);
       while (r.stream && r.inBackground && this.crowd.holdsWatches && left() > r.timeout / 2 && !r.signal?.aborted) await sleep(redialPause, r.signal);
       if (attempt < count) {
         await this.choice.prepare(left() / 3, r.signal);
@@ -250,10 +250,20 @@ export class Nodes {
     throw failover.errorAfter(Math.floor(attempt / count));
   }
 
-  /** Waits for the first answer of a name server. Node.js makes two lookups at a time, so attempts in turn could miss each answer. */
+  /**
+   * Waits for the first answer of a name server. Node.js makes two lookups at a time, so attempts in turn could miss each answer. The wait
+   * also ends when `fetch` gets through, since its proxy may look up the names.
+   */
   private async prefetchNames(timeout: number, signal: AbortSignal | undefined): Promise<void> {
     const { length } = this.urls;
-    await within(this.names.prefetch(this.choice.order().map((node) => hostOf(this.urls[node]!))), timeout, signal);
+    const urls = this.choice.order().map((node) => this.urls[node]!);
+    const [known, over] = [this.names.prefetch(urls.map(hostOf)), new AbortController()];
+    const pingWhenLate = async (url: string): Promise<unknown> => {
+      await sleep(lookupLate, over.signal);
+      return over.signal.aborted || ping(`${url}/livez`, Infinity, over.signal);
+    };
+    await within(Promise.any([known, ...(this.transport ? [] : urls.map(pingWhenLate))]), timeout, signal);
+    over.abort();
     this.prefetched = length;
   }
 

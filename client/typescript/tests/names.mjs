@@ -53,6 +53,17 @@ await assertFails(Unavailable);
 await answerWith("127.0.0.1");
 await db.get("/any");
 
+// A proxy of fetch looks up the names. The wait for a lookup would take longer than this test may.
+if (!ca) {
+  await answerWith(undefined);
+  const [direct, asked] = [fetch, []];
+  globalThis.fetch = (url, init) => asked.push(url) && direct(url.replace(/.\.db\.test/, "127.0.0.1"), init);
+  for (const list of [urls.split(",")[0], urls]) {
+    await new Client(list, { timeout: 3_600_000 }).get("/any");
+    assert.ok(list === urls || asked.length === 1, `an only address has got ${asked}`);
+  }
+}
+
 // A node has a second for each step, and not for all three. The order of the timers decides, and not the speed of the machine.
 tls.connect = () => {
   const later = (call) => setTimeout(call, 400);

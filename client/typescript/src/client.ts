@@ -1,5 +1,6 @@
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
+import { Closers } from "./closers.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
@@ -15,7 +16,7 @@ import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } 
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
 import type { Progress } from "./resumer.js";
-import { beginWatch, changesOf, type Change } from "./watch.js";
+import { changesOf, Watch, type Change } from "./watch.js";
 
 // Mirrors, sessions and registrations cannot import this module, and programs use their `client` as a whole `Client`.
 declare module "./requester.js" {
@@ -43,6 +44,8 @@ export class Client {
   readonly seenChanges = new SeenChanges();
   /** The stream that carries the watches. Programs do not need it. */
   readonly sharing: Sharing = new Sharing(this);
+  /** What `close` ends. Programs do not need it. */
+  readonly closers = new Closers();
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {
@@ -146,7 +149,11 @@ export class Client {
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**"): Promise<Walk> {
-    const walk = await readFiles(this, glob);
+    return this.#walkUntil(glob, undefined);
+  }
+
+  async #walkUntil(glob: string, signal: AbortSignal | undefined): Promise<Walk> {
+    const walk = await readFiles(this, glob, { signal });
     for (const file of walk.files) this.seenChanges.note(walk.rev, file);
     return walk;
   }
@@ -159,53 +166,53 @@ export class Client {
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
-    return this.watchAfter(glob, options, { seen: this.seenChanges.before(options.rev) });
+    return this.watchAfter(glob, options, { seen: this.seenChanges.before(options.rev) }, true);
   }
 
   /** Is `watch` for a program that may have files already. */
-  private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, progress: Progress): AsyncGenerator<Change, void, undefined> {
-    const end = new AbortController();
-    const stop = () => end.abort(options.signal?.reason);
-    options.signal?.addEventListener("abort", stop);
-    if (options.signal?.aborted) stop();
-    end.signal.addEventListener("abort", () => options.signal?.removeEventListener("abort", stop));
-    const begun = beginWatch(this, glob, { rev: options.rev }, progress, end.signal);
-    if (options.rev === undefined) this.beginning.add(begun);
-    const note = () => void this.beginning.delete(begun);
-    begun.then(note, note); // next throws the error
-    const changes = changesOf(this, glob, begun, end, progress);
-    const finish = changes.return.bind(changes);
-    changes.return = (value) => {
-      end.abort(); // a generator alone would first wait for the next change
-      return finish(value);
-    };
-    return changes;
+  private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, progress: Progress, mayBeShort: boolean): AsyncGenerator<Change, void, undefined> {
+    return this.closers.whileYielding(options.signal, (end) => {
+      const begun = Watch.begin(this, glob, { rev: options.rev, mayBeShort }, progress, end.signal);
+      if (options.rev === undefined) this.beginning.add(begun);
+      const note = () => void this.beginning.delete(begun);
+      begun.then(note, note); // next throws the error
+      return changesOf(begun, end);
+    });
   }
 
   /**
    * Yields every file that matches a glob, as a change, and then each change. It does not end by itself, and waits during an outage.
    * If the nodes no longer have all changes, as after a long outage, or if the rights of the user change, it yields the difference.
    */
-  async *follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
+  follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
+    return this.closers.whileYielding(options.signal, (end) => this.#followUntil(glob, end));
+  }
+
+  async *#followUntil(glob: string, end: AbortController): AsyncGenerator<Change, void, undefined> {
+    const { signal } = end;
     let known: Map<string, number> | undefined;
     let seen: number | undefined; // the revision of the files; undefined: they have to be read
-    for (const backoff = new Backoff(); !options.signal?.aborted; await sleep(backoff.next(), options.signal)) {
+    for (const backoff = new Backoff(); !signal.aborted; await sleep(backoff.next(), signal)) {
       try {
+        const isFirst = !known;
         if (seen === undefined || !known) {
-          const { files, rev } = await this.walk(glob);
+          const { files, rev } = await this.#walkUntil(glob, signal);
           const before = known ?? new Map<string, number>();
           [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
-          for (const path of before.keys()) if (!known.has(path)) yield { path, rev };
-          for (const file of files) if (before.get(file.path) !== file.rev) yield { path: file.path, value: file.value, rev: file.rev };
+          for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };
+          for (const file of files) if (before.get(file.path) !== file.rev && !signal.aborted) yield { path: file.path, value: file.value, rev: file.rev };
         }
-        for await (const change of this.watchAfter(glob, { ...options, rev: seen + 1 }, { seen, keepsCopy: true })) {
+        for await (const change of this.watchAfter(glob, { signal, rev: seen + 1 }, { seen, keepsCopy: true }, isFirst)) {
           if (change.value) known.set(change.path, change.rev);
           else known.delete(change.path);
           yield change;
         }
       } catch (why) {
         if (why instanceof TooLate) seen = undefined;
-        else if (!(known && why instanceof Unavailable)) throw why; // a watch throws that only before its first change
+        else if (!signal.aborted && !(known && why instanceof Unavailable)) { // a watch throws that only before its first change
+          end.abort();
+          throw why;
+        }
       }
     }
   }
@@ -215,7 +222,7 @@ export class Client {
    * needed. With the option `save`, the program can start while the cluster is down. With `check`, it sees only valid files.
    */
   mirror<T = unknown>(glob = "/**", options: MirrorOptions<T> = {}): Promise<Mirror<T, Client>> {
-    return Mirror.begin(this, glob, options);
+    return this.closers.whileOpening((signal) => Mirror.begin<T, Client>(this, glob, options, signal));
   }
 
   /**
@@ -224,7 +231,7 @@ export class Client {
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
-    return Session.begin(this, options);
+    return this.closers.whileOpening((signal) => Session.begin(this, options, true, signal));
   }
 
   /**
@@ -237,7 +244,8 @@ export class Client {
     checkPath(service);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
-    return Registration.begin(this, service.replace(/\/$/, "") + "/" + name, encode(value), check, options.background);
+    const path = service.replace(/\/$/, "") + "/" + name;
+    return this.closers.whileOpening(() => Registration.begin(this, path, encode(value), check, options.background));
   }
 
   /** Returns the leader of an election, or undefined. */
@@ -248,7 +256,15 @@ export class Client {
   /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */
   leaders(path: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void, undefined> {
     checkOptions(options, "signal");
-    return followLeaders(this, path, options.signal);
+    return this.closers.whileYielding(options.signal, (end) => followLeaders(this, path, end));
+  }
+
+  /**
+   * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
+   * locks, and then its connections, except those of `fetch`. Requests under way still get their answers. The client stays usable.
+   */
+  async close(): Promise<void> {
+    await this.closers.closeAll().finally(() => this.nodes.closeConnections());
   }
 }
 

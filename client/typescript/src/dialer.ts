@@ -49,6 +49,7 @@ export class Dialer {
   private readonly secureContext: object | undefined;
   private readonly slowHosts = new Set<string>(); // for whose next dial the 250 ms are too short that Node.js gives each of several addresses
   private readonly unfinished = new Map<string, Handshake>(); // at most one for each node
+  private isClosed = false;
 
   /** Trusts only the certificates in `ca`, which is PEM, or else those of the system. */
   constructor(
@@ -66,10 +67,17 @@ export class Dialer {
     socket.ref();
     if (await completes(steps, dial)) return socket;
 
-    if (dial.handshakeTime === undefined || this.unfinished.has(node)) socket.destroy();
+    if (dial.handshakeTime === undefined || this.isClosed || this.unfinished.has(node)) socket.destroy();
     else this.unfinished.set(node, handshake);
     socket.unref();
     throw new NotSent("no connection in time");
+  }
+
+  /** Ends the handshakes that no request waits for, now and later. */
+  close(): void {
+    this.isClosed = true;
+    for (const { socket } of this.unfinished.values()) socket.destroy();
+    this.unfinished.clear();
   }
 
   private takeUnfinished(node: string): Handshake | undefined {

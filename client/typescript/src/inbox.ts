@@ -1,35 +1,54 @@
+import type { Budget, Queue } from "./budget.js";
 import type { Unavailable } from "./errors.js";
 import type { Event } from "./exchange.js";
 import type { Progress } from "./resumer.js";
 import { type Spec, type Subscription, sizeOf, type Told } from "./sharing.js";
-import { sleep } from "./time.js";
 
 const maxUnread = 2 << 20; // bytes; beyond them the watch continues on its own connection, where the node waits for the reader
-const turn = 10; // milliseconds after which a busy reader lets other work run, such as the loss of a lock
+
+/** Returns a text with memory of its own. A part of a string can keep the whole one alive. */
+const copyOf = (text: string): string => ` ${text}`.slice(1);
 
 /** The changes that a shared stream has received for one watch, until its reader takes them. */
-export class Inbox implements Subscription {
+export class Inbox implements Subscription, Queue {
   /** The event with which the node has ended the watch. */
   end: Event | undefined;
+  /** Of the unread changes, in bytes. */
+  size = 0;
 
-  private readonly unread: { told: Told; size: number }[] = [];
-  private size = 0; // of the unread changes
+  private readonly unread: { told: Told; size: number; id: string }[] = [];
+  private readonly discarded = new AbortController();
+  private taken: string; // the position up to which the reader has all changes
   private state: { problem: Unavailable | undefined; isProven: boolean } | undefined; // after the unread changes
   private hasEnded = false;
   private wake = (): void => undefined;
-  private takenAt = performance.now(); // when the reader got its latest change
-  private busy = 0; // milliseconds that the reader has worked since it gave way
 
+  /** `onCarried` is called for each change, and for each position that the node confirms. */
   constructor(
     readonly spec: Spec,
     private readonly progress: Progress,
-  ) {}
+    private readonly budget: Budget,
+    private readonly onCarried: () => void,
+  ) {
+    this.taken = spec.after;
+  }
+
+  /** Is aborted when the inbox takes no further changes. */
+  get signal(): AbortSignal {
+    return this.discarded.signal;
+  }
+
+  /** Where the watch continues after the last result of `next`. */
+  get position(): string {
+    return this.signal.aborted ? this.taken : this.spec.after;
+  }
 
   /** See `Subscription`. One large value does not fill the queue. */
   takeChange(event: Event, told: Told): boolean {
     const [hasRoom, size] = [this.size <= maxUnread, sizeOf(event)];
-    this.unread.push({ told, size });
-    this.size += size;
+    this.onCarried();
+    this.unread.push({ told, size, id: copyOf(this.spec.after) });
+    this.resize(size);
     if (this.state?.problem) this.state = undefined;
     this.wake();
     return hasRoom;
@@ -37,6 +56,8 @@ export class Inbox implements Subscription {
 
   /** See `Subscription`. */
   takeState(problem: Unavailable | undefined, isProven: boolean): void {
+    if (!problem) this.onCarried();
+    if (this.unread.length === 0) this.taken = this.spec.after;
     this.state = { problem, isProven };
     this.wake();
   }
@@ -47,19 +68,26 @@ export class Inbox implements Subscription {
     this.wake();
   }
 
+  /** See `Queue`. The node's reason for an end comes again after the forgotten changes. */
+  discard(): void {
+    this.unread.length = 0;
+    this.resize(-this.size);
+    this.discarded.abort();
+    this.takeEnd();
+  }
+
+  private resize(bytes: number): void {
+    this.size += bytes;
+    this.budget.note(this, bytes);
+  }
+
   /** Returns the next change, or undefined after the last one. Meanwhile it keeps the progress up to date. */
   async next(): Promise<Told | undefined> {
-    this.busy += performance.now() - this.takenAt;
-    if (this.busy > turn) {
-      this.busy = 0;
-      await sleep(0);
-    }
     for (;;) {
       const first = this.unread.shift();
       if (first) {
-        this.size -= first.size;
-        this.progress.problem = undefined;
-        this.takenAt = performance.now();
+        this.resize(-first.size);
+        [this.taken, this.progress.problem] = [first.id, undefined];
         return first.told;
       }
       if (this.hasEnded) return undefined;

@@ -9,7 +9,7 @@ import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import type { Progress } from "./resumer.js";
-import { beginWatch, changesOf, type Change } from "./watch.js";
+import { changesOf, Watch, type Change } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 
@@ -157,16 +157,22 @@ export class Mirror<T = unknown, C extends Requester = Requester> {
   private end: Error | undefined; // why the mirror has ended
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
+  private readonly forget: () => void; // removes the mirror from what its client closes
 
   private constructor(
     readonly client: C,
     readonly glob: string,
     private readonly copy: SavedCopy | undefined,
     private readonly parse: MirrorOptions<T>["check"],
-  ) {}
+  ) {
+    this.forget = client.closers.add(() => {
+      this.close();
+      return copy?.close();
+    });
+  }
 
   /** Returns a mirror that has all files and a watch, or else the files of its saved copy. */
-  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}): Promise<Mirror<T, C>> {
+  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}, signal?: AbortSignal): Promise<Mirror<T, C>> {
     checkOptions(options, 'save: "config.json"');
     const { save, wait = 3000, check } = options;
     if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");
@@ -177,6 +183,7 @@ export class Mirror<T = unknown, C extends Requester = Requester> {
 
     const { addresses, user } = client.nodes;
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });
+    signal?.throwIfAborted();
     const mirror = new Mirror(client, glob, copy, check);
     await mirror.start(wait);
     return mirror;
@@ -272,10 +279,10 @@ export class Mirror<T = unknown, C extends Requester = Requester> {
     this.closed.signal.addEventListener("abort", stop, { signal: end.signal });
     if (this.closed.signal.aborted) stop();
     try {
-      const stream = await beginWatch(client, glob, { rev: seen + 1, inBackground }, progress, end.signal);
+      const watch = await Watch.begin(client, glob, { rev: seen + 1, inBackground }, progress, end.signal);
       if (read) this.offer(read.sharing(this.shown), asked);
       [this.outage, this.progress] = [undefined, progress];
-      return changesOf(client, glob, Promise.resolve(stream), end, progress);
+      return changesOf(Promise.resolve(watch), end);
     } catch (why) {
       stop();
       // Without a watch these files are still the newest ones, and they need not be read again.
@@ -357,6 +364,7 @@ export class Mirror<T = unknown, C extends Requester = Requester> {
 
   private finish(why: Error): void {
     this.end ??= why;
+    this.forget();
     this.wake();
   }
 

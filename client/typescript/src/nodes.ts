@@ -125,6 +125,12 @@ export class Nodes {
     this.choice.noteSickness(node, /^\d+$/.test(told ?? "") ? Number(told) : undefined);
   }
 
+  /** Closes the client's own connections: idle ones now, and the others after their answers. */
+  closeConnections(): void {
+    this.transport?.close?.();
+    this.fetch.close?.();
+  }
+
   /** Reads the client file again whenever an attempt fails. */
   follow(file: ClientFile): void {
     [this.#file, this.#content] = [file, file.content];

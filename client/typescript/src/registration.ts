@@ -10,7 +10,7 @@ import { check, del, put, type Step } from "./steps.js";
 import { sleep } from "./time.js";
 import { longestPause, shortestPause } from "./timeouts.js";
 import { encode } from "./values.js";
-import { beginWatch, changesOf } from "./watch.js";
+import { changesOf, Watch } from "./watch.js";
 
 const links = "/ctl/link"; // below it are the sessions that files belong to
 const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
@@ -56,6 +56,7 @@ export class Registration<C extends Requester = Requester> {
     health: HealthCheck | undefined,
   ) {
     this.monitor = health && new Monitor(path, health, () => this.changed.abort(), this.closed.signal);
+    this.closed.signal.addEventListener("abort", client.closers.add(() => this.close()));
   }
 
   /** Writes the file, unless that is left to the background, and keeps it. */
@@ -194,9 +195,8 @@ export class Registration<C extends Requester = Requester> {
       do await sleep(shortestPause + Math.random() * (longestPause - shortestPause), end.signal); // renewals and mirrors come first
       while (this.session?.problem && !end.signal.aborted);
     };
-    const progress = { pause };
-    const begun = beginWatch(this.client, path, { last: String(this.rev), inBackground: true }, progress, end.signal);
-    const changes = changesOf(this.client, path, begun, end, progress);
+    const begun = Watch.begin(this.client, path, { last: String(this.rev), inBackground: true }, { pause }, end.signal);
+    const changes = changesOf(begun, end);
     try {
       await changes.next();
       await changes.return();

@@ -67,6 +67,7 @@ export class Session<C extends Requester = Requester> {
   ) {
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
+    this.ended.addEventListener("abort", client.closers.add(() => this.close()));
     const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
     void new Renewer({ ended: this.ended, look, send: (timeout, route) => this.sendRenewal(timeout, route) }, choice, crowd).run();
     void this.watchClock();
@@ -80,6 +81,7 @@ export class Session<C extends Requester = Requester> {
   static async begin<C extends Requester>(client: C, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session<C>> {
     const begun = new Stopwatch();
     const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
+    signal?.throwIfAborted();
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
     return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
   }
@@ -504,33 +506,21 @@ export async function readLeader(client: Requester, path: string, known?: number
   return { value, text: decode(value), token: leader.token };
 }
 
-/** Is `Client.leaders`. */
-export function followLeaders(client: Requester, path: string, signal?: AbortSignal): AsyncGenerator<Leader | undefined, void, undefined> {
-  const end = new AbortController();
-  const stop = () => end.abort();
-  async function* follow(): AsyncGenerator<Leader | undefined, void, undefined> {
-    signal?.addEventListener("abort", stop);
-    try {
-      for (let known: number | undefined; !signal?.aborted && !end.signal.aborted; ) {
-        let leader: Leader | undefined;
-        try {
-          leader = await readLeader(client, path, known, end.signal);
-        } catch (why) {
-          if (end.signal.aborted || (known !== undefined && isOutage(why))) continue;
-          throw why;
-        }
-        if ((leader?.token ?? 0) !== known) yield leader;
-        known = leader?.token ?? 0;
+/** Is `Client.leaders`. It aborts `end` at its end. */
+export async function* followLeaders(client: Requester, path: string, end: AbortController): AsyncGenerator<Leader | undefined, void, undefined> {
+  try {
+    for (let known: number | undefined; !end.signal.aborted; ) {
+      let leader: Leader | undefined;
+      try {
+        leader = await readLeader(client, path, known, end.signal);
+      } catch (why) {
+        if (end.signal.aborted || (known !== undefined && isOutage(why))) continue;
+        throw why;
       }
-    } finally {
-      signal?.removeEventListener("abort", stop);
+      if ((leader?.token ?? 0) !== known) yield leader;
+      known = leader?.token ?? 0;
     }
+  } finally {
+    end.abort();
   }
-  const leaders = follow();
-  const finish = leaders.return.bind(leaders);
-  leaders.return = (value) => {
-    stop(); // a generator alone would first wait for the next leader
-    return finish(value);
-  };
-  return leaders;
 }

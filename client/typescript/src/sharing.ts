@@ -1,13 +1,15 @@
 // The stream that carries all watches of a client. doc/design.md has the reasons for its rules.
+import { Budget } from "./budget.js";
 import { Unavailable } from "./errors.js";
 import type { Event, Stream } from "./exchange.js";
 import { watchesPath } from "./nodes.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
 import { sleep } from "./time.js";
-import { batchTime, unsharedTime } from "./timeouts.js";
+import { batchTime, placeTime, unsharedTime } from "./timeouts.js";
 
 const maxWatches = 1024; // of one stream; further ones begin another stream
 const maxWaste = 1 << 18; // bytes for watches that have left, after which the stream reopens without them
+const maxAlone = 16; // new watches with a stream of their own; further ones wait for the shared stream, which saves their handshakes
 const maxMisses = 2; // in a row; the first one can be the end of an outage
 
 /** Returns about how many bytes of memory an event takes. */
@@ -50,9 +52,12 @@ export class Sharing {
   hasWorked = false;
   /** How often in a row none has, while the stream of a single watch did. */
   misses = 0;
+  /** For the unread changes of all watches. */
+  readonly budget = new Budget();
 
   private refusedAt = -Infinity;
   #streams: SharedStream[] = []; // with "#", JSON.stringify finds no circle in a client
+  #alone: { signal: AbortSignal; begun: number }[] = []; // the latest watches that have begun with a stream of their own
   readonly #client: Asker;
 
   constructor(client: Asker) {
@@ -67,6 +72,15 @@ export class Sharing {
   /** Notes that a node is too old or too full for a shared stream, or that a proxy forbids it. */
   noteRefusal(): void {
     this.refusedAt = performance.now();
+  }
+
+  /** Returns whether a new watch, which lasts until the signal, may begin with a stream of its own. */
+  admitAlone(signal: AbortSignal): boolean {
+    const now = performance.now();
+    this.#alone = this.#alone.filter((watch) => !watch.signal.aborted && now - watch.begun < placeTime);
+    if (this.#alone.length >= maxAlone) return false;
+    this.#alone.push({ signal, begun: now });
+    return true;
   }
 
   /** Lets a stream carry a watch from its position on, until the signal. */

@@ -77,6 +77,10 @@ export const longestBeat = 10_000;
 export const beatMargin = 2000;
 /** Milliseconds for which a shared stream stays open before it reopens with new watches. */
 export const batchTime = 200;
+/** Milliseconds after which a watch that has begun with a stream of its own joins the shared one. */
+export const aloneTime = 1000;
+/** Milliseconds for which such a watch counts against their limit, unless it ends. */
+export const placeTime = 5000;
 /** Milliseconds for which no watch joins a shared stream after a refusal. */
 export const unsharedTime = 60_000;
 /** Milliseconds before the watch of a registration continues by itself, at least. */

@@ -20,7 +20,11 @@ export interface Sending extends RequestInit {
 }
 
 /** Sends a request as `fetch` does, and follows no redirect. */
-export type Transport = (url: string, init: Sending) => Promise<Response>;
+export interface Transport {
+  (url: string, init: Sending): Promise<Response>;
+  /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
+  close?(): void;
+}
 
 /** What is used of the module node:https, or of node:http. */
 interface Https {
@@ -29,7 +33,15 @@ interface Https {
 }
 
 interface Agent {
+  keepAlive: boolean;
   freeSockets?: Record<string, Socket[]>;
+}
+
+/** An agent that keeps its connections, one that does not, and the dialer of both. */
+interface Agents {
+  pooled: Agent;
+  single: Agent;
+  dialer: Dialer;
 }
 
 interface Outgoing {
@@ -58,7 +70,7 @@ export function fetchOrDial(names: Names): Transport {
   const [secure, plain] = [dialing(true, undefined), dialing(false, undefined)];
   const connectedUntil = new Map<string, number>(); // by origin: for how long `fetch` needs no lookup
   const needFetch = new Set<string>(); // origins at which dialing has failed last: `fetch` may have a proxy or certificates
-  return async (url, init) => {
+  const send: Transport = async (url, init) => {
     const { origin, protocol } = new URL(url);
     const mayConnect = init.isStream || init.afresh || performance.now() >= (connectedUntil.get(origin) ?? -Infinity);
     const dials = mayConnect && !needFetch.has(origin) && (await names.hasOnlyOldAddress(hostOf(url)));
@@ -74,18 +86,23 @@ export function fetchOrDial(names: Names): Transport {
       throw why;
     }
   };
+  send.close = () => {
+    secure.close?.();
+    plain.close?.();
+  };
+  return send;
 }
 
 /** Returns a transport that opens its own connections. */
 function dialing(isSecure: boolean, ca: string | undefined): Transport {
   const [requests, sockets] = isSecure ? (["node:https", "node:tls"] as const) : (["node:http", "node:net"] as const);
-  let agents: { pooled: Agent; single: Agent } | undefined;
-  return async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh, names, onStep }) => {
+  let agents: Agents | undefined;
+  const send: Transport = async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh, names, onStep }) => {
     const [https, tls]: [Https, Tls] = await Promise.all([importBuiltin(requests), importBuiltin(sockets)]);
     agents ??= newAgents(https, new Dialer(tls, ca), ca);
     signal?.throwIfAborted();
 
-    if (afresh) for (const socket of Object.values(agents.pooled.freeSockets ?? {}).flat()) socket.destroy();
+    if (afresh) closeIdle(agents.pooled);
     const agent = isStream ? agents.single : agents.pooled;
     const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal, names, onStep });
     let answer: Incoming | undefined;
@@ -105,15 +122,27 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     await answer[Symbol.asyncIterator]().next(); // so the next request finds the connection free
     return new Response(null, head);
   };
+  send.close = () => {
+    if (!agents) return;
+    agents.pooled.keepAlive = false;
+    closeIdle(agents.pooled);
+    agents.dialer.close();
+    agents = undefined;
+  };
+  return send;
 }
 
-/** Returns an agent that keeps its connections, and one that does not. They have `ca` for runtimes that ignore `createConnection`. */
-function newAgents(https: Https, dialer: Dialer, ca: string | undefined): { pooled: Agent; single: Agent } {
+function closeIdle(agent: Agent): void {
+  for (const socket of Object.values(agent.freeSockets ?? {}).flat()) socket.destroy();
+}
+
+/** The agents have `ca` for runtimes that ignore `createConnection`. */
+function newAgents(https: Https, dialer: Dialer, ca: string | undefined): Agents {
   const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
     dialer.connect(dial).then((socket) => done(null, socket), done);
   };
   const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ca, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
-  return { pooled: newAgent(true), single: newAgent(false) };
+  return { pooled: newAgent(true), single: newAgent(false), dialer };
 }
 
 /** Returns the body of an answer. */

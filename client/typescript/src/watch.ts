@@ -1,11 +1,14 @@
-import type { Stream } from "./exchange.js";
+import type { Event, Stream } from "./exchange.js";
 import { Inbox } from "./inbox.js";
 import { checkHeader } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
 import type { Told } from "./sharing.js";
-import { queueTime } from "./timeouts.js";
+import { after, sleep } from "./time.js";
+import { aloneTime, batchTime, queueTime } from "./timeouts.js";
 import { valueIn } from "./values.js";
+
+const turn = 10; // milliseconds after which a busy reader lets other work run, such as the loss of a lock
 
 /** A change of a file. `value` is undefined if the file was deleted. */
 export interface Change {
@@ -20,79 +23,172 @@ interface Start {
   last?: string | undefined;
   /** No caller waits for the watch. */
   inBackground?: boolean;
+  /** The program may close the watch soon. So it begins with a stream of its own, and does not wait for the shared one to reopen. */
+  mayBeShort?: boolean;
 }
 
-/** Sends a watch to a node. With `onlyCheck`, only older nodes answer with a stream. */
-function request(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal, onlyCheck = false): Promise<Stream> {
-  const { rev, last, inBackground = false } = start;
-  const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
-  headers["Doozer-Seen"] = String(progress.seen ?? 0);
-  if (progress.keepsCopy) headers["Doozer-Until"] = "rights-change";
-  if (onlyCheck) headers[checkHeader] = "1";
-  const query = { glob, rev: last === undefined ? rev : undefined };
-  const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
-  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal, queueTime: onlyCheck ? queueTime : 0 }, Infinity);
-}
+/** A stream for one watch, and its successors. */
+class OwnStream {
+  readonly resumer: Resumer;
+  /** The next event, from when the reader begins to wait for it until it takes it. */
+  pending: Promise<Event | undefined> | undefined;
 
-function share(client: Requester, glob: string, after: string, progress: Progress, signal: AbortSignal): Inbox {
-  const inbox = new Inbox({ glob: glob || "/**", after, seen: progress.seen ?? 0, until: progress.keepsCopy ? "rights-change" : undefined }, progress);
-  client.sharing.add(inbox, signal);
-  return inbox;
-}
+  private readonly end = new AbortController();
 
-/** Begins a watch in the shared stream, or else in its own. Without `start.last` it first asks a node for its position, or for its error. */
-export async function beginWatch(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Stream | Inbox> {
-  const { isOffered } = client.sharing;
-  if (isOffered && start.last !== undefined) return share(client, glob, start.last, progress, signal);
+  constructor(client: Requester, glob: string, progress: Progress, open: (signal: AbortSignal) => Promise<Stream>) {
+    const { signal } = this.end;
+    this.resumer = new Resumer(client, { progress, signal, glob: () => glob, open: () => open(signal) });
+  }
 
-  const stream = await request(client, glob, start, progress, signal, isOffered);
-  if (stream.isOfDirectory) console.warn(`doozer: ${glob} is a directory, so its watch reports no file in it: did you mean "${glob.replace(/\/$/, "")}/**"?`);
-  if (stream.isOnlyChecked) return share(client, glob, stream.position, progress, signal);
-  if (isOffered) client.sharing.noteRefusal();
-  return stream;
+  close(): void {
+    this.end.abort();
+    this.resumer.drop();
+  }
 }
 
 /**
- * Yields the changes of a watch, leaves out nothing, and aborts `end` at its end. Where the shared stream cannot carry the watch, it
- * has a stream of its own, and returns when it is up to date.
+ * Delivers the changes of some files, and leaves out nothing. It reads its inbox in the shared stream if it has one, and else its own
+ * stream. While it joins the shared stream, it keeps its own one as a spare: the node may no longer have the history after `last`.
  */
-export async function* changesOf(
-  client: Requester,
-  glob: string,
-  begun: Promise<Stream | Inbox>,
-  end: AbortController,
-  progress: Progress = {},
-): AsyncGenerator<Change, void, undefined> {
-  const { signal } = end;
-  let last: string | undefined; // the position after the last event, from which any node can continue
-  const own = new Resumer(client, { progress, signal, glob: () => glob, open: () => request(client, glob, { last, inBackground: true }, progress, signal) });
-  try {
-    const first = await begun;
-    let inbox: Inbox | undefined;
-    if (first instanceof Inbox) inbox = first;
-    else own.stream = first;
+export class Watch {
+  private inbox: Inbox | undefined;
+  private own: OwnStream | undefined;
+  private last: string | undefined; // the position after which the own stream continues, at any node
+  private joinTimer: ReturnType<typeof after> | undefined;
+  private wake = (): void => undefined; // the reader, while it waits for the own stream
+  private takenAt = performance.now(); // when the reader got its latest change
+  private busy = 0; // milliseconds that the reader has worked since it gave way
 
-    while (!signal.aborted) {
-      if (inbox) {
-        for (let told = await inbox.next(); told && !signal.aborted; told = await inbox.next()) yield take(client, told, progress);
-        if (inbox.end) await own.pauseAfter(inbox.end);
-        [last, inbox] = [inbox.spec.after, undefined];
-      }
-      const event = await own.next();
-      const data = event?.get("data");
-      last = event?.get("id") ?? last;
-      if (data !== undefined) {
-        yield take(client, JSON.parse(data) as Told, progress);
-      } else if (last !== undefined && client.sharing.isOffered && mayReturn(own, progress)) {
-        own.drop();
-        inbox = share(client, glob, last, progress, signal);
-      }
+  private constructor(
+    private readonly client: Requester,
+    private readonly glob: string,
+    private readonly progress: Progress,
+    private readonly signal: AbortSignal,
+  ) {
+    signal.addEventListener("abort", () => {
+      clearTimeout(this.joinTimer);
+      this.inbox?.discard();
+      this.closeOwn();
+    });
+  }
+
+  /** Begins a watch that lasts until the signal. Without `start.last` it first asks a node for its position, or for its error. */
+  static async begin(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Watch> {
+    const [watch, { sharing }] = [new Watch(client, glob, progress, signal), client];
+    const { isOffered } = sharing;
+    if (isOffered && start.last !== undefined) {
+      watch.join(start.last);
+      return watch;
     }
-  } catch (why) {
-    if (!signal.aborted) throw why;
-  } finally {
-    own.drop();
-    end.abort();
+
+    const isAlone = !isOffered || (start.mayBeShort === true && sharing.admitAlone(signal));
+    const stream = await watch.request(start, signal, !isAlone);
+    if (stream.isOfDirectory) console.warn(`doozer: ${glob} is a directory, so its watch reports no file in it: did you mean "${glob.replace(/\/$/, "")}/**"?`);
+    if (isOffered && !stream.position) sharing.noteRefusal();
+    if (stream.isOnlyChecked) watch.join(stream.position);
+    else if (!signal.aborted) watch.beginAlone(stream);
+    return watch;
+  }
+
+  /** Sends the watch to a node. With `onlyCheck`, only older nodes answer with a stream. */
+  private request({ rev, last, inBackground = false }: Start, signal: AbortSignal, onlyCheck = false): Promise<Stream> {
+    const { client, glob, progress } = this;
+    const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
+    headers["Doozer-Seen"] = String(progress.seen ?? 0);
+    if (progress.keepsCopy) headers["Doozer-Until"] = "rights-change";
+    if (onlyCheck) headers[checkHeader] = "1";
+    const query = { glob, rev: last === undefined ? rev : undefined };
+    const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
+    return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal, queueTime: onlyCheck ? queueTime : 0 }, Infinity);
+  }
+
+  private ownStream(): OwnStream {
+    this.own ??= new OwnStream(this.client, this.glob, this.progress, (signal) => this.request({ last: this.last, inBackground: true }, signal));
+    return this.own;
+  }
+
+  private closeOwn(): void {
+    this.own?.close();
+    this.own = undefined;
+  }
+
+  private beginAlone(stream: Stream): void {
+    this.ownStream().resumer.stream = stream;
+    this.last = stream.position || undefined;
+    if (stream.position) this.planJoin(aloneTime);
+  }
+
+  /** Joins the shared stream after so many milliseconds, whether the program reads the watch or not. */
+  private planJoin(pause: number): void {
+    this.joinTimer = after(pause, () => {
+      const stream = this.own?.resumer.stream;
+      if (!stream?.position || this.last === undefined || !this.client.sharing.isOffered) return; // `mayReturn` is the next chance
+      if (stream.isMidway) this.planJoin(batchTime);
+      else this.join(this.last);
+    });
+  }
+
+  /** Lets the shared stream carry the watch after a position. */
+  private join(position: string): void {
+    if (this.signal.aborted) return;
+    const [{ sharing }, { glob, progress }] = [this.client, this];
+    const spec = { glob: glob || "/**", after: position, seen: progress.seen ?? 0, until: progress.keepsCopy ? "rights-change" : undefined };
+    clearTimeout(this.joinTimer);
+    this.inbox = new Inbox(spec, progress, sharing.budget, () => this.closeOwn());
+    sharing.add(this.inbox, this.inbox.signal);
+    this.wake();
+  }
+
+  /** Returns the next change, or undefined after the signal. */
+  async next(): Promise<Change | undefined> {
+    this.busy += performance.now() - this.takenAt;
+    if (this.busy > turn) {
+      this.busy = 0;
+      await sleep(0);
+    }
+    while (!this.signal.aborted) {
+      const { inbox } = this;
+      const told = await (inbox ? inbox.next() : this.nextAlone());
+      if (this.signal.aborted) break;
+      if (told) return this.take(told);
+      if (inbox) await this.leave(inbox);
+    }
+    return undefined;
+  }
+
+  /** Continues alone after an inbox has ended. If there still is a spare, the inbox has delivered nothing. */
+  private async leave(inbox: Inbox): Promise<void> {
+    this.inbox = undefined;
+    if (this.own) return;
+    this.last = inbox.position;
+    if (inbox.end) await this.ownStream().resumer.pauseAfter(inbox.end);
+  }
+
+  /** Takes an event of the own stream, and returns its change. If the watch joins the shared stream meanwhile, the event stays pending. */
+  private async nextAlone(): Promise<Told | undefined> {
+    const own = this.ownStream();
+    const pending = (own.pending ??= own.resumer.next());
+    await new Promise<void>((resolve) => {
+      this.wake = resolve;
+      pending.then(this.wake, this.wake);
+    });
+    if (this.inbox) return undefined;
+
+    own.pending = undefined;
+    const event = await pending;
+    const data = event?.get("data");
+    this.last = event?.get("id") ?? this.last;
+    if (data !== undefined) return JSON.parse(data) as Told;
+    if (this.last !== undefined && this.client.sharing.isOffered && mayReturn(own.resumer, this.progress)) this.join(this.last);
+    return undefined;
+  }
+
+  /** Counts a change as received by the program. */
+  private take(told: Told): Change {
+    [this.progress.hasMore, this.progress.seen, this.takenAt] = [told.more === true, told.rev, performance.now()];
+    this.client.seenChanges.note(told.rev, told);
+    const value = valueIn(told);
+    return value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
   }
 }
 
@@ -101,10 +197,14 @@ function mayReturn({ stream, opened }: Resumer, { problem, hasMore }: Progress):
   return !!stream?.position && performance.now() - opened >= stream.beat / 2 && !problem && !hasMore;
 }
 
-/** Counts a change as received by the program. */
-function take(client: Requester, told: Told, progress: Progress): Change {
-  [progress.hasMore, progress.seen] = [told.more === true, told.rev];
-  client.seenChanges.note(told.rev, told);
-  const value = valueIn(told);
-  return value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
+/** Yields the changes of a watch whose signal is that of `end`, and aborts that at its end. */
+export async function* changesOf(begun: Promise<Watch>, end: AbortController): AsyncGenerator<Change, void, undefined> {
+  try {
+    const watch = await begun;
+    for (let change = await watch.next(); change; change = await watch.next()) yield change;
+  } catch (why) {
+    if (!end.signal.aborted) throw why;
+  } finally {
+    end.abort();
+  }
 }

@@ -10,9 +10,11 @@ const admin = await Client.fromFile(adminFile, { timeout: 60_000 });
 const warnings = [];
 console.warn = (text) => warnings.push(text);
 let dials = 0;
+const sockets = new Set(); // the open ones
 const { connect } = Socket.prototype;
 Socket.prototype.connect = function (...given) {
   dials++;
+  sockets.add(this.on("close", () => sockets.delete(this)));
   return connect.apply(this, given);
 };
 
@@ -41,9 +43,111 @@ async function checkMany(db, keep, carried) {
   }
   for (const rev of revs) assert.deepEqual([await nextRev(first), await nextRev(first)], [rev, rev]);
   for (const [i, watch] of watches.entries()) assert.equal(await nextRev(watch), revs[Math.floor(i / 10)]);
-  const streams = opened.filter((path) => path === "/v1/watches").length;
-  assert.ok(streams <= 2 + (performance.now() - begun) / 200 && dials <= streams + 12, `${streams} streams, ${dials} dials`);
-  assert.equal(carried.size, 201);
+  await until("all have joined", () => carried.size === 201);
+  const [streams, took] = [opened.filter((path) => path === "/v1/watches").length, performance.now() - begun];
+  const alone = 16 * Math.ceil(took / 5000);
+  assert.ok(streams <= 2 + took / 200 && dials <= streams + alone + 12, `${streams} streams, ${dials} dials`);
+}
+
+/** Replaces each request for a shared stream with the result of a call. */
+function changeSharedRequests(db, change) {
+  const open = db.nodes.open.bind(db.nodes);
+  db.nodes.open = async (r, silence) => open(r.body ? await change(r) : r, silence);
+}
+
+const hang = (r) => sleep(3_600_000, undefined, { signal: r.signal });
+
+/** A short watch begins with a stream of its own, however many have come before it. */
+async function checkShortWatches(db, keep) {
+  keep(await db.mirror(`${dir}/settings`));
+  const [checks, open] = [[], db.nodes.open.bind(db.nodes)];
+  db.nodes.open = (r, silence) => checks.push(r.headers["Doozer-Check"]) && open(r, silence);
+  for (let i = 0; i < 20; i++) {
+    const watch = db.watch(`${dir}/result`);
+    assert.equal(await db.set(`${dir}/result`, ""), await nextRev(watch));
+    await watch.return();
+  }
+  assert.deepEqual(checks.filter(Boolean), []);
+}
+
+/** A watch joins the shared stream while its reader waits, is inside a transaction, or has read nothing. Each gets each change once. */
+async function checkJoin(db, keep, carried) {
+  const [waiting, midway, unread] = [1, 2, 3].map(() => keep(db.watch(`${dir}/join/*`)));
+  const [want, got] = [[], []];
+  const write = async () => {
+    const rev = await db.commit(put(`${dir}/join/a`, ""), put(`${dir}/join/b`, ""));
+    want.push([`${dir}/join/a`, rev], [`${dir}/join/b`, rev]);
+  };
+  const reading = (async () => {
+    for await (const { path, rev } of waiting) got.push([path, rev]);
+  })();
+  await write();
+  await midway.next();
+  await until("all have joined", () => write().then(() => carried.size === 3));
+  await until("their own connections are closed", () => write().then(() => sockets.size === 2));
+
+  for (const [watch, changes] of [[midway, want.slice(1)], [unread, want]]) {
+    for (const change of changes) assert.deepEqual(await watch.next().then(({ value }) => [value.path, value.rev]), change);
+  }
+  await until("the first has all", () => got.length >= want.length);
+  assert.deepEqual(got, want);
+  await waiting.return();
+  await reading;
+}
+
+/** If the history is gone when a watch joins, it continues with its own stream. */
+async function checkJoinTooLate(db, keep, carried) {
+  let hasAsked = false;
+  changeSharedRequests(db, (r) => {
+    hasAsked = true;
+    return { ...r, body: r.body.replace(/"after":"\d+"/g, '"after":"20000"') };
+  });
+  const [waiting, unread] = [1, 2].map(() => keep(db.watch(`${dir}/late`)));
+  const first = await db.set(`${dir}/late`, "");
+  assert.equal(await nextRev(waiting), first);
+  const next = nextRev(waiting);
+  await until("both were refused", () => hasAsked && carried.size === 0);
+  const open = db.nodes.open.bind(db.nodes);
+  db.nodes.open = (r, silence) => (r.body ? open(r, silence) : Promise.reject(new Error("the watch has given up its stream")));
+  const second = await admin.set(`${dir}/late`, "");
+  assert.deepEqual([await next, await nextRev(unread), await nextRev(unread)], [second, first, second]);
+}
+
+/** The unread changes of all watches have one limit, and no watch loses a change by it. */
+async function checkBudget(db, keep, carried) {
+  const [read, ...unread] = Array.from({ length: 24 }, () => keep(db.watch(`${dir}/budget`)));
+  await until("all have joined", () => carried.size === 24);
+  const [inboxes, revs] = [[...carried], []];
+  while (revs.length < 5) {
+    const next = nextRev(read);
+    revs.push(await admin.set(`${dir}/budget`, "x".repeat(1 << 18)));
+    assert.equal(await next, revs.at(-1));
+    if (revs.length === 1) for (const watch of unread) assert.equal(await nextRev(watch), revs[0]);
+  }
+  await until("some have left", () => carried.size < 24);
+  const used = () => inboxes.reduce((sum, { size }) => sum + size, 0);
+  assert.ok(used() <= 16 << 20 && carried.size >= 12, `${used()} bytes, ${carried.size} watches`);
+  for (const watch of unread.slice(1)) for (const rev of revs.slice(1)) assert.equal(await nextRev(watch), rev);
+  await db.close();
+  assert.deepEqual([used(), db.sharing.budget.used], [0, 0]);
+}
+
+/** Closing ends all that is open or being opened, and leaves the client usable. */
+async function checkClose(db) {
+  const [mirror, listed, session] = [await db.mirror(`${dir}/close`), await db.register(dir, "closed", ""), await db.session()];
+  const lock = await session.lock(`${dir}/closed-lock`);
+  const [leaders, following] = [db.leaders(`${dir}/nobody`), db.follow(`${dir}/closed`)];
+  await Promise.all([leaders.next(), following.next()]);
+  const loops = [leaders, db.watch(`${dir}/close`), db.follow(`${dir}/close`), mirror.changes()].map((loop) => loop.next());
+  const opening = Promise.allSettled([db.mirror(`${dir}/close`), db.session(), db.register(dir, "never", "")]);
+  await Promise.all([db.close(), db.close()]);
+
+  for (const { done } of await Promise.all([...loops, following.next()])) assert.ok(done);
+  for (const { reason } of await opening) assert.match(String(reason), /the client was closed/);
+  assert.deepEqual([listed.state, session.state, lock.held], ["ended", "ended", false]);
+  assert.throws(() => mirror.view, /is closed/);
+  await until("the connections are closed", () => sockets.size === 0);
+  for (const path of [listed.path, lock.check.path, `${dir}/never`]) await until(`${path} is gone`, async () => (await db.walk(path)).files.length === 0);
 }
 
 /** Further watches share another stream. */
@@ -57,7 +161,7 @@ async function checkFullStream(db) {
 async function checkSlowReader(db, keep, carried) {
   const [slow, lock] = [keep(db.watch(`${dir}/long`)), await keep(await db.session()).lock(`${dir}/lock`)];
   await until("the lock is watched", () => carried.size === 2);
-  const [[inbox], revs] = [carried, []];
+  const [inbox, revs] = [[...carried].find(({ spec }) => spec.glob.endsWith("/long")), []];
   while (revs.length < 8) revs.push(await admin.set(`${dir}/long`, "x".repeat(1 << 19)));
   await until("the watch has left", () => carried.size === 1);
   await admin.delete(lock.check.path);
@@ -96,6 +200,7 @@ async function checkErrors(db, keep, carried) {
   const [good, lent] = [keep(db.watch(`${dir}/good`)), db.watch("/lent/*")];
   await assert.rejects(db.watch("/forbidden/*").next(), Denied);
   await assert.rejects(db.watch(`${dir}/good`, { rev: 20000 }).next(), TooLate);
+  await until("both have joined", () => carried.size === 2);
   await admin.set(rules, (await admin.get(rules)).text.replace("/lent/", "/other/"));
   await assert.rejects(lent.next(), Denied);
   assert.deepEqual([await db.set(`${dir}/good`, ""), 1], [await nextRev(good), carried.size]);
@@ -125,14 +230,16 @@ async function checkOlderNode(db, keep) {
   const [watch, lock] = [keep(db.watch(`${dir}/old`)), await keep(await db.session()).lock(`${dir}/lock`)];
   assert.equal(await admin.set(`${dir}/old`, ""), await nextRev(watch));
   await admin.delete(lock.check.path);
-  assert.ok((await lock.waitLost(60_000)) && !db.sharing.isOffered);
+  assert.ok(await lock.waitLost(60_000));
+  await until("the refusal is noted", () => !db.sharing.isOffered);
+  assert.equal(await admin.set(`${dir}/old`, ""), await nextRev(watch));
 }
 
 /** A lost lock is noticed while requests work, and the stream does not open again. */
 async function checkLockWithoutStream(db, keep, carried) {
-  const [lock, open] = [await keep(await db.session()).lock(`${dir}/lock`), db.nodes.open.bind(db.nodes)];
+  const lock = await keep(await db.session()).lock(`${dir}/lock`);
   await until("the lock is watched", () => [...carried][0]?.isLive);
-  db.nodes.open = (r, silence) => (r.body ? sleep(3_600_000, undefined, { signal: r.signal }) : open(r, silence));
+  changeSharedRequests(db, hang);
   keep(db.watch(`${dir}/any`));
   await until("the stream has closed", () => ![...carried][0].isLive);
   await admin.delete(lock.check.path);
@@ -149,11 +256,14 @@ async function checkWarnings(db, keep) {
   for (const text of ["/report/**", "schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
 }
 
-const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram];
-for (const check of [...ofLoad, checkLockWithoutStream, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
+const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkBudget];
+const ofLife = [checkShortWatches, checkJoin, checkJoinTooLate, checkClose];
+for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
   const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
   dials = 0;
+  sockets.clear();
   await check(db, (opened) => kept.push(opened) && opened, track(db));
   for (const opened of kept) await (opened.close ?? opened.return).call(opened);
+  await db.close();
 }
 console.log("all is well");

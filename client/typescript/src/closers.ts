@@ -1,0 +1,54 @@
+// What a client has opened, for `Client.close`.
+import { DoozerError } from "./errors.js";
+
+/** The calls that end the watches, mirrors, registrations and sessions of a client. */
+export class Closers {
+  readonly #open = new Set<() => unknown>();
+  #closing: Promise<unknown> = Promise.resolve();
+
+  /** Adds the call that ends something. Returns the call that forgets it, for when it has ended. */
+  add(close: () => unknown): () => void {
+    this.#open.add(close);
+    return () => void this.#open.delete(close);
+  }
+
+  /** Opens something. If the client is closed meanwhile, that aborts the signal, and is the error. */
+  async whileOpening<T>(open: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const closed = new AbortController();
+    const forget = this.add(() => closed.abort(new DoozerError("the client was closed during this call")));
+    try {
+      return await open(closed.signal).finally(() => closed.signal.throwIfAborted());
+    } finally {
+      forget();
+    }
+  }
+
+  /** Returns a generator whose work ends with `end`. A signal of the program, `closeAll`, and the generator's `return` abort that. */
+  whileYielding<T>(signal: AbortSignal | undefined, begin: (end: AbortController) => AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
+    const end = new AbortController();
+    const stop = () => end.abort(signal?.reason);
+    signal?.addEventListener("abort", stop);
+    const forget = this.add(stop);
+    end.signal.addEventListener("abort", () => {
+      signal?.removeEventListener("abort", stop);
+      forget();
+    });
+    if (signal?.aborted) stop();
+
+    const generator = begin(end);
+    const finish = generator.return.bind(generator);
+    generator.return = (value) => {
+      end.abort(); // a generator alone would first wait for its next value
+      return finish(value);
+    };
+    return generator;
+  }
+
+  /** Ends everything at the same time, and waits for that, and for earlier calls. */
+  async closeAll(): Promise<void> {
+    const ends = [...this.#open].map(async (close) => close());
+    this.#closing = Promise.allSettled([this.#closing, ...ends]).then(() => undefined);
+    await this.#closing;
+    await Promise.all(ends);
+  }
+}

@@ -9,8 +9,9 @@
 // client library (library.go). doozer.go, etcd.go and echo.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
-// nodes far apart, and sick.go gives one an ailment. published.go reads the appendix, from which
-// summaries.go and chart.go derive the page and the README's table.
+// nodes far apart, and sick.go gives one an ailment. script_clients.go measures the clients for
+// Python and TypeScript. published.go reads the appendix, from which summaries.go and chart.go
+// derive the page and the README's table.
 package main
 
 import (
@@ -52,6 +53,8 @@ type bench struct {
 	watchers int    // over HTTP
 	version  string // of doozerd
 
+	oldClients string // the same folder as clients, of an older checkout; empty: none
+
 	stdout, progress io.Writer
 	fastest          map[use]int // the numbers of connections with which systems are fastest
 
@@ -91,6 +94,7 @@ func main() {
 	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures of -o, README.md")
 	redraw := flag.Bool("redraw", false, "measure nothing: derive -o, its chart and -readme from the appendix")
 	flag.StringVar(&b.clients, "clients", "client", "the `folder` with the clients for Python and TypeScript")
+	flag.StringVar(&b.oldClients, "old-clients", "", "compare these clients with those in the `folder` of an older checkout")
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
 		strings.Join(allParts(), ", "), b.only.Set)
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)

@@ -72,6 +72,7 @@ func (b *bench) plan() []section {
 			{row: tenfoldTimeRow, most: 10},
 			{row: tenfoldCPURow, most: 10},
 		}},
+		{clientsTable, nil, false, clientsTitle, b.measureClients, nil},
 		{"neighbours", []string{largeWritesPart, deletionsPart}, true, "three nodes, on disk",
 			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
@@ -155,6 +156,9 @@ func (b *bench) selectSections() (sections []selection, err error) {
 	}
 	if b.out != "" && !b.sick.isDefault() {
 		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -span and -alone", b.out)
+	}
+	if b.oldClients != "" && (b.out != "" || !slices.Equal(b.only, only{clientsTable})) {
+		return nil, fmt.Errorf("-old-clients needs -only %s, and only prints: omit -o", clientsTable)
 	}
 	if err := b.checkSummaryMarkers(); err != nil {
 		return nil, err

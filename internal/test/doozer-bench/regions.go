@@ -43,7 +43,7 @@ func (b *bench) measureRegions(ctx context.Context, t *table) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	scripts, err := b.scriptCommands(ctx, dir)
+	scripts, err := scriptCommands(ctx, b.clients, dir, nearInPython, nearInTypeScript)
 	if err != nil {
 		return err
 	}

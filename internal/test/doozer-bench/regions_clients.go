@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,25 +64,6 @@ for (const db of dbs) {
 }
 `
 )
-
-// scriptCommands returns the commands of the programs by their languages. It compiles the library
-// for TypeScript into dir.
-func (b *bench) scriptCommands(ctx context.Context, dir string) (map[string][]string, error) {
-	for _, tool := range []string{"python3", "node", "tsc"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			return nil, fmt.Errorf("%w; `sudo make tools` installs it, and `make bench-regions` finds it", err)
-		}
-	}
-	out, err := exec.CommandContext(ctx, "tsc", "--project", filepath.Join(b.clients, "typescript"), "--outDir", dir).
-		CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("tsc: %w: %s", err, out)
-	}
-	return map[string][]string{
-		"Python":     {"python3", "-B", "-c", nearInPython, filepath.Join(b.clients, "python", "src")},
-		"TypeScript": {"node", "--input-type=module", "-e", nearInTypeScript, dir},
-	}, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600)
-}
 
 // measureNearness counts the clients of Doozer that use the node at their site. Zones are equally
 // near, and clients spread over them.

@@ -1,0 +1,256 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// The table of what a watch costs in Python and TypeScript.
+const (
+	clientsTable = "clients"
+	clientsTitle = "a program, with TLS and a user"
+
+	shortWatchRow   = "a short watch, median, ms"
+	singleChangeRow = "CPU for each change, sequential writes, µs"
+	burstChangeRow  = "CPU for each change, concurrent writes, µs"
+)
+
+const (
+	shortWatches = 100
+	joinTime     = 2 * time.Second // until a new watch is in the shared stream
+	scriptTime   = 3 * time.Minute // for a whole program
+	mostSlowdown = 4.0 / 3         // against older clients
+)
+
+// company is what a program has next to the measured watch.
+type company struct {
+	label   string // begins the names of its rows
+	mirrors int
+}
+
+func companies() []company { return []company{{"a sole watch: ", 0}, {"next to a mirror: ", 1}} }
+
+// changePhase is a series of writes that a long watch receives.
+type changePhase struct {
+	row          string // empty: it only warms the program up
+	changes      int
+	isSequential bool
+}
+
+func changePhases() []changePhase {
+	return []changePhase{{"", 2000, false}, {singleChangeRow, 1000, true}, {burstChangeRow, 5000, false}}
+}
+
+// The programs get the folder of the library, a client file, a directory, and the numbers of
+// mirrors, of short watches, and of changes in each phase. They print a figure for the short watches,
+// and one for each phase. They use only calls that 1.3.0 has.
+const (
+	costInPython = `
+import contextlib, statistics, sys, time
+folder, file, top, mirrors, jobs, *phases = sys.argv[1:]
+sys.path.insert(0, folder)
+import doozer
+
+def job(path):
+    begun = time.perf_counter()
+    with db.watch(path) as result:
+        assert db.set(path, "done") == next(result).rev
+    return (time.perf_counter() - begun) * 1e3
+
+db = doozer.Client.from_file(file)
+with contextlib.ExitStack() as opened:
+    for _ in range(int(mirrors)):
+        opened.enter_context(db.mirror(top + "/settings/**"))
+    took = [job(f"{top}/results/{i}") for i in range(int(jobs))]
+    with db.watch(top + "/changes/*") as watch:
+        print(statistics.median(took), flush=True)
+        for count in map(int, phases):
+            paths, begun = {next(watch).path}, time.process_time()
+            for _ in range(count - 1):
+                paths.add(next(watch).path)
+            used = time.process_time() - begun
+            assert len(paths) == count
+            print(used * 1e6 / (count - 1), flush=True)
+`
+	costInTypeScript = `
+import assert from "node:assert/strict";
+const [folder, file, top, mirrors, jobs, ...phases] = process.argv.slice(1);
+const { Client } = await import(folder + "/index.js");
+
+const next = async (watch) => (await watch.next()).value;
+
+async function job(path) {
+  const [begun, result] = [performance.now(), db.watch(path)];
+  assert.equal(await db.set(path, "done"), (await next(result)).rev);
+  await result.return();
+  return performance.now() - begun;
+}
+
+const db = await Client.fromFile(file);
+const [opened, took] = [[], []];
+while (opened.length < mirrors) opened.push(await db.mirror(top + "/settings/**"));
+while (took.length < jobs) took.push(await job(top + "/results/" + took.length));
+const watch = db.watch(top + "/changes/*");
+await db.list(top); // the watch has begun then
+console.log(String(took.sort((a, b) => a - b)[jobs >> 1]));
+for (const count of phases.map(Number)) {
+  const [paths, begun] = [new Set([(await next(watch)).path]), process.cpuUsage()];
+  for (let i = 1; i < count; i++) paths.add((await next(watch)).path);
+  const { user, system } = process.cpuUsage(begun);
+  assert.equal(paths.size, count);
+  console.log(String((user + system) / (count - 1)));
+}
+await watch.return();
+for (const mirror of opened) mirror.close();
+`
+)
+
+// scriptCommands returns the commands of two programs by their languages. Each gets the folder of
+// its library, which is from the folder clients. That for TypeScript is compiled into dir.
+func scriptCommands(ctx context.Context, clients, dir, python, typeScript string) (map[string][]string, error) {
+	for _, tool := range []string{"python3", "node", "tsc"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			return nil, fmt.Errorf("%w; `sudo make tools` installs it, and `make bench` finds it", err)
+		}
+	}
+	out, err := exec.CommandContext(ctx, "tsc", "--project", filepath.Join(clients, "typescript"), "--outDir", dir).
+		CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("tsc: %w: %s", err, out)
+	}
+	return map[string][]string{
+		"Python":     {"python3", "-B", "-c", python, filepath.Join(clients, "python", "src")},
+		"TypeScript": {"node", "--input-type=module", "-e", typeScript, dir},
+	}, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600)
+}
+
+// measureClients measures a program in each language. With -old-clients, the older clients take
+// turns with them in being first.
+func (b *bench) measureClients(ctx context.Context, t *table) error {
+	all, err := startSystems(ctx, b.disk, afterSettling(b.shipped()))
+	if err != nil {
+		return err
+	}
+	defer all.kill()
+	commands, err := b.addClientColumns(ctx, t, all[0].dir)
+	if err != nil {
+		return err
+	}
+
+	for round := range b.rounds {
+		for turn := range commands {
+			i := []int{turn, len(commands) - 1 - turn}[round%2]
+			b.printProgress("%s: round %d of %d, %s", clientsTable, round+1, b.rounds, t.columns[1+i])
+			for _, c := range companies() {
+				add := func(row string, value float64) { t.add(c.label+row, 1+i, value) }
+				if err := all[0].measureScript(ctx, commands[i], c.mirrors, add); err != nil {
+					return fmt.Errorf("%s, %s%w", t.columns[1+i], c.label, err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// addClientColumns adds a column for each client, and goals against the older ones. It returns the
+// command of each column.
+func (b *bench) addClientColumns(ctx context.Context, t *table, dir string) (commands [][]string, err error) {
+	if dir, err = filepath.Abs(dir); err != nil {
+		return nil, err
+	}
+	now, err := scriptCommands(ctx, b.clients, filepath.Join(dir, "new"), costInPython, costInTypeScript)
+	var old map[string][]string
+	if err == nil && b.oldClients != "" {
+		old, err = scriptCommands(ctx, b.oldClients, filepath.Join(dir, "old"), costInPython, costInTypeScript)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	t.counted, t.spread = true, old != nil
+	for _, language := range []string{"Python", "TypeScript"} {
+		t.columns, commands = append(t.columns, language), append(commands, now[language])
+		if old == nil {
+			continue
+		}
+		t.columns, commands = append(t.columns, "old "+language), append(commands, old[language])
+		for _, c := range companies() {
+			for _, row := range []string{shortWatchRow, singleChangeRow, burstChangeRow} {
+				t.goals = append(t.goals, goal{row: c.label + row, column: len(commands) - 1, to: len(commands), most: mostSlowdown})
+			}
+		}
+	}
+	return commands, nil
+}
+
+// measureScript runs a program, writes the changes for its long watch, and records its figures.
+func (s *system) measureScript(ctx context.Context, command []string, mirrors int, add record) error {
+	ctx, cancel := context.WithTimeout(ctx, scriptTime)
+	defer cancel()
+	writer, err := s.dial(ctx, s.addrs[0])
+	if err != nil {
+		return err
+	}
+	defer writer.Close()
+
+	cmd := s.command(command[0], command[1:]...)
+	cmd.Args = append(cmd.Args, s.cluster.User.File, watchDir, strconv.Itoa(mirrors), strconv.Itoa(shortWatches))
+	for _, phase := range changePhases() {
+		cmd.Args = append(cmd.Args, strconv.Itoa(phase.changes))
+	}
+	p, err := testcluster.Start(command[0], cmd)
+	if err != nil {
+		return err
+	}
+	defer p.Kill()
+
+	figure, err := awaitFigure(ctx, p, 0)
+	if err != nil {
+		return err
+	}
+	add(shortWatchRow, figure)
+	if err := pauseFor(ctx, joinTime); err != nil {
+		return err
+	}
+	for i, phase := range changePhases() {
+		if err := phase.write(ctx, writer); err != nil {
+			return err
+		}
+		if figure, err = awaitFigure(ctx, p, 1+i); err != nil {
+			return err
+		}
+		if phase.row != "" {
+			add(phase.row, figure)
+		}
+	}
+	return nil
+}
+
+// write sets a file of its own for each change.
+func (p changePhase) write(ctx context.Context, c libraryClient) (err error) {
+	set := func(file int) error { return c.set(ctx, fmt.Sprintf("%s/changes/%d", watchDir, file), fileValue(file)) }
+	if !p.isSequential {
+		return forEach(ctx, p.changes, set)
+	}
+	for file := 0; file < p.changes && err == nil; file++ {
+		err = set(file)
+	}
+	return err
+}
+
+// awaitFigure returns the number in a line of a program's output. The first line is 0.
+func awaitFigure(ctx context.Context, p *testcluster.Process, line int) (float64, error) {
+	hasLine := func() bool { return strings.Count(p.Stdout.String(), "\n") > line }
+	if err := p.Await(ctx, "it prints a figure", hasLine); err != nil {
+		return 0, err
+	}
+	return strconv.ParseFloat(strings.Split(p.Stdout.String(), "\n")[line], 64)
+}

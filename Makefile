@@ -44,7 +44,7 @@ REST_PARTS := api race modules robustness e2e packages unit browser kubernetes d
 ALL_PARTS  := lint race e2e packages unit modules browser sim kubernetes mutants robustness shortchaos darwin api
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest rpm shellcheck spin systemd unbound zsh
+TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop rpm shellcheck spin systemd unbound zsh
 
 # The further packages of `make recipes` and `make etcd-proof`.
 RECIPE_TOOLS := patroni postgresql python3-etcd python3-idna

@@ -35,6 +35,9 @@ func startDriver(t *testing.T, language string) func(*trial) driver {
 		return newGoDriver
 	case "typescript":
 		cmd = exec.Command("node", bundleTypeScript(t, "tests/driver.mjs")+"/driver.mjs")
+	case "uvloop", "gevent":
+		usePythonModule(t, language)
+		cmd = exec.Command(debianPython, pythonStacks()[language], pythonTests+"driver.py")
 	default:
 		usePython(t)
 		cmd = exec.Command("python3", pythonTests+"driver.py")

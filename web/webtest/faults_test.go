@@ -142,7 +142,7 @@ func TestClientsUnderFaults(t *testing.T) {
 
 	var languages sync.WaitGroup
 	defer languages.Wait()
-	for _, language := range []string{"go", "threads", "asyncio", "typescript"} {
+	for _, language := range []string{"go", "threads", "asyncio", "uvloop", "gevent", "typescript"} {
 		languages.Go(func() {
 			t.Run(language, func(t *testing.T) { runFaultCases(t, language, shared) })
 		})
@@ -157,6 +157,9 @@ func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faul
 	for _, c := range faultCases() {
 		if c.httpOnly && language == "go" {
 			continue
+		}
+		if pythonStacks()[language] != "" && (c.httpOnly || c.lease != 0) {
+			continue // these are the costly cases, and their logic is the same in each stack
 		}
 		cases.Go(func() {
 			t.Run(c.name, func(t *testing.T) {

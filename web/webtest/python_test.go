@@ -1,22 +1,55 @@
 package webtest
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const (
 	pythonTests = clients + "/python/tests/"
 	onLoop      = pythonTests + "on_loop.py" // runs a check of the client for threads with that for asyncio
+	onUvloop    = pythonTests + "on_uvloop.py"
+	onGevent    = pythonTests + "on_gevent.py"
+
+	debianPython = "/usr/bin/python3" // it has Debian's packages
 )
+
+// pythonStacks returns the scripts that run a check as servers run the client, by their modules.
+func pythonStacks() map[string]string {
+	return map[string]string{"uvloop": onUvloop, "gevent": onGevent}
+}
+
+// usePythonModule begins a test that needs a module in debianPython.
+func usePythonModule(t *testing.T, module string) {
+	t.Helper()
+	usePython(t)
+	if exec.CommandContext(t.Context(), debianPython, "-c", "import "+module).Run() != nil {
+		testenv.SkipWithout(t, "python3-"+module)
+	}
+}
+
+// checkInDebianPython runs a check that needs a module.
+func checkInDebianPython(t *testing.T, module string, args ...string) {
+	t.Helper()
+	usePythonModule(t, module)
+	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, debianPython, args...)
+	cmd.WaitDelay = time.Second // a forked process keeps the pipe open
+	out, err := cmd.CombinedOutput()
+	assert.T(t, err == nil && strings.HasSuffix(string(out), "all is well\n"), err, string(out))
+}
 
 // strictPython returns a command that runs Python with all warnings, such as for open sockets.
 func strictPython(args ...string) []string {
@@ -78,6 +111,21 @@ func TestAsyncioCases(t *testing.T) {
 	t.Parallel()
 	usePython(t)
 	checkCases(t, strictPython(onLoop, pythonTests+"cases.py")...)
+}
+
+// The client conforms under uvloop, and in a forked worker under gevent. TestClientsUnderFaults and
+// TestWatchesShareStream run there too, with TLS.
+func TestPythonInServers(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	own := map[string]string{"uvloop": "descriptors.py", "gevent": "forks.py"}
+	for module, runner := range pythonStacks() {
+		t.Run(module, func(t *testing.T) {
+			t.Parallel()
+			checkInDebianPython(t, module, runner, pythonTests+own[module], startLoneNode(t).Web)
+			checkCases(t, debianPython, runner, pythonTests+"cases.py")
+		})
+	}
 }
 
 func TestAsyncioFailover(t *testing.T) {

@@ -39,9 +39,15 @@ func TestWatchesShareStream(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
 	commands, cluster := inAllHTTPClients(t, "sharing"), newFaultCluster(t, time.Hour, 1)
+	for module, runner := range pythonStacks() {
+		commands[module] = []string{debianPython, runner, pythonTests + "sharing.py"}
+	}
 	for language, command := range commands {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
+			if command[0] == debianPython {
+				usePythonModule(t, language)
+			}
 			ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
 			defer cancel()
 			dir := "/trials/" + language
@@ -53,14 +59,16 @@ func TestWatchesShareStream(t *testing.T) {
 		})
 	}
 
-	t.Run("gevent", func(t *testing.T) {
-		const python = "/usr/bin/python3" // it has Debian's packages
-		if exec.Command(python, "-c", "import gevent").Run() != nil {
-			testenv.SkipWithout(t, "python3-gevent")
-		}
-		out, err := exec.CommandContext(t.Context(), python, pythonTests+"patched_worker.py", cluster.User.File).CombinedOutput()
-		assert.T(t, err == nil && strings.HasSuffix(string(out), "all is well\n"), err, string(out))
-	})
+	for name, program := range map[string][]string{
+		"patched_worker": {"gevent", pythonTests + "patched_worker.py"},
+		"forks":          {"gevent", onGevent, pythonTests + "forks.py"},
+		"descriptors":    {"uvloop", onUvloop, pythonTests + "descriptors.py"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkInDebianPython(t, program[0], append(program[1:], cluster.User.File)...)
+		})
+	}
 }
 
 // countedProgram has a registration, a lock, three mirrors and five watches. Its connections pass

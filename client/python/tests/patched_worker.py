@@ -13,6 +13,10 @@ if os.fork():
 from gevent import monkey
 
 monkey.patch_all()
+
+import gevent
+
+gevent.joinall([gevent.spawn(len, mirror) for _ in range(2)], raise_error=True)  # the first requests of the worker
 for value in ("1", "2"):
     assert mirror.wait(db.set("/trials/gevent/a", value))["/trials/gevent/a"].text == value
 print("all is well", flush=True)

@@ -8,10 +8,12 @@ import logging
 import os
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable
+from unittest.mock import patch
 
 import doozer
-from doozer import _inbox, _sharing
+from doozer import _inbox, _sharing, _watch
 
 _, USER, ADMIN, DIR, RULES = sys.argv
 admin = doozer.Client.from_file(ADMIN, timeout=60)
@@ -38,6 +40,23 @@ def failure(kind: type, call: Callable, *args: Any) -> str:
 def carried(db: doozer.Client) -> list:
     """Return the watches in the shared streams."""
     return [watch for stream in list(db._sharing.streams.values()) for watch in list(stream.subscriptions)]
+
+
+def note_connections(db: doozer.Client) -> list:
+    """Return a list that gets each new connection of a client."""
+    connections, real = [], db._runtime.connect
+
+    async def connect(*args: Any) -> Any:
+        connections.append(connection := await real(*args))
+        return connection
+
+    db._runtime.connect = connect
+    return connections
+
+
+def count_open(connections: list) -> int:
+    """Return how many connections have a descriptor."""
+    return sum(connection._socket.fileno() >= 0 for connection in connections)
 
 
 def check_many(db: doozer.Client, keep: Callable) -> None:
@@ -70,8 +89,115 @@ def check_slow_reader(db: doozer.Client, keep: Callable) -> None:
     revs = [admin.set(DIR + "/long", value) for _ in range(8)]
     until(lambda: len(carried(db)) == 1)
     admin.delete(lock.check["path"])
-    assert lock.wait_lost(60) and inbox._size < _inbox.MAX_UNREAD + 2 * len(value)
+    assert lock.wait_lost(60) and inbox.size < _inbox.MAX_UNREAD + 2 * len(value)
     assert [next(slow).rev for _ in revs] == revs
+
+
+def check_budget(db: doozer.Client, keep: Callable) -> None:
+    """All unread changes have one bound, which costs a watch that is read nothing. The others lose nothing, also inside a transaction."""
+    keep(patch.object(_inbox, "CLIENT_UNREAD", 1 << 20))
+    value, paths = "x" * 20_000, [DIR + "/budget/a", DIR + "/budget/b"]
+    read, *unread = [keep(db.watch(DIR + "/budget/*")) for _ in range(13)]
+    inboxes, written = carried(db), []
+    for _ in range(10):
+        rev = admin.commit(*(doozer.put(path, value) for path in paths))
+        written += [(path, value.encode(), rev) for path in paths]
+        assert [next(read), next(read)] == written[-2:]
+        assert sum(inbox.size for inbox in inboxes) < _inbox.CLIENT_UNREAD + 2 * len(value)
+        if len(written) == 2:
+            assert all(next(watch) == written[0] for watch in unread)
+    until(lambda: len(carried(db)) < 5)
+    assert inboxes[0] in carried(db) and all([next(watch) for _ in written[1:]] == written[1:] for watch in unread)
+
+
+def check_short_watches(db: doozer.Client, keep: Callable) -> None:
+    """A new watch does not wait for the shared stream, unless many others have just begun."""
+    keep(patch.multiple(_sharing, BATCH_TIME=600, PLACE_TIME=600, MAX_ALONE=2))
+    keep(patch.object(_watch, "ALONE_TIME", 600))
+    mirror = keep(db.mirror(DIR + "/job"))
+    mirror.wait(admin.set(DIR + "/job", ""))
+    for _ in range(3):
+        with db.watch(DIR + "/job") as watch:
+            assert admin.set(DIR + "/job", "") == next(watch).rev and len(carried(db)) == 1
+    files = db.follow(DIR + "/job")
+    assert next(files).rev < admin.set(DIR + "/job", "") == next(files).rev
+    for _ in range(4):
+        keep(db.watch(DIR + "/job"))
+    assert len(carried(db)) == 4
+    db.close()
+
+
+def check_join(db: doozer.Client, keep: Callable) -> None:
+    """Watches that began alone join and close their connections, whether they are read or not. No change is lost or repeated."""
+    keep(patch.object(_watch, "ALONE_TIME", 0.05))
+    connections, paths, written = note_connections(db), [f"{DIR}/join/{name}" for name in "abc"], []
+    keep(db.mirror(DIR + "/none"))
+    read, behind, unread = [keep(db.watch(DIR + "/join/*")) for _ in range(3)]
+    taken: dict = {read: [], behind: [], unread: []}
+    while len(written) < 30 or len(carried(db)) < 4:
+        rev = admin.commit(*(doozer.put(path, "") for path in paths))
+        written += [(path, b"", rev) for path in paths]
+        for watch in (read, behind, read, read):
+            taken[watch].append(next(watch))
+    assert all(changes + [next(watch) for _ in written[len(changes) :]] == written for watch, changes in taken.items())
+    db._nodes.close_idle()
+    until(lambda: count_open(connections) == 1)
+
+
+def check_late_join(db: doozer.Client, keep: Callable) -> None:
+    """If its position has left the history when it joins, a watch continues on its first connection."""
+    keep(patch.object(_watch, "ALONE_TIME", 0.05))
+    asked, real = [], db._nodes.open
+
+    def open_late(path: str, *args: Any) -> Any:
+        asked.append(path)
+        return real(path, *args[:-1], json.dumps({"watches": [{"glob": DIR, "after": "20000"}]}).encode()) if path == "/v1/watches" else real(path, *args)
+
+    db._nodes.open = open_late
+    watch, rev = keep(db.watch(DIR + "/late")), admin.set(DIR + "/late", "")
+    until(lambda: len(asked) == 2 and not carried(db))
+    assert next(watch).rev == rev and asked == ["/v1/watch", "/v1/watches"], asked
+
+
+def check_sole_watch(db: doozer.Client, keep: Callable) -> None:
+    """A watch that is being read joins only when there is something to share with."""
+    keep(patch.object(_watch, "ALONE_TIME", 0))
+    db._runtime.call_later = lambda *_: None  # on a busy machine, the watch would seem unread
+    watch = keep(db.watch(DIR + "/sole"))
+    assert admin.set(DIR + "/sole", "") == next(watch).rev and not carried(db)
+    keep(db.mirror(DIR + "/sole"))
+    assert admin.set(DIR + "/sole", "") == next(watch).rev and len(carried(db)) == 2
+
+
+def check_close(db: doozer.Client, keep: Callable) -> None:
+    """The end of a with statement ends all that the client has opened, also for a reader that waits. The client stays usable."""
+    connections, path = note_connections(db), DIR + "/close"
+    admin.set(path + "/file", "")
+    with db:
+        session, server, mirror = db.session(), db.register(path, "server", ""), db.mirror(path + "/*")
+        lock, files, unread = session.lock(path + "/lock"), db.follow(path + "/file"), db.watch(path + "/none")
+        assert next(files).rev < admin.set(path + "/file", "") == next(files).rev
+        waiting = keep(ThreadPoolExecutor()).submit(list, db.watch(path + "/none"))
+    assert waiting.result(60) == list(files) == list(unread) == [] and not lock.held and session.state == server.state == "ended"
+    assert [file.path for file in admin.walk(path + "/**").files] == [path + "/file"] and "is closed" in failure(doozer.DoozerError, len, mirror)
+    until(lambda: count_open(connections) == 0)
+    assert db.get(path + "/file")
+
+
+def check_close_while_opening(db: doozer.Client, _: Callable) -> None:
+    """A session that another thread is opening does not outlast close."""
+    real, names = db._nodes.ask, []
+
+    async def ask_and_close(method: str, *args: Any, **named: Any) -> Any:
+        answer = await real(method, *args, **named)
+        if method == "POST":
+            names.append(answer.json()["session"])
+            db.close()
+        return answer
+
+    db._nodes.ask = ask_and_close
+    assert "closed during this call" in failure(doozer.DoozerError, db.session)
+    failure(doozer.NotFound, admin.get, "/ctl/sess/" + names[0])
 
 
 def check_errors(db: doozer.Client, keep: Callable) -> None:
@@ -129,11 +255,11 @@ def check_lock_without_stream(db: doozer.Client, keep: Callable) -> None:
 def check_fork(db: doozer.Client, keep: Callable) -> None:
     """Both processes get each change."""
     watch, rev = keep(db.watch(DIR + "/fork")), admin.set(DIR + "/fork", "")
-    if os.fork() == 0:
+    if (child := os.fork()) == 0:
         with watch:
             is_right = next(watch).rev == rev
         os._exit(0 if is_right else 1)
-    assert os.wait()[1] == 0 and [rev, admin.set(DIR + "/fork", "")] == [next(watch).rev, next(watch).rev]
+    assert os.waitpid(child, 0)[1] == 0 and [rev, admin.set(DIR + "/fork", "")] == [next(watch).rev, next(watch).rev]
 
 
 def check_warnings(db: doozer.Client, keep: Callable) -> None:
@@ -149,10 +275,14 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
 
 logging.captureWarnings(True)  # Python 3.12 warns of the fork
 logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getMessage()))
-checks = [check_many, check_full_stream, check_slow_reader, check_errors, check_short_history, check_older_node, check_lock_without_stream, check_warnings]
-for check in checks if "ON_LOOP" in globals() else [check_fork, *checks]:
-    client = doozer.Client.from_file(USER, timeout=60)
-    with contextlib.ExitStack() as stack:
-        check(client, stack.enter_context)
-    until(lambda client=client: not carried(client))
+shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_older_node, check_lock_without_stream]
+alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_close, check_warnings]
+if "ON_LOOP" not in globals():
+    shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]
+for most, checks in ((0, shared), (_sharing.MAX_ALONE, alone)):
+    for check in checks:
+        _sharing.MAX_ALONE, client = most, doozer.Client.from_file(USER, timeout=60)
+        with contextlib.ExitStack() as stack:
+            check(client, stack.enter_context)
+        until(lambda client=client: not carried(client))
 print("all is well")

@@ -28,7 +28,7 @@ from ._errors import (
 from ._health import HealthCheck
 from ._mirror import Difference, View
 from ._session import Leader, SessionState
-from ._watch import Change
+from ._stream import Change
 
 __all__ = [
     "AsyncClient",

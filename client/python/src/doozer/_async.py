@@ -20,9 +20,10 @@ from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
+from ._stream import Change
 from ._tasks import HANDSHAKE_JOB, OPEN_JOB, Tasks
 from ._values import Value, encode
-from ._watch import BaseWatch, Change, Follower
+from ._watch import BaseWatch, Follower
 
 _C = TypeVar("_C", bound="_Closing")
 
@@ -266,6 +267,7 @@ class AsyncWatch(_Changes):
 
     def __init__(self, client: AsyncClient, glob: str, rev: int | None) -> None:
         self._watch = BaseWatch(client, glob, rev)
+        self._watch._may_be_short = True
         super().__init__(self._watch)
 
     @property

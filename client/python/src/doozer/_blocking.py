@@ -3,25 +3,33 @@
 from __future__ import annotations
 
 import builtins
+import contextlib
 import inspect
 import os
 import ssl
+import sys
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
+from typing import Callable, TypeVar
 
 from ._blocking_nodes import BlockingNodes
 from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import ClientFile
+from ._errors import DoozerError
 from ._health import HealthCheck
 from ._mirror import BaseMirror, Check, Difference, View
 from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._saved_copy import FilePath
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
+from ._stream import Change
 from ._threads import Threads, run_blocking
 from ._values import Value, encode
-from ._watch import BaseWatch, Change, Follower
+from ._watch import BaseWatch, Follower
+from ._weak import WeakBag
 
-_forked = threading.Lock()  # held while a mirror begins in a forked process
+_C = TypeVar("_C", bound="_Changes | Mirror | Session | Registration")
+_S = TypeVar("_S", bound="Client")
 
 
 class Client(RegisteringClient):
@@ -41,6 +49,8 @@ class Client(RegisteringClient):
     ) -> None:
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
+        self._opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()  # what runs is referenced by its thread
+        self._closings = 0  # calls of close so far
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
@@ -59,6 +69,16 @@ class Client(RegisteringClient):
 
     async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
         return self.send(steps, repeatable)
+
+    def _open(self, begin: Callable[[], _C]) -> _C:
+        """Open something that close ends, also if another thread calls that meanwhile."""
+        closings, opened = self._closings, begin()
+        self._opened.add(opened)
+        if closings != self._closings:
+            opened.close()
+            self._nodes.close_idle()
+            raise DoozerError("the client was closed during this call")
+        return opened
 
     def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
         """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
@@ -106,22 +126,14 @@ class Client(RegisteringClient):
         change any more, or that the cluster has recovered in a way that this watch cannot cross. Then read the files again,
         or use follow, which does that.
         """
-        return Watch(self, glob, rev)
+        return self._open(lambda: Watch(self, glob, rev))
 
     def follow(self, glob: str = "/**") -> Iterator[Change]:
         """Yield every file that matches glob, as a change, and then each change. It does not end by itself, and waits during an outage.
 
         If the nodes no longer have all changes, as after a long outage, or the user's rights change, it yields the difference.
         """
-        follower, process = Follower(self, glob), os.getpid()
-        try:
-            while (change := run_blocking(follower._next())) is not None:
-                yield change
-                if process != os.getpid():  # the stream belongs to the parent process
-                    process = os.getpid()
-                    follower._drop()
-        finally:
-            follower._drop()
+        return self._open(lambda: _Follower(self, glob)).changes()
 
     def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Mirror:
         """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
@@ -132,7 +144,7 @@ class Client(RegisteringClient):
         check gets each state as a View. It returns the mirror's value, such as parsed settings, or rejects the state by an exception or
         False. The mirror shows and saves only states that pass. If neither the first one nor the saved copy does, the error is Rejected.
         """
-        return Mirror(self, glob, save, wait, check)
+        return self._open(lambda: Mirror(self, glob, save, wait, check))
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
         """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
@@ -143,7 +155,7 @@ class Client(RegisteringClient):
         Only the cluster or close ends a persistent session. Without answers it is "in doubt": it loses the locks that it holds, keeps
         its files and its places in queues, and goes on renewing.
         """
-        return Session(self, lease, label, persistent)
+        return self._open(lambda: Session(self, lease, label, persistent))
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Registration:
         """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
@@ -151,7 +163,7 @@ class Client(RegisteringClient):
         With a health check, the file exists only while the service is healthy. With background, the call returns at once, also while the
         cluster is down. If a node then refuses the registration, its state is "ended", and its problem says why.
         """
-        return Registration(self, service_path(service, name), encode(value), check, background)
+        return self._open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
     def leader(self, path: str) -> Leader | None:
         """Return the leader of an election, or None."""
@@ -164,36 +176,89 @@ class Client(RegisteringClient):
             yield now
             now = run_blocking(await_other_leader(self, path, now))
 
+    def close(self) -> None:
+        """Close the watches, mirrors, sessions, registrations and idle connections of this client. It stays usable.
 
-class Watch(BaseWatch, Iterator[Change]):
-    """The changes of some files, as an iterator. It begins with the call that made it, and ends when any thread closes it.
+        A call in another thread that is opening one of them fails. In a forked process, those of the parent continue.
+        """
+        self._closings += 1
+        with contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
+            stack.callback(self._nodes.close_idle)
+            for opened in sorted(self._opened.members(), key=lambda opened: isinstance(opened, Registration)):
+                stack.callback(opened.close)
 
-    When a node fails, it continues at another one, as soon as there is one, and leaves out nothing.
-    """
+    def __enter__(self: _S) -> _S:  # noqa: PYI019 typing.Self needs Python 3.11
+        return self
 
-    def __init__(self, client: Client, glob: str, rev: int | None, seen: int = 0) -> None:
-        super().__init__(client, glob, rev, seen)
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class _Changes(ABC):
+    """Changes that one thread at a time reads, and that any thread can close."""
+
+    _closed: bool
+
+    def __init__(self) -> None:
         self._reading = threading.Lock()
         self._process = os.getpid()
-        run_blocking(self._begin())
+
+    @abstractmethod
+    async def _next(self) -> Change | None: ...
+
+    @abstractmethod
+    def _drop(self) -> None: ...
+
+    @abstractmethod
+    def _interrupt(self) -> None: ...
 
     def __next__(self) -> Change:
         if self._process != os.getpid():  # the stream belongs to the parent process
-            self._process, self._reading, self._stream = os.getpid(), threading.Lock(), None
+            self._process, self._reading = os.getpid(), threading.Lock()
+            self._drop()
         with self._reading:
             change = run_blocking(self._next())
+        if self._closed:  # perhaps while this thread had the lock
+            self.close()
         if change is None:
             raise StopIteration
         return change
 
     def close(self) -> None:
-        """End the watch."""
+        """End the changes, also for a thread that waits for the next one."""
         self._closed = True
         if self._process == os.getpid():
             self._interrupt()
             if self._reading.acquire(blocking=False):  # otherwise the reader closes the stream
                 self._drop()
                 self._reading.release()
+
+
+class _Follower(Follower, _Changes):
+    def __init__(self, client: Client, glob: str) -> None:
+        Follower.__init__(self, client, glob)
+        _Changes.__init__(self)
+
+    def changes(self) -> Iterator[Change]:
+        try:
+            while (change := next(self, None)) is not None:
+                yield change
+        finally:
+            if not sys.is_finalizing():  # then the stream's thread may have stopped with a lock
+                self.close()
+
+
+class Watch(BaseWatch, _Changes, Iterator[Change]):
+    """The changes of some files, as an iterator. It begins with the call that made it, and ends when any thread closes it.
+
+    When a node fails, it continues at another one, as soon as there is one, and leaves out nothing.
+    """
+
+    def __init__(self, client: Client, glob: str, rev: int | None, seen: int = 0) -> None:
+        BaseWatch.__init__(self, client, glob, rev, seen)
+        _Changes.__init__(self)
+        self._may_be_short = True
+        run_blocking(self._begin())
 
     def __enter__(self) -> Watch:
         return self
@@ -214,11 +279,12 @@ class Mirror(BaseMirror):
 
     def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> None:
         super().__init__(client, glob, save, wait, check)
+        self._resuming: dict[int, threading.Lock] = {}  # each process makes its own, since gevent may have patched it since the fork
         run_blocking(self._begin())
 
     def _resume(self) -> None:
         if self._process != os.getpid():
-            with _forked:
+            with self._resuming.setdefault(os.getpid(), threading.Lock()):
                 if self._process != os.getpid():
                     self._begin_in_child()
         if self._catch_up_by:

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ._errors import DoozerError, NotFound, error_of
+from ._inbox import Budget
 from ._nodes import Answer, Nodes, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
@@ -100,6 +101,7 @@ class BaseClient:
         self.timeout: float = timeout
         self._seen_changes: SeenChanges = SeenChanges()
         self._sharing: Sharing = Sharing(self._nodes, runtime, timeout)
+        self._budget: Budget = Budget()
 
     async def _read_file(self, path: str, query: Query) -> tuple[Answer, int]:
         """Return the answer about a file, and the file's revision."""

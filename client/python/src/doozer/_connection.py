@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import _socket
+import contextlib
 import os
 import socket
 import ssl
 from typing import Callable
 
+from ._forks import note_inherited, stop_inherited_job
 from ._lookup import Lookup
 from ._runtime import Connection
 
@@ -19,33 +22,83 @@ def tls_name(host: str) -> str:
 class BlockingConnection(Connection):
     """A connection whose calls block the thread."""
 
+    _socket: socket.socket
+
     def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> None:
         """Connect within so many seconds for each step."""
         super().__init__(timeout)
-        self._socket = _connect(host, port, timeout)
+        self._process = os.getpid()
+        self._timeout = -1.0  # of the socket. Setting it is a system call, which lets other threads run
+        self._is_shared = False  # greenlets of a forked process would use the socket
+        self._connect(host, port, timeout)
         if tls is not None:
             try:
                 self._socket = _wrap(self._socket, tls, tls_name(host))
             except BaseException:
                 self._socket.close()
                 raise
-        self._process = os.getpid()
         self._buffer = memoryview(bytearray(1 << 16))
+
+    def _connect(self, host: str, port: int, timeout: float) -> None:
+        lookup = Lookup.of(host, port)
+        lookup.done.wait(lookup.patience(timeout))
+        stop_inherited_job()
+        lookup.expire()
+        failures: list[OSError] = []
+        for (family, address), seconds, _ in lookup.turns(timeout):
+            self._socket = socket.socket(family, socket.SOCK_STREAM)
+            self._is_shared = not isinstance(self._socket, _socket.socket)  # that of gevent wraps the system's
+            note_inherited(self)
+            try:
+                self._socket.settimeout(seconds)
+                self._socket.connect(address)
+                self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                return
+            except OSError as why:
+                self._socket.close()
+                failures.append(why)
+            except BaseException:
+                self._socket.close()
+                raise
+            finally:
+                stop_inherited_job()
+        raise lookup.error_after(failures)
+
+    def end_waits_in_child(self) -> None:
+        """Point the descriptor at a socket on which all calls fail. Closing it would involve the selector, which is still the parent's."""
+        is_shared, self._is_shared = self._is_shared, False  # the child may close all descriptors before it forks again
+        if is_shared and (descriptor := self._socket.fileno()) >= 0:
+            with contextlib.closing(_socket.socket(socket.AF_UNIX)) as dead:
+                os.dup2(dead.fileno(), descriptor, inheritable=False)
+
+    def _set_timeout(self, timeout: float) -> None:
+        if timeout != self._timeout:
+            self._socket.settimeout(timeout)
+            self._timeout = timeout
 
     async def secure(self, timeout: float) -> None:
         if isinstance(self._socket, ssl.SSLSocket):
-            self._socket.settimeout(timeout)
-            self._socket.do_handshake()
+            self._set_timeout(timeout)
+            try:
+                self._socket.do_handshake()
+            finally:
+                stop_inherited_job()
 
     async def send(self, data: bytes) -> None:
         rest = memoryview(data)
         while rest:
-            self._socket.settimeout(self.limit())
-            rest = rest[self._socket.send(rest) :]
+            self._set_timeout(self.limit())
+            try:
+                rest = rest[self._socket.send(rest) :]
+            finally:
+                stop_inherited_job()
 
     async def receive(self) -> bytes:
-        self._socket.settimeout(self.limit())
-        return bytes(self._buffer[: self._socket.recv_into(self._buffer)])
+        self._set_timeout(self.limit())
+        try:
+            return bytes(self._buffer[: self._socket.recv_into(self._buffer)])
+        finally:
+            stop_inherited_job()
 
     def stop(self) -> None:
         """End the calls of other threads. The connections of a parent process are left alone."""
@@ -63,7 +116,7 @@ class BlockingConnection(Connection):
 
     def is_quiet(self) -> bool:
         try:
-            self._socket.settimeout(0)
+            self._set_timeout(0)
             self._socket.recv(1)
         except OSError as why:
             return isinstance(why, (BlockingIOError, ssl.SSLWantReadError))
@@ -83,24 +136,3 @@ def _wrap(plain: socket.socket, tls: ssl.SSLContext, name: str) -> socket.socket
         patched: Callable[..., socket.socket] = ssl.SSLSocket
         return patched(sock=plain, server_hostname=name, do_handshake_on_connect=False, _context=tls)
     return tls.wrap_socket(plain, server_hostname=name, do_handshake_on_connect=False)
-
-
-def _connect(host: str, port: int, timeout: float) -> socket.socket:
-    lookup = Lookup.of(host, port)
-    lookup.done.wait(lookup.patience(timeout))
-    lookup.expire()
-    failures: list[OSError] = []
-    for (family, address), seconds, _ in lookup.turns(timeout):
-        connection = socket.socket(family, socket.SOCK_STREAM)
-        try:
-            connection.settimeout(seconds)
-            connection.connect(address)
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            return connection
-        except OSError as why:
-            connection.close()
-            failures.append(why)
-        except BaseException:
-            connection.close()
-            raise
-    raise lookup.error_after(failures)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 
 LONGEST_PAUSE = 5.5
@@ -12,7 +13,7 @@ class Crowd:
 
     def __init__(self) -> None:
         self.hint = 0.0  # from the latest patience_ms
-        self.doubters: set[object] = set()  # the renewers whose sessions are in doubt
+        self.doubters: dict[object, int] = {}  # the renewers whose sessions are in doubt, each with its process
 
     @property
     def extra_time(self) -> float:
@@ -22,7 +23,7 @@ class Crowd:
     @property
     def holds_watches(self) -> bool:
         """Whether watches leave the handshakes to renewals."""
-        return bool(self.hint and self.doubters)
+        return bool(self.hint) and os.getpid() in self.doubters.copy().values()
 
     def least_pause(self) -> float:
         """Return the least pause after a request in the background has failed at all nodes."""

@@ -104,6 +104,8 @@ class Response:
 
     async def read_part(self) -> bytes:
         """Return the next bytes of the body, or none at its end."""
+        if self._left == inf and not self._buffer:
+            return await self.connection.receive()
         while self._left == 0 and self._more_chunks:
             if line := await self._read_line():  # an empty one ends the chunk before
                 found = _CHUNK.fullmatch(line)

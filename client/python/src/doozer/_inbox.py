@@ -1,53 +1,100 @@
-"""The events that a shared stream has received for one watch, until its reader takes them."""
+"""The changes that a shared stream has received for the watches of a client, until their readers take them."""
 
 from __future__ import annotations
 
+import threading
 import time
 from collections import deque
-from typing import Any, NamedTuple
+from typing import Any, Optional
 
 from ._errors import DoozerError
 from ._runtime import Runtime
 from ._sharing import Subscription, size_of
-from ._stream import Event
+from ._stream import Change, Event, Stream, change_in
+from ._weak import WeakBag
 
-MAX_UNREAD = 2 << 20  # bytes; beyond them the watch continues on its own connection, where the node waits for the reader
+# Beyond these bytes, a watch continues on its own connection, where the node waits for the reader.
+MAX_UNREAD = 2 << 20  # of one watch
+CLIENT_UNREAD = 16 << 20  # of all watches of a client
+
+# An event, with the state of its watch at that time. It is a plain tuple, since each change makes one:
+# - the position after it, or ""
+# - its change, whether the transaction has more of them, and its bytes
+# - why changes may be missing
+# - the time of day when there was no other change, or 0
+Delivery = tuple[str, Optional[Change], bool, int, Optional[DoozerError], float]
 
 
-class Delivery(NamedTuple):
-    """An event, with the state of its watch at that time."""
+class Budget:
+    """Limits the unread changes of a client. It empties the fullest inboxes, so a reader that keeps up stays in the stream."""
 
-    event: Event
-    told: dict[str, Any] | None = None  # the data of a change
-    problem: DoozerError | None = None
-    confirmed: float = 0  # the time of day when there was no other change; 0: unknown
+    def __init__(self) -> None:
+        self.inboxes: WeakBag[Inbox] = WeakBag()
+        self.room = 0  # bytes that can arrive before the next call of enforce. Readers only make more room
+
+    def enforce(self) -> None:
+        """Empty inboxes until a quarter of the budget is free, so that the next call is not due soon."""
+        sizes = sorted(((inbox.size, inbox) for inbox in self.inboxes.members() if inbox.is_at_home), key=lambda pair: pair[0])
+        room = CLIENT_UNREAD - sum(size for size, _ in sizes)
+        while room < CLIENT_UNREAD // 4:
+            size, fullest = sizes.pop()
+            fullest.discard()
+            room += size
+        self.room = room
 
 
 class Inbox(Subscription):
     """A bounded queue from the job of a stream to the reader of a watch."""
 
-    def __init__(self, runtime: Runtime, glob: str, after: str, seen: int, until: str) -> None:
+    def __init__(self, runtime: Runtime, budget: Budget, glob: str, after: str, seen: int, until: str) -> None:
         super().__init__(glob, after, seen, until)
-        self._changed = runtime.signal()
+        self._runtime, self._scope, self._budget = runtime, runtime.scope(), budget
+        self._lock = threading.RLock()  # guards the next three; never held during a wait
         self._unread: deque[Delivery] = deque()
-        self._size = 0  # of the unread changes
+        self.size = 0  # of the unread changes
+        self.has_ended = False  # no further delivery comes
+        self.end: Event | None = None  # the node's reason for that
+        self.bell = runtime.bell()  # rings after each change of these
+        self._spare: list[Stream] = []  # at most one; pop gives it to one thread
         self._is_level = False  # the node has sent the backlog
-        self._has_ended = False
+        budget.inboxes.add(self)
+
+    @property
+    def is_at_home(self) -> bool:
+        """Whether the inbox is of the caller's process and event loop."""
+        return self._scope == self._runtime.scope()
+
+    def keep_spare(self, stream: Stream) -> None:
+        """Keep the watch's own stream until the shared one has accepted the watch. Its position may have left the history by then."""
+        self._spare.append(stream)
+
+    def take_spare(self) -> Stream | None:
+        """Return the watch's own stream, if no delivery has moved the position since keep_spare."""
+        try:
+            return self._spare.pop()
+        except IndexError:
+            return None
+
+    def close_spare(self) -> None:
+        """Close the watch's own stream, if it is still open."""
+        if self._spare and (spare := self.take_spare()):
+            spare.stop()  # a forked process may have a copy of the socket
+            spare.close()
 
     def take_change(self, event: Event, told: dict[str, Any]) -> bool:
         """See Subscription. One large value does not fill the queue."""
-        with self._changed:
-            has_room = self._size <= MAX_UNREAD
-            self._size += size_of(event)
-            self._put(Delivery(event, told, confirmed=time.time() if self._is_level else 0))
+        budget, size, has_room = self._budget, size_of(event), self.size <= MAX_UNREAD
+        if budget.room < 0:
+            budget.enforce()
+        budget.room -= size
+        self._put((event["id"], change_in(event, told), told.get("more", False), size, None, time.time() if self._is_level else 0))
         return has_room
 
     def take_state(self, problem: DoozerError | None) -> None:
         """See Subscription."""
-        with self._changed:
-            self._is_level = problem is None
-            is_confirmed = self._is_level and self.stream is not None and self.stream.is_proven
-            self._put(Delivery({"id": self.spec["after"]} if self._is_level else {}, None, problem, time.time() if is_confirmed else 0))
+        self._is_level = is_level = problem is None
+        is_confirmed = is_level and self.stream is not None and self.stream.is_proven
+        self._put((self.spec["after"] if is_level else "", None, False, 0, problem, time.time() if is_confirmed else 0))
 
     def take_gap(self) -> None:
         """See Subscription."""
@@ -55,26 +102,39 @@ class Inbox(Subscription):
 
     def take_end(self, event: Event | None) -> None:
         """See Subscription."""
-        with self._changed:
-            if event is not None:
-                self._unread.append(Delivery(event))
-            self._has_ended = True
-            self._changed.notify_all()
+        with self._lock:
+            if not self.has_ended:
+                self.end, self.has_ended = event, True
+        self.bell.ring()
+
+    def discard(self) -> None:
+        """Drop the unread changes, and leave the stream. The reader asks a node for all that follows the last delivery that it took."""
+        with self._lock:
+            self._unread.clear()
+            self.size, self.end, self.has_ended = 0, None, True
+        self.bell.ring()
+        self.leave()
 
     def _put(self, delivery: Delivery) -> None:
-        """Append a delivery. It absorbs an unread one without data, so beats do not pile up."""
-        if self._unread and "data" not in self._unread[-1].event:
-            delivery = delivery._replace(event={**self._unread.pop().event, **delivery.event})
-        self._unread.append(delivery)
-        self._changed.notify_all()
+        """Append a delivery. It absorbs an unread one without a change, so beats do not pile up."""
+        if self._spare and delivery[0]:
+            self.close_spare()
+        with self._lock:
+            unread = self._unread
+            if self.has_ended:
+                return
+            if unread and unread[-1][1] is None:
+                position = unread.pop()[0]
+                delivery = (delivery[0] or position, *delivery[1:])
+            unread.append(delivery)
+            self.size += delivery[3]
+        self.bell.ring()
 
-    async def next(self) -> Delivery | None:
-        """Return the next delivery, or None after the last one. Cancellation loses nothing."""
-        with self._changed:
-            await self._changed.until(lambda: self._unread or self._has_ended)
+    def take(self) -> Delivery | None:
+        """Return the next delivery, if there is one."""
+        with self._lock:
             if not self._unread:
                 return None
             delivery = self._unread.popleft()
-            if delivery.told is not None:
-                self._size -= size_of(delivery.event)
+            self.size -= delivery[3]
             return delivery

@@ -95,6 +95,7 @@ class Lookup:
 
 
 def _addresses_of(host: str, port: int, flags: int = 0) -> list[Address]:
+    host.encode("idna")  # getaddrinfo does that too, but gevent would print the error
     return [(found[0], found[4]) for found in socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM, 0, flags)]
 
 

@@ -14,11 +14,13 @@ from typing import Any, Callable, NamedTuple, TypeVar, overload
 from ._attempts import Backoff
 from ._client import BaseClient, File
 from ._errors import OUTAGES, Denied, DoozerError, NotFound, Rejected, TooLate, Unavailable, error_of
+from ._forks import stop_inherited_job
 from ._nodes import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
+from ._stream import Change
 from ._values import check_glob, check_rev, wait_limit
-from ._watch import BaseWatch, Change
+from ._watch import BaseWatch
 
 log = logging.getLogger(__package__)
 
@@ -367,6 +369,7 @@ class BaseMirror:
     def _offer(self, view: View, paths: Iterable[str] | None, confirmed: float, outage: DoozerError | None = None) -> None:
         """Take a state from a node, and show it if it passes the check. outage says why no watch follows it."""
         rejected = _run_check(self._parse, view)  # without the lock, since it can be slow
+        stop_inherited_job()
         if rejected is not None and self._rejected is None and self._confirmed:
             log.warning("the mirror of %s keeps its files: %s", self._glob, rejected.detail)
         with self._changed:
@@ -489,13 +492,18 @@ class BaseMirror:
             self._loops.add(loop)
         return loop
 
+    async def _until(self, is_met: Callable[[], object], timeout: float | None) -> bool:
+        """Wait for a condition, or the end of the mirror. A fork also ends the wait of a greenlet, since the child has another signal."""
+        process = os.getpid()
+        return await self._changed.until(lambda: is_met() or self._end or process != os.getpid(), timeout)
+
     async def _await_differences(self, loop: _Loop) -> list[Difference]:
         """Return the next differences for a loop, or none when the mirror is closed."""
         while True:
             if self._end is None:
                 self._check_process()  # the body of the loop may have forked
             with self._changed:
-                await self._changed.until(lambda: loop.known or self._end)
+                await self._until(lambda: loop.known, None)
                 found = loop.take(self._view._files)
             if found or self._closed:
                 return found
@@ -506,12 +514,13 @@ class BaseMirror:
         check_rev(rev)
         limit = wait_limit(self._client.timeout if timeout is None else timeout)
         self._check()
+        process = os.getpid()
         with self._changed:
-            if not await self._changed.until(lambda: max(self._view.rev, self._latest.rev) >= rev or self._end, limit):
+            if not await self._until(lambda: max(self._view.rev, self._latest.rev) >= rev, limit):
                 raise Unavailable(f"the mirror of {self._glob} is at revision {self._view.rev}, not yet at {rev}")
             if self._end is None and self._rejected is not None and self._view.rev < rev:
                 raise self._rejected.with_traceback(None)
-        return self.view
+        return self.view if process == os.getpid() else await self._wait(rev, timeout)
 
     async def _close(self) -> None:
         """End the mirror. The caller protects this from cancellation."""

@@ -331,6 +331,7 @@ class Nodes:
             if answer.headers.get_content_type() != "text/event-stream":
                 raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
             await stream.await_first()
+            await answer.connection.park()  # its reader may never return
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import time
 from collections.abc import Sequence
@@ -90,7 +91,7 @@ class Renewer:
                 await self.wake.wait(min(await self._step(), CLOCK_CHECK))
                 self.wake.clear()
         finally:
-            self._doubters.discard(self)
+            self._doubters.pop(self, None)
             for renewal in self._open:
                 renewal.attempts.interrupt()
             if self._open:
@@ -135,9 +136,9 @@ class Renewer:
             in_doubt, renewed, lease, at = session.state != "alive", session._renewed, session._lease, now()
         open_for = [at - renewal.begun for renewal in self._open if renewal.begun > renewed]
         if in_doubt:
-            self._doubters.add(self)
+            self._doubters[self] = os.getpid()
         else:
-            self._doubters.discard(self)
+            self._doubters.pop(self, None)
         delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
         if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up

@@ -83,6 +83,16 @@ class Signal(Protocol):
         """Wait for a condition, for timeout seconds at most, and return whether it is met. The caller holds the lock."""
 
 
+class Bell(Protocol):
+    """Wakes one reader. It costs less than a Signal, which counts where each change of a watch rings it."""
+
+    def ring(self) -> None:
+        """End the wait of a reader that has looked at the state before this call."""
+
+    async def wait(self) -> None:
+        """Wait for a ring. The wait can end without a reason, as after a fork."""
+
+
 class Job(Protocol):
     """Work in the background: a thread or a task."""
 
@@ -105,8 +115,14 @@ class Runtime(Protocol):
     def signal(self) -> Signal:
         """Return a new signal."""
 
+    def bell(self) -> Bell:
+        """Return a new bell."""
+
     def spawn(self, work: Work[object], name: str) -> Job:
         """Begin work in the background."""
+
+    def call_later(self, seconds: float, call: Callable[[], object]) -> None:
+        """Call a function that does not wait, after some time and after the earlier ones. It is lost if the process or the loop ends first."""
 
     async def sleep(self, seconds: float) -> None:
         """Let other work run for some time."""

@@ -18,12 +18,13 @@ from ._resumer import Resumer
 from ._runtime import Job, Runtime
 from ._stream import Event, Stream
 from ._survey import try_to_spawn
-from ._timeouts import BATCH_TIME, BEAT, UNSHARED_TIME
+from ._timeouts import BATCH_TIME, BEAT, PLACE_TIME, UNSHARED_TIME
 
 log = logging.getLogger(__package__)
 
 MAX_WATCHES = 1024  # of one stream; further ones begin another stream
 MAX_WASTE = 1 << 18  # bytes for watches that have left, after which the stream reopens without them
+MAX_ALONE = 16  # open watches that have lately begun alone; further new ones cost no handshake, and wait for the stream
 MAX_MISSES = 2  # in a row; the first one can be the end of an outage
 
 
@@ -68,6 +69,8 @@ class Sharing:
         self.nodes, self.runtime, self.timeout = nodes, runtime, timeout
         self.streams: dict[tuple[object, int], SharedStream] = {}  # by scope and number; setdefault needs no lock, which a fork could break
         self._refused_at = -inf
+        self.places: dict[object, float] = {}  # until when each watch counts against MAX_ALONE
+        self.newest: object = None  # the watch that has taken the latest place
         self.has_worked = False  # a shared stream has opened
         self.misses = 0  # how often in a row none has, while the stream of a single watch did
 
@@ -79,6 +82,16 @@ class Sharing:
     def note_refusal(self) -> None:
         """Note that a node is too old or too full for a shared stream, or that a proxy forbids it."""
         self._refused_at = time.monotonic()
+
+    def take_place(self, key: object) -> bool:
+        """Return whether a new watch may begin alone. Then it is in places, from which it removes itself when it ends."""
+        now = time.monotonic()
+        for other, end in self.places.copy().items():
+            if end < now:
+                self.places.pop(other, None)
+        if len(self.places) < MAX_ALONE:
+            self.places[key], self.newest = now + PLACE_TIME, key
+        return key in self.places
 
     def add(self, subscription: Subscription) -> None:
         """Let a stream carry a watch, from its position on."""
@@ -168,7 +181,7 @@ class SharedStream(Resumer):
 
     async def _run(self) -> None:
         try:
-            while not self.is_over and self.is_at_home:  # with gevent, a job survives a fork
+            while not self.is_over:
                 try:
                     await self._step()
                 except OUTAGES as why:
@@ -205,7 +218,7 @@ class SharedStream(Resumer):
             subscription.take_end(None)
 
     async def _step(self) -> None:
-        """Pass on one event, or find that the stream has to reopen."""
+        """Pass on the next events, or find that the stream has to reopen."""
         stream = self._stream or await self._open()
         left = self._batch_left  # before the look at _is_stale, so that either this job or add ends the stream
         if self._is_stale and left <= 0 and self._may_reopen(stream):
@@ -216,6 +229,10 @@ class SharedStream(Resumer):
             return
         if "watch" in event:
             self._pass_on(self._listed[int(event["watch"])], event)
+            received = stream.received
+            while received and "watch" in received[0]:
+                event = received.popleft()
+                self._pass_on(self._listed[int(event["watch"])], event)
         elif event.get("event") == "leave":
             self._nodes.leave(stream.node)
             self._leave_node("the node is about to stop")
@@ -252,7 +269,7 @@ class SharedStream(Resumer):
             self._evict(subscription, event)
         elif "data" in event:
             told = json.loads(event["data"])
-            subscription.spec.update(after=event["id"], seen=told["rev"])
+            subscription.spec["after"], subscription.spec["seen"] = event["id"], told["rev"]
             self._note_change()
             if not subscription.take_change(event, told):
                 self._evict(subscription, None)

@@ -3,14 +3,29 @@
 from __future__ import annotations
 
 import json
-from typing import Callable
+from collections import deque
+from typing import Any, Callable, NamedTuple
 
 from ._errors import DoozerError, error_of
 from ._failover import FINAL
 from ._http import Response
 from ._timeouts import BEAT
+from ._values import value_in
 
 Event = dict[str, str]
+
+
+class Change(NamedTuple):
+    """A change of a file. value is None if the file was deleted."""
+
+    path: str
+    value: bytes | None
+    rev: int
+
+
+def change_in(event: Event, told: dict[str, Any]) -> Change:
+    """Return the change in an event with its parsed data."""
+    return Change(told["path"], None if event["event"] == "del" else value_in(told), told["rev"])
 
 
 class NoAnswer(Exception):
@@ -32,9 +47,9 @@ class Stream:
         self.is_only_checked = answer.status == 204  # it has neither events nor a connection
         self.is_midway = False  # it waits for the rest of an event. Reopening then could starve a long value
         self.is_stopped = False
-        self._buffer = bytearray()
+        self._buffer = bytearray()  # the beginning of a line
         self._event: Event = {}  # the fields so far
-        self._first: Event | None = None
+        self.received: deque[Event] = deque()  # complete events, which the caller of next_event may take as well
 
     def allow_silence(self, seconds: float) -> None:
         """Let next_event raise socket.timeout if nothing comes for so long. The stream stays usable then."""
@@ -42,36 +57,39 @@ class Stream:
 
     async def await_first(self) -> None:
         """Wait for the first event, and keep it for next_event."""
-        first = await self._read_event()
-        if first is None or (first.get("event") == "end" and final_error_in(first) is None):
+        while not self.received and (part := await self._answer.read_part()):
+            self._parse(part)
+        if not self.received or (self.received[0].get("event") == "end" and final_error_in(self.received[0]) is None):
             raise NoAnswer("the stream has ended at once")
-        self._first = first
 
     async def next_event(self) -> Event | None:
         """Return the next event, or None at the end. Cancellation loses nothing."""
-        if self._first is not None:
-            first, self._first = self._first, None
-            return first
-        event = await self._read_event()
-        return None if self._is_outdated() else event
+        while not self.received:
+            self.is_midway = bool(self._buffer or self._event)
+            if not (part := await self._answer.read_part()):
+                return None
+            self._parse(part)
+        self.is_midway = False
+        return None if self._is_outdated() else self.received.popleft()
 
-    async def _read_event(self) -> Event | None:
-        while True:
-            while (end := self._buffer.find(b"\n")) < 0:
-                self.is_midway = bool(self._buffer or self._event)
-                part = await self._answer.read_part()
-                if not part:
-                    return None
-                self._buffer += part
-            name, colon, value = self._buffer[:end].decode().rstrip("\r").partition(":")
-            del self._buffer[: end + 1]
+    def _parse(self, part: bytes) -> None:
+        lines, newline, rest = part.rpartition(b"\n")
+        if not newline:
+            self._buffer += part
+            return
+        if self._buffer or rest:
+            lines, self._buffer = bytes(self._buffer) + lines, bytearray(rest)
+        event = self._event
+        for line in lines.decode().split("\n"):
+            name, colon, value = line.rstrip("\r").partition(":")
             if name:
-                self._event[name] = value.removeprefix(" ")
-            elif value.startswith(" sick "):
-                self._event["sick"] = value.removeprefix(" sick ")
+                event[name] = value.removeprefix(" ")
             elif not colon:
-                event, self._event, self.is_midway = self._event, {}, False
-                return event
+                self.received.append(event)
+                event = {}
+            elif value.startswith(" sick "):
+                event["sick"] = value.removeprefix(" sick ")
+        self._event = event
 
     def stop(self) -> None:
         """Let a read in another thread or task end."""

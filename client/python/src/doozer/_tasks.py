@@ -19,7 +19,7 @@ from typing import Any, Callable, cast
 
 from ._connection import tls_name
 from ._lookup import Address, Lookup
-from ._runtime import Connection, Job, Runtime, Signal, T, Work
+from ._runtime import Bell, Connection, Job, Runtime, Signal, T, Work
 
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
 HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
@@ -58,6 +58,20 @@ class _Signal:
             if end is not None and loop.time() >= end:
                 return bool(is_met())
         return True
+
+
+class _Bell:
+    def __init__(self) -> None:
+        self._waiter: asyncio.Future[None] | None = None
+
+    def ring(self) -> None:
+        waiter, self._waiter = self._waiter, None  # no task runs between a reader's look and its wait
+        if waiter is not None:
+            _wake(waiter)
+
+    async def wait(self) -> None:
+        self._waiter = asyncio.get_running_loop().create_future()
+        await self._waiter
 
 
 def _wake(waiter: asyncio.Future[None]) -> None:
@@ -139,18 +153,28 @@ class _Channel(Connection, asyncio.Protocol):
             await _within(timeout, self._loop.sock_connect(raw, address[1]))
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if is_plain:
-                await _within(self.silence, self._loop.create_connection(lambda: self, sock=raw))
+                await _within(self.silence, self._hand_over())
         except BaseException:
             if self._transport is None:
                 raw.close()
             self.close()
             raise
 
+    async def _hand_over(self, tls: ssl.SSLContext | None = None, name: str | None = None) -> None:
+        """Give the socket to a transport, which owns it from then on, also if this call fails."""
+        try:
+            await self._loop.create_connection(lambda: self, sock=self._socket, ssl=tls, server_hostname=name)
+        except BaseException:
+            # The transports of asyncio close the socket object. Those of uvloop close its descriptor, which another file can get at once.
+            if not isinstance(self._loop, asyncio.BaseEventLoop):
+                self._socket.detach()
+            raise
+
     def begin_tls(self, tasks: Tasks, host: str, lookup: Lookup, tls: ssl.SSLContext) -> None:
         """Begin the handshake in a task of its own, which can outlast the request."""
 
         async def shake_hands() -> None:
-            await self._loop.create_connection(lambda: self, sock=self._socket, ssl=tls, server_hostname=tls_name(host))
+            await self._hand_over(tls, tls_name(host))
             await self.park()
 
         def clean_up(task: asyncio.Future[Any]) -> None:
@@ -224,6 +248,8 @@ class _Channel(Connection, asyncio.Protocol):
         self.close()
 
     def close(self) -> None:
+        if self._process != os.getpid():
+            return  # the parent shares the selector of the loop, and would no longer hear of this socket
         transport, self._transport = self._transport, None
         self.connection_lost(None)
         if transport is not None and not self._loop.is_closed():
@@ -265,7 +291,7 @@ class _Channel(Connection, asyncio.Protocol):
 
     def discard(self) -> None:
         if self._process != os.getpid():
-            return  # the parent shares the selector of the loop, and would no longer hear of this socket
+            return
         if self._is_in_own_loop():
             self.close()
             return
@@ -289,6 +315,12 @@ class Tasks(Runtime):
 
     def signal(self) -> Signal:
         return _Signal()
+
+    def bell(self) -> Bell:
+        return _Bell()
+
+    def call_later(self, seconds: float, call: Callable[[], object]) -> None:
+        asyncio.get_running_loop().call_later(seconds, call)
 
     def _begin(self, work: Work[T], name: str) -> asyncio.Future[T]:
         task = asyncio.get_running_loop().create_task(work, name=name)

@@ -6,10 +6,14 @@ import os
 import ssl
 import threading
 import time
+from collections import deque
+from math import inf
 from typing import Callable
 
 from ._connection import BlockingConnection
-from ._runtime import Connection, Job, Runtime, Signal, T, Work
+from ._forks import begin_job, note_inherited, stop_inherited_job
+from ._runtime import Bell, Connection, Job, Runtime, Signal, T, Work
+from ._survey import try_to_spawn
 
 
 def run_blocking(work: Work[T]) -> T:
@@ -25,16 +29,55 @@ def run_blocking(work: Work[T]) -> T:
 
 class _Signal(threading.Condition):
     async def until(self, is_met: Callable[[], object], timeout: float | None = None) -> bool:
-        return bool(self.wait_for(is_met, timeout))
+        end = inf if timeout is None else time.monotonic() + timeout
+        while not is_met():
+            if (left := end - time.monotonic()) <= 0:
+                return False
+            note_inherited(self)
+            self.wait(None if timeout is None else left)
+            stop_inherited_job(self.wait)
+        return True
+
+    def end_waits_in_child(self) -> None:
+        if self.acquire(blocking=False):  # otherwise the fork has ended the thread that holds the lock
+            self.notify_all()
+            self.release()
+
+
+class _Bell:
+    def __init__(self) -> None:
+        self._silent = threading.Lock()  # free after a ring
+        self._silent.acquire()
+        note_inherited(self)
+
+    def ring(self) -> None:
+        if self._silent.locked():
+            try:
+                self._silent.release()
+            except RuntimeError:
+                pass  # another thread was first
+
+    end_waits_in_child = ring
+
+    async def wait(self) -> None:
+        self._silent.acquire()
+        stop_inherited_job()
+
+
+def _run_job(work: Work[object], process: int) -> None:
+    begin_job(process)
+    run_blocking(work)
+    stop_inherited_job()  # the child no longer knows this thread, so its end would fail
 
 
 class _Thread:
     def __init__(self, work: Work[object], name: str) -> None:
-        self._thread = threading.Thread(target=run_blocking, args=(work,), name=name, daemon=True)
+        self._thread = threading.Thread(target=_run_job, args=(work, os.getpid()), name=name, daemon=True)
         self._thread.start()
 
     async def join(self, timeout: float | None = None) -> bool:
         self._thread.join(timeout)
+        stop_inherited_job()
         return not self._thread.is_alive()
 
     def cancel(self) -> None:
@@ -44,8 +87,38 @@ class _Thread:
         pass
 
 
+class _Timer:
+    """Makes the delayed calls of one process in one thread, which ends when none is left."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime, self.process = runtime, os.getpid()
+        self._lock = threading.RLock()  # guards the next two; never held during a wait
+        self._calls: deque[tuple[float, Callable[[], object]]] = deque()
+        self._runs = False
+
+    def add(self, due: float, call: Callable[[], object]) -> None:
+        with self._lock:
+            self._calls.append((due, call))
+            ran, self._runs = self._runs, True
+        if not ran and try_to_spawn(self._runtime, self._run(), "doozer-timer") is None:
+            self._runs = False
+
+    async def _run(self) -> None:
+        while True:
+            with self._lock:
+                if not self._calls:
+                    self._runs = False
+                    return
+                due, call = self._calls.popleft()
+            if (left := due - time.monotonic()) > 0:
+                await self._runtime.sleep(left)
+            call()
+
+
 class Threads(Runtime):
     """Runs each job in a thread. Nothing is ever cancelled."""
+
+    _timer: _Timer | None = None
 
     def scope(self) -> object:
         return os.getpid()
@@ -53,17 +126,31 @@ class Threads(Runtime):
     def signal(self) -> Signal:
         return _Signal()
 
+    def bell(self) -> Bell:
+        return _Bell()
+
     def spawn(self, work: Work[object], name: str) -> Job:
-        return _Thread(work, name)
+        job = _Thread(work, name)
+        stop_inherited_job()
+        return job
+
+    def call_later(self, seconds: float, call: Callable[[], object]) -> None:
+        if self._timer is None or self._timer.process != os.getpid():
+            self._timer = _Timer(self)
+        self._timer.add(time.monotonic() + seconds, call)
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)  # noqa: ASYNC251 this runtime blocks
+        stop_inherited_job()
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
         return BlockingConnection(host, port, tls, timeout)
 
     async def offload(self, call: Callable[[], T]) -> T:
-        return call()
+        try:
+            return call()
+        finally:
+            stop_inherited_job()
 
     async def finish(self, work: Work[T]) -> T:
         return await work

@@ -39,5 +39,7 @@ DOUBT = 64.0  # seconds in which a node may still carry out a request whose answ
 BEAT = 10.0  # seconds between two beats of a watch, unless its node names a shorter time
 BEAT_MARGIN = 2.0  # seconds by which a beat may be late, and again after another request was answered
 BATCH_TIME = 0.2  # seconds for which a shared stream stays open before it reopens with new watches
+ALONE_TIME = 1.0  # seconds after which a watch that has begun alone joins the shared stream
+PLACE_TIME = 5.0  # seconds for which such a watch counts against _sharing.MAX_ALONE, unless it is closed
 UNSHARED_TIME = 60.0  # seconds for which no watch joins a shared stream after a refusal
 RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first

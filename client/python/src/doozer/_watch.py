@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import json
 import logging
+import threading
 import time
+import weakref
 from collections import deque
-from typing import Any, NamedTuple
+from functools import partial
+from math import inf
 
 from ._attempts import Backoff
 from ._client import BaseClient
@@ -14,27 +17,21 @@ from ._errors import OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Inbox
 from ._nodes import CHECK
 from ._resumer import Resumer
-from ._stream import Event, Stream, final_error_in
-from ._timeouts import BEAT, QUEUE_TIME
-from ._values import check_glob, value_in
+from ._stream import Change, Event, Stream, change_in, final_error_in
+from ._timeouts import ALONE_TIME, BEAT, QUEUE_TIME
+from ._values import check_glob
 
 log = logging.getLogger(__package__)
 
 TURN = 0.01  # seconds after which a watch with a backlog lets other tasks run, such as the renewal of a session
 
 
-class Change(NamedTuple):
-    """A change of a file. value is None if the file was deleted."""
-
-    path: str
-    value: bytes | None
-    rev: int
-
-
 class BaseWatch(Resumer):
     """The logic of Watch and AsyncWatch.
 
     Its events come from the client's shared stream. Where that cannot carry it, it has a stream of its own, and returns when it is up to date.
+    A watch that may be short also begins on a stream of its own, since the shared one would have to reopen for it. It joins after ALONE_TIME,
+    unless it is being read and has nothing to share with: a handoff between threads doubles the cost of a change.
     """
 
     def __init__(self, client: BaseClient, glob: str, rev: int | None, seen: int = 0, copy: Backoff | None = None) -> None:
@@ -48,6 +45,11 @@ class BaseWatch(Resumer):
         self._until = "" if copy is None else "rights-change"
         self._inbox: Inbox | None = None
         self._shares = True  # without a stream or an inbox, it tries the shared stream next
+        self._may_be_short = False  # the program itself reads it
+        self._join_at = 0.0  # when a watch that has begun alone joins the shared stream; 0: it is no such watch
+        self._joining = threading.Lock()  # held by the reader of such a watch, or by the timer that lets it join
+        self._scope: object = None  # of its own stream
+        self._read_at = -inf  # when its reader last returned from that stream
         self._closed = False
         self.has_more = False  # the transaction of the latest change has more of them
         self._turn = 0.0  # when other tasks have last had a turn
@@ -69,6 +71,7 @@ class BaseWatch(Resumer):
             self._early, self._began = await self._read(timeout), True
         except BaseException as why:
             self._drop()
+            self._sharing.places.pop(self._attempts, None)
             if not (self._closed and isinstance(why, OUTAGES)):
                 raise
 
@@ -100,23 +103,45 @@ class BaseWatch(Resumer):
         """Join the shared stream, or open an own one. A new watch first asks a node for its position, or for its error."""
         await self._await_resume()
         shares = self._shares and self._sharing.is_offered
-        if not (shares and self._last):
-            stream = await self._request(timeout, only_check=shares)
+        is_alone = shares and self._may_be_short and (self._is_sole if self._last else self._sharing.take_place(self._attempts))
+        if is_alone or not (shares and self._last):
+            stream = await self._request(timeout, only_check=shares and not is_alone)
             if stream.is_of_directory and not self._last:
                 log.warning("%s is a directory, so its watch reports no file in it: did you mean %r?", self._glob, self._glob.rstrip("/") + "/**")
             self._last, self._waits = self._last or stream.position, False
             if not stream.is_only_checked:
-                if shares:
-                    self._sharing.note_refusal()
-                self._shares, self._attempts.in_background = False, True
+                self._shares, self._attempts.in_background = is_alone and bool(stream.position), True
                 self._adopt(stream)
+                if self._shares:
+                    self._joining, self._scope, self._join_at = threading.Lock(), self._runtime.scope(), time.monotonic() + ALONE_TIME
+                    self._runtime.call_later(ALONE_TIME, partial(_join_unread, weakref.ref(self), self._joining))
+                elif shares:
+                    self._sharing.note_refusal()
                 return
+        self._subscribe(None)
 
-        inbox = self._inbox = Inbox(self._runtime, self._glob, self._last, self._seen, self._until)
-        self._attempts.in_background = True
+    @property
+    def _is_sole(self) -> bool:
+        """Whether the watch has nothing to share with. Older watches that are alone join, which opens a shared stream."""
+        return self._sharing.newest is self._attempts and not self._sharing.streams
+
+    def _subscribe(self, spare: Stream | None) -> None:
+        inbox = Inbox(self._runtime, self._client._budget, self._glob, self._last, self._seen, self._until)
+        if spare is not None:
+            inbox.keep_spare(spare)
+        self._inbox, self._is_level, self._attempts.in_background = inbox, False, True
         self._sharing.add(inbox)
         if self._closed:  # by another thread, which may have missed the inbox
             self._drop()
+            inbox.leave()
+
+    def _join(self) -> None:
+        """Move a watch that has begun alone to the shared stream, which continues after the last event that the reader has taken."""
+        self._shares = self._sharing.is_offered
+        if self._shares:
+            stream, self._stream = self._stream, None
+            self._subscribe(stream)
+        self._join_at = 0.0  # only now can the reader continue without the lock
 
     async def _request(self, timeout: float, only_check: bool) -> Stream:
         query = {"glob": self._glob, "rev": None if self._last else self._rev}
@@ -127,34 +152,61 @@ class BaseWatch(Resumer):
 
     async def _read(self, timeout: float | None = None) -> Change | None:
         """Read an event, and return the change in it, if there is one. Without a source of events, find one."""
-        if (inbox := self._inbox) is not None:
-            return await self._read_shared(inbox)
-        if self._is_level and not self.has_more:
-            self._follow_choice()
-        if self._stream is None:
-            await self._connect(timeout or self._client.timeout)
-        return None if self._stream is None else await self._read_own(self._stream)
+        if self._join_at:
+            return await self._read_alone()
+        if (inbox := self._inbox) is None:
+            if self._is_level and not self.has_more:
+                self._follow_choice()
+            if self._stream is None:
+                await self._connect(timeout or self._client.timeout)
+            return None if self._join_at or self._stream is None else await self._read_own(self._stream)
 
-    async def _read_shared(self, inbox: Inbox) -> Change | None:
-        if inbox.stream is None or not inbox.stream.is_at_home:  # after a fork, or in the next event loop
+        while True:
+            has_ended = inbox.has_ended
+            if (delivery := inbox.take()) is not None:
+                position, change, has_more, _, self.problem, confirmed = delivery
+                self._last = position or self._last
+                if change is not None:
+                    self._take_change(change, has_more)
+                if confirmed > self._confirmed and not self.has_more:
+                    self._confirmed = confirmed
+                return change
+            if has_ended:
+                self._continue_alone(inbox)
+                return None
+            if not inbox.is_at_home:  # after a fork, or in the next event loop
+                self._drop()
+                return None
+            await inbox.bell.wait()
+
+    def _continue_alone(self, ended: Inbox) -> None:
+        spare, self._shares = ended.take_spare(), False
+        self._drop()
+        self._stream = spare
+        if spare is None and ended.end is not None:
+            self._note_end(ended.end, may_log_in=False)
+
+    async def _read_alone(self) -> Change | None:
+        """Read an event of a watch that has begun alone, or let it join."""
+        stream = self._stream
+        if stream is not None and not stream.received and self._scope != self._runtime.scope():  # after a fork, or in the next event loop
             self._drop()
             return None
-        delivery = await inbox.next()
-        if delivery is None or delivery.event.get("event") == "end":
-            self._shares = False
-            self._drop()
-            if delivery is not None:
-                self._note_end(delivery.event, may_log_in=False)
-            return None
+        with self._joining:
+            if not self._join_at or stream is None:
+                return None
+            left = inf if self._is_sole else self._join_at - time.monotonic()
+            if left <= 0:
+                self._join()
+                return None
+            change = await self._read_own(stream, left)
+            self._read_at = time.monotonic()
+            if self._is_level and not self.has_more and not stream.received:
+                self._follow_choice()
+            return change
 
-        self._last, self.problem = delivery.event.get("id", self._last), delivery.problem
-        change = None if delivery.told is None else self._take_change(delivery.event, delivery.told)
-        if not self.has_more:
-            self._confirmed = max(self._confirmed, delivery.confirmed)
-        return change
-
-    async def _read_own(self, stream: Stream) -> Change | None:
-        event = await self._receive(stream)
+    async def _read_own(self, stream: Stream, limit: float = inf) -> Change | None:
+        event = await self._receive(stream, limit)
         if event is None:
             return None
         if event.get("event") == "end":
@@ -163,23 +215,25 @@ class BaseWatch(Resumer):
 
         self._last, is_first, change = event.get("id", self._last), self._is_new, None
         if "data" in event:
-            change = self._take_change(event, json.loads(event["data"]))
+            told = json.loads(event["data"])
+            change = change_in(event, told)
+            self._take_change(change, told.get("more", False))
         else:
             await self._note_beat(stream, event)
             self._is_level = self.problem is None
         if self._is_level and not is_first and not self.has_more:  # a node that is cut off sends a first beat, too
             self._confirmed = time.time()
             has_settled = change is None and time.monotonic() - self._opened >= stream.beat / 2
-            if has_settled and stream.position and self._sharing.is_offered:
+            if has_settled and not self._join_at and stream.position and self._sharing.is_offered:
                 self._shares = True
                 self._drop()
         return change
 
-    def _take_change(self, event: Event, told: dict[str, Any]) -> Change:
+    def _take_change(self, change: Change, has_more: bool) -> None:
         self._note_change()
-        self.has_more, self._seen = told.get("more", False), told["rev"]
-        self._client._seen_changes.note(self._seen, told["path"], self._seen)
-        return _change(event["event"], told)
+        path, _, rev = change
+        self.has_more, self._seen = has_more, rev
+        self._client._seen_changes.note(rev, path, rev)
 
     def _note_end(self, event: Event, may_log_in: bool) -> None:
         """Raise the error of the last event, unless another node or a newer secret may continue the watch."""
@@ -199,27 +253,48 @@ class BaseWatch(Resumer):
 
     def _rest(self) -> None:
         """Keep no connection and no task open for this watch alone."""
+        if self._join_at and self._sharing.streams:
+            self._join()
         shared = None if self._inbox is None else self._inbox.stream
         if shared is None or len(shared.subscriptions) <= 1:
             self._drop()
 
     def _drop(self) -> None:
         super()._drop()
-        inbox, self._inbox, self._is_level = self._inbox, None, False
+        inbox, self._inbox, self._is_level, self._join_at = self._inbox, None, False, 0.0
         if inbox is not None:
             inbox.leave()
+            inbox.close_spare()
 
     def _interrupt(self) -> None:
         """End the watch for its reader, which can be another thread."""
         self._closed = True
+        self._sharing.places.pop(self._attempts, None)
         super()._interrupt()
         if (inbox := self._inbox) is not None:
             inbox.leave()
             inbox.take_end(None)
 
     def __del__(self) -> None:
-        if inbox := getattr(self, "_inbox", None):  # the program has not closed the watch
-            inbox.leave()
+        if hasattr(self, "_inbox"):  # otherwise an argument was wrong
+            self._sharing.places.pop(self._attempts, None)
+            if self._inbox is not None:  # the program has not closed the watch
+                self._inbox.leave()
+                self._inbox.close_spare()
+
+
+def _join_unread(reference: weakref.ref[BaseWatch], joining: threading.Lock) -> None:
+    """Let a watch join that is still alone, on the stream to which the lock belongs. A reader that waits does that itself, but may not return."""
+    watch = reference()
+    if watch is None or not watch._join_at or watch._joining is not joining or watch._closed:
+        return
+    if joining.acquire(blocking=False):
+        try:
+            if watch._join_at and not (watch._is_sole and time.monotonic() - watch._read_at < ALONE_TIME):
+                watch._join()
+        finally:
+            joining.release()
+    watch._runtime.call_later(ALONE_TIME, partial(_join_unread, reference, joining))
 
 
 class Follower:
@@ -261,7 +336,9 @@ class Follower:
         known, now = self._known or {}, {file.path: file.rev for file in files}
         self._due.extend(Change(path, None, rev) for path in known if path not in now)
         self._due.extend(Change(*file) for file in files if known.get(file.path) != file.rev)
-        self._known, self._watch = now, BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+        watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+        watch._may_be_short = True
+        self._known, self._watch = now, watch
 
     def _rest(self) -> None:
         if self._watch is not None:
@@ -275,7 +352,3 @@ class Follower:
         self._closed = True
         if self._watch is not None:
             self._watch._interrupt()
-
-
-def _change(kind: str, told: dict[str, Any]) -> Change:
-    return Change(told["path"], None if kind == "del" else value_in(told), told["rev"])

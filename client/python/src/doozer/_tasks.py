@@ -168,6 +168,8 @@ class _Channel(Connection, asyncio.Protocol):
             # The transports of asyncio close the socket object. Those of uvloop close its descriptor, which another file can get at once.
             if not isinstance(self._loop, asyncio.BaseEventLoop):
                 self._socket.detach()
+                if self._transport is not None:  # its TLS has not heard of that, and would write in the next turn
+                    self._transport.abort()
             raise
 
     def begin_tls(self, tasks: Tasks, host: str, lookup: Lookup, tls: ssl.SSLContext) -> None:

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,8 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // The table of what a watch costs in Python and TypeScript.
@@ -19,8 +19,8 @@ const (
 	clientsTitle = "a program, with TLS and a user"
 
 	shortWatchRow   = "a short watch, median, ms"
-	singleChangeRow = "CPU for each change, sequential writes, µs"
-	burstChangeRow  = "CPU for each change, concurrent writes, µs"
+	singleChangeRow = "CPU for each change, one at a time, µs"
+	burstChangeRow  = "CPU for each change, 100 at a time, µs"
 )
 
 const (
@@ -38,23 +38,23 @@ type company struct {
 
 func companies() []company { return []company{{"a sole watch: ", 0}, {"next to a mirror: ", 1}} }
 
-// changePhase is a series of writes that a long watch receives.
+// changePhase is a series of writes that a long watch receives. Each step waits until the program has
+// the one before. Otherwise a client that falls behind would get larger batches, and look cheaper.
 type changePhase struct {
-	row          string // empty: it only warms the program up
-	changes      int
-	isSequential bool
+	row            string // empty: it only warms the program up
+	steps, changes int    // the latter are the concurrent writes of a step
 }
 
 func changePhases() []changePhase {
-	return []changePhase{{"", 2000, false}, {singleChangeRow, 1000, true}, {burstChangeRow, 5000, false}}
+	return []changePhase{{"", 200, 10}, {singleChangeRow, 1000, 1}, {burstChangeRow, 50, 100}}
 }
 
-// The programs get the folder of the library, a client file, a directory, and the numbers of
-// mirrors, of short watches, and of changes in each phase. They print a figure for the short watches,
-// and one for each phase. They use only calls that 1.3.0 has.
+// The programs get the folder of the library, a client file, a directory, the numbers of mirrors and
+// of short watches, and each phase as steps,changes. They print a figure for the short watches, an
+// empty line for each step, and a figure for each phase. They use only calls that 1.3.0 has.
 const (
 	costInPython = `
-import contextlib, statistics, sys, time
+import contextlib, os, statistics, sys, time
 folder, file, top, mirrors, jobs, *phases = sys.argv[1:]
 sys.path.insert(0, folder)
 import doozer
@@ -72,24 +72,22 @@ with contextlib.ExitStack() as opened:
     took = [job(f"{top}/results/{i}") for i in range(int(jobs))]
     with db.watch(top + "/changes/*") as watch:
         print(statistics.median(took), flush=True)
-        for count in map(int, phases):
-            paths, begun = {next(watch).path}, time.process_time()
-            for _ in range(count - 1):
-                paths.add(next(watch).path)
-            used = time.process_time() - begun
-            assert len(paths) == count
-            print(used * 1e6 / (count - 1), flush=True)
+        for steps, changes in (map(int, phase.split(",")) for phase in phases):
+            begun = time.process_time()
+            for _ in range(steps):
+                assert len({next(watch).path for _ in range(changes)}) == changes
+                os.write(1, b"\n")
+            print((time.process_time() - begun) * 1e6 / (steps * changes), flush=True)
 `
 	costInTypeScript = `
 import assert from "node:assert/strict";
+import { writeSync } from "node:fs";
 const [folder, file, top, mirrors, jobs, ...phases] = process.argv.slice(1);
 const { Client } = await import(folder + "/index.js");
 
-const next = async (watch) => (await watch.next()).value;
-
 async function job(path) {
   const [begun, result] = [performance.now(), db.watch(path)];
-  assert.equal(await db.set(path, "done"), (await next(result)).rev);
+  assert.equal(await db.set(path, "done"), (await result.next()).value.rev);
   await result.return();
   return performance.now() - begun;
 }
@@ -100,13 +98,17 @@ while (opened.length < mirrors) opened.push(await db.mirror(top + "/settings/**"
 while (took.length < jobs) took.push(await job(top + "/results/" + took.length));
 const watch = db.watch(top + "/changes/*");
 await db.list(top); // the watch has begun then
-console.log(String(took.sort((a, b) => a - b)[jobs >> 1]));
-for (const count of phases.map(Number)) {
-  const [paths, begun] = [new Set([(await next(watch)).path]), process.cpuUsage()];
-  for (let i = 1; i < count; i++) paths.add((await next(watch)).path);
+writeSync(1, took.sort((a, b) => a - b)[jobs >> 1] + "\n");
+for (const [steps, changes] of phases.map((phase) => phase.split(",").map(Number))) {
+  const begun = process.cpuUsage();
+  for (let step = 0; step < steps; step++) {
+    const paths = new Set();
+    for (let i = 0; i < changes; i++) paths.add((await watch.next()).value.path);
+    assert.equal(paths.size, changes);
+    writeSync(1, "\n");
+  }
   const { user, system } = process.cpuUsage(begun);
-  assert.equal(paths.size, count);
-  console.log(String((user + system) / (count - 1)));
+  writeSync(1, (user + system) / (steps * changes) + "\n");
 }
 await watch.return();
 for (const mirror of opened) mirror.close();
@@ -201,18 +203,30 @@ func (s *system) measureScript(ctx context.Context, command []string, mirrors in
 	}
 	defer writer.Close()
 
-	cmd := s.command(command[0], command[1:]...)
+	cmd, stderr := exec.CommandContext(ctx, command[0], command[1:]...), new(strings.Builder)
 	cmd.Args = append(cmd.Args, s.cluster.User.File, watchDir, strconv.Itoa(mirrors), strconv.Itoa(shortWatches))
 	for _, phase := range changePhases() {
-		cmd.Args = append(cmd.Args, strconv.Itoa(phase.changes))
+		cmd.Args = append(cmd.Args, fmt.Sprintf("%d,%d", phase.steps, phase.changes))
 	}
-	p, err := testcluster.Start(command[0], cmd)
+	cmd.Stderr = stderr
+	stdout, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
 	if err != nil {
 		return err
 	}
-	defer p.Kill()
 
-	figure, err := awaitFigure(ctx, p, 0)
+	if err := driveScript(ctx, writer, bufio.NewReader(stdout), add); err != nil {
+		cancel()
+		return fmt.Errorf("%w: %s", errors.Join(err, cmd.Wait()), stderr)
+	}
+	return cmd.Wait()
+}
+
+// driveScript writes the changes of all phases, at the pace of a program's output.
+func driveScript(ctx context.Context, writer libraryClient, output *bufio.Reader, add record) error {
+	figure, err := readFigure(output)
 	if err != nil {
 		return err
 	}
@@ -220,11 +234,20 @@ func (s *system) measureScript(ctx context.Context, command []string, mirrors in
 	if err := pauseFor(ctx, joinTime); err != nil {
 		return err
 	}
-	for i, phase := range changePhases() {
-		if err := phase.write(ctx, writer); err != nil {
-			return err
+
+	set := func(file int) error {
+		return writer.set(ctx, fmt.Sprintf("%s/changes/%d", watchDir, file), fileValue(file))
+	}
+	for _, phase := range changePhases() {
+		for range phase.steps {
+			if err := forEach(ctx, phase.changes, set); err != nil {
+				return err
+			}
+			if _, err := output.ReadString('\n'); err != nil {
+				return fmt.Errorf("the program has not confirmed its changes: %w", err)
+			}
 		}
-		if figure, err = awaitFigure(ctx, p, 1+i); err != nil {
+		if figure, err = readFigure(output); err != nil {
 			return err
 		}
 		if phase.row != "" {
@@ -234,23 +257,11 @@ func (s *system) measureScript(ctx context.Context, command []string, mirrors in
 	return nil
 }
 
-// write sets a file of its own for each change.
-func (p changePhase) write(ctx context.Context, c libraryClient) (err error) {
-	set := func(file int) error { return c.set(ctx, fmt.Sprintf("%s/changes/%d", watchDir, file), fileValue(file)) }
-	if !p.isSequential {
-		return forEach(ctx, p.changes, set)
+// readFigure returns the number in the next line of a program's output.
+func readFigure(output *bufio.Reader) (float64, error) {
+	line, err := output.ReadString('\n')
+	if err != nil {
+		return 0, fmt.Errorf("the program has printed no figure: %w", err)
 	}
-	for file := 0; file < p.changes && err == nil; file++ {
-		err = set(file)
-	}
-	return err
-}
-
-// awaitFigure returns the number in a line of a program's output. The first line is 0.
-func awaitFigure(ctx context.Context, p *testcluster.Process, line int) (float64, error) {
-	hasLine := func() bool { return strings.Count(p.Stdout.String(), "\n") > line }
-	if err := p.Await(ctx, "it prints a figure", hasLine); err != nil {
-		return 0, err
-	}
-	return strconv.ParseFloat(strings.Split(p.Stdout.String(), "\n")[line], 64)
+	return strconv.ParseFloat(strings.TrimSpace(line), 64)
 }

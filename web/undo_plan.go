@@ -23,6 +23,7 @@ type undoPlan struct {
 	Sessions     somePaths    `json:"sessions"` // see undo.Plan
 	Blocked      somePaths    `json:"blocked"`
 	ReadOnly     somePaths    `json:"readOnly"`
+	Changed      changedPaths `json:"changed,omitzero"`
 	Transactions []plannedTxn `json:"transactions"`
 	Next         string       `json:"next,omitempty"` // a planCursor, if more transactions follow
 }
@@ -39,6 +40,14 @@ func newSomePaths(paths []string) somePaths {
 	}
 	return somePaths{len(paths), paths[0]}
 }
+
+// changedPaths stands for undo.Plan.Changed.
+type changedPaths struct {
+	Count int      `json:"count"`
+	Paths []string `json:"paths"` // the first maxChangedPaths
+}
+
+const maxChangedPaths = 20
 
 // plannedTxn is one request for /v1/txn.
 type plannedTxn struct {
@@ -64,10 +73,10 @@ type planCursor struct {
 const cursorFormat = "%d.%d.%d.%d"
 
 // serveUndoPlan serves the plan that brings a path back to a revision, or to the state before its
-// last change. It writes nothing.
+// last change, or that takes back only one change. It writes nothing.
 func (rq *request) serveUndoPlan() error {
-	q := rq.parseQuery("path", "to", "after")
-	path, to, after := q.values.Get("path"), q.number("to"), q.values.Get("after")
+	q := rq.parseQuery("path", "to", "change", "after")
+	path, to, change, after := q.values.Get("path"), q.number("to"), q.number("change"), q.values.Get("after")
 	var at planCursor
 	_, err := fmt.Sscanf(after, cursorFormat, &at.now, &at.last, &at.changes, &at.sent)
 	switch {
@@ -75,7 +84,9 @@ func (rq *request) serveUndoPlan() error {
 		q.fail("after has to be the field next of an earlier answer")
 	case ctl.Contains(path):
 		q.fail("the cluster keeps %s for itself; doozer undo brings back users and quotas", ctl.Dir)
-	case path == "/" && to == 0:
+	case to > 0 && change > 0:
+		q.fail("to and change do not go together")
+	case path == "/" && to == 0 && change == 0:
 		q.fail("the whole tree needs the revision to go back to")
 	}
 	if err := cmp.Or(q.err, store.CheckPath(path), rq.syncUnless(false)); err != nil {
@@ -86,16 +97,18 @@ func (rq *request) serveUndoPlan() error {
 	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
 	defer cancel()
 	limited.ctx = ctx
-	plan, err := limited.planUndo(planQuery{rq.who.Name(), path, to}, at)
+	plan, err := limited.planUndo(planQuery{rq.who.Name(), path, to, change}, at)
 	switch {
 	case err == nil:
 		return rq.send(plan)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return otherError(http.StatusServiceUnavailable, "the plan takes too long: use doozer undo")
-	case errors.Is(err, undo.ErrNoFile):
+	case errors.Is(err, undo.ErrNoFile), errors.Is(err, undo.ErrNoMistake):
 		return newError(http.StatusNotFound, proto.Response_NOENT, err.Error())
 	case errors.Is(err, undo.ErrNoChange):
 		return newError(http.StatusGone, proto.Response_TOO_LATE, err.Error()+": choose an earlier time")
+	case errors.As(err, new(undo.MissingLogError)):
+		return newError(http.StatusGone, proto.Response_TOO_LATE, err.Error())
 	case errors.As(err, new(*undo.SessionError)):
 		return otherError(http.StatusConflict, err.Error())
 	}
@@ -105,7 +118,7 @@ func (rq *request) serveUndoPlan() error {
 // planQuery is what a user wants to bring back.
 type planQuery struct {
 	user, path string
-	to         int64 // 0: the state before the last change
+	to, change int64 // at most one; without both: the state before the last change
 }
 
 // wholePlan is a plan before it is cut into answers.
@@ -190,6 +203,7 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 	whole := &wholePlan{query: q, limits: undo.LimitsOf(present.Format()), head: undoPlan{
 		Rev: g.Now, To: g.Rev, Remarks: g.Remarks,
 		Sessions: newSomePaths(p.Sessions), Blocked: newSomePaths(p.Blocked), ReadOnly: newSomePaths(p.ReadOnly),
+		Changed: changedPaths{len(p.Changed), p.Changed[:min(len(p.Changed), maxChangedPaths)]},
 	}}
 	if len(p.Changes) == 0 {
 		return whole, nil
@@ -211,6 +225,9 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 
 // findGoal returns the state that a query asks for. now is the present revision.
 func (rq *request) findGoal(src undo.Source, q planQuery, now int64) (*undo.Goal, error) {
+	if q.change > 0 {
+		return undo.WithoutMistake(rq.ctx, src, q.path, now, undo.Mistake{Rev: q.change})
+	}
 	if q.to == 0 {
 		return undo.BeforeLastChange(rq.ctx, src, q.path, now, q.user)
 	}

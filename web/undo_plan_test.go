@@ -109,6 +109,11 @@ func TestUndoPlanRefusals(t *testing.T) {
 		"path=/ctl/user":         http.StatusBadRequest,
 		"path=/a&after=4.0.1.-1": http.StatusBadRequest,
 		"path=/a&after=4.0.2.1":  http.StatusConflict,
+		"path=/&change=4":        http.StatusOK,
+		"path=/a&change=4&to=1":  http.StatusBadRequest,
+		"path=/a&change=3":       http.StatusNotFound,
+		"path=/&change=99":       http.StatusNotFound,
+		"path=/&change=3":        http.StatusConflict,
 		"path=/none":             http.StatusNotFound,
 		"path=/server":           http.StatusConflict,
 	} {
@@ -125,4 +130,55 @@ func TestUndoPlanLimit(t *testing.T) {
 	_, url := start(t, Config{Store: w.Store})
 	resp := get(t, url+"/v1/undo-plan?path=/d&to=1")
 	assert.Equal(t, http.StatusRequestEntityTooLarge, resp.StatusCode, body(t, resp))
+}
+
+// Each history has the mistake in its second revision. "-" deletes a file.
+func TestUndoPlanOfOneChange(t *testing.T) {
+	for name, c := range map[string]struct{ history, writes, changed string }{
+		"later files stay":       {"/d/a=1 /d/b=1; /d/a=- /d/b=-; /d/c=1", "set /d/a, set /d/b", ""},
+		"creation":               {"/d/a=1; /d/b=1 /e=1; /d/c=1", "del /d/b, del /e", ""},
+		"written since":          {"/a=1 /b=1; /a=2 /b=2; /b=3", "set /a", "/b"},
+		"deleted since":          {"/a=1; /a=2; /a=-", "", "/a"},
+		"created, deleted since": {"/a=1; /a=-; /a=2; /a=-", "", "/a"},
+		"repaired since":         {"/a=1; /a=2; /a=1", "", ""},
+		"file in the way":        {"/d/e/a=1; /d/e/a=-; /d=1", "", "/d/e/a"},
+		"directory in the way":   {"/d=1; /d=-; /d/a=1", "", "/d"},
+	} {
+		w := newWriter(t, store.Config{})
+		for txn := range strings.SplitSeq(c.history, ";") {
+			var steps []store.Step
+			for write := range strings.FieldsSeq(txn) {
+				path, value, _ := strings.Cut(write, "=")
+				step := store.Step{Kind: store.Del, Path: path, Rev: store.Clobber}
+				if value != "-" {
+					step.Kind, step.Value = store.Set, []byte(value)
+				}
+				steps = append(steps, step)
+			}
+			w.apply(store.EncodeTxn(steps))
+		}
+
+		_, url := start(t, Config{Store: w.Store})
+		resp := get(t, url+"/v1/undo-plan?path=/&change=2")
+		assert.Equal(t, http.StatusOK, resp.StatusCode, name)
+		plan, _ := firstFiles(t, body(t, resp))
+		var writes []string
+		for _, txn := range plan.Transactions {
+			for _, steps := range txn.Files {
+				writes = append(writes, steps[len(steps)-1].Op+" "+steps[0].Path)
+			}
+		}
+		assert.Equal(t, c.writes, strings.Join(writes, ", "), name)
+		assert.Equal(t, c.changed, strings.Join(plan.Changed.Paths, " "), name)
+	}
+}
+
+// Without all later changes, a plan could overwrite one.
+func TestUndoPlanOfForgottenChange(t *testing.T) {
+	w := newWriter(t, store.Config{History: 10})
+	for range 100 {
+		w.set("/a", "")
+	}
+	_, url := start(t, Config{Store: w.Store})
+	assert.Equal(t, http.StatusGone, get(t, url+"/v1/undo-plan?path=/a&change=2").StatusCode)
 }

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -65,10 +67,23 @@ func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree,
 		return len(t) <= maxPlanned
 	})
 	if len(t) > maxPlanned {
-		return nil, otherError(http.StatusRequestEntityTooLarge,
-			fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo or export", maxPlanned))
+		return nil, tooManyFiles()
 	}
 	return t, searchError(v, nil)
+}
+
+func tooManyFiles() error {
+	return otherError(http.StatusRequestEntityTooLarge,
+		fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo or export", maxPlanned))
+}
+
+// Log implements undo.Source. The planner reads the present files afterwards, which waits until the
+// sender may see these changes.
+func (s *undoSource) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
+	if f.Skip > maxPlanned { // changes of one revision
+		return nil, tooManyFiles()
+	}
+	return s.rq.cfg.Past.Log(ctx, past.LogQuery{Path: root, LogFilter: f}, s.rq.who.User())
 }
 
 // LastChange implements undo.Source.

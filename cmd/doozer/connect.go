@@ -234,22 +234,23 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 	return err
 }
 
-// countAgeFromCluster reads -at again with the cluster's time as the present, so that an age does
+// countAgeFromCluster parses a time again with the cluster's time as the present, so that an age does
 // not depend on the clock of this machine. Nodes of older releases tell no time.
-func (inv *invocation) countAgeFromCluster(ctx context.Context) {
+func (inv *invocation) countAgeFromCluster(ctx context.Context, text string, local time.Time) time.Time {
 	st, err := inv.client.Status(ctx)
 	if err != nil || st.Time.IsZero() { // the next request reports an error that lasts
-		return
+		return local
 	}
-	if at, err := cli.ParsePast(inv.atText, st.Time); err == nil {
-		inv.at = at
+	if at, err := cli.ParsePast(text, st.Time); err == nil {
+		return at
 	}
+	return local
 }
 
 // readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the
 // journal of a node.
 func (inv *invocation) readAtTime(ctx context.Context) error {
-	inv.countAgeFromCluster(ctx)
+	inv.at = inv.countAgeFromCluster(ctx, inv.atText, inv.at)
 	rev, err := inv.client.RevAt(ctx, inv.at, inv.readOptions()...)
 	inv.rev = &rev
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrTooLate) && refused.Detail != "" {

@@ -75,12 +75,19 @@ func (l *changeLog) narrowRevisions(ctx context.Context, inv *invocation) error 
 	if l.filter.Since.IsZero() {
 		return nil
 	}
-	rev, err := inv.client.RevAt(ctx, l.filter.Since.Add(-timeMargin), inv.readOptions()...)
-	if errors.Is(err, client.ErrTooLate) {
-		return nil
-	}
-	l.filter.From = max(l.filter.From, rev+1)
+	from, err := inv.firstRevSince(ctx, l.filter.Since)
+	l.filter.From = max(l.filter.From, from)
 	return err
+}
+
+// firstRevSince returns a revision before which no change has a time or a later one, or 0 if the
+// node has none that old.
+func (inv *invocation) firstRevSince(ctx context.Context, since time.Time) (int64, error) {
+	rev, err := inv.client.RevAt(ctx, since.Add(-timeMargin), inv.readOptions()...)
+	if errors.Is(err, client.ErrTooLate) {
+		return 0, nil
+	}
+	return rev + 1, err
 }
 
 func (l *changeLog) printPages(ctx context.Context, inv *invocation, path string) error {

@@ -23,8 +23,9 @@ var undoVerb = verb{
 	force:            "do not ask",
 	brief:            "roll back files",
 	help: `Rolls back the last change of each file, directory or glob. With -at it returns
-to that time (point-in-time recovery), and the path can be /. Shows a diff,
-asks, and prints the new revision. Without a terminal it needs -f.
+to that time (point-in-time recovery). With -change or -user it takes back only
+those changes, and keeps all others. With these flags the path can be /. Shows a
+diff, asks, and prints the new revision. Without a terminal it needs -f.
 
     $ doozer undo /config/title
     --- /config/title, revision 24
@@ -36,8 +37,12 @@ asks, and prints the new revision. Without a terminal it needs -f.
     Write 1 file? [y/N] y
     25
     $ doozer undo -at "yesterday 14:00" -users -quotas /
+    $ doozer undo -change 49105 /
+    $ doozer undo -user ann -since 2h /config
 
 - Files that did not exist then are deleted. Session files are left alone.
+- -change and -user list the files that others have changed since, and leave
+  them alone.
 - A whole deldir, import, cp or undo is one change. Rewriting the same value is
   none.
 - Up to 512 files and 2 MiB are one transaction. If one has changed since the
@@ -47,20 +52,72 @@ asks, and prints the new revision. Without a terminal it needs -f.
 - Of /ctl, only /ctl/user and /ctl/quota can be rolled back.
 - For a time before the journal, use "doozer-backup undo".
 - Exit status 1: you declined. 4: that time is no longer kept. 5: files changed
-  meanwhile, or a session file is in the way. 22: no such path. 127: permission
-  denied for some.
+  since or meanwhile, or a session file is in the way. 22: no such path or
+  change. 127: permission denied for some.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var options undocmd.Options
+		var only mistakeFlags
 		options.AddFlags(flags)
+		only.add(flags)
 		return func(ctx context.Context, inv *invocation, paths []string) error {
-			return inv.undoPaths(ctx, options, paths)
+			return inv.undoPaths(ctx, options, only, paths)
 		}
 	},
 	complete: func(c *completing, _ []string, word string) []string { return treePath(c, word) },
 }
 
-func (inv *invocation) undoPaths(ctx context.Context, options undocmd.Options, paths []string) error {
+// mistakeFlags select the changes that undo takes back.
+type mistakeFlags struct {
+	undo.Mistake
+	sinceText string // as it was typed
+}
+
+func (m *mistakeFlags) add(flags *flag.FlagSet) {
+	flags.Func("change", "take back only the change with this `revision`", cli.RevInto(&m.Rev))
+	flags.StringVar(&m.Author, "user", "",
+		"take back only the changes by this `author`: a user, an IP address, or user@address")
+	flags.Func("since", "with -user: from this `time` on", func(text string) (err error) {
+		m.Since, err = cli.ParsePast(text, time.Now())
+		m.sinceText = text
+		return err
+	})
+}
+
+func (m *mistakeFlags) isSet() bool { return m.Rev > 0 || m.Author != "" }
+
+// check returns an error unless the flags go together, and with -at or -r, if hasMoment is set.
+func (m *mistakeFlags) check(hasMoment bool) error {
+	switch {
+	case (m.Author == "") != (m.sinceText == ""):
+		return usageError("-user and -since go together, as in: undo -user ann -since 2h /config")
+	case m.Rev > 0 && m.Author != "", m.isSet() && hasMoment:
+		return usageError("give only one of -change, -user, -at and -r")
+	}
+	return nil
+}
+
+// undoMistake takes back the changes that the flags select.
+func (inv *invocation) undoMistake(
+	ctx context.Context, cmd *undocmd.Command, m mistakeFlags, paths []string,
+) (int64, error) {
+	cmd.Again = fmt.Sprintf("doozer undo -change %d %s", m.Rev, cmd.Words(paths))
+	if m.Author != "" {
+		m.Since = inv.countAgeFromCluster(ctx, m.sinceText, m.Since)
+		from, err := inv.firstRevSince(ctx, m.Since)
+		if err != nil {
+			return 0, err
+		}
+		m.From = from
+		cmd.Moment = "before the changes by " + quotedWord(m.Author) + " since " + undocmd.TimeText(m.Since, time.Now())
+		cmd.Again = "the same command, but -since " + m.Since.UTC().Format(time.RFC3339Nano)
+	}
+	return cmd.TakeBackMistake(ctx, paths, m.Mistake)
+}
+
+func (inv *invocation) undoPaths(
+	ctx context.Context, options undocmd.Options, only mistakeFlags, paths []string,
+) error {
 	for _, path := range paths {
 		err := validate.Path(path, true)
 		if undo.IsGlob(path) {
@@ -70,7 +127,8 @@ func (inv *invocation) undoPaths(ctx context.Context, options undocmd.Options, p
 			return err
 		}
 	}
-	if err := options.CheckPaths(paths, inv.rev != nil); err != nil {
+	hasMoment := inv.rev != nil
+	if err := cmp.Or(only.check(hasMoment), options.CheckPaths(paths, hasMoment || only.isSet())); err != nil {
 		return err
 	}
 
@@ -93,9 +151,12 @@ func (inv *invocation) undoPaths(ctx context.Context, options undocmd.Options, p
 		return err
 	}
 	var rev int64
-	if inv.rev != nil {
+	switch {
+	case only.isSet():
+		rev, err = inv.undoMistake(ctx, &cmd, only, paths)
+	case inv.rev != nil:
 		rev, err = cmd.BackToRev(ctx, paths, *inv.rev)
-	} else {
+	default:
 		rev, err = cmd.TakeBackLastChange(ctx, paths)
 	}
 	mayBePartial := errors.Is(err, client.ErrRevMismatch) || errors.Is(err, client.ErrPermission)

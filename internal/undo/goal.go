@@ -24,7 +24,15 @@ type Goal struct {
 	Remarks  []string // for the user, on how the goal was chosen
 
 	wants func(Change) bool // which of the differences; nil: all
+
+	// Those of a goal without a Mistake. Was then has only the selected files, and Rev is the
+	// revision before the first of their changes.
+	selected map[string]int64 // the revision of each file's first change; nil: all files count
+	changed  []string         // see Plan.Changed
 }
+
+// IsSelective reports whether the goal keeps later changes, so that it is not the state of Rev.
+func (g *Goal) IsSelective() bool { return g.selected != nil }
 
 // ReadPresent reads the state of a revision as the present one.
 func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err error) {
@@ -60,8 +68,14 @@ func (g *Goal) compare() Plan {
 		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.wants(c) })
 	}
 
+	if g.IsSelective() {
+		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return g.selected[c.Path] == 0 })
+		p.Sessions = slices.DeleteFunc(p.Sessions, func(path string) bool { return g.selected[path] == 0 })
+		p.Changed = g.changed
+	}
+
 	m := Mark{IsUndo: !g.IsImport, depth: depthOf(PathOf(g.Root))}
-	if !IsGlob(g.Root) {
+	if !IsGlob(g.Root) && !g.IsSelective() {
 		m.goal = g.Rev
 	}
 	for i := range p.Changes {
@@ -93,6 +107,9 @@ func (g *Goal) refuseSession(path string) error {
 	return &SessionError{path, owner}
 }
 
+// historyGlob matches all files of the root. Its path can have been both a file and a directory.
+func (g *Goal) historyGlob() string { return PathOf(g.Root) + "**" }
+
 // findDeletions returns the deletions of the files that the goal brings back, by path, as far as
 // the history has them. upTo is the revision of a change at or below the root's path.
 func (g *Goal) findDeletions(ctx context.Context, src Source, upTo int64) (map[string]Event, error) {
@@ -106,9 +123,8 @@ func (g *Goal) findDeletions(ctx context.Context, src Source, upTo int64) (map[s
 		return nil, nil
 	}
 
-	glob := PathOf(g.Root) + "**" // the path can have been both a file and a directory
 	found := make(map[string]Event)
-	for ev, err := range src.History(ctx, glob, g.Rev+1, upTo) {
+	for ev, err := range src.History(ctx, g.historyGlob(), g.Rev+1, upTo) {
 		if err != nil && !errors.Is(err, store.ErrTooLate) {
 			return nil, err
 		}

@@ -15,7 +15,8 @@ type Mark struct {
 	IsUndo bool  // the command was an undo, and no import
 
 	// goal is the revision that the undo has yet to reach after this write. It is 0 in the last
-	// transaction, and if the mark cannot describe the rest: for a glob, or a state from a backup.
+	// transaction, and if the mark cannot describe the rest: for a glob, a Mistake, or a state from a
+	// backup.
 	goal  int64
 	depth int // the number of names of the path that the command was given
 }

@@ -5,6 +5,7 @@
 //	source.go       Source, through which the planner reads a cluster
 //	goal.go         Goal: the present state of a path, and the wanted one
 //	last_change.go  the goal of an undo without a time
+//	mistake.go      the goal without one change, or without those of an author
 //	plan.go         Compare, which finds the changes
 //	split.go        Split, which puts them into transactions
 //	mark.go         the notes that make several transactions one change
@@ -65,6 +66,7 @@ type Plan struct {
 	Sessions []string // files of sessions that differ, and are left alone
 	Blocked  []string // files that cannot be written, because a file of a session is in their way
 	ReadOnly []string // files that differ, and that the user may not write
+	Changed  []string // files of a Mistake that have other changes since, and are left alone
 }
 
 // Compare returns what turns the files that are into those that were.
@@ -123,13 +125,16 @@ func inTheWay(t Tree, counts func(File) bool) func(path string) bool {
 }
 
 // differs reports whether a file differs that belongs to no session, or did not.
-func (p *Plan) differs() bool { return len(p.Changes)+len(p.Blocked)+len(p.ReadOnly) > 0 }
+func (p *Plan) differs() bool {
+	return len(p.Changes)+len(p.Blocked)+len(p.ReadOnly)+len(p.Changed) > 0
+}
 
 // Add appends the plan for another path.
 func (p *Plan) Add(other Plan) {
 	p.Changes = append(p.Changes, other.Changes...)
 	p.Sessions = append(p.Sessions, other.Sessions...)
 	p.Blocked = append(p.Blocked, other.Blocked...)
+	p.Changed = append(p.Changed, other.Changed...)
 }
 
 // DropReadOnly moves the changes that the user may not make to p.ReadOnly. isDenied takes an index

@@ -12,11 +12,12 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
-// Source reads a cluster with the rights of one user. Several goroutines can call RevOf at once.
-// The planner tells store.ErrTooLate, store.ErrNoEnt and rights.ErrDenied from other errors.
+// Source reads a cluster with the rights of one user. Several goroutines can call RevOf and Files
+// at once. The planner tells store.ErrTooLate, store.ErrNoEnt and rights.ErrDenied from other errors.
 type Source interface {
 	// RevOf returns the revision that a file had at revision at, or store.Missing, or store.Dir.
 	RevOf(ctx context.Context, path string, at int64) (int64, error)
@@ -30,6 +31,10 @@ type Source interface {
 	// History yields the changes that match a glob, from revision upTo down to revision from. upTo
 	// has to have one. If the history ends earlier, the last result is store.ErrTooLate.
 	History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[Event, error]
+
+	// Log returns a page of the changes of a root. Unlike History it also searches the journal, and has
+	// no fields.
+	Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error)
 }
 
 // Event is a write or a deletion.

@@ -94,7 +94,7 @@ export class FilePanel {
     this.#name.textContent = path;
     this.#say("");
     for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
-    this.#history = new History(path, (change) => this.#restore(path, change));
+    this.#history = new History(path, (change) => this.#restore(path, change), OWN.test(path) ? null : ({ rev }) => this.#undo.takeBack(rev));
     this.#undo = new Undo(path, (done, act) => this.#write(path, done, act));
     this.#past.hidden = true; // until it is loaded
     this.#below.href = format({ view: "changes", filter: `${path}/` });

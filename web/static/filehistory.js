@@ -15,16 +15,18 @@ export class History {
   element = element("div");
   #path;
   #restore; // (change): asks, and gives the file the value of that change again
+  #undo; // (change): offers to take that change back; null for a file of the cluster itself
   #list = element("ol");
-  #rows = new Map(); // revision to { element, restore, told, change }
+  #rows = new Map(); // revision to { element, restore, undo, told, change }
   #clock = 0; // keeps the times up to date while the list is on the page
   #past = 0; // the revision that is shown; 0: now
   #fixed = false; // whether the user may only read the file
   #end = element("p", "quiet");
 
-  constructor(path, restore) {
+  constructor(path, restore, undo) {
     this.#path = path;
     this.#restore = restore;
+    this.#undo = undo;
     this.element.append(this.#list, this.#end);
   }
 
@@ -57,7 +59,7 @@ export class History {
     for (const { told, change } of this.#rows.values()) told.textContent = summary(change);
   }
 
-  // Marks the change that was current at revision past; 0: now. Others can be restored only if past is 0, and the file not fixed.
+  // Marks the change that was current at revision past; 0: now. The buttons show only if past is 0, and the file not fixed.
   mark(past, fixed) {
     this.#past = past;
     this.#fixed = fixed;
@@ -65,6 +67,7 @@ export class History {
     for (const [rev, row] of this.#rows) {
       row.element.ariaCurrent = rev === current;
       row.restore.hidden = rev === current || past > 0 || fixed;
+      row.undo.hidden = !this.#undo || past > 0 || fixed;
     }
   }
 
@@ -100,16 +103,20 @@ export class History {
 
   #row(change, older) {
     const restore = change.del ? element("span") : button("Restore", () => this.#restore(change));
+    const undo = button("Undo this change", () => this.#undo(change));
+    undo.title = "also in its other files; shows the difference first, and asks";
+    const actions = element("span", "actions");
+    actions.append(restore, undo);
     const place = element("a", "rev", `${change.rev}`);
     place.href = format({ path: this.#path, rev: change.rev });
     place.title = `the tree at revision ${change.rev}`;
     const head = element("div", "head");
     const told = element("span", "quiet", summary(change));
     told.title = originOf(change).join(" ");
-    head.append(place, told, restore);
+    head.append(place, told, actions);
     const row = element("li");
     row.append(head, this.#changed(change, older));
-    return { element: row, restore, told, change };
+    return { element: row, restore, undo, told, change };
   }
 
   // The difference that a revision made. Short values have arrived completely; others are requested on demand.

@@ -11,20 +11,28 @@ class Refusal extends Error {}
 export const explainUndo = (err) => (err instanceof Refusal ? err.message : explain(err));
 
 // Asks how to bring back a file, or all files below a directory, to what they were at revision to; 0: before their last
-// change. Returns the whole answer of /v1/undo-plan, and in writes the step that sets or deletes each file.
-export async function planUndo(path, to, signal) {
-  const plan = await getJSON("undo-plan", { path, to }, signal).catch((err) => {
+// change. With change, only that revision is taken back. Returns the whole answer of /v1/undo-plan with change, and in writes
+// the step that sets or deletes each file.
+export async function planUndo({ path, to = 0, change = 0 }, signal) {
+  const plan = await getJSON("undo-plan", { path, to, change }, signal).catch((err) => {
     throw err.error === "NOENT" ? new Refusal("Neither the history nor the journal has a change of this.") : err;
   });
   for (let after = plan.next; after; ) {
-    const more = await getJSON("undo-plan", { path, to, after }, signal);
+    const more = await getJSON("undo-plan", { path, to, change, after }, signal);
     plan.transactions.push(...more.transactions);
     after = more.next;
   }
   const writes = plan.transactions.flatMap(({ files }) => files.map((steps) => steps.find(({ op }) => op !== "check")));
   if (writes.length === 0 && plan.readOnly.count > 0) throw new Refusal(`This would change ${plan.readOnly.first}, which you may only read.`);
   if (writes.length === 0 && plan.blocked.count > 0) throw new Refusal(`A file of a session is in the way of ${plan.blocked.first}.`);
-  return { ...plan, writes };
+  if (writes.length === 0 && plan.changed) throw new Refusal(changedSince(plan.changed));
+  return { ...plan, change, writes };
+}
+
+// Lists the files of a change that an undo leaves alone.
+export function changedSince({ count, paths }) {
+  const more = count > paths.length ? ` and ${count - paths.length} more` : "";
+  return `Changed again since, and left alone: ${paths.join(", ")}${more}.`;
 }
 
 // The file before and after a write of a plan: { path, is, was }. Each state is { text }, or undefined without a file.

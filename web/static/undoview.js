@@ -3,7 +3,7 @@
 import { button } from "./button.js";
 import { element } from "./line.js";
 import { difference } from "./shown.js";
-import { commit, commitParts, explainUndo, planUndo, statesOf } from "./undo.js";
+import { changedSince, commit, commitParts, explainUndo, planUndo, statesOf } from "./undo.js";
 
 const MOST = 50; // differences shown at once
 
@@ -14,7 +14,7 @@ export class Undo {
   #past = 0; // the revision that the page shows; 0: now
   #deletion = 0; // the revision at which the user has deleted the directory, until that is undone
   #planning = new AbortController();
-  #button = button("", () => this.#plan());
+  #button = button("", () => this.#plan({ path: this.#path, to: this.#past, change: this.#past ? 0 : this.#deletion }));
   #answer = element("div"); // the difference with the question, or why there is none
 
   constructor(path, write) {
@@ -49,6 +49,11 @@ export class Undo {
     this.#button.focus();
   }
 
+  // Offers to take back the change with a revision, with all its files.
+  takeBack(change) {
+    return this.#plan({ path: "/", change });
+  }
+
   #clear() {
     this.#planning.abort();
     this.#answer.replaceChildren();
@@ -60,13 +65,13 @@ export class Undo {
     this.#button.focus();
   }
 
-  async #plan() {
+  async #plan(goal) {
     this.#clear();
     this.#planning = new AbortController();
     const { signal } = this.#planning;
     this.#button.disabled = true;
     try {
-      const plan = await planUndo(this.#path, this.#past || Math.max(0, this.#deletion - 1), signal);
+      const plan = await planUndo(goal, signal);
       const first = await Promise.all(plan.writes.slice(0, MOST).map((write) => statesOf(plan, write, signal)));
       if (!signal.aborted) this.#ask(plan, first);
     } catch (err) {
@@ -81,10 +86,6 @@ export class Undo {
   #ask(plan, first) {
     const { writes, transactions } = plan;
     const notes = notesOf(plan).map((note) => element("p", "", note));
-    const later = this.#deletion && !this.#past ? writes.filter(({ rev }) => rev > this.#deletion) : [];
-    if (later.length > 0) {
-      notes.unshift(element("p", "notice", `This also takes back what was written after the deletion: ${some({ first: later[0].path, count: later.length })}.`));
-    }
     if (writes.length === 0) {
       this.#answer.replaceChildren(element("p", "", "The files are as they were. There is nothing to write."), ...notes);
       return;
@@ -125,12 +126,13 @@ const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
 
 const some = ({ first, count }) => (count > 1 ? `${first} and ${count - 1} more` : first);
 
-const toContinue = ({ to }) => `To continue, go to revision ${to}, and roll back to that state.`;
+const toContinue = ({ to, change }) => (change ? `To continue, undo the change of revision ${change} again.` : `To continue, go to revision ${to}, and roll back to that state.`);
 
 // What the user has to know before the answer.
 function notesOf(plan) {
-  const { transactions, sessions, blocked, readOnly, remarks = [] } = plan;
+  const { transactions, sessions, blocked, readOnly, changed, remarks = [] } = plan;
   return [
+    changed && changedSince(changed),
     transactions.length > 1 && `This is not one transaction, but ${transactions.length}: clients see the states in between, and files that change meanwhile stay as they are. Closing the page interrupts it. ${toContinue(plan)}`,
     ...remarks.map((remark) => `Note: ${remark}`),
     sessions.count > 0 && `Files of sessions are left alone: ${some(sessions)}.`,
@@ -139,10 +141,11 @@ function notesOf(plan) {
   ].filter(Boolean);
 }
 
-// The sentence after the writes. changed has the paths of files that have changed meanwhile.
-function outcome({ to, blocked, readOnly }, changed) {
+// The sentence after the writes. meanwhile has the paths of files that have changed during them.
+function outcome({ to, change, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile) {
   const when = to ? `at revision ${to}` : "before its first change";
-  const left = { first: changed[0] ?? blocked.first ?? readOnly.first, count: changed.length + blocked.count + readOnly.count };
+  const left = { first: meanwhile[0] ?? changed.paths[0] ?? blocked.first ?? readOnly.first, count: meanwhile.length + changed.count + blocked.count + readOnly.count };
+  if (change) return `The change of revision ${change} is undone${left.count > 0 ? `, except for ${some(left)}` : ""}.`;
   return left.count > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be restored.` : `This is again as it was ${when}.`;
 }
 

@@ -179,11 +179,11 @@ func (d *dailyWork) deleteDirectory() {
 	b.untilSays("#file .facts", "There is no file here")
 	d.put("/app/old/long", "later")
 	b.tabTo("Undo the deletion")
-	b.untilSays("#file .undo", "written after the deletion: /app/old/long.")
+	b.untilSays("#file .undo", "left alone: /app/old/long.")
 	b.endStep("undo")
-	b.tabTo("Write 3 files")
-	b.untilSays("#file .notice", "This is again as it was")
-	assert.Equal(d.t, "rewritten", d.doozer("get", "-o", "raw", "/app/old/long"))
+	b.tabTo("Write 2 files")
+	b.untilSays("#file .notice", "is undone, except for /app/old/long.")
+	assert.Equal(d.t, "later", d.doozer("get", "-o", "raw", "/app/old/long"))
 }
 
 func (d *dailyWork) mergeEdit() {

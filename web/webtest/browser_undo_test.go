@@ -121,3 +121,29 @@ func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
 	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 })) && true`, true)
 	b.untilSays(".confirm", "cannot undo the deletion of more than 100,000 files")
 }
+
+// A row of a history takes back its change in all files, and keeps the writes since.
+func TestBrowserUndoesOneChange(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	var deletions []store.Step
+	for _, path := range []string{"/jobs/1", "/jobs/2", "/jobs/3"} {
+		w.set(path, "queued")
+		deletions = append(deletions, store.Step{Kind: store.Del, Path: path, Rev: store.Clobber})
+	}
+	w.apply(store.EncodeTxn(deletions))
+	w.set("/jobs/3", "again")
+	w.set("/jobs/4", "new")
+
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/jobs/1")
+	b.press("Undo this change") // the topmost is the deletion
+	b.untilSays("#file .undo", "Changed again since, and left alone: /jobs/3.")
+	b.press("Write 2 files")
+	b.until(text("#file .notice"), "The change of revision 5 is undone, except for /jobs/3.")
+	for path, want := range map[string]string{
+		"/jobs/1": "8 queued", "/jobs/2": "8 queued", "/jobs/3": "6 again", "/jobs/4": "7 new",
+	} {
+		assert.Equal(t, want, w.value(path))
+	}
+}

@@ -90,7 +90,7 @@ type Command struct {
 	Out     io.Writer // for the difference of a dry run
 	Errs    io.Writer // for people
 	Moment  string    // the time to go back to, as it was understood; "": there is none
-	Again   string    // for BackToSaved: the command line that brings back the same state
+	Again   string    // for BackToSaved and TakeBackMistake: the command line that continues them
 
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
@@ -121,6 +121,34 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 	return cmd.reachGoals(ctx, goals)
 }
 
+// TakeBackMistake takes back some changes of the paths, and keeps all others.
+func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.Mistake) (int64, error) {
+	now, err := cmd.Client.Rev(ctx)
+	if err != nil {
+		return 0, err
+	}
+	cmd.paths = paths
+	var goals []*undo.Goal
+	for _, root := range cmd.Roots(paths) {
+		g, err := undo.WithoutMistake(ctx, cmd.source(), root, now, m)
+		if errors.Is(err, undo.ErrNoMistake) {
+			continue
+		}
+		if err != nil {
+			return 0, explainRefusal(err, root)
+		}
+		for _, remark := range g.Remarks {
+			cmd.report("%s", remark)
+		}
+		goals = append(goals, g)
+	}
+
+	if len(goals) == 0 {
+		return 0, refusalf(client.ErrNoEnt, "%s: %v (doozer log lists them)", strings.Join(paths, ", "), undo.ErrNoMistake)
+	}
+	return cmd.reachGoals(ctx, goals)
+}
+
 func (cmd *Command) source() undo.Source { return source{cmd.Client} }
 
 // explainRefusal gives an error of the planner its exit status, and says what to type.
@@ -131,6 +159,8 @@ func explainRefusal(err error, root string) error {
 	case errors.Is(err, undo.ErrNoChange):
 		return refusalf(client.ErrTooLate, "%v. Nothing was written: name a time, as in doozer undo -at 1h %s",
 			err, undo.Quote(root))
+	case errors.As(err, new(undo.MissingLogError)):
+		return nothingWritten(refusalf(client.ErrTooLate, "%v", err))
 	case errors.As(err, new(*undo.SessionError)):
 		return nothingWritten(cli.UsageError(err.Error()))
 	}
@@ -318,6 +348,8 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, goals []*undo.Go
 // commandFor says how to reach the same goals again, or returns "" if no single command can.
 func (cmd *Command) commandFor(goals []*undo.Goal) string {
 	switch rev := goals[0].Rev; {
+	case goals[0].IsSelective():
+		return cmd.Again
 	case slices.ContainsFunc(goals, func(g *undo.Goal) bool { return g.Rev != rev }):
 		return ""
 	case rev == 0:
@@ -441,6 +473,13 @@ func (cmd *Command) reportLeftOut(p *undo.Plan) {
 	if len(p.Sessions) > 0 {
 		cmd.report("left alone, as they belong to sessions: %s", listText(p.Sessions, 3))
 	}
+	if len(p.Changed) > 0 {
+		most := maxListed
+		if cmd.dryRun {
+			most = len(p.Changed)
+		}
+		cmd.report("left alone, as others have changed them since: %s", listText(p.Changed, most))
+	}
 	if len(p.Blocked) > 0 {
 		cmd.report("left out, as files of sessions are in their way: %s", listText(p.Blocked, maxListed))
 	}
@@ -451,7 +490,7 @@ func (cmd *Command) reportLeftOut(p *undo.Plan) {
 
 // incomplete returns an error if files are not as they were, after all possible writes of a plan.
 func incomplete(p *undo.Plan, changed []string) error {
-	all := slices.Concat(changed, p.Blocked, p.ReadOnly)
+	all := slices.Concat(changed, p.Changed, p.Blocked, p.ReadOnly)
 	if len(all) == 0 {
 		return nil
 	}

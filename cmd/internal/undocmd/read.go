@@ -64,6 +64,12 @@ func (s source) LastChange(ctx context.Context, path string) (int64, error) {
 	return rev, plannerError(err)
 }
 
+// Log implements undo.Source.
+func (s source) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
+	page, err := s.Client.Log(ctx, root, f)
+	return page, plannerError(err)
+}
+
 // History implements undo.Source. A watch only reads forwards, so it reads ever longer spans.
 func (s source) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
 	return func(yield func(undo.Event, error) bool) {

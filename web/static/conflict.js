@@ -49,7 +49,7 @@ export class Conflict {
     const isText = typeof theirs === "string" && lineEnd(theirs) !== null;
     this.#merged = isText ? merge(...[this.#base.text, mine, theirs].map((text) => text.replaceAll("\r\n", "\n"))) : null;
     this.#merge.hidden = this.#merged === null;
-    if (isText) write(this.#verdict, this.#merged === null ? "Your changes overlap with these, so the texts cannot be merged." : "Your changes do not overlap with these.");
+    if (isText) write(this.#verdict, this.#merged === null ? "Your changes overlap with these or are too close to them, so the texts cannot be merged." : "Your changes do not overlap with these.");
   }
 
   // Names the authors of the file, and of the changes that led to it.

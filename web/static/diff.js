@@ -22,9 +22,54 @@ export function lines(text) {
 
 const all = (kind, some) => some.map((line) => [kind, line]);
 
-// Myers, "An O(ND) difference algorithm". reached[d][i] is the largest x for which d changes lead past x lines of a
-// and y lines of b, where x - y = 2i - d.
+/**
+ * Returns the lines that every shortest difference keeps in the same place, as a map from their index in a to that in b.
+ * It is empty if the texts differ too much.
+ * @param {string[]} a
+ * @param {string[]} b
+ * @returns {Map<number, number>}
+ */
+export function alwaysKept(a, b) {
+  // No difference keeps a line that the other text lacks, so such lines need not count towards MOST.
+  const [inA, inB] = [indexesShared(a, b), indexesShared(b, a)];
+  const [fewA, fewB] = [inA.map((x) => a[x]), inB.map((y) => b[y])];
+  // All shortest differences lie between the one that removes last and the one that adds last.
+  const back = keptByRemovingLast(fewB, fewA);
+  const agreed = [...keptByRemovingLast(fewA, fewB)].filter(([x, y]) => back.get(y) === x);
+  return new Map(agreed.map(([x, y]) => [inA[x], inB[y]]));
+}
+
+function indexesShared(some, others) {
+  const known = new Set(others);
+  return [...some.keys()].filter((i) => known.has(some[i]));
+}
+
+// The kept lines of the shortest difference that removes lines as late as possible, and adds them as early.
+function keptByRemovingLast(a, b) {
+  const kept = new Map();
+  const reached = search(a, b);
+  if (!reached) return kept;
+  for (let x = a.length, y = b.length, d = reached.length - 1; x > 0 && y > 0; ) {
+    const canRemove = reached[d - 1]?.[(x - y + d) / 2 - 1] >= x - 1;
+    if (!canRemove && a[x - 1] === b[y - 1]) {
+      kept.set(--x, --y);
+      continue;
+    }
+    if (canRemove) x--;
+    else y--;
+    d--;
+  }
+  return kept;
+}
+
 function shortest(a, b) {
+  const reached = search(a, b);
+  return reached ? wayBack(reached, a, b) : [...all("-", a), ...all("+", b)];
+}
+
+// Myers, "An O(ND) difference algorithm". reached[d][i] is the largest x for which d changes lead past x lines of a
+// and y lines of b, where x - y = 2i - d. Returns reached, or null if more than MOST changes are needed.
+function search(a, b) {
   const reached = [];
   for (let d = 0; d <= MOST; d++) {
     reached.push(new Int32Array(d + 1));
@@ -33,10 +78,10 @@ function shortest(a, b) {
       let x = d === 0 ? 0 : start(reached, d, i);
       while (x < a.length && x - ahead < b.length && a[x] === b[x - ahead]) x++;
       reached[d][i] = x;
-      if (x >= a.length && x - ahead >= b.length) return wayBack(reached, i, a, b);
+      if (x >= a.length && x - ahead >= b.length) return reached;
     }
   }
-  return [...all("-", a), ...all("+", b)];
+  return null;
 }
 
 // Whether change number d on the way to i adds a line of b. Otherwise it removes a line of a.
@@ -50,8 +95,9 @@ function start(reached, d, i) {
   return adds(reached, d, i) ? reached[d - 1][i] : reached[d - 1][i - 1] + 1;
 }
 
-function wayBack(reached, i, a, b) {
+function wayBack(reached, a, b) {
   const steps = [];
+  let i = (a.length - b.length + reached.length - 1) / 2;
   let x = a.length;
   for (let d = reached.length - 1; d > 0; d--) {
     for (const to = start(reached, d, i); x > to; ) steps.push([" ", a[--x]]);

@@ -1,61 +1,79 @@
 // The three-way merge of texts, line by line: pure functions.
+//
+// A difference does not say which of several equal lines was changed, so a merge of two differences can move an edit to
+// another entry of a list. This merge cuts the texts at anchors: lines whose place is certain in all three. Each part
+// between two anchors comes whole from one side.
 
-import { diff, lines } from "./diff.js";
+import { alwaysKept, lines } from "./diff.js";
 
 /**
- * A text that replaces the lines of the base with from <= index < to.
- * @typedef {{from: number, to: number, text: string}} Hunk
- */
-
-/**
- * Returns base with the changes of both sides, or null if they overlap: they change the same line in different ways, or
- * one inserts next to a change of the other. Such lines can belong to a section that the other side has deleted.
+ * Returns base with the changes of both sides, or null if no anchor separates them.
  * @param {string} base
  * @param {string} mine
  * @param {string} theirs
  * @returns {string | null}
  */
 export function merge(base, mine, theirs) {
-  // With a further line feed each line has one, so appending a line does not change the one before.
-  const old = lines(`${base}\n`);
-  const hunks = [mine, theirs].flatMap((side) => hunksOf(`${base}\n`, `${side}\n`));
-  hunks.sort((a, b) => a.from - b.from || a.to - b.to);
+  if (mine === theirs) return mine;
+  const old = lines(base);
+  const left = lines(mine);
+  const right = lines(theirs);
 
   let merged = "";
-  let last = { from: -1, to: 0, text: "" };
-  for (const hunk of hunks) {
-    const isSamePlace = hunk.from === last.from && hunk.to === last.to;
-    if (isSamePlace && hunk.text === last.text) continue;
-    const hasInsertion = hunk.from === hunk.to || last.from === last.to;
-    const isAdjacent = last.from >= 0 && hunk.from === last.to;
-    if (hunk.from < last.to || (isAdjacent && hasInsertion)) return null;
-    merged += old.slice(last.to, hunk.from).join("") + hunk.text;
-    last = hunk;
+  let from = { old: 0, left: 0, right: 0 };
+  for (const to of [...anchorsOf(old, left, right), { old: old.length, left: left.length, right: right.length }]) {
+    const part = mergePart(old.slice(from.old, to.old), left.slice(from.left, to.left), right.slice(from.right, to.right));
+    if (part === null) return null;
+    merged += part + (old[to.old] ?? "");
+    from = { old: to.old + 1, left: to.left + 1, right: to.right + 1 };
   }
-  return (merged + old.slice(last.to).join("")).slice(0, -1);
+  return merged;
 }
 
 /**
- * @param {string} before
- * @param {string} after
- * @returns {Hunk[]}
+ * Returns the indexes of the lines that occur once in each text, and that every shortest difference keeps.
+ * @param {string[]} old
+ * @param {string[]} left
+ * @param {string[]} right
  */
-function hunksOf(before, after) {
-  /** @type {Hunk[]} */
-  const hunks = [];
-  let at = 0;
-  for (const [kind, line] of diff(before, after)) {
-    if (kind === " ") {
-      at++;
-      continue;
-    }
-    let hunk = hunks.at(-1);
-    if (hunk?.to !== at) {
-      hunk = { from: at, to: at, text: "" };
-      hunks.push(hunk);
-    }
-    if (kind === "+") hunk.text += line;
-    else hunk.to = ++at;
-  }
-  return hunks;
+function anchorsOf(old, left, right) {
+  const repeated = new Set([old, left, right].flatMap(repeatedLines));
+  const inLeft = alwaysKept(old, left);
+  const inRight = alwaysKept(old, right);
+  return old.flatMap((line, i) => {
+    const [l, r] = [inLeft.get(i), inRight.get(i)];
+    return l === undefined || r === undefined || repeated.has(line) ? [] : [{ old: i, left: l, right: r }];
+  });
+}
+
+/** @param {string[]} text */
+function repeatedLines(text) {
+  const last = new Map(text.map((line, i) => [line, i]));
+  return text.filter((line, i) => last.get(line) !== i);
+}
+
+/**
+ * Returns the text of the side that has changed a part, or null for a conflict.
+ * @param {string[]} old
+ * @param {string[]} left
+ * @param {string[]} right
+ * @returns {string | null}
+ */
+function mergePart(old, left, right) {
+  const [base, mine, theirs] = [old.join(""), left.join(""), right.join("")];
+  if (mine === base) return theirs;
+  if (theirs === base) return mine;
+  return mine === theirs && hasOneDifference(old, left) ? mine : null;
+}
+
+/**
+ * Whether it is certain which lines an edit has changed. Otherwise two edits with the same result can be different ones,
+ * such as the deletions of two equal entries.
+ * @param {string[]} old
+ * @param {string[]} edited
+ */
+function hasOneDifference(old, edited) {
+  const kept = alwaysKept(old, edited);
+  const present = new Set(edited);
+  return old.every((line, i) => kept.has(i) || !present.has(line));
 }

@@ -209,12 +209,12 @@ func (d *dailyWork) mergeEdit() {
 	b.until(text(".conflict h3"), "The file was changed meanwhile by app@127.0.0.1:")
 	b.until(texts(".conflict :is(.old, .new)"), []any{"port: 5432", "port: 6432"})
 	b.until(text(".conflict .primary"), "none")
-	b.typed(field, "host: DB-prod-2\rport: 5432\rpool: 20\r")
+	b.typed(field, "host: DB-prod-2\rport: 5432\rpool: 10\rtls: on\r")
 	b.endStep("conflict")
 	b.press("Merge both changes")
-	b.until(texts(".preview .new"), []any{"pool: 20"})
+	b.until(texts(".preview .new"), []any{"tls: on"})
 	b.tabTo("Save")
-	b.until(text("#file .body .text"), "host: DB-prod-2\nport: 6432\npool: 20\n")
+	b.until(text("#file .body .text"), "host: DB-prod-2\nport: 6432\npool: 10\ntls: on\n")
 }
 
 func (d *dailyWork) hideValues() {

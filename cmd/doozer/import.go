@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/undocmd"
-	"github.com/ha/doozer/internal/text/strictjson"
+	"github.com/ha/doozer/internal/text/editcheck"
 )
 
 var importVerb = verb{
@@ -43,8 +42,8 @@ var importVerb = verb{
   a TTL that the source lacks.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
   first error, exits with its status, and lists what was written.
-- Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj. An
-  invalid .json file gets a warning.
+- Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj.
+- Invalid JSON or YAML, or a repeated key, gets a warning.
 - A symbolic link is copied as its target. That must be inside the directory, or
   tracked by the same git repository.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
@@ -53,14 +52,14 @@ var importVerb = verb{
 prints the revision for the next -unchanged-since. See
 "doozer help doc/guide-configuration.md".
 
-    $ doozer import -delete -strict -unchanged-since 17 conf.d /config
+    $ doozer import -delete -strict-all -unchanged-since 17 conf.d /config
     24
 
 - Session files stay. One "doozer undo <path>" reverts the push. Its files then
   count as unchanged, unless the source repeats that push.
 - A push of several transactions says so first, and deletes last.
 - Exit status 5: a file has changed since that revision. 65: the source may be
-  incomplete, or -strict found an error.
+  incomplete, or -strict or -strict-all found an error.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var im importer
@@ -68,6 +67,7 @@ prints the revision for the next -unchanged-since. See
 		flags.StringVar(&im.dirValue, "dir-value", "",
 			"if a directory has a value, write it to the file `name` in it")
 		flags.BoolVar(&im.strict, "strict", false, "write nothing if a .json file does not parse")
+		flags.BoolVar(&im.strictAll, "strict-all", false, "like -strict, also for .yaml and .yml files, and for repeated keys")
 		im.addPushFlags(flags)
 		return im.importFiles
 	},
@@ -80,7 +80,9 @@ type importer struct {
 	under    string // what the paths of the source are appended to
 	dirValue string // the name of the file for the value of a directory, if the source has one
 	caveat   string // what the source may lack
-	strict   bool   // invalid JSON is an error
+
+	strict    bool // invalid JSON is an error
+	strictAll bool // so are invalid YAML and repeated keys
 
 	push         undocmd.Push
 	forceEmpty   bool              // an empty source or subfolder may delete all its files
@@ -115,7 +117,7 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 		err = im.placeDirValues()
 	}
 	if err == nil {
-		err = im.checkJSON()
+		err = im.checkTexts()
 	}
 	switch {
 	case err != nil:
@@ -134,23 +136,31 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 	return nil
 }
 
-// checkJSON warns of .json files that do not parse, or with -strict returns that as an error.
-func (im *importer) checkJSON() error {
-	var wrong validate.Problems
+// checkTexts warns of broken JSON and YAML files, or returns as an error what the flags refuse.
+func (im *importer) checkTexts() error {
+	var refused, invalidJSON, others validate.Problems
 	for _, f := range im.files {
-		if !strings.EqualFold(filepath.Ext(f.Path), ".json") {
+		problem := editcheck.CheckFile(f.Path, f.Value)
+		if problem == nil {
 			continue
 		}
-		line, err := strictjson.CheckSyntax(f.Value)
-		if err != nil {
-			wrong.Add(validate.Errorf("%s is not valid JSON: line %d: %v", f.Path, line, err))
+		err := validate.Errorf("%s %v", f.Path, problem)
+		switch isJSON := problem.Kind == editcheck.InvalidJSON; {
+		case im.strictAll, im.strict && isJSON:
+			refused.Add(err)
+		case isJSON:
+			invalidJSON.Add(err)
+		default:
+			others.Add(err)
 		}
 	}
-	if wrong.Err() == nil || im.strict {
-		return wrong.Err()
+	if err := invalidJSON.Err(); err != nil {
+		im.warn("%v (-strict refuses that)", err)
 	}
-	im.warn("%v (-strict refuses that)", wrong.Err())
-	return nil
+	if err := others.Err(); err != nil {
+		im.warn("%v (-strict-all refuses that)", err)
+	}
+	return refused.Err()
 }
 
 const standardInput = "standard input"

@@ -1,5 +1,5 @@
-// Package editcheck finds edits that are probably mistakes, so that doozer edit and the web UI can
-// ask the same question before they write. Nodes accept any value.
+// Package editcheck finds texts that are probably mistakes. It is the one check of JSON and YAML
+// for the web UI, doozer edit and doozer import. Nodes accept any value.
 package editcheck
 
 import (
@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"path"
 	"strings"
-
-	"github.com/ha/doozer/internal/text/strictjson"
 )
 
 // Warning is a reason to ask before a write. The zero value is none.
@@ -17,56 +15,132 @@ type Warning struct {
 	Line int    `json:"line,omitempty"`    // from 1; 0 if it is about the whole text
 }
 
-// Check warns if an edit empties a file, or breaks its JSON or YAML.
+// Kind says what is wrong with a text.
+type Kind int
+
+// The kinds of a Problem.
+const (
+	InvalidJSON Kind = iota + 1
+	InvalidYAML
+	RepeatedKey // parsers keep one of the values, or refuse the text
+)
+
+// Problem is a fault in a text.
+type Problem struct {
+	Kind  Kind
+	Line  int // from 1; 0 if it is unknown
+	cause string
+}
+
+// String returns a predicate for the name of the text, as in "is not valid JSON: line 2: ...".
+func (p *Problem) String() string {
+	what := "repeats a key"
+	switch p.Kind {
+	case InvalidJSON:
+		what = "is not valid JSON"
+	case InvalidYAML:
+		what = "is not valid YAML"
+	}
+	if p.Line == 0 {
+		return fmt.Sprintf("%s: %.200s", what, p.cause)
+	}
+	return fmt.Sprintf("%s: line %d: %.200s", what, p.Line, p.cause)
+}
+
+// repetition is a key that its mapping already has.
+type repetition struct {
+	key         string
+	line, first int
+}
+
+// parser returns the syntax error of a text, or else its repeated keys.
+type parser func(text []byte) ([]repetition, *Problem)
+
+type format int
+
+const (
+	unknownFormat format = iota
+	otherFormat          // known to be neither JSON nor YAML
+	jsonFormat
+	yamlFormat
+)
+
+func formatOfName(name string) format {
+	switch strings.ToLower(path.Ext(name)) {
+	case ".json":
+		return jsonFormat
+	case ".yaml", ".yml":
+		return yamlFormat
+	case ".env", ".ini", ".md", ".properties", ".toml", ".txt":
+		return otherFormat
+	}
+	return unknownFormat
+}
+
+// CheckFile returns the first problem of a file whose extension says JSON or YAML, or nil. It takes
+// a text of any size.
+func CheckFile(name string, text []byte) *Problem {
+	switch formatOfName(name) {
+	case jsonFormat:
+		return findProblem(parseJSON, text, nil)
+	case yamlFormat:
+		return findProblem(parseYAML, text, nil)
+	}
+	return nil
+}
+
+// Check warns if an edit empties a file, or breaks its JSON or YAML, or if it cannot tell.
 //
-// The extension of the name gives the format. Without a known one, the old value has to be a
-// mapping or a list, because any number is JSON and almost any sentence is YAML. A value that was
-// broken before gets no warning: it may be a template.
+// The extension of the name gives the format, or else the old value. The old value also shows what
+// the file's readers accept: its repeated keys and its dialect of JSON may stay.
 func Check(name string, old, edited []byte) Warning {
-	wasEmpty := isBlank(old)
-	if isBlank(edited) && !wasEmpty {
+	if isBlank(edited) && !isBlank(old) {
 		return Warning{Text: "the new text is empty"}
 	}
 
-	switch strings.ToLower(path.Ext(name)) {
-	case ".json":
-		if wasEmpty || checkJSON(old) == (Warning{}) {
-			return checkJSON(edited)
+	switch named := formatOfName(name); {
+	case named == jsonFormat, named != yamlFormat && looksLikeJSON(old):
+		return checkEdit(dialectOf(old).parse, old, edited)
+	case named == yamlFormat, named == unknownFormat && looksLikeYAML(old):
+		if len(edited) > MaxYAML {
+			return Warning{Text: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
 		}
-	case ".yaml", ".yml":
-		if _, before := checkYAML(old); before == (Warning{}) || len(old) > MaxYAML {
-			_, after := checkYAML(edited)
-			return after
+		if len(old) > MaxYAML {
+			old = nil
 		}
-	default:
-		if isJSONCollection(old) {
-			return checkJSON(edited)
-		}
-		if isCollection, _ := checkYAML(old); isCollection {
-			_, after := checkYAML(edited)
-			return after
-		}
+		return checkEdit(parseYAML, old, edited)
 	}
 	return Warning{}
 }
 
-func isBlank(text []byte) bool { return len(bytes.TrimSpace(text)) == 0 }
-
-func isJSONCollection(text []byte) bool {
-	return bytes.IndexAny(bytes.TrimSpace(text), "{[") == 0 && checkJSON(text) == (Warning{})
+func checkEdit(parse parser, old, edited []byte) Warning {
+	repeated, wasBroken := parse(old)
+	problem := findProblem(parse, edited, repeated)
+	switch {
+	case problem == nil:
+		return Warning{}
+	case wasBroken != nil && !isBlank(old) && problem.Kind != RepeatedKey: // it may be a template
+		return Warning{"the new text was not checked, because the old one does not parse either. It " + problem.String(), problem.Line}
+	}
+	return Warning{"the new text " + problem.String(), problem.Line}
 }
 
-func checkJSON(text []byte) Warning {
-	line, err := strictjson.CheckSyntax(text)
-	if err != nil {
-		return syntaxWarning("JSON", line, err.Error())
+// findProblem returns the first problem of a text, or nil. It allows each key as many repetitions
+// as it has in allowed.
+func findProblem(parse parser, text []byte, allowed []repetition) *Problem {
+	repeated, problem := parse(text)
+	left := make(map[string]int)
+	for _, r := range allowed {
+		left[r.key]++
 	}
-	return Warning{}
+	for _, r := range repeated {
+		if left[r.key]--; left[r.key] < 0 {
+			return &Problem{RepeatedKey, r.line, fmt.Sprintf("%.40q is also in line %d", r.key, r.first)}
+		}
+	}
+	return problem
 }
 
-func syntaxWarning(format string, line int, cause string) Warning {
-	if line > 0 {
-		cause = fmt.Sprintf("line %d: %s", line, cause)
-	}
-	return Warning{fmt.Sprintf("the new text is not valid %s: %.200s", format, cause), line}
+func isBlank(text []byte) bool {
+	return len(bytes.TrimSpace(bytes.TrimPrefix(text, []byte(byteOrderMark)))) == 0
 }

@@ -15,20 +15,61 @@ func TestCheck(t *testing.T) {
 		{"/a.json", "{}", `{"a": 1}`, 0, ""},
 		{"/a.JSON", "7", "[1,\n]", 2, "not valid JSON: line 2"},
 		{"/new.json", "", "{", 1, "JSON"},
-		{"/template.json", "{{.a}}", "{{.b}}", 0, ""},
+		{"/template.json", "{{.a}}", "{{.b}}", 1, "not checked"},
+		{"/repaired.json", "{", "{}", 0, ""},
+		{"/utf16.json", "\xff\xfe1\x00", "\xff\xfe2\x00", 1, "not checked"},
+		{"/a.json", "\uFEFF{}", "\uFEFF[1]", 0, ""},
+		{"/a.json", "\uFEFF{}", "\uFEFF[1\r\n2]", 2, "text is not valid JSON"},
+		{"/a.json", "{}", "\uFEFF{}", 1, "byte order mark"},
+		{"/a.json", "// \"\n{}", "/* a\n*/ [\"http://a\\\"/*\"] // b", 0, ""},
+		{"/a.json", "// a\n{}", "/* a\n*/ [1\n2]", 3, "text is not valid JSON"},
+		{"/a.json", "// a\n{}", "{}\n/*/", 2, "text is not valid JSON"},
+		{"/a.json", "// a\n{}", "[1,]", 1, "text is not valid JSON"},
+		{"/a.json", `["//,]"]`, "{} // a", 1, "text is not valid JSON"},
+		{"/a.json", "[1, /**/ ]", "{\"a\": [[],], // b\n}", 0, ""},
+		{"/a.json", "[1,]", "[,]", 1, "text is not valid JSON"},
+		{"/a.json", "[1,]", "[1,,]", 1, "text is not valid JSON"},
+		{"/a.json", "[1,]", `["a\`, 1, "text is not valid JSON"},
+		{"/a", "\uFEFF// a\n{}", "{", 1, "text is not valid JSON"},
+		{"/a.txt", "{}", "{", 1, "text is not valid JSON"},
+		{"/a.json", "\uFEFF{}", "\uFEFF", 0, "empty"},
+		{"/a.json", "{}", "{\"a\": {},\n\"\\u0061\"\n: 1}", 2, `repeats a key: line 2: "a" is also in line 1`},
+		{"/a.json", "{}", `{"a": {"a": "a", "b": "}"}, "b": [{"a": 1}, {"a": 1e999}]}`, 0, ""},
+		{"/a.json", `{"//": 1, "//": 2}`, `{"//": 1, "//": 3}`, 0, ""},
+		{"/a.json", `{"//": 1, "//": 2}`, `{"//": 1, "//": 2, "a": 1, "a": 2}`, 1, `"a" is also`},
+		{"/a.json", `{"//": 1, "//": 2}`, `{"//": 1 "//": 2}`, 1, "text is not valid JSON"},
 		{"/a", ` {"a": 1}`, `{"a": 1,}`, 1, "JSON"}, // which YAML allows
 		{"/a.yaml", `{"a": 1}`, "a: 1", 0, ""},
 		{"/a.yml", "a: 1", "a: 1\n b: 2\n", 2, "not valid YAML: line 2"},
 		{"/a.yaml", "a: 1", "a:\r\n\tb: 2\r\n", 2, "YAML"},
 		{"/a.yaml", "a: 1", "a: 1\nb: \"open\nc: 3\n", 3, "from line 2"},
 		{"/a.yaml", "a: 1", "a: 1\n---\nb: [\n", 3, "YAML"},
-		{"/a.yaml", "a: 1", "a:\n  b: 1\n  'b': 2\n", 3, `the key "b" is repeated`},
+		{"/a.yaml", "a: 1", "a:\n  b: 1\n  'b': 2\n", 3, `"b" is also in line 2`},
 		{"/a.yaml", "a: 1", "a: 1\nb: *none\n", 2, "YAML"},
 		{"/a.yaml", "a: 1", "a: &x {b: !Ref c}\nd: {<<: *x, b: b}\n1: a\n'1': a\n---\na: 1", 0, ""},
 		{"/a.yaml", "a: 1", strings.Repeat("[", 20_000), 1, "YAML"},
 		{"/a.yaml", large, large + "y", 0, "not checked"},
 		{"/new.yaml", "", "a: b: c", 1, "YAML"},
-		{"/template.yaml", "a: b: c", "a: b: d", 0, ""},
+		{"/template.yaml", "a: b: c", "a: b: d", 1, "not checked"},
+		{"/a.yaml", large, "a: b: c", 1, "text is not valid YAML"},
+		{"/a", strings.Repeat("- a\n", MaxYAML/3), large, 0, "not checked"},
+		{"/a.yaml", "\uFEFFa: 1", "\uFEFFa: b: c", 1, "text is not valid YAML"},
+		{"/a.yaml", "a: 1", "%YAML 1.2\n---\na: 1", 0, ""},
+		{"/a.yaml", "%YAML 1.2\n---\na: 1", "%YAML 1.2\n---\na: b: c", 3, "text is not valid YAML"},
+		{"/a.yaml", "a: 1", "a: &a {}\nb: {<<: *a, <<: *a}", 0, ""},
+		{"/a.yaml", "a: &a {}\nb: {<<: *a, <<: *a}", "a: b: c", 1, "text is not valid YAML"},
+		{"/a.yaml", "a: 1\na: 2", "a: 1\na: 3", 0, ""},
+		{"/a.yaml", "a: 1\na: 2", "a: 1\na: b: c", 2, "text is not valid YAML"},
+		{"/db.prod", "name: My app\nport: 80", "a: b: c", 1, "YAML"},
+		{"/a", "- texts:\n    a: Good day", "a: b: c", 1, "YAML"},
+		{"/a", "[a, b]", "[a, b", 1, "YAML"},
+		{"/a.properties", "a: 1\n", "a: 1\nb=2\n", 0, ""},
+		{"/a", "greeting=Note: hello\n", "greeting=Note: hello\nb=2\n", 0, ""},
+		{"/a", "[main]\n# port = 80\n", "[main]\nport = 80\n", 0, ""},
+		{"/a", "[2001:db8::1]", "[2001:db8::1]:5432", 0, ""},
+		{"/a", "{{ .host }}", "{{ .host }}:80", 0, ""},
+		{"/banner", "Notice: closed tonight", "Notice: closed tonight: 22:00", 0, ""},
+		{"/todo", "- call Bob\n", "- call Bob\nand Ann\n", 0, ""},
 		{"/a", "# hosts\n- a\n", "- a\nb: 1\n", 2, "YAML"},
 		{"/port", "80", "{", 0, ""},
 		{"/motd", "hello", "note: see: this", 0, ""},
@@ -40,6 +81,28 @@ func TestCheck(t *testing.T) {
 		got := Check(c.name, []byte(c.old), []byte(c.edited))
 		if got.Line != c.line || !strings.Contains(got.Text, c.says) || (got.Text == "") != (c.says == "") {
 			t.Errorf("%s from %.60q to %.60q: got %+v, want line %d and %q", c.name, c.old, c.edited, got, c.line, c.says)
+		}
+	}
+}
+
+func TestCheckFile(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		want       Kind // 0: no problem
+	}{
+		{"/a.json", `{"a": 1}`, 0},
+		{"/a.json", "", InvalidJSON},
+		{"/a.json", "\uFEFF{}", InvalidJSON},
+		{"/a.json", "{} // a", InvalidJSON},
+		{"/a.json", `{"a": 1, "a": 1}`, RepeatedKey},
+		{"/a.yaml", "", 0},
+		{"/a.YML", "a: b: c", InvalidYAML},
+		{"/a.yaml", "a: 1\na: 1", RepeatedKey},
+		{"/a.yaml", "a: " + strings.Repeat("x", MaxYAML) + ": c", InvalidYAML},
+		{"/a", "{", 0},
+	} {
+		if got := CheckFile(c.name, []byte(c.text)); (got == nil) != (c.want == 0) || got != nil && got.Kind != c.want {
+			t.Errorf("%s with %.60q: got %v, want kind %d", c.name, c.text, got, c.want)
 		}
 	}
 }

@@ -5,70 +5,107 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
 
-// MaxYAML is the size in bytes above which YAML gets a warning instead of a check. A node runs the
-// check for the web UI, and a syntax tree can take a hundred times the memory of its text.
+// MaxYAML is the size in bytes above which edited YAML gets a warning instead of a check. A node
+// runs the check for the web UI, and a syntax tree can take a hundred times the memory of its text.
 const MaxYAML = 512 << 10
 
-// checkYAML parses all documents of a text. isCollection says that they are valid, and that one is
-// a mapping or a list. It builds no values, so aliases are not expanded, and any tag is allowed.
-func checkYAML(text []byte) (isCollection bool, _ Warning) {
-	if len(text) > MaxYAML {
-		return false, Warning{Text: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
-	}
-
+// readYAML calls visit with each document of a text. It builds no values, so aliases are not
+// expanded, and any tag is allowed.
+func readYAML(text []byte, visit func(document *yaml.Node)) error {
+	// The library reads the syntax of YAML 1.2, but refuses that directive.
+	text = bytes.ReplaceAll(text, []byte("%YAML 1.2"), []byte("%YAML 1.1"))
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
 		err := documents.Decode(&document)
 		if errors.Is(err, io.EOF) {
-			return isCollection, Warning{}
+			return nil
 		}
 		if err != nil {
-			return false, describeYAMLError(text, err)
+			return err
 		}
-		if key := findRepeatedKey(&document); key != nil {
-			return false, syntaxWarning("YAML", key.Line, fmt.Sprintf("the key %.40q is repeated", key.Value))
-		}
-		for _, top := range document.Content {
-			isCollection = isCollection || top.Kind == yaml.MappingNode || top.Kind == yaml.SequenceNode
-		}
+		visit(&document)
 	}
+}
+
+// parseYAML is the parser for YAML.
+func parseYAML(text []byte) (repeated []repetition, _ *Problem) {
+	err := readYAML(text, func(document *yaml.Node) { repeated = appendRepeatedKeys(repeated, document) })
+	if err != nil {
+		return nil, describeYAMLError(text, err)
+	}
+	return repeated, nil
 }
 
 // describeYAMLError also names the line where the broken part begins, because the parser notices a
 // missing quote or colon only later.
-func describeYAMLError(text []byte, err error) Warning {
+func describeYAMLError(text []byte, err error) *Problem {
 	wrong, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {
-		return syntaxWarning("YAML", 0, err.Error())
+		return &Problem{InvalidYAML, 0, err.Error()}
 	}
 	lastLine := 1 + bytes.Count(bytes.TrimRight(text, "\r\n"), []byte("\n"))
 	line, cause := min(wrong.Mark.Line, lastLine), wrong.Message
 	if from := wrong.ContextMark.Line; from > 0 && from < line {
 		cause += fmt.Sprintf(" %s from line %d", wrong.ContextMsg, from)
 	}
-	return syntaxWarning("YAML", line, cause)
+	return &Problem{InvalidYAML, line, cause}
 }
 
-// findRepeatedKey returns a key that its mapping already has, or nil. The library looks for those
-// only when it builds values.
-func findRepeatedKey(n *yaml.Node) *yaml.Node {
-	seen := make(map[[2]string]bool)
+// appendRepeatedKeys appends the keys that their mapping already has. The library looks for those
+// only when it builds values. A second merge key, <<, replaces no value, so it does not count.
+func appendRepeatedKeys(repeated []repetition, n *yaml.Node) []repetition {
+	seen := make(map[[2]string]int)
 	for i, child := range n.Content {
 		isKey := n.Kind == yaml.MappingNode && i%2 == 0
-		if isKey && child.Kind == yaml.ScalarNode {
+		if isKey && child.Kind == yaml.ScalarNode && child.ShortTag() != "!!merge" {
 			key := [2]string{child.ShortTag(), child.Value}
-			if seen[key] {
-				return child
+			if first := seen[key]; first > 0 {
+				repeated = append(repeated, repetition{child.Value, child.Line, first})
+			} else {
+				seen[key] = child.Line
 			}
-			seen[key] = true
 		}
-		if key := findRepeatedKey(child); key != nil {
-			return key
+		repeated = appendRepeatedKeys(repeated, child)
+	}
+	return repeated
+}
+
+// looksLikeYAML reports whether a text is YAML with at least one setting. To parse is not enough:
+// so do "Note: closed today", the heading "[main]", and almost any other line.
+func looksLikeYAML(text []byte) (hasSetting bool) {
+	if len(text) > MaxYAML { // its first lines have to do
+		text = text[:bytes.LastIndexByte(text[:MaxYAML], '\n')+1]
+	}
+	err := readYAML(text, func(document *yaml.Node) {
+		hasSetting = hasSetting || slices.ContainsFunc(document.Content, containsSetting)
+	})
+	return err == nil && hasSetting
+}
+
+// containsSetting reports whether a node is a mapping or a list with an entry that is not prose.
+func containsSetting(n *yaml.Node) bool {
+	if n.Kind == yaml.SequenceNode {
+		isHeading := n.Style&yaml.FlowStyle != 0 && len(n.Content) == 1
+		return !isHeading && slices.ContainsFunc(n.Content, func(item *yaml.Node) bool {
+			return isWord(item) || containsSetting(item)
+		})
+	}
+	for entry := range slices.Chunk(n.Content, 2) {
+		key, value := entry[0], entry[1]
+		isPlain := value.Kind == yaml.ScalarNode && value.Style == 0
+		if isWord(key) && !strings.Contains(key.Value, "=") && (isWord(value) || !isPlain) {
+			return true
 		}
 	}
-	return nil
+	return false
+}
+
+func isWord(n *yaml.Node) bool {
+	return n.Kind == yaml.ScalarNode && n.Value != "" && !strings.ContainsAny(n.Value, " \t\n")
 }

@@ -204,13 +204,14 @@ func TestPageNamesNoOtherOriginAndHasNothingInline(t *testing.T) {
 		text := strings.ReplaceAll(read(name), "http://www.w3.org/2000/svg", "")
 		for _, bad := range []string{
 			"http:", "https:", "//cdn", " style=", " onclick=", " onload=", "<style", "innerHTML", "@import", "eval(",
+			`="/`, "fetch(`/", "Source(`/", "href = `/", "url(/", // these fail below a path of a proxy
 		} {
 			assert.T(t, !strings.Contains(text, bad), name, bad)
 		}
 	}
 	page := read("index.html")
 	assert.Equal(t, 1, strings.Count(page, "<script"))
-	assert.T(t, strings.Contains(page, `<script type="module" src="/static/main.js"></script>`))
+	assert.T(t, strings.Contains(page, `<script type="module" src="static/main.js"></script>`))
 }
 
 func TestConfigIsChecked(t *testing.T) {

@@ -1,4 +1,5 @@
 // Requests from the page to the node, in addition to the stream. doc/http.md describes them.
+// All addresses of the page are relative, because a proxy can publish it below a path.
 
 // ApiError is an answer with an error: its name in the protocol, such as "REV_MISMATCH", and its detail.
 export class ApiError extends Error {
@@ -15,7 +16,7 @@ export class ApiError extends Error {
 // of fetch if the node does not answer or signal is aborted.
 export async function request(method, what, { query = {}, headers = {}, body, signal } = {}) {
   const wants = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
-  const answer = await fetch(`/v1/${what}${wants.size ? "?" + wants : ""}`, { method, headers, body, signal });
+  const answer = await fetch(`v1/${what}${wants.size ? "?" + wants : ""}`, { method, headers, body, signal });
   if (answer.ok) return answer;
   const said = await answer.text();
   let problem = {};

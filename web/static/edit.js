@@ -7,6 +7,7 @@ import { Conflict } from "./conflict.js";
 import { lines } from "./diff.js";
 import { checkEdit, explain, read, refused, sentence, write } from "./files.js";
 import { element } from "./line.js";
+import { LineNumbers } from "./line-numbers.js";
 import { difference } from "./shown.js";
 import { lineEnd } from "./text.js";
 import { size } from "./value.js";
@@ -24,6 +25,7 @@ export class Editor {
   #missed = null; // the content that arrived during a write
 
   #field = element("textarea", "field");
+  #numbers = new LineNumbers(this.#field);
   #ending = element("span", "ending");
   #preview = element("div", "preview");
   #message = element("p", "message");
@@ -44,7 +46,7 @@ export class Editor {
     this.#message.setAttribute("role", "status");
     const buttons = element("p", "buttons");
     buttons.append(this.#save, this.#compare, this.#cancel, this.#ending);
-    this.element.append(this.#field, buttons, this.#message, this.#preview);
+    this.element.append(this.#numbers.element, buttons, this.#message, this.#preview);
     this.element.addEventListener("keydown", (e) => this.#key(e));
     this.#showChanges(false);
     this.#begin(now);
@@ -196,6 +198,7 @@ export class Editor {
     const { text } = this;
     const feed = text.endsWith("\n") ? "ends with a newline" : "no newline at the end";
     this.#ending.textContent = `${size(new TextEncoder().encode(text).length)}, ${text ? feed : "empty"}`;
+    this.#numbers.update();
     this.#conflict?.compare(text);
     if (!this.#preview.hidden) this.#preview.replaceChildren(this.changed ? difference(this.#base, text) : element("p", "quiet", "No changes."));
   }

@@ -11,6 +11,7 @@ import { History } from "./filehistory.js";
 import { attempt, explain, read, remove, write } from "./files.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
+import { hadFiles } from "./log.js";
 import { newFile } from "./newfile.js";
 import { format } from "./route.js";
 import { Undo } from "./undoview.js";
@@ -31,6 +32,7 @@ export class FilePanel {
   #wanted = ""; // a path where the user wants a new file, if there is none
   #failed = false; // whether the last read failed
   #down = false; // whether the panel says that the node takes no writes
+  #hadFiles = false; // whether files were deleted at or below the path, which its history does not show
   #history = null;
   #undo = null;
   #edits = new Edits((path, stored) => this.#leave(path, stored));
@@ -91,6 +93,7 @@ export class FilePanel {
   #turn(path) {
     this.#now = null;
     this.#down = false;
+    this.#hadFiles = false;
     this.#name.textContent = path;
     this.#say("");
     for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
@@ -114,7 +117,9 @@ export class FilePanel {
       if (failed) this.#say("");
       if (down !== this.#down) this.#say(down ? "Nothing can be written now: this node has lost quorum." : "");
       this.#down = down;
-      this.#show({ ...now, past: rev, down, fixed });
+      const isMissing = !rev && !now.rev && !now.entries && !this.#history.isKnown;
+      this.#show({ ...now, past: rev, down, fixed, deleted: isMissing && this.#hadFiles });
+      if (isMissing && !this.#hadFiles) await this.#findDeletion(path, signal);
     } catch (err) {
       signal.throwIfAborted();
       this.#failed = true;
@@ -122,15 +127,24 @@ export class FilePanel {
     }
   }
 
+  // This can need the journal, so the panel is drawn first.
+  async #findDeletion(path, signal) {
+    const found = await hadFiles(path, signal);
+    signal.throwIfAborted();
+    this.#hadFiles = found;
+    if (found) this.#show({ ...this.#now, deleted: true });
+  }
+
   #show(now) {
     const { path } = this.#place;
     const old = this.#now;
     this.#now = now;
-    this.#history.element.hidden = now.entries !== undefined;
+    const isDirectory = now.entries !== undefined || now.deleted;
+    this.#history.element.hidden = isDirectory;
     this.#history.mark(now.past, now.fixed);
-    this.#below.hidden = now.entries === undefined;
+    this.#below.hidden = !isDirectory;
     const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed;
-    const isOffered = (isWritableFile || now.entries !== undefined) && !now.down && !OWN.test(path);
+    const isOffered = (isWritableFile || isDirectory) && !now.down && !OWN.test(path);
     this.#undo.offer(isOffered, now.past);
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);

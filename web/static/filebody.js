@@ -66,14 +66,15 @@ export function factsOf({ rev, past, bytes, entries, fixed, lifetime }) {
 }
 
 // A line about the last change of a file. The file itself has that, also if the history no longer does.
-export function lastChangeOf({ time, by }) {
+export function lastChangeOf({ time, by, deleted }) {
+  if (deleted) return "What was here has been deleted.";
   return time ? `changed ${ago(time)}${by ? ` by ${by}` : ""}` : "";
 }
 
 // A link that makes the browser save a file's value.
 export function download(path, past) {
   const link = element("a", "button", "Download");
-  link.href = `/v1/${place(path)}${past ? `?at=${past}` : ""}`;
+  link.href = `v1/${place(path)}${past ? `?at=${past}` : ""}`;
   link.download = path.split("/").at(-1);
   return link;
 }

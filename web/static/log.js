@@ -44,3 +44,11 @@ export async function changesOf(glob, { before = 0, limit = 1, clients = false }
     before = page.next;
   }
 }
+
+// Whether a path that has no file and no history of its own had files earlier. The log knows a deleted directory. For older
+// deletions the node asks its journal.
+export async function hadFiles(path, signal) {
+  const { changes, floor } = await changesOf(`${path}/**`, {}, signal);
+  if (changes.length > 0 || floor <= 1) return changes.length > 0;
+  return getJSON("last-change", { path }, signal).then(() => true, () => false);
+}

@@ -84,7 +84,7 @@ route.follow((place) => {
 followHealth(byId("banner"));
 hideValuesBy(byId("hide-values"));
 
-new Stream("/events", {
+new Stream("events", {
   state: showState,
   hello: showNode,
   whole(files, rev) {

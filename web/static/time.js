@@ -195,7 +195,7 @@ async function next({ glob, clients, has }, at) {
   const newest = (await changesOf(glob, { clients })).changes[0];
   if (!newest || newest.rev <= at) return Infinity;
   const wants = new URLSearchParams({ glob, rev: at + 1, page: "1" }); // a full node has a place for it
-  const watch = new EventSource(`/v1/watch?${wants}`);
+  const watch = new EventSource(`v1/watch?${wants}`);
   try {
     return await new Promise((resolve, reject) => {
       const see = (e) => has(JSON.parse(e.data).path) && resolve(parseInt(e.lastEventId));

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
@@ -391,4 +392,26 @@ func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	b.untilSays(".confirm", "was not checked")
 	b.press("Save anyway")
 	b.until(text("#file .facts"), "revision 3, 2 B")
+}
+
+// Each line has a number next to its first row, also if it wraps, and after the field has scrolled.
+func TestBrowserNumbersLines(t *testing.T) {
+	t.Parallel()
+	const isAligned = `(() => {
+	  const [field, copy] = document.querySelector(".numbered").children;
+	  return [...copy.children].map((line) => line.textContent).join("\n") === field.value && field.scrollTop > 0 &&
+	    ["scrollHeight", "scrollTop", "clientWidth"].every((size) => Math.abs(field[size] - copy[size]) <= 1);
+	})()`
+	const lastNumber = `getComputedStyle(document.querySelector(".line-numbers > :last-child"), "::before").content`
+	w := newWriter(t)
+	w.set("/a", strings.Repeat("short: 1\n\n\tkey: "+strings.Repeat("x", 150)+"\ntext: "+strings.Repeat("some  words ", 15)+"\n", 100))
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a")
+	b.press("Edit")
+	for _, width := range []int64{1280, 390} {
+		b.do(chromedp.EmulateViewport(width, 800))
+		b.keys("one\r\rtwo" + kb.ArrowUp + kb.Backspace)
+		b.until(isAligned, true)
+		b.until(lastNumber, b.eval(`'"' + `+fieldText+`.split("\n").length + '"'`))
+		b.endStep("numbers")
+	}
 }

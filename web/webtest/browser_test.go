@@ -4,6 +4,9 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -187,4 +190,26 @@ func TestBrowserPausesWhileHidden(t *testing.T) {
 	b.until(state, "connected")
 	b.untilShown("/a", "[1] 1", "/b", "[2] 2")
 	b.assertClean(url)
+}
+
+// A proxy can publish the page below a path. Its streams and downloads stay there, too.
+func TestBrowserWorksBelowPath(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/d/a", "one")
+	node, err := url.Parse(start(t, web.Config{Store: w.Store, Node: lone{w}}))
+	assert.Equal(t, nil, err)
+	proxy := httptest.NewServer(http.StripPrefix("/tools/doozer", httputil.NewSingleHostReverseProxy(node)))
+	t.Cleanup(proxy.Close)
+	page := proxy.URL + "/tools/doozer"
+
+	b := browse(t, page+"/#/d/a")
+	b.press("Edit")
+	b.typed(field, "two")
+	b.press("Save")
+	b.untilShown("/d/a", "[2] two")
+	b.until(`fetch(document.querySelector("#file a[download]").href).then((answer) => answer.text())`, "two")
+	b.visit("#/d?rev=1")
+	b.untilShown("/d/a", "[1] one")
+	b.assertClean(page)
 }

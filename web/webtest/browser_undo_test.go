@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
@@ -145,5 +148,32 @@ func TestBrowserUndoesOneChange(t *testing.T) {
 		"/jobs/1": "8 queued", "/jobs/2": "8 queued", "/jobs/3": "6 again", "/jobs/4": "7 new",
 	} {
 		assert.Equal(t, want, w.value(path))
+	}
+}
+
+// The page of a deleted directory offers the undo, also if only the journal still has the deletion.
+func TestBrowserUndoesEarlierDeletion(t *testing.T) {
+	t.Parallel()
+	for _, history := range []int{100, 3} {
+		n, now := pasttest.NewNode(t, history), time.Now()
+		n.Set(now, "/ctl/format", "1")
+		n.Set(now, "/d/a", "1")
+		n.Set(now, "/d/e/b", "2")
+		rev := n.Commit(now, store.Step{Kind: store.Del, Path: "/d/a", Rev: store.Clobber},
+			store.Step{Kind: store.Del, Path: "/d/e/b", Rev: store.Clobber})
+		for range 10 {
+			rev = n.Set(now, "/other", "")
+		}
+		w := &writer{t: t, Store: n.Store, seqn: rev}
+		b := browse(t, start(t, web.Config{Store: n.Store, Node: lone{w}, Past: past.New(n.Store, n)})+"/#/d")
+		b.untilSays("#file .origin", "deleted")
+		b.press("Undo the last change")
+		b.press("Write 2 files")
+		b.until(text("#file .body p"), "A directory with 2 entries.")
+		assert.Equal(t, fmt.Sprint(rev+1, " 2"), w.value("/d/e/b"))
+
+		b.visit("#/never")
+		b.until(texts("#file > .buttons button"), []any{"Create it"})
+		b.until(`document.querySelector("#file .undo button").hidden`, true)
 	}
 }

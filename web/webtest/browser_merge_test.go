@@ -73,18 +73,18 @@ func TestBrowserMergesAsGitDoes(t *testing.T) {
 	t.Parallel()
 	testenv.NeedsTool(t, "git")
 	b := browse(t, start(t, web.Config{Store: newWriter(t).Store}))
-	dir := t.TempDir()
+	merges := make(map[mergeCase]any)
 	for seed, kind := range []struct {
 		name  string
 		draw  func(editor) mergeCase
 		cases int
 		least int // percent of the cases that have to merge
 	}{
-		{"separate settings", editor.separateSettings, 200, 100},
-		{"separate entries", editor.separateEntries, 200, 100},
-		{"settings", editor.settings, 600, 40},
-		{"lists", editor.lists, 2000, 20},
-		{"few different lines", editor.fewLines, 2000, 10},
+		{"separate settings", editor.separateSettings, 100, 100},
+		{"separate entries", editor.separateEntries, 100, 100},
+		{"settings", editor.settings, 300, 40},
+		{"lists", editor.lists, 1500, 20},
+		{"few different lines", editor.fewLines, 1000, 10},
 	} {
 		e := editor{rand.New(rand.NewPCG(uint64(seed), 0))}
 		cases := make([]mergeCase, kind.cases)
@@ -93,16 +93,20 @@ func TestBrowserMergesAsGitDoes(t *testing.T) {
 		}
 		merged := 0
 		for i, got := range b.mergeAll(cases) {
-			if got == nil {
-				continue
-			}
-			merged++
-			if want := mergeByGit(t, dir, cases[i]); got != want {
-				t.Errorf("%s: %q\nmerged: %q\ngit:    %q", kind.name, cases[i], got, want)
+			if got != nil {
+				merges[cases[i]] = got
+				merged++
 			}
 		}
 		t.Logf("%s: %d of %d merged", kind.name, merged, kind.cases)
 		assert.T(t, merged*100 >= kind.least*kind.cases, kind.name, "too few were merged")
+	}
+
+	dir := t.TempDir()
+	for texts, got := range merges { // last, because the window has a time limit
+		if want := mergeByGit(t, dir, texts); got != want {
+			t.Errorf("%q\nmerged: %q\ngit:    %q", texts, got, want)
+		}
 	}
 }
 

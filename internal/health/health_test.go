@@ -148,7 +148,9 @@ var situations = []struct {
 		"a recovery has lost durable changes; L has 10 to 99 files, and K has an unknown number of files"},
 	{3, func(f *Facts) { f.Status.Recovery.NewJournals = map[string]string{"K": "b:1"} },
 		"at risk new-journal: b:1 has returned with a new journal, so a data disk may not be mounted"},
-	{3, func(f *Facts) { f.Status.Timing = map[string]string{"a:1": "-fill 1s", "b:1": "-fill 2s", "c:1": "-fill 1s"} },
+	{3, func(f *Facts) {
+		f.Status.Timing = map[string]string{"a:1": "-fill 1s", "b:1": "-fill 2s", "c:1": "-fill 1s"}
+	},
 		"at risk timing: the members' timing differs, so reads can be stale after a recovery: " +
 			"a:1, c:1 have -fill 1s; b:1 has -fill 2s"},
 	{3, func(f *Facts) { f.Status.Recovery.RaiseAbove = 5 },

@@ -34,6 +34,12 @@ func discardedName(id string, rev int64) string {
 // DiscardedPattern returns the glob for the snapshots that SaveDiscarded has written to a folder.
 func DiscardedPattern(dir string) string { return filepath.Join(dir, discardedPrefix+"*-*.snap") }
 
+// DiscardedFolderPattern returns the glob for the folder in which SetAside has put the files of the
+// cluster with an id. It ends with a slash, so that a shell leaves out the snapshot.
+func DiscardedFolderPattern(dir, id string) string {
+	return filepath.Join(dir, strings.TrimSuffix(discardedName(id, 0), "0")) + "*/"
+}
+
 // SaveDiscarded saves the journal's newest tree in its folder, before the tree of another cluster
 // replaces it. It returns the path of that snapshot.
 func (j *Journal) SaveDiscarded() (path string, err error) {

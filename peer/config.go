@@ -108,6 +108,10 @@ type Config struct {
 	// in the status, until an operator confirms it.
 	BootstrapOnce bool
 
+	// Drill makes the node, or a command, talk only to nodes that have it too. So it can run on a copy
+	// of a member's disk, next to the real cluster. No forced quorum of a drill supersedes a cluster.
+	Drill bool
+
 	// AttachTimeout is how long the node tries the addresses in Attach while none answers.
 	AttachTimeout time.Duration
 
@@ -390,6 +394,7 @@ func (cfg *Config) newIdentity(addr string) *handshake.Identity {
 	return &handshake.Identity{
 		ID:      handshake.NewID(),
 		Cluster: cfg.Cluster,
+		Drill:   cfg.Drill,
 		Alpha:   cfg.Alpha,
 		Addr:    addr,
 		Release: cfg.Version,

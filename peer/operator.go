@@ -26,8 +26,9 @@ func Follow(ctx context.Context, cfg Config, cluster string, confirm func(plan s
 }
 
 // RaiseRevisions makes later revisions and fencing tokens higher than those of both sides of a split
-// brain that is settled. If they are not yet, the members recover their cluster, without a loss. The
-// arguments are as for Follow.
+// brain that is settled. If they are not yet, the members recover their cluster, without a loss.
+// Clients give up their locks if that takes about half a session lease. The arguments are as for
+// Follow.
 func RaiseRevisions(ctx context.Context, cfg Config, confirm func(plan string) (bool, error)) error {
 	op, err := cfg.newOperator(confirm)
 	if err != nil {
@@ -58,6 +59,13 @@ type Force struct {
 
 	// Declare, if not nil, asks for that declaration after a plan without it was confirmed.
 	Declare func() (bool, error)
+
+	// Backup is the folder of a backup, or a snapshot. The plan lists its writes that the survivors
+	// lack. It is an error if it cannot be read, or is of another cluster.
+	Backup string
+
+	// UsualBackup takes the place of an empty Backup. If it is missing or unusable, the plan says so.
+	UsualBackup string
 }
 
 // Run forces the quorum at the node with a configuration, and returns when that serves.
@@ -66,7 +74,7 @@ func (f Force) Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	op.Declare, op.Reverse = f.Declare, f.Reverse
+	op.Declare, op.Reverse, op.Backup, op.UsualBackup = f.Declare, f.Reverse, f.Backup, f.UsualBackup
 	return op.ForceQuorum(ctx, f.Supersede)
 }
 

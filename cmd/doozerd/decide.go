@@ -20,6 +20,9 @@ import (
 
 // This file has the commands by which an operator decides for the node that runs on this machine.
 
+// backupDataDir is where the package has a backup, and where the runbook puts a copy of one.
+const backupDataDir = "/var/lib/doozer-backup"
+
 // addDecisionFlags adds their flags.
 func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.Bool("force-quorum", false,
@@ -27,15 +30,21 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 			"reaches, the only members. Shows what may be lost, asks, and exits")
 	fs.BoolVar(&opt.supersede, "supersede", false,
 		"with -force-quorum: declare that the forced cluster supersedes the other members, which stop serving when "+
-			"they meet it. Also settles a split brain in favour of this node. Never use it in a drill on a copied disk")
+			"they meet it. Also settles a split brain in favour of this node.")
+	fs.StringVar(&opt.backup, "backup", "",
+		"with -force-quorum: list the writes that the survivors lack, from the backup or snapshot at this `path` "+
+			"(default: "+backupDataDir+", if it exists)")
+	fs.BoolVar(&opt.peer.Drill, "drill", false,
+		"for a node on a copied disk, and for commands to it: talk only to nodes that have this flag too, so that "+
+			"the real cluster is not affected")
 	fs.StringVar(&opt.reverse, "reverse", "",
 		"with -supersede, on a node that is superseded itself: the `id` of the cluster that has superseded it, and is to stop")
 	fs.StringVar(&opt.follow, "follow", "",
-		"after a split brain: make the running node with these settings join the cluster with this `id`. Asks, saves "+
-			"the node's own data as a snapshot, and exits")
+		"after a split brain: make the running node with these settings join the cluster with this `id`. Lists the "+
+			"writes that it gives up, asks, saves the node's own data as a snapshot, and exits")
 	fs.Bool("raise-revisions", false,
 		"after a split brain is settled: recover the running cluster, without a loss, above the revisions and fencing "+
-			"tokens of both sides. Asks, and exits")
+			"tokens of both sides. Asks, lengthens the session lease meanwhile, and exits")
 	fs.BoolVar(&opt.yes, "yes", false, "confirm -force-quorum, -follow or -raise-revisions")
 }
 
@@ -44,6 +53,12 @@ func (opt *options) validateDecision() error {
 	switch decides := opt.mode.decides(); {
 	case opt.supersede && opt.mode != modeForceQuorum:
 		return errors.New("-supersede needs -force-quorum")
+	case opt.supersede && opt.peer.Drill:
+		return errors.New("a drill supersedes no cluster: leave out -supersede")
+	case opt.peer.Drill && opt.names != "":
+		return errors.New(`-drill must not register with the real cluster's name service: give -b ""`)
+	case opt.backup != "" && opt.mode != modeForceQuorum:
+		return errors.New("-backup needs -force-quorum")
 	case opt.reverse != "" && !opt.supersede:
 		return errors.New("-reverse needs -force-quorum -supersede")
 	case !decides && opt.yes:
@@ -69,16 +84,20 @@ func refuseStoredDecisions(stored []settings.Setting) error {
 
 // supersedeQuestion is the question that -supersede answers.
 const supersedeQuestion = "If the lost members return, this cluster can supersede them: they stop serving, and keep their data.\n" +
-	"Answer y in a real outage, and n in a drill on a copied disk.\nSupersede the lost members?"
+	"Answer y in a real outage. On a copied disk, answer n, and use -drill next time.\nSupersede the lost members?"
 
 // decide runs -follow, -force-quorum or -raise-revisions.
-func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
+func decide(ctx context.Context, opt *options, stdout, stderr io.Writer) (err error) {
 	cfg := opt.peer
 	if cfg.Keys, err = opt.openKeys(); err != nil {
 		return err
 	}
 	confirm := func(plan string) (bool, error) {
-		if _, err := io.WriteString(stdout, plan); err != nil || opt.yes {
+		lines := strings.Split(plan, "\n") // they can have the paths of clients' files
+		for i, line := range lines {
+			lines[i] = cli.PrintableText(line)
+		}
+		if _, err := io.WriteString(stdout, strings.Join(lines, "\n")); err != nil || opt.yes {
 			return opt.yes, err
 		}
 		if !term.IsTerminal(int(os.Stdin.Fd())) {
@@ -88,7 +107,8 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 	}
 
 	if opt.mode == modeForceQuorum {
-		force := peer.Force{Confirm: confirm, Supersede: opt.supersede, Reverse: opt.reverse}
+		force := peer.Force{Confirm: confirm, Supersede: opt.supersede, Reverse: opt.reverse,
+			Backup: opt.backup, UsualBackup: backupDataDir}
 		if !opt.yes {
 			force.Declare = func() (bool, error) { return cli.Confirm(ctx, os.Stdin, stdout, supersedeQuestion) }
 		}
@@ -99,17 +119,10 @@ func decide(ctx context.Context, opt *options, stdout io.Writer) (err error) {
 		return err
 	}
 	if opt.mode == modeRaiseRevisions {
-		result := "Nothing was changed: the cluster has met no side with higher revisions.\n" +
-			"If a side was erased before they met, see doozer help doc/recover.md#raise-the-revisions"
-		err := peer.RaiseRevisions(ctx, cfg, func(plan string) (bool, error) {
-			result = "The cluster serves above the revisions of both sides."
-			return confirm(plan)
-		})
-		if err != nil {
+		if err := opt.raiseRevisions(ctx, cfg, confirm, console{stdout, stderr}); err != nil {
 			return fmt.Errorf("-raise-revisions: %w", err)
 		}
-		_, err = fmt.Fprintln(stdout, result)
-		return err
+		return nil
 	}
 	if err := peer.Follow(ctx, cfg, opt.follow, confirm); err != nil {
 		return fmt.Errorf("-follow: %w", err)
@@ -128,6 +141,9 @@ func commandFor(opt *options, typed map[string]bool) string {
 			continue
 		}
 		switch {
+		case name == "drill":
+			words = append(words, "-drill="+value)
+			continue
 		case name == "peers":
 			value = strings.Join(opt.peer.Attach, ",")
 		case settings.NodeRow(name).Has(settings.IsPath):

@@ -66,6 +66,7 @@ type options struct {
 	follow    string // only tell the running node to follow the cluster with this id
 	supersede bool   // a forced quorum supersedes the other members
 	reverse   string // although the cluster with this id has superseded the node's
+	backup    string // with which a forced quorum compares the survivors
 	yes       bool   // a command to the running node asks no question
 }
 

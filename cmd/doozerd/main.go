@@ -83,7 +83,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	if opt.mode.decides() {
-		if err := decide(ctx, opt, stdout); err != nil {
+		if err := decide(ctx, opt, stdout, stderr); err != nil {
 			return reportFailure(stderr, err, 1)
 		}
 		return 0
@@ -100,6 +100,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportCheck(stdout, stderr, checkStart(ctx, opt, log))
 	}
 
+	if opt.peer.Drill {
+		log.Warn("this is a drill: the node talks only to nodes with -drill")
+	}
 	if opt.file != "" {
 		opt.peer.Settings = newStoredSettings(args, opt, level).status
 	}

@@ -151,7 +151,7 @@ func openMachine(ctx context.Context, dir string, isBackup bool) (m *setup.Machi
 	} else {
 		m.Dir, m.DataDir = filepath.Dir(secrets.UnitFile), "/var/lib/doozer-journal"
 		if isBackup {
-			m.DataDir = "/var/lib/doozer-backup"
+			m.DataDir = backupDataDir
 		}
 		m.Group, err = packageGroup()
 	}

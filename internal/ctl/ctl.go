@@ -128,6 +128,9 @@ const (
 	// AllLocks is equal to Origin if the recovered tree has all locks in which clients believe.
 	AllLocks = Recovery + "/locks"
 
+	// UsualLease has the content of Lease while a command has made that longer: see package longlease.
+	UsualLease = Recovery + "/usual-lease"
+
 	// Saved is a directory. Saved/<journal> has the SavedReport of a journal.
 	Saved = Recovery + "/saved"
 

@@ -75,6 +75,8 @@ func NodeTopics() []Topic {
 			{Name: "force-quorum", Scope: CommandLine},
 			{Name: "supersede", Scope: CommandLine},
 			{Name: "reverse", Scope: CommandLine},
+			{Name: "backup", Scope: CommandLine, Traits: IsPath},
+			{Name: "drill", Scope: PerMachine, Traits: FindsNode},
 			{Name: "follow", Scope: CommandLine},
 			{Name: "raise-revisions", Scope: CommandLine},
 			{Name: "yes", Scope: CommandLine},

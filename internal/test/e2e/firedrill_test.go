@@ -186,6 +186,8 @@ func typeDrill(t *testing.T, y *typist) {
 			case strings.HasPrefix(line, "rm -r"), strings.HasPrefix(line, "mv "):
 				y.lines = append(y.lines,
 					"sh idle.sh "+strings.Join(regexp.MustCompile(`node\d/data`).FindAllString(line, -1), " "))
+			case strings.Contains(line, " -force-quorum "):
+				y.lines = append(y.lines, "until grep -q 'has data from which' drill.log; do sleep 0.1; done")
 			case line == "doozer-backup status -d backup":
 				y.lines = append(y.lines, "sh well.sh")
 			}
@@ -213,6 +215,7 @@ func typeDrill(t *testing.T, y *typist) {
 	for _, heading := range []string{"Drills", "Bad data", "One disk dies", "Two machines are lost"} {
 		note(drills.commands(t, heading))
 	}
+	note([]string{"wait $D", "doozer members", "doozer status 2>&1"})
 
 	// The runbook also restores the snapshot of a survivor. The backup has to follow that cluster.
 	restore := drills.commands(t, "All machines are lost")
@@ -252,7 +255,7 @@ func TestFireDrill(t *testing.T) {
 		}
 	}()
 
-	for n := 1; n <= 9; n++ { // after the start, a kill, three restarts and four losses of disks
+	for n := 1; n <= 9; n++ { // after the start, a kill, three restarts and four drills
 		members := after(t, shown, "doozer members", n)
 		assert.Equal(t, 3, strings.Count(members, "yes     yes"), n, members)
 	}
@@ -261,6 +264,10 @@ func TestFireDrill(t *testing.T) {
 		got := after(t, shown, "get /config/precious", n)
 		assert.T(t, strings.Contains(got, " 8\nprecious"), n, got)
 	}
+	forced := after(t, shown, " -force-quorum ", 1)
+	assert.T(t, strings.Contains(forced, "It has no write that the survivors lack") || strings.Contains(forced, "It is older"))
+	assert.T(t, strings.Contains(forced, "The cluster serves"))
+	assert.T(t, !strings.Contains(after(t, shown, "doozer status 2>&1", 1), "two clusters"))
 	assert.T(t, strings.Contains(after(t, shown, "undo -dry-run", 1), "+precious"))
 	assert.T(t, strings.Contains(after(t, shown, "wait-durable", 1), "/ctl/backup/a "))
 	assert.T(t, strings.Contains(after(t, shown, "verify -d backup", 1), " 0 damaged or missing"))

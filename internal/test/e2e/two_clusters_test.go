@@ -103,12 +103,22 @@ func TestForceQuorum(t *testing.T) {
 		return err
 	})
 	h.expectRun(t, 0, "", "doozer", "put", "/flush", "")
+	snapshot := filepath.Join(t.TempDir(), "night.snap")
+	h.expectRun(t, 0, "", "doozer-backup", "snapshot", "-o", snapshot)
 	h.cutPower(1, 2)
 
 	h.expectRun(t, 1, "it has to run", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	h.start(0)
 	h.procs[0].logged(t, "-force-quorum")
 	h.expectRun(t, 1, "Writes after that revision are lost", h.doozerdAt(0, "-force-quorum")...)
+	for backup, says := range map[string]string{
+		h.journal(1): " set /missed", snapshot: " set /missed", h.journal(0): "no write that the survivors lack",
+	} {
+		h.expectRun(t, 1, says, h.doozerdAt(0, "-force-quorum", "-backup", backup)...)
+	}
+	h.expectRun(t, 1, "cannot read the backup", h.doozerdAt(0, "-force-quorum", "-yes", "-backup", t.TempDir())...)
+	h.expectRun(t, 1, "no node of a drill answers", h.doozerdAt(0, "-force-quorum", "-yes", "-drill")...)
+	h.expectRun(t, 2, "a drill supersedes no cluster", h.doozerdAt(0, "-force-quorum", "-supersede", "-drill")...)
 	h.expectRun(t, 2, "needs -force-quorum", h.doozerdAt(0, "-supersede")...)
 	h.expectRun(t, 1, "will supersede the other members", h.doozerdAt(0, "-force-quorum", "-supersede")...)
 	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-yes")...)
@@ -119,16 +129,44 @@ func TestForceQuorum(t *testing.T) {
 	h.start(2)
 	for _, i := range []int{1, 2} {
 		h.awaitStatus(t, "Durable changes are missing")
+		h.procs[i].logged(t, " -follow ")
+		plan, _, _ := runs(t, h.env, "", "doozerd", h.doozerdAt(i, "-follow", id)[1:]...)
+		assert.T(t, strings.Contains(plan, fmt.Sprintf("gives up these writes:\n  %d ", rev)), plan)
 		h.expectRun(t, 0, "/missed", "doozer-backup", "show", h.followAsLogged(t, i))
 		joined(t, h.c, serving(t, h.procs[i]))
 		poll.Until(t, "the changes that it has given up can be listed", func() bool {
-			kept, _ := filepath.Glob(filepath.Join(h.journal(i), "discarded-*[0-9]")) // the pattern is valid
+			command := strings.Fields(regexp.MustCompile(`doozer-backup log .*`).FindString(plan))
+			kept, _ := filepath.Glob(strings.TrimSuffix(command[3], "/") + "[0-9]") // as a shell, without the snapshot
 			if len(kept) != 1 {
 				return false
 			}
-			out, _, _ := runs(t, nil, "", "doozer-backup", "log", "-d", kept[0], "-clients", "-from", fmt.Sprint(rev))
+			command[3] = kept[0]
+			out, _, _ := runs(t, nil, "", command[0], command[1:]...)
 			return strings.Contains(out, "/missed")
 		})
 	}
 	assert.Equal(t, id, h.clusterID(t))
+}
+
+// A quorum is forced by mistake, and that side is given up. Its revisions are the higher ones.
+func TestRaiseProtectsSessions(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	h := startHostsWithSecret(t, 3, "the secret of all nodes")
+	h.cutPower(0)
+	h.start(0, "-drill") // it cannot reach the others, as in a partition
+	h.procs[0].logged(t, "-drill=true")
+	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-drill", "-force-quorum", "-yes")...)
+	h.expectRun(t, 0, "", "doozer", "-a", h.addrs[1], "put", "/real", "")
+	h.cutPower(0)
+	h.start(0)
+	h.followAsLogged(t, 0)
+	h.awaitStatus(t, "-raise-revisions")
+
+	h.expectRun(t, 0, "", "doozer", "put", "/ctl/lease", "3s")
+	_, err := h.dial(1).NewSession(timed(t))
+	assert.Equal(t, nil, err)
+	h.expectRun(t, 0, "Waiting 3s, until all sessions have the longer lease.\nThe cluster serves above",
+		h.doozerdAt(1, "-raise-revisions", "-yes")...)
+	assert.Equal(t, "3s", getAfterOutage(t, dial(t, h.addrs[1]), "/ctl/lease"))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/longlease"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 )
@@ -96,15 +97,24 @@ func (c settled) outlastLease() {
 	c.expect(c.holder.State() == client.SessionAlive, "the holder's session is not alive")
 }
 
-// keepLock takes the runbook's steps for a large tree.
+// keepLock lengthens the lease as doozerd does.
 func (c settled) keepLock() {
 	c.startRivals()
-	_, err := c.write(ctl.Lease, "5m")
-	c.must(err)
-	c.doSteps(sleep(proto.DefaultLease))
+	var renewed time.Duration
+	c.must(c.ask(c.hosts['a'], func(ctx context.Context, admin *client.Client) (err error) {
+		renewed, err = longlease.Begin(ctx, admin)
+		return err
+	}))
+	c.doSteps(sleep(renewed))
 	c.raiseSlowly()
-	_, err = c.write(ctl.Lease, proto.DefaultLease.String())
-	c.must(err)
+	c.must(c.eventually(func() error {
+		return c.ask(c.hosts['a'], func(ctx context.Context, admin *client.Client) error {
+			_, err := longlease.End(ctx, admin)
+			return err
+		})
+	}))
+	_, rev := c.hosts['a'].tree.Load().View().Get(ctl.Lease)
+	c.expect(rev == client.Missing, "the lease stays long")
 	c.doSteps(sleep(2 * time.Minute))
 	c.must(c.held.Err())
 }

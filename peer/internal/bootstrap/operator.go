@@ -32,6 +32,9 @@ type Operator struct {
 	Declare func() (bool, error)
 
 	Reverse string // for ForceQuorum: see recovery.CheckReversal
+
+	// ForceQuorum compares the survivors with Backup, or else with UsualBackup if that can be read.
+	Backup, UsualBackup string
 }
 
 // ErrDeclined reports that the person has not confirmed a plan.
@@ -74,11 +77,15 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 		return fmt.Errorf("no node that answers serves the cluster %.40q: the log of this node has the present id", cluster)
 	}
 
+	givenUp, err := op.describeGivenUp(ctx, own.State, s.replies[i].State)
+	if err != nil {
+		return err
+	}
 	plan := fmt.Sprintf("The node at %s has %s.\nIt will give that up, and join the cluster %s of %s.\n"+
 		"Its journal saves the old tree first, as %s, and its changes in a folder next to that.\n",
 		own.Addr, describeState(own), s.replies[i].State.Cluster, s.replies[i].Addr,
 		journal.DiscardedPattern(op.Config.Recover))
-	if err := op.confirmPlan(s, plan, []recovery.Reply{own}); err != nil {
+	if err := op.confirmPlan(s, plan+givenUp, []recovery.Reply{own}); err != nil {
 		return err
 	}
 	s.own.Decision.Overrule = overrule
@@ -88,12 +95,15 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 // ForceQuorum makes the node and all survivors that it reaches continue without the other members.
 // With supersede, the person has made the declaration already. That can also settle a conflict.
 func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
+	if supersede && op.Me.Drill {
+		return errors.New("a drill supersedes no cluster: leave out -supersede")
+	}
 	s, err := op.surveyNodes(ctx)
 	if err != nil {
 		return err
 	}
 	for _, r := range s.replies {
-		if errors.Is(r.Problem, handshake.ErrRefused) {
+		if errors.Is(r.Problem, handshake.ErrRefused) && !op.Me.Drill {
 			return fmt.Errorf("a node runs, and cannot be asked: %w", r.Problem)
 		}
 	}
@@ -110,8 +120,12 @@ func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	if supersede && old >= 0 {
 		return fmt.Errorf("the node at %s is of a release without -supersede: upgrade it first", plan.Survivors[old].Addr)
 	}
-	err = op.confirmPlan(s, describeForce(plan, s.replies, supersede), plan.Survivors)
-	if err == nil && !supersede && old < 0 && op.Declare != nil {
+	backup, err := op.describeBackup(ctx, plan.From.State)
+	if err != nil {
+		return err
+	}
+	err = op.confirmPlan(s, describeForce(plan, s.replies, supersede, op.Me.Drill)+backup, plan.Survivors)
+	if err == nil && !supersede && old < 0 && op.Declare != nil && !op.Me.Drill {
 		supersede, err = op.Declare()
 	}
 	if err != nil {
@@ -135,8 +149,6 @@ func (op Operator) RaiseRevisions(ctx context.Context) error {
 
 	plan := fmt.Sprintf("The cluster %s is at revision %d, and the other side of a split brain has used %d.\n"+
 		"The members will recover it above that. Clients wait while they read their journals.\n"+
-		"If that takes about half a session lease, clients give up their locks and sessions.\n"+
-		"To prevent that with a large tree, see doozer help doc/recover.md#raise-the-revisions\n"+
 		"No write is lost. Files keep their revisions, and the holders of locks their tokens.\n",
 		s.own.State.Cluster, s.own.State.Rev, s.own.RaiseAbove)
 	if err := op.confirmPlan(s, plan, nodes); err != nil {
@@ -164,7 +176,7 @@ func describeState(r recovery.Reply) string {
 }
 
 // describeForce says what a forced quorum keeps, and what it may lose.
-func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede bool) string {
+func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede, drill bool) string {
 	var b strings.Builder
 	b.WriteString("These nodes will be the only members:\n")
 	for _, r := range p.Survivors {
@@ -173,6 +185,7 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede bo
 	fmt.Fprintf(&b, "They will continue from revision %d, which %s has.\n", p.From.State.Rev, p.From.Addr)
 	for _, r := range replies {
 		switch {
+		case r.Problem != nil && drill: // the real nodes
 		case r.Problem != nil:
 			fmt.Fprintf(&b, "No answer from %s\n", seedReply{Addr: r.Addr, Problem: r.Problem}.describeProblem())
 		case !r.MayFollow(p.From.State):
@@ -181,9 +194,13 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede bo
 	}
 	if len(p.Lost) > 0 {
 		fmt.Fprintf(&b, "These journals are given up: %s.\n", strings.Join(p.Lost, ", "))
-		b.WriteString("Writes after that revision are lost, even acknowledged ones. A backup may have them.\n")
+		b.WriteString("Writes after that revision are lost, even acknowledged ones.\n")
 	}
-	b.WriteString("If the other machines run or return out of reach of these nodes, two clusters can serve.\n")
+	if drill {
+		b.WriteString("This is a drill: it affects only nodes that run with -drill.\n")
+	} else {
+		b.WriteString("If the other machines run or return out of reach of these nodes, two clusters can serve.\n")
+	}
 	if supersede {
 		b.WriteString("This cluster will supersede the other members: they stop serving when they meet it, and keep their data.\n")
 	}
@@ -280,6 +297,9 @@ func (op Operator) surveyNodes(ctx context.Context) (*survey, error) {
 	own := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Journal == id })
 	if own < 0 {
 		why := cmp.Or(s.replies[0].Problem, errors.New("the journal is still being read, is damaged, or is a copy"))
+		if op.Me.Drill {
+			return nil, fmt.Errorf("no node of a drill answers with the journal in %s: start it with -drill: %w", cfg.Recover, why)
+		}
 		return nil, fmt.Errorf("no node answers with the journal in %s; it has to run, and this command needs its secret: %w",
 			cfg.Recover, why)
 	}

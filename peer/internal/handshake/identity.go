@@ -30,6 +30,7 @@ func ValidID(id string) bool {
 type Identity struct {
 	ID      string
 	Cluster string
+	Drill   bool // see nameInHello
 	Alpha   int64
 	Addr    string
 	Release string // the program's version
@@ -59,9 +60,18 @@ type Identity struct {
 // ReadsTakeSecret reports whether a client without a secret can read nothing here.
 func (me *Identity) ReadsTakeSecret() bool { return me.Secrets.Everybody() == access.Nothing }
 
+// nameInHello returns the name by which nodes accept each other. That of a drill has a space, which
+// no real name has. So real nodes of all releases refuse a drill before they learn anything about it.
+func (me *Identity) nameInHello() string {
+	if me.Drill {
+		return "drill of " + me.Cluster
+	}
+	return me.Cluster
+}
+
 // Hello returns the hello of this node.
 func (me *Identity) Hello() *proto.Hello {
-	h := &proto.Hello{Cluster: me.Cluster, Alpha: me.Alpha, Id: me.ID, Addr: me.Addr,
+	h := &proto.Hello{Cluster: me.nameInHello(), Alpha: me.Alpha, Id: me.ID, Addr: me.Addr,
 		Stage: me.Stage, Seeds: me.Seeds, Members: uint32(me.Members), ReadsTakeSecret: me.ReadsTakeSecret(),
 		Journal: me.Journal, Offers: me.Offers, Tree: me.recoverableCluster()}
 	me.versions().writeTo(h)
@@ -98,8 +108,8 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 	}
 	other := fmt.Sprintf("%.100q", h.Addr)
 	switch {
-	case h.Cluster != me.Cluster:
-		return fmt.Errorf("%s is of cluster %.40q, %q of %q", other, h.Cluster, me.Addr, me.Cluster)
+	case h.Cluster != me.nameInHello():
+		return fmt.Errorf("%s is of cluster %.40q, %q of %q", other, h.Cluster, me.Addr, me.nameInHello())
 	case h.Alpha != me.Alpha:
 		return fmt.Errorf("%s has alpha %d, %q has %d", other, h.Alpha, me.Addr, me.Alpha)
 	case !ValidID(h.Id):

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/longlease"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto/access"
+)
+
+// leaseTimeout limits the attempts to put the session lease back.
+const leaseTimeout = 30 * time.Second
+
+// sessionsPlan is the part of the plan about sessions.
+var sessionsPlan = fmt.Sprintf("Meanwhile the session lease is at least %v, so that clients keep their locks.\n"+
+	"That does not protect sessions with a lease of their own, such as those of etcd's clients.\n"+
+	"If this command is killed, repeat it: it then puts the lease back.\n", longlease.Lease)
+
+// raiseRevisions runs -raise-revisions. cfg is the node's configuration.
+func (opt *options) raiseRevisions(
+	ctx context.Context, cfg peer.Config, confirm func(plan string) (bool, error), out console,
+) error {
+	confirmed := false
+	err := peer.RaiseRevisions(ctx, cfg, func(plan string) (yes bool, err error) {
+		if confirmed, err = confirm(plan + sessionsPlan); !confirmed || err != nil {
+			return false, err
+		}
+		return true, opt.protectSessions(ctx, out)
+	})
+	if err != nil && !confirmed {
+		return err
+	}
+
+	ended, notEnded := opt.endLongLease(context.WithoutCancel(ctx))
+	if notEnded != nil {
+		out.warn(fmt.Sprintf("the session lease may still be %v; to put it back, repeat the command: %v",
+			longlease.Lease, notEnded))
+	}
+	result := "Nothing was changed: the cluster has met no side with higher revisions.\n" +
+		"If a side was erased before they met, see doozer help doc/recover.md#raise-the-revisions\n"
+	switch {
+	case err != nil:
+		return err
+	case confirmed:
+		result = "The cluster serves above the revisions of both sides.\n"
+	case ended:
+		result = "The cluster serves above the revisions of both sides, and has its usual session lease again.\n"
+	}
+	_, err = io.WriteString(out.out, result)
+	return err
+}
+
+// protectSessions lengthens the session lease, and waits until all clients count on it. A failure is
+// only a warning, because a storage may refuse all lock holders until the revisions are raised.
+func (opt *options) protectSessions(ctx context.Context, out console) error {
+	var renewed time.Duration
+	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
+		renewed, err = longlease.Begin(ctx, c)
+		return err
+	})
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		out.warn(fmt.Sprintf("clients may lose their locks: %v", err))
+	case renewed > 0:
+		fmt.Fprintf(out.out, "Waiting %v, until all sessions have the longer lease.\n", renewed)
+		wait.Sleep(ctx, renewed)
+	}
+	return context.Cause(ctx)
+}
+
+// endLongLease calls longlease.End. It tries again while the node cannot serve, as right after a raise.
+func (opt *options) endLongLease(ctx context.Context) (ended bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
+	defer cancel()
+	for {
+		err = opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
+			ended, err = longlease.End(ctx, c)
+			return err
+		})
+		if err == nil || errors.Is(err, client.ErrPermission) || !wait.Sleep(ctx, time.Second) {
+			return ended, err
+		}
+	}
+}
+
+// askOwnNode calls ask with an administrator's client of the node with these settings.
+func (opt *options) askOwnNode(ctx context.Context, ask func(context.Context, *client.Client) error) error {
+	login := client.Config{
+		Pinned: true, Secret: os.Getenv(access.RWVariable), OldSecret: os.Getenv(access.OldRWVariable),
+		TLS: client.Files{CA: opt.tls.CA},
+	}
+	if opt.peer.ClientKeys {
+		login.TLS.Cert, login.TLS.Key = opt.tls.Cert, opt.tls.Key
+	}
+	local := dialable(opt.peer.Addr) // a machine behind NAT may not reach its advertised address
+	return askCluster(ctx, login, []string{cmp.Or(opt.peer.Advertise, local), local}, ask)
+}

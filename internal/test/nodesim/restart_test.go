@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/journal"
 )
 
 // passed runs a scenario, and returns its log from the first start of a service by a step.
@@ -92,6 +94,36 @@ func TestMissedRecoveriesCopyNothing(t *testing.T) {
 	recovery := []step{mark.on(""), cutPower.on("ab"), start.on("ab"), expectServing.on("ab")}
 	expectNoCopy(t, passed(t, on(three, mark.on(""), cutPower.on("c")).then(recovery...).then(recovery...).
 		then(start.on("c"), expectWhole.on("")).then(restarted("c")...)))
+}
+
+// After a clean stop of all, the founder is out of reach until the next node has stood in. The node
+// whose cluster loses keeps its history, and so does its journal.
+func TestLoserOfRecoveryKeepsHistory(t *testing.T) {
+	for name, race := range map[string][]step{
+		"the first founder":  {isolate.on("a"), seconds(14)},
+		"the second founder": {pause.on("a"), seconds(3)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := on(layout{members: 3, idOrder: "abc", ledger: true}, mark.on(""), seconds(1), stop.on("abc"),
+				awaitEnd.on("abc"), start.on("abc"), awaitFounding.on("").by(5*time.Second)).then(race...).
+				then(heal.on("abc"), expectWhole.on(""), expectHistory.on("abc"))
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(firstDay))
+				r := &rivals{world: newWorld(s, 0), t: t}
+				defer r.closeAndCheck(t)
+				r.must(r.begin())
+				r.load.close()
+				r.doSteps(s.steps...)
+				for _, name := range "abc" {
+					r.must(r.hosts[name].withJournal(func(_ journal.Disk, a *journal.Archive) error {
+						_, err := a.At(r.marks[0].rev, nil)
+						return err
+					}))
+				}
+				r.expect(!strings.Contains(r.log.String(), "copies the whole tree"), "a node copies the whole tree")
+			})
+		})
+	}
 }
 
 // Once the last node has started, a recovery waits for no timer. The shortest pause between two

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -150,6 +151,33 @@ func (s *seeker) ownTree(ctx context.Context) *ownTree {
 		own.st = o.tree
 	}
 	return own
+}
+
+// undoLostFounding takes the tree back to the state that it continues, if it is of a recovered cluster
+// without a founding record, and no node in a round has that cluster. Two nodes can found one each.
+// The winner's history lacks the loser's revisions, so the loser would copy all files, and lose its
+// own history. Only the base of the request changes, and the offer stays as it is.
+func (own *ownTree) undoLostFounding(cfg *Config, round []seedReply) {
+	if own.st == nil {
+		return
+	}
+	c := lineage.Of(own.st.View())
+	if !c.Unrecorded || slices.ContainsFunc(round, func(w seedReply) bool { return w.Tree == c.ID }) {
+		return
+	}
+	r, err := own.st.Replay(cfg.Limits)
+	if err == nil {
+		err = r.GoBack(c.FromRev)
+	}
+	var before *store.Store
+	if err == nil {
+		before, err = r.Store(c.FromRev, c.FromRev)
+	}
+	if err != nil { // the history does not reach back
+		cfg.Log.Debug("cannot undo a founding that has failed", "err", err)
+		return
+	}
+	own.st = before
 }
 
 // prepareOwnTree reads the journal, unless the nodes at addrs have said in a round that their

@@ -422,7 +422,9 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 	s.setStage(proto.Stage_TAKING)
 	addrs := s.prepareOwnTree(ctx, next.AttachTo, round)
 	o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
-		return s.ownTree(ctx).attach(ctx, s.cfg, s.me.Load(), addrs)
+		own := s.ownTree(ctx)
+		own.undoLostFounding(s.cfg, round)
+		return own.attach(ctx, s.cfg, s.me.Load(), addrs)
 	})
 	if err != nil {
 		s.failing = cmp.Or(s.failing, time.Now())

@@ -35,7 +35,11 @@ const (
 // depends on whether they have asked for it. The request of a member with a high RTT would come too
 // late for the first write after a pause. So it gets news at once, unless it has a nearer majority.
 func (m *Machine) WaitsForNews(id ID, asked bool) bool {
-	if x := m.byID[id]; x != nil && x.HasHighRTT() {
+	switch x := m.byID[id]; {
+	case x == nil:
+	case x.IsLagging():
+		return false
+	case x.HasHighRTT():
 		return m.isNeededBy(x)
 	}
 	return asked

@@ -132,7 +132,8 @@
 //   - read.go, read_lease.go: linearizable reads, with a question or a read lease, and why they are
 //     correct
 //   - read_unapplied.go: reads that need not wait for the writes of other files
-//   - log.go, catchup.go: how nodes catch up
+//   - log.go, catchup.go, subscription.go, copying.go: how nodes catch up, by entries or a snapshot
+//   - lag.go, pacing.go: members that cannot keep up, and a quorum that needs one
 //   - machine.go: the exported methods
 //   - node.go, outbox.go, queue.go, info.go: what a machine stores about other nodes, messages to
 //     send, waiting proposals, and the report about its state

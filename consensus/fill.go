@@ -2,14 +2,14 @@ package consensus
 
 // The log is applied in order, so a silent member stops all writes until the others fill its slots.
 // A node suspects a member that was silent for too long, lost its connection, does not hear this
-// node, or is behind its window. Package detector has these states, and the times.
+// node, is lagging, or is behind its window. Package detector has these states, and the times.
 //
 //   - A stuck entry: the members fill it, and the slots of all suspects. They start one after the
 //     other, and back off at random, so that they do not block each other (TestScriptKillFarApart).
 //     A member without quorum starts no round, and none waits for it to do so.
 //   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest
 //     healthy member fills its slots up to half a window ahead. So a dead member costs one pause,
-//     and nothing after it (TestDeadMemberIsFilledAhead).
+//     and nothing after it (TestDeadMemberIsFilledAhead). So does a weak one: see lag.go.
 //   - A broken link: members relay what they learn to those that do not hear its source. So two
 //     members without a link between them delay no write: see relayValue.
 //   - A member that returns finds its next slots filled. The first REJECT names all of them, and it
@@ -26,11 +26,11 @@ type filling struct {
 	backsOffUntil int64 // the end of that delay
 }
 
-// fillAhead runs rounds on the slots of partitioned members before they are in use, so that writes
+// fillAhead runs rounds on the slots of partitioned and weak members before they are in use, so that writes
 // do not wait for them. It fills up to half a window above the highest use, and continues as use
 // advances. Only the lowest member that hears a majority does this.
 func (m *Machine) fillAhead() {
-	if !m.self.IsFiller() {
+	if !m.self.IsFiller() || m.self.IsLagging() {
 		return
 	}
 	to := min(m.highestInUse+m.cfg.Alpha/2, m.win.hi)
@@ -38,7 +38,7 @@ func (m *Machine) fillAhead() {
 		if x.filledIn != x.PartitionedAt() {
 			x.filledTo, x.filledIn = 0, x.PartitionedAt()
 		}
-		if !x.IsSurelyPartitioned() || x.filledTo >= to || x.filledTo > m.highestInUse+m.cfg.Alpha/4 {
+		if x.filledTo >= to || x.filledTo > m.highestInUse+m.cfg.Alpha/4 || !m.needsFilling(x) {
 			continue
 		}
 		from := max(x.filledTo+1, m.win.lo)
@@ -79,17 +79,23 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 // fillStalled fills the slots that are in use and have not been learned for longer than
 // fillTimeout: those of the owner that blocks the log, and those of suspect members. The timeouts
 // of the members differ, so that their rounds do not compete.
+//
+// The skips of an owner with a growing queue trickle in, and the log never stops for long. So the
+// delay of its answers counts too.
 func (m *Machine) fillStalled() {
 	if m.retirement.abstains || m.self.IsPartitioned() {
 		return // its rounds would only disturb those that can win
 	}
 	s := m.learnedIndex + 1
-	if s > m.highestInUse || !m.win.has(s) || m.now < m.filling.next || m.now-m.progressAt <= m.fillTimeout(s) {
+	if s > m.highestInUse || !m.win.has(s) || m.now < m.filling.next {
+		return
+	}
+	c, to := m.configs.at(s), min(m.highestInUse, m.win.hi)
+	owner := c.owner(s)
+	if max(m.now-m.progressAt, owner.QueueGrowth()) <= m.fillTimeout(s) {
 		return
 	}
 	m.filling.next = m.now + int64(m.cfg.Fill)
-	c, to := m.configs.at(s), min(m.highestInUse, m.win.hi)
-	owner := c.owner(s)
 	for _, x := range c.nodes {
 		if x == owner || x.IsSuspect() {
 			m.fillSlots(x, s, to)
@@ -126,7 +132,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 // isAppliedElsewhere reports whether a member that this node hears has applied s.
 func (m *Machine) isAppliedElsewhere(s int64) bool {
 	for _, x := range m.nodes {
-		if x.applied >= s && x != m.self && x.IsHeard() && m.isMember(x) {
+		if x.Applied() >= s && x != m.self && x.IsHeard() && m.isMember(x) {
 			return true
 		}
 	}
@@ -173,7 +179,7 @@ func (m *Machine) repeatUnanswered() {
 		if in.roundLost(in.coord.round, c) {
 			continue
 		}
-		if s > m.highestInUse && !c.owner(s).IsPartitioned() {
+		if s > m.highestInUse && !m.mayBeFilledAhead(c.owner(s)) {
 			continue // its owner is healthy again, and the slot is not in use
 		}
 		m.filling.active = true

@@ -14,6 +14,20 @@ func (m *Machine) isCutOff() bool {
 	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
 }
 
+// isStranded reports whether this node is a member that has neither a quorum nor a bridge.
+func (m *Machine) isStranded() bool {
+	return m.self.IsPartitioned() && !m.isFollower() && m.findBridge() == nil
+}
+
+// refuseForwardsIfCutOff refuses the waiting mutations of other nodes, which may know a better member.
+func (m *Machine) refuseForwardsIfCutOff() {
+	for _, x := range m.nodes {
+		if x.openForwards > 0 && m.isCutOff() {
+			m.refuseQueued(x)
+		}
+	}
+}
+
 // findBridge returns the fittest member that hears this node and a majority, if this node needs
 // one. Otherwise it returns nil.
 func (m *Machine) findBridge() (best *node) {

@@ -91,10 +91,10 @@ func (m *Machine) joinBeatOf(x *node) {
 // highest seqn in use. It answers a request for a read lease, and repeats this node's skips if x is
 // stuck.
 func (m *Machine) onBeat(x *node, msg *Message) {
-	if stalled := msg.Lo == x.applied && msg.Lo < m.highestInUse; stalled && x.told > msg.Lo+1 {
+	if stalled := msg.Lo == x.Applied() && msg.Lo < m.highestInUse; stalled && x.told > msg.Lo+1 {
 		x.told = msg.Lo + 1 // it may have missed the skips
 	}
-	x.applied = msg.Lo
+	x.NoteApplied(msg.Lo)
 	paces := detector.Paces{Low: msg.VRound, High: msg.Round}
 	troubles := detector.DecodeTroubles(msg.Value)
 	x.SetReport(detector.Report{Hears: msg.IDs, Paces: paces, OutsideWindow: msg.Flag, Troubles: troubles})
@@ -148,7 +148,8 @@ func (m *Machine) sendDueBeats() {
 		m.beats.shift = m.rand.Int64N(m.detector.BusyBeatInterval()/2) - m.detector.BusyBeatInterval()/4
 	}
 
-	m.detector.Judge(detector.Load{Writing: m.writesMuch(), QuietBeats: m.quietBeats})
+	m.self.NoteApplied(m.applied)
+	m.detector.Judge(detector.Load{Writing: m.writesMuch(), QuietBeats: m.quietBeats, Newest: m.newestApplied()})
 	m.distance.judgeWriters()
 	m.reviewForwardTarget()
 	m.chooseRelays()

@@ -14,6 +14,7 @@ type Info struct {
 	Contradictions int64        // received values that differ from the learned ones: must be 0
 	SlowNetwork    bool         // even the nearest quorum answers late, so the timeouts are longer
 	Forwarded      int64        // mutations that this node forwarded as a slow or remote member
+	Lag            int64        // for how long this node has lacked an entry that another one has applied
 	Strained       bool         // a member is sick, or has been slower than the others for seconds, as under a full load
 }
 
@@ -27,6 +28,8 @@ type MemberInfo struct {
 	Late    bool  // at least one member finds it repeatedly late
 	Answer  int64 // how long it usually takes to answer; 0: unknown
 	Applied int64 // from its latest heartbeat
+	Lag     int64 // for how long it has lacked an entry that this node has; for this node: that another one has
+	Behind  bool  // it cannot keep up, and has been lagging for seconds
 }
 
 // Info returns a copy of the present state.
@@ -36,12 +39,13 @@ func (m *Machine) Info() Info {
 		Now: m.now, Applied: m.applied, Use: m.highestInUse,
 		Member: c.self >= 0, Writable: !m.isFollower(),
 		Quorum: quorum(c), Contradictions: m.contradictions, SlowNetwork: m.detector.IsNetworkSlow(),
-		Forwarded: m.forwards.asDelayer,
+		Forwarded: m.forwards.asDelayer, Lag: m.self.Lag(),
 	}
 
 	for _, x := range c.nodes {
 		mi := MemberInfo{ID: x.id, Heard: x.HeardAt(), Links: x.CountLinks(), Suspect: x.IsSuspect(),
-			Slow: x.IsSick(), Late: x.HasComplaints(), Answer: x.RTT().Usual, Applied: x.applied}
+			Slow: x.IsSick(), Late: x.HasComplaints(), Answer: x.RTT().Usual, Applied: x.Applied(),
+			Lag: x.Lag(), Behind: x.StaysBehind()}
 		if x == m.self {
 			mi.Heard, mi.Applied = m.now, m.applied
 		}
@@ -53,7 +57,7 @@ func (m *Machine) Info() Info {
 		if x == m.self || !x.IsLinked() || !x.vouched || m.isMember(x) {
 			continue
 		}
-		f := MemberInfo{ID: x.id, Heard: x.HeardAt(), Suspect: x.IsSuspect(), Applied: x.applied}
+		f := MemberInfo{ID: x.id, Heard: x.HeardAt(), Suspect: x.IsSuspect(), Applied: x.Applied(), Lag: x.Lag()}
 		for _, y := range c.nodes {
 			if x.Hears(y.Peer) {
 				f.Links++
@@ -84,4 +88,10 @@ func (m *Machine) Hearing() map[ID][]ID {
 		}
 	}
 	return hears
+}
+
+// IsWeak reports whether the node id is sick, or stays behind.
+func (m *Machine) IsWeak(id ID) bool {
+	x := m.byID[id]
+	return x != nil && (x.IsSick() || x.StaysBehind())
 }

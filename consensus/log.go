@@ -11,26 +11,45 @@ type appliedLog struct {
 	head     int // the entries are at [head, next), counted from the first one of chunks[0]
 	next     int
 	bytes    int64
+	added    int64 // the bytes of all entries so far
 	maxBytes int64
 	maxSeqns int64
 }
 
 const appliedChunkSize = 512
 
-type appliedChunk [appliedChunkSize]Entry
+type appliedChunk struct {
+	entries [appliedChunkSize]Entry
+	offsets [appliedChunkSize]int64 // the bytes that were added before each
+}
 
 // entryBytes is the memory of an entry, without its value.
 const entryBytes = 32
 
-func (k *appliedLog) at(i int) *Entry { return &k.chunks[i/appliedChunkSize][i%appliedChunkSize] }
+func (k *appliedLog) at(i int) *Entry {
+	return &k.chunks[i/appliedChunkSize].entries[i%appliedChunkSize]
+}
+
+// bytesIn returns the bytes of the stored mutations in [lo, hi).
+func (k *appliedLog) bytesIn(lo, hi int64) int64 { return k.offsetOf(hi) - k.offsetOf(lo) }
+
+func (k *appliedLog) offsetOf(s int64) int64 {
+	if i := k.firstFrom(s); i < k.next {
+		return k.chunks[i/appliedChunkSize].offsets[i%appliedChunkSize]
+	}
+	return k.added
+}
 
 func (k *appliedLog) add(e Entry) {
 	if k.next == len(k.chunks)*appliedChunkSize {
 		k.chunks = append(k.chunks, new(appliedChunk))
 	}
 	*k.at(k.next) = e
+	k.chunks[k.next/appliedChunkSize].offsets[k.next%appliedChunkSize] = k.added
 	k.next++
-	k.bytes += int64(len(e.Value)) + entryBytes
+	size := int64(len(e.Value)) + entryBytes
+	k.bytes += size
+	k.added += size
 }
 
 // trim drops the oldest entries until the log is within its limits.

@@ -141,6 +141,7 @@ type Machine struct {
 	chosen      []int64 // seqns that were chosen in a round of this node, and not announced
 
 	proposals proposals
+	pacing    pacing
 	forwards  forwards
 	reading   reading
 	leases    leases
@@ -148,6 +149,7 @@ type Machine struct {
 	beats     beats
 	filling   filling
 	catchUp   catchUp
+	copying   copying
 	future    futureMessages
 
 	retirement retirement
@@ -174,6 +176,7 @@ func New(cfg Config, st State) (*Machine, error) {
 		rand:     rand.New(rand.NewPCG(cfg.Seed, cfg.Seed^0x9e3779b97f4a7c15)),
 		byID:     make(map[ID]*node),
 		detector: detector.New(detector.Config{Self: cfg.Self, Fill: cfg.Fill, PreferReads: cfg.PreferReads}),
+		pacing:   pacing{limit: cfg.MaxInflight},
 		forwards: forwards{open: make(map[int64]*proposal)},
 		log:      appliedLog{maxBytes: cfg.LogBytes, maxSeqns: cfg.LogSeqns},
 		win:      newWindow(st.Applied, cfg.Alpha),
@@ -329,7 +332,7 @@ func (m *Machine) lastToApply() int64 {
 	use := m.highestInUse
 	for i := 0; use < m.learnedIndex && i < len(m.nodes); i++ {
 		if x := m.nodes[i]; m.trustsValuesOf(x) {
-			use = max(use, x.applied)
+			use = max(use, x.Applied())
 		}
 	}
 	return min(m.learnedIndex, use)
@@ -436,6 +439,7 @@ func (m *Machine) Restore(now int64, st State) error {
 
 	m.startAt(st)
 	m.out.Snapshot = ""
+	m.copying.noteCopy(m.now)
 	m.handleFutureMessages()
 	m.answerAwaited()
 	m.answerReads()

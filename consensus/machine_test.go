@@ -311,10 +311,11 @@ func TestNoMajority(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	c.kill("b")
 	c.kill("c")
+	c.pass(DefaultFill) // its read lease ends
 	c.propose("a", 1)
 	c.ms["a"].Read(c.now, 2)
 	c.pass(5100 * time.Millisecond)
-	c.mustEnd("a", 1, Unknown)
+	c.mustEnd("a", 1, Readonly)
 	c.mustEnd("a", 2, NoQuorum)
 }
 

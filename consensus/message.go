@@ -46,7 +46,8 @@ const (
 	// on. It is repeated as long as they are needed. Lo.
 	Follow
 	// Behind says that the sender no longer stores the seqns up to Lo, so that the
-	// receiver needs a snapshot. Lo.
+	// receiver needs a snapshot. Lo; Num: the bytes that the sender has applied lately, or 0
+	// from released nodes.
 	Behind
 	// Beat is the heartbeat. Lo: applied; Hi: the highest use that the sender knows;
 	// IDs: the members that it hears; Flag: Hi is beyond its window; Num: the time of

@@ -21,7 +21,7 @@ type node struct {
 
 	learnsByVote bool // see LearnsByVote
 
-	applied int64 // by its last heartbeat
+	nominatedAt int64 // when its last mutation in round 1 arrived
 
 	filledTo int64 // this node filled its slots ahead of use up to there,
 	filledIn int64 // in the partition that began then

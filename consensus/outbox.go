@@ -11,6 +11,13 @@ const mergeBack = 8
 // send queues msg for x. If msg continues the range of a waiting message, the two are merged, so a
 // batch of votes is sent as one range. The order of messages has no meaning.
 func (m *Machine) send(x *node, msg Message) {
+	if !x.isWithheld(msg.Kind) {
+		m.sendRequested(x, msg)
+	}
+}
+
+// sendRequested is send for a message that x gets even while it is lagging.
+func (m *Machine) sendRequested(x *node, msg Message) {
 	if x.IsLinked() && x != m.self {
 		m.queueMessage(x, msg)
 		x.urgent = true
@@ -20,7 +27,7 @@ func (m *Machine) send(x *node, msg Message) {
 // sendLater queues msg for x, which will hardly need it. It leaves with the next message that send
 // queues, at the latest with the next heartbeat.
 func (m *Machine) sendLater(x *node, msg Message) {
-	if x.IsLinked() && x != m.self {
+	if x.IsLinked() && x != m.self && !x.isWithheld(msg.Kind) {
 		m.queueMessage(x, msg)
 	}
 }

@@ -139,7 +139,7 @@ func (m *Machine) tellSkips() {
 		m.self.toldAll = m.next
 	}
 	for _, x := range m.nodes {
-		if x.wantSkip {
+		if x.wantSkip && !x.IsLagging() {
 			x.wantSkip = false
 			m.tellSkipsTo(x)
 		}
@@ -178,7 +178,7 @@ func (m *Machine) sendsToAll(c *config) bool {
 // progress repeats them, so the whole backlog of a returning member would overload all nodes
 // (TestReturningMemberGetsNoDistantNops).
 func (m *Machine) tellSkipsTo(x *node) {
-	from, to := max(x.told, x.applied+1, m.log.floor+1), min(m.win.lo, m.next, x.applied+1+m.cfg.Alpha)
+	from, to := max(x.told, x.Applied()+1, m.log.floor+1), min(m.win.lo, m.next, x.Applied()+1+m.cfg.Alpha)
 	if m.mayHaveOwned(from, to) {
 		for i := m.log.firstFrom(from); i < m.log.next; i++ {
 			e := m.log.at(i)
@@ -260,7 +260,10 @@ func (m *Machine) noteUse(s int64, src *node) {
 	m.highestInUse = s
 	if src != m.self && m.detector.HasBrokenLink() {
 		for _, y := range m.nodes {
-			y.wantBeat = y.wantBeat || y != src && y.IsLinked() && !y.Hears(src.Peer)
+			missesSender := y != src && y.IsLinked() && !y.Hears(src.Peer)
+			if missesSender && !y.IsLagging() {
+				y.wantBeat = true
+			}
 		}
 	}
 }

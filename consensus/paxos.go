@@ -188,7 +188,7 @@ func (m *Machine) onInvite(x *node, msg *Message) {
 		switch c := m.configs.at(s); {
 		case m.win.isLearned(s):
 			m.send(x, Message{Kind: Value, Lo: s, Hi: s + 1, Value: in.value})
-		case c.self < 0, s > m.highestInUse && !c.owner(s).IsPartitioned():
+		case c.self < 0, s > m.highestInUse && !m.mayBeFilledAhead(c.owner(s)):
 			// This node is no member, or x fills the slots of a healthy member ahead of use.
 		case in.voted() == msg.Round:
 			m.sendVote(x, s, in, c) // x asks for the present read lease holders
@@ -238,6 +238,9 @@ func (m *Machine) onNominate(x *node, msg *Message) {
 	m.answerApplied(x, msg)
 	if len(msg.Value) > 0 {
 		x.wantSkip = true
+		if msg.Round == 1 {
+			x.nominatedAt = m.now
+		}
 	}
 
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, x) {
@@ -364,12 +367,12 @@ const maxAnswers = 16
 // answerApplied sends x the values at the applied seqns that msg names. A node neither promises nor
 // votes there.
 func (m *Machine) answerApplied(x *node, msg *Message) {
-	if msg.Lo > m.applied {
+	if msg.Lo > m.applied || x.IsLagging() {
 		return
 	}
 	if msg.Lo <= m.log.floor {
-		m.send(x, Message{Kind: Behind, Lo: m.log.floor})
+		m.sendBehind(x)
 		return
 	}
-	m.tellApplied(x, msg.Lo, min(msg.Hi, m.applied+1), maxAnswers)
+	m.tellApplied(x, msg.Lo, min(msg.Hi, m.applied+1), maxAnswers, maxAhead)
 }

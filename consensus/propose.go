@@ -18,12 +18,13 @@ type proposal struct {
 	from *node
 	num  int64
 
-	s      int64 // the slot at which it was nominated, or 0
-	via    *node // the node to which it was forwarded, under viaNum, or nil
-	viaNum int64
-	sentAt int64 // when it was forwarded
-	at     int64 // where via applied it, with the result code, before this node did; or 0
-	code   int32
+	s        int64 // the slot at which it was nominated, or 0
+	via      *node // the node to which it was forwarded, under viaNum, or nil
+	viaNum   int64
+	sentAt   int64 // when it was forwarded or nominated
+	inflight int64 // proposals.inflight after its nomination
+	at       int64 // where via applied it, with the result code, before this node did; or 0
+	code     int32
 }
 
 // proposals is the part of a Machine with the open proposals of this node's clients, and of the
@@ -56,7 +57,20 @@ func (m *Machine) queueProposal(since int64, p *proposal) {
 
 // nominateQueued nominates or forwards the waiting proposals, within the window and the limit of
 // bytes in flight.
+//
+// Without a quorum that can vote, or a bridge, they wait. So their outcome is known if the quorum
+// does not return in time.
 func (m *Machine) nominateQueued() {
+	switch {
+	case m.proposals.queue.len() == 0:
+	case m.isStranded():
+		m.refuseForwardsIfCutOff()
+		return
+	case m.awaitsLaggingMember():
+		m.beginPacing()
+		return
+	}
+
 	for m.proposals.queue.len() > 0 {
 		p := m.proposals.queue.front()
 		if p.ended {
@@ -80,23 +94,18 @@ func (m *Machine) nominateQueued() {
 			continue
 		}
 
-		s := m.nextSlot()
-		if s == 0 || m.proposals.inflight > 0 && m.proposals.inflight+int64(len(p.value)) > m.cfg.MaxInflight {
-			return
+		if m.isTooLate(p) {
+			m.abandonProposal(p)
+			continue
 		}
-		if m.leapsInVain(s) {
+		s := m.nextSlot()
+		if s == 0 || !m.hasRoomFor(p) {
 			return
 		}
 		m.proposals.queue.pop()
 		m.nominateAt(s, p)
 	}
 	m.forwards.waitsSince = 0
-}
-
-// leapsInVain reports whether this node is partitioned, and its slot s lies beyond those that others
-// have filled. Each mutation there would use up half a window, faster than a slow member can follow.
-func (m *Machine) leapsInVain(s int64) bool {
-	return m.self.IsPartitioned() && s > m.highestInUse+m.cfg.Alpha/4
 }
 
 // nominateAt nominates p at s, the next slot of this node.
@@ -108,6 +117,7 @@ func (m *Machine) nominateAt(s int64, p *proposal) {
 	m.next, m.lastNominated, m.votedSince = s+1, s, 0
 	m.wroteAt = [2]int64{m.wroteAt[1], m.now}
 	m.proposals.inflight += int64(len(p.value))
+	p.sentAt, p.inflight = m.now, m.proposals.inflight
 	m.filling.coordinated = max(m.filling.coordinated, s)
 	m.sawMutation(s)
 	m.noteUse(s, m.self)
@@ -129,6 +139,7 @@ func (m *Machine) settleProposal(in *instance) {
 	p := in.prop
 	m.proposals.inflight -= int64(len(p.value))
 	if in.value != nil {
+		m.adjustPacing(p)
 		return // it is answered when it is applied
 	}
 	in.prop, p.s = nil, 0

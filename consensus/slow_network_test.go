@@ -52,8 +52,7 @@ func TestMemberWithoutQuorumOpensNoRound(t *testing.T) {
 		assert.T(t, from != "a" || msg.Kind != Invite, *msg)
 		return to == "a"
 	}
-	c.pass(time.Second)
-	c.propose("a", 1)
+	c.propose("a", 1) // before a has noticed
 	c.propose("a", 2)
 	c.pass(10 * time.Second)
 	c.mustEnd("a", 2, Unknown)
@@ -99,16 +98,20 @@ func TestSlowNetworkRepeatsNoStream(t *testing.T) {
 	c.propose("a", 1)
 	slowly := c.congestion(1)
 	c.passApart(2*time.Second, slowly, func() {})
-	m, sent := c.ms["a"], 0
+	m, sent := c.ms["a"], map[ID]int{}
+	follower := m.nodeByID("f") // it answers no heartbeats
 	c.passApart(time.Second/2, slowly, func() {
-		if c.now/ms%100 == 0 {
-			m.onFollow(m.byID["b"], &Message{Kind: Follow, Lo: 1})
-		}
-		if m.byID["b"].sub.pos == 1 {
-			sent++
+		for _, x := range []*node{m.byID["b"], follower} {
+			if c.now/ms%100 == 0 {
+				m.onFollow(x, &Message{Kind: Follow, Lo: 1})
+			}
+			if x.sub.pos == 1 {
+				sent[x.id]++
+				x.sub.pos, x.sub.moved = m.applied+1, c.now
+			}
 		}
 	})
-	assert.Equal(t, 1, sent)
+	assert.Equal(t, map[ID]int{"b": 1, "f": 1}, sent)
 }
 
 // The last that a has from c is that c hears b. Only b knows that this is no longer so.

@@ -17,7 +17,8 @@
 //   - checker.go, ballot.go: the log, and what the messages say about it; model.go: the tree;
 //     order.go, linear.go: the history of the clients; settle.go: progress without faults
 //   - lasting.go: faults that never end, and progress next to them
-//   - hardware.go: clusters without faults, on modelled machines, for tests of speed
+//   - hardware.go: clusters without faults, on modelled machines, for tests of speed; weak.go: such
+//     clusters with members that cannot keep up
 //   - sim.go: runs schedules; trace.go: makes them readable
 //
 // The checks do not depend on the internals of the machine. They use its messages, the entries that

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -33,7 +34,8 @@ type Work struct {
 const setBits = 64
 
 // NewMeasured starts a cluster on hw. Node 0 is the first member, and the followers come after the
-// members. Of the parameters, Seed, Members, Extra, Fill, ReadLease and PreferReads count.
+// members. Of the parameters, Seed, Members, Extra, Fill, ReadLease, PreferReads, Alpha and LogBytes
+// count.
 func NewMeasured(p Params, hw Hardware) (*Cluster, error) {
 	if p.Members < 1 || p.Members > consensus.MaxMembers || p.Extra < 0 {
 		return nil, fmt.Errorf("sim: a cluster has 1 to %d members, and 0 or more followers", consensus.MaxMembers)
@@ -45,7 +47,8 @@ func NewMeasured(p Params, hw Hardware) (*Cluster, error) {
 		Fill:        p.Fill,
 		ReadLease:   p.ReadLease,
 		PreferReads: p.PreferReads,
-		Alpha:       consensus.DefaultAlpha,
+		Alpha:       cmp.Or(p.Alpha, consensus.DefaultAlpha),
+		LogBytes:    p.LogBytes,
 		Changes:     1000,
 		DelayHi:     10 * ms,
 		TickHi:      ms,

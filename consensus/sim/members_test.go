@@ -142,7 +142,7 @@ func TestScriptLoneSurvivor(t *testing.T) {
 	c.await(t, "answers", func() bool { return read.end != 0 && write.end != 0 })
 	assert.T(t, c.now-begun <= p.Timeout+2*p.TickHi)
 	assert.Equal(t, consensus.NoQuorum, read.status)
-	assert.Equal(t, consensus.Unknown, write.status)
+	assert.Equal(t, consensus.Readonly, write.status)
 
 	for _, undo := range undos {
 		undo()

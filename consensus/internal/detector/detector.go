@@ -36,6 +36,9 @@ type Detector struct {
 	lateSyncs   int64 // the late time of this node's journal
 	periodBegun int64 // the present period of each lateTime
 
+	ownLog    progress // what this node has applied
+	newestLog progress // what any node is known to have applied
+
 	self   *Peer
 	peers  []*Peer  // with self, in the order in which they became known
 	groups []*Group // the first one is in force
@@ -51,7 +54,7 @@ type Detector struct {
 	// Computed by Judge.
 	network  network
 	steadyAt int64 // when there was last no doubt
-	farthest int64 // the highest base RTT to a member that this node hears
+	farthest int64 // see FarthestRTT
 	nearest  RTT   // of the last member that this node needs for a quorum
 	distant  bool
 	nearAt   int64 // when the nearest quorum was last near; 0: never
@@ -72,8 +75,10 @@ type Peer struct {
 	gaps       peak  // between its messages
 	answeredTo int64 // when this node sent the last heartbeat that it answered, or the link began
 	trips      roundTrips
+	distance   int64  // its base RTT up to maxBaseRTT, which does not rise while it is slow: that is a queue
 	rating     rating // by this node's measurements
 
+	lag       lag
 	late      lateTime
 	lateSyncs int64 // the highest Report.LateSyncs so far
 	complaint complaint
@@ -168,7 +173,7 @@ func (p *Peer) NoteJoined() { p.since = p.d.now }
 
 // SetLinked says that a connection to p has begun or ended.
 func (p *Peer) SetLinked(linked bool) {
-	p.linked, p.spoke = linked, false
+	p.linked, p.spoke, p.lag.since = linked, false, 0
 	if linked {
 		p.heardAt, p.answeredTo, p.silent = p.d.now, p.d.now, false
 	}

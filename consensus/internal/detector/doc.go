@@ -13,8 +13,11 @@
 //	             silence limit                            forwarded to it, but see IsHeldUp
 //	deaf         its heartbeats do not list this node     after 1.5 s, no writes are forwarded to
 //	                                                      x, and timeouts do not follow it
-//	suspect      it is silent, deaf, or behind its        a stuck log fills all its used slots; x
-//	             window                                   gets no read lease
+//	lagging      its lag, or its oldest unanswered        x gets only the entries that it requests;
+//	             heartbeat, exceeded 2.2 s plus twice     its slots are filled ahead of use; after
+//	             the quorum's RTT; until it catches up    2.2 s more, this node complains about x
+//	suspect      it is silent, deaf, lagging, or behind   a stuck log fills all its used slots; x
+//	             its window                               gets no read lease
 //	partitioned  it has two-way links with less than a    its slots are filled ahead of use; x
 //	             quorum                                   fills none, and is the last choice for
 //	                                                      forwarded writes
@@ -55,14 +58,16 @@
 //	if it is suspect, and others  fill; while its link lasts, also the    fill
 //	do not relay its entries      doubt, and a base RTT above 9 ms
 //
-// The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill. Read
-// leases follow none of these waits, because a recovery has to know their limit.
+// The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill, unless
+// that member is lagging or sick, or it has risen while the member was slow. Read leases follow none
+// of these waits, because a recovery has to know their limit.
 //
 // # Files
 //
 //   - detector.go, report.go: the inputs, and what heartbeats report
 //   - liveness.go: silent, suspect and partitioned members
 //   - round_trips.go, pace.go: the measurements, and far and slow members
+//   - lag.go, progress.go: how far nodes are behind, in time
 //   - sickness.go: late time, complaints and sick members
 //   - network.go, timeouts.go: the delays of the most prompt quorum, and how long to wait
 package detector

@@ -38,9 +38,10 @@ func (p *Peer) isDeaf() bool { return !p.Hears(p.d.self) && p.d.self.isMember() 
 // IsSurelyDeaf reports whether p does not hear this node, and a slow network does not explain that.
 func (p *Peer) IsSurelyDeaf() bool { return p.isDeaf() && p.unansweredFor() > maxDelay }
 
-// IsSuspect reports whether p is considered failed: it is silent, deaf, or behind its window.
+// IsSuspect reports whether p is considered failed: it is silent, deaf, lagging, or behind its
+// window.
 func (p *Peer) IsSuspect() bool {
-	return p != p.d.self && (!p.IsHeard() || p.isDeaf() || p.report.OutsideWindow)
+	return p != p.d.self && (!p.IsHeard() || p.isDeaf() || p.IsLagging() || p.report.OutsideWindow)
 }
 
 // CountLinks counts the members in force that have a two-way link to p, and p itself.

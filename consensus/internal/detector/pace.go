@@ -79,8 +79,9 @@ func (d *Detector) IsRemote() bool { return d.distant && d.self.outlying && !d.p
 
 // Load describes the recent writes.
 type Load struct {
-	Writing    bool // this node writes more than the pulse of an idle one
-	QuietBeats int  // heartbeats in a row with far fewer writes than there were lately
+	Writing    bool  // this node writes more than the pulse of an idle one
+	QuietBeats int   // heartbeats in a row with far fewer writes than there were lately
+	Newest     int64 // the highest seqn that a node has applied
 }
 
 // paceMargin is how much later an answer may come, as a part of the fill time: 2 ms of 70.
@@ -90,6 +91,7 @@ const paceMargin = 32
 // time before it sends its heartbeats.
 func (d *Detector) Judge(load Load) {
 	d.measureNetwork()
+	d.judgeLags(load.Newest)
 	measured := d.judgeDistances()
 	for _, p := range d.peers {
 		if p != d.self {

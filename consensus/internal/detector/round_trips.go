@@ -59,7 +59,7 @@ func (d *Detector) isHighRTT(base int64) bool { return base > min(d.fill, int64(
 // QuorumRTT returns the RTT of the last member that this node needs for a quorum, or zero.
 func (d *Detector) QuorumRTT() RTT { return d.nearest }
 
-// FarthestRTT returns the highest base RTT to a member that this node hears, up to maxBaseRTT.
+// FarthestRTT returns the highest distance of a member that this node hears, and waits for.
 func (d *Detector) FarthestRTT() int64 { return d.farthest }
 
 // IsDistant reports whether this node's nearest quorum is in another region.
@@ -84,8 +84,11 @@ func (d *Detector) judgeDistances() (measured bool) {
 
 	d.farthest = 0
 	for _, p := range d.peers {
-		if p.isMember() && p.IsHeard() {
-			d.farthest = max(d.farthest, p.cappedBaseRTT())
+		if p.rating.pace < Slow || p.cappedBaseRTT() < p.distance {
+			p.distance = p.cappedBaseRTT()
+		}
+		if p.isMember() && p.IsHeard() && !p.IsLagging() && !p.sick {
+			d.farthest = max(d.farthest, p.distance)
 		}
 	}
 	return measured

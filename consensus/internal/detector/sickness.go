@@ -147,7 +147,7 @@ func (d *Detector) listComplaints() (ids []string) {
 	var late []*Peer
 	g := d.groups[0]
 	for _, p := range g.members {
-		if p.complaint.lasts(d.now) {
+		if p.complaint.lasts(d.now) || (p != d.self && p.StaysBehind()) {
 			late = append(late, p)
 		}
 	}

@@ -27,7 +27,7 @@ func loadBugs() ([]planted.Group, error) {
 	groups := []planted.Group{{Part: "Control", Bugs: []planted.Bug{{Name: "none"}}}}
 	for _, file := range []string{
 		"words", "agreement", "coordinators", "proposals", "skips", "liveness",
-		"membership", "reads", "holds", "read_leases", "paces", "distances", "slow_networks", "sickness",
+		"membership", "reads", "holds", "read_leases", "paces", "distances", "slow_networks", "sickness", "weak_members",
 		"retirement", "store",
 	} {
 		path := "bugs/" + file + ".txt"

@@ -1,0 +1,81 @@
+package consensus
+
+// A node fetches a snapshot when the entries that it lacks are no longer stored. After a pause or a
+// partition it does so at once. A node that fell behind while it ran would fall behind again, and
+// each copy costs the sender. So it waits until the load has dropped, which includes a log that has
+// stopped for it. Its own capacity may return too, so it also tries after a pause, which doubles.
+
+// copying is the part of a Machine with the time of its next snapshot.
+type copying struct {
+	lostAt      int64 // the learnedIndex after which this node last found that the log is no longer stored
+	after       int64 // it fetches no snapshot before
+	pause       int64 // the length of the last wait
+	copiedAt    int64 // when it last installed a snapshot
+	inRow       int   // the snapshots that it has installed without keeping up in between
+	highestLoad int64 // that BEHIND has reported during the wait
+}
+
+const (
+	minCopyPause = 288 // in fill times: by default 20 s
+	maxCopyPause = 16 * minCopyPause
+	loadPeriod   = 8 // in fill times
+	loadDrop     = 4 // a load has dropped when it is this part of the highest one
+
+	// freeCopies is the number of snapshots in a row that do not wait. The first one may have taken
+	// so long that the log has moved on.
+	freeCopies = 2
+)
+
+// sendBehind tells x that this node no longer stores what x lacks, and how high the load is.
+func (m *Machine) sendBehind(x *node) {
+	m.send(x, Message{Kind: Behind, Lo: m.log.floor, Num: m.recentLoad()})
+}
+
+// recentLoad returns the bytes that this node has applied in the last loadPeriod.
+func (m *Machine) recentLoad() int64 {
+	before := m.detector.AppliedBefore(m.now - loadPeriod*int64(m.cfg.Fill))
+	return m.log.bytesIn(before+1, m.applied+1)
+}
+
+// onBehind handles BEHIND: x no longer stores what this node lacks, so this node needs a snapshot.
+func (m *Machine) onBehind(x *node, msg *Message) {
+	if m.learnedIndex >= msg.Lo {
+		return
+	}
+	c := &m.copying
+	if c.lostAt != m.learnedIndex {
+		m.planCopy()
+	}
+	c.highestLoad = max(c.highestLoad, msg.Num)
+	if msg.Num <= c.highestLoad/loadDrop {
+		c.after = 0
+	}
+	if m.now >= c.after {
+		m.out.Snapshot = x.id
+	}
+}
+
+// planCopy sets the time of the next snapshot, when this node has just lost the log.
+func (m *Machine) planCopy() {
+	c, fill := &m.copying, int64(m.cfg.Fill)
+	c.lostAt = m.learnedIndex
+	if m.now < c.after {
+		return // further entries have arrived during the wait
+	}
+	c.highestLoad = 0
+	if m.now-c.copiedAt > max(2*c.pause, minCopyPause*fill) {
+		c.inRow, c.pause = 0, 0
+	}
+
+	fellWhileRunning := m.self.IsLagging() && m.now-m.progressAt < m.detector.LastingTime()
+	if fellWhileRunning || c.inRow >= freeCopies {
+		c.pause = min(max(2*c.pause, minCopyPause*fill), maxCopyPause*fill)
+		c.after = m.now + c.pause
+	}
+}
+
+// noteCopy records that this node has installed a snapshot.
+func (c *copying) noteCopy(now int64) {
+	c.copiedAt, c.after = now, 0
+	c.inRow++
+}

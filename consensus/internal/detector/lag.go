@@ -1,0 +1,88 @@
+package detector
+
+// A member with a narrow link or little processor time may take fewer writes than the cluster makes.
+// Its queues then grow without limit, and look like an ever longer distance. So lag has a fixed
+// limit in time, which no distance explains. Revisions would not do, since skips make them jump.
+
+// caughtUpFills is the lag, in fill times and beyond the RTT, at which a node has caught up.
+const caughtUpFills = 4
+
+// lag says how far a node is behind.
+type lag struct {
+	applied int64 // the last seqn that it has applied, as far as this node knows
+	time    int64 // since the next one was known to be applied elsewhere
+	since   int64 // when it began to lag; 0: it does not
+}
+
+// NoteApplied says that p has applied the log up to a seqn.
+func (p *Peer) NoteApplied(seqn int64) { p.lag.applied = seqn }
+
+// Applied returns the seqn of the last NoteApplied.
+func (p *Peer) Applied() int64 { return p.lag.applied }
+
+// Lag returns for how long p has lacked an entry that this node has applied, as of its last message.
+// For this node, that is an entry that another one has reported.
+func (p *Peer) Lag() int64 { return p.lag.time }
+
+// IsLagging reports whether p's lag, or the queue on the link to it, has exceeded the limit, and p
+// has not caught up since.
+func (p *Peer) IsLagging() bool { return p.lag.since > 0 }
+
+// StaysBehind reports whether p has been lagging for longer than it takes to catch up after a pause.
+func (p *Peer) StaysBehind() bool {
+	return p.IsLagging() && p.d.now-p.lag.since > p.d.LastingTime()
+}
+
+// QueueGrowth returns how much later than lately at best p answers now, although it is heard.
+func (p *Peer) QueueGrowth() int64 {
+	if p == p.d.self || !p.IsHeard() || !p.trips.enough() || p.isDeaf() {
+		return 0
+	}
+	return p.unansweredFor() - p.trips.Base
+}
+
+// HasReceived reports whether all that this node sent to p before a time has arrived, or is lost.
+// Only members measure that, so for other nodes it is true.
+func (p *Peer) HasReceived(sentAt int64) bool {
+	return p.answeredTo > sentAt || !p.isMember() || !p.d.self.isMember()
+}
+
+// AppliedBefore returns about the last seqn that this node had applied at a time.
+func (d *Detector) AppliedBefore(t int64) int64 { return d.ownLog.seqnAt(t) }
+
+// judgeLags updates the lag of all nodes. Another member is compared with this node's own log, so
+// this node can always send what a lagging member lacks.
+func (d *Detector) judgeLags(newest int64) {
+	d.ownLog.add(d.self.lag.applied, d.now)
+	d.newestLog.add(newest, d.now)
+	limit := d.LastingTime() + 2*d.network.longestRTT
+
+	own := &d.self.lag
+	own.time = 0
+	if newest > own.applied {
+		own.time = d.newestLog.ageOfNext(own.applied, d.now)
+	}
+	own.update(d.now, own.time > limit, own.time <= caughtUpFills*d.fill)
+
+	wasPaused := d.now-d.pausedAt < d.fill // newer heartbeats may still be unread
+	for _, p := range d.peers {
+		if p == d.self || !p.IsHeard() || p.lag.applied == 0 {
+			continue
+		}
+		p.lag.time = d.ownLog.ageOfNext(p.lag.applied, d.now)
+		queued := p.unansweredFor()
+		isMeasured := p.isMember() && d.self.isMember()
+		exceeds := max(p.lag.time, queued) > limit && isMeasured && !wasPaused
+		caughtUp := p.lag.time <= p.trips.Usual+caughtUpFills*d.fill && queued <= limit/2
+		p.lag.update(d.now, exceeds, caughtUp || !isMeasured)
+	}
+}
+
+func (l *lag) update(now int64, exceeds, caughtUp bool) {
+	switch {
+	case caughtUp:
+		l.since = 0
+	case exceeds && l.since == 0:
+		l.since = now
+	}
+}

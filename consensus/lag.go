@@ -1,0 +1,51 @@
+package consensus
+
+import "github.com/ha/doozer/consensus/internal/detector"
+
+// A weak member takes fewer writes than the cluster makes. It must cost the others no more than a
+// dead one (TestWeakMembersCostNothing in package sim). Package detector says when a member is
+// lagging. Safety does not depend on this file: it only withholds messages, and starts rounds.
+//
+//   - The others fill its slots ahead of use, since its own skips end with its window.
+//   - They send it no messages about open entries, which would only queue. It gets applied entries by
+//     FOLLOW, and of these only as many as it has lately taken: see subscription.
+//   - It votes again when it has caught up. If the quorum needs it, the log stops until then
+//     (TestQuorumWaitsForWeakMember).
+//   - When the entries that it lacks are no longer stored, it copies the tree only if it may keep up
+//     afterwards: see copying.go.
+
+// isWithheld reports whether x gets no messages of a kind, because they concern open entries.
+func (x *node) isWithheld(k Kind) bool { return x.IsLagging() && k.ranged() }
+
+// needsFilling reports whether x's skips cannot be expected before its slots are in use.
+func (m *Machine) needsFilling(x *node) bool {
+	return x.IsSurelyPartitioned() || x.IsLagging() || m.holdsWindowBack(x)
+}
+
+// holdsWindowBack reports whether x lacks so many writes that its skips will soon end with its
+// window. The log would then advance at x's speed, and x would never lag. A member that nominates
+// needs its slots, and its own writes slow down with it.
+func (m *Machine) holdsWindowBack(x *node) bool {
+	if x.Pace() == detector.Quick || x == m.self || m.now-x.nominatedAt < m.detector.LastingTime()/2 {
+		return false
+	}
+	lacks := int64(m.log.next - m.log.firstFrom(x.Applied()+1))
+	return lacks*int64(len(m.currentConfig().nodes)) > m.cfg.Alpha/8
+}
+
+// mayBeFilledAhead reports whether this node takes part in rounds on unused slots of x. The filler
+// applies the stricter needsFilling, by its own measurements, which may be a heartbeat ahead.
+func (m *Machine) mayBeFilledAhead(x *node) bool {
+	return x.IsPartitioned() || x.IsLagging() || x.Lag() > m.detector.LastingTime()/2 || x.Pace() > detector.Quick
+}
+
+// newestApplied returns the highest seqn that this node, or a trusted one with a link, has applied.
+func (m *Machine) newestApplied() int64 {
+	newest := m.applied
+	for _, x := range m.nodes {
+		if x.Applied() > newest && x.IsLinked() && m.trustsValuesOf(x) {
+			newest = x.Applied()
+		}
+	}
+	return newest
+}

@@ -1,0 +1,108 @@
+package consensus
+
+import (
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+// starved is a cluster whose member c exchanges heartbeats, and gets no entries.
+type starved struct {
+	*cluster
+	keys uint64
+	lost map[Kind]int // on the way to c
+	fed  bool
+}
+
+func newStarved(t *testing.T, cfg Config) *starved {
+	c := &starved{cluster: newClusterWith(t, cfg, "a", "b", "c"), lost: map[Kind]int{}}
+	c.write(100 * time.Millisecond)
+	c.drop = func(_, to ID, msg *Message) bool {
+		isLost := to == "c" && msg.Kind.ranged() && !c.fed
+		if isLost {
+			c.lost[msg.Kind]++
+		}
+		return isLost
+	}
+	return c
+}
+
+// write makes 100 writes a second at a.
+func (c *starved) write(d time.Duration) {
+	for end := c.now + int64(d); c.now < end; c.pass(10 * time.Millisecond) {
+		c.keys++
+		c.propose("a", c.keys)
+	}
+}
+
+func TestLaggingMemberGetsOnlyWhatItRequests(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192, LeaseIdle: always})
+	c.write(3 * time.Second)
+	clear(c.lost)
+	c.write(time.Second)
+	delete(c.lost, Value)
+	assert.Equal(t, map[Kind]int{}, c.lost)
+	assert.Equal(t, int64(0), c.ms["a"].byID["c"].held.until, "it has a read lease")
+
+	c.propose("a", 1<<20)
+	c.run()
+	c.mustEnd("a", 1<<20, OK) // without a tick, so its slots were filled ahead
+
+	c.fed = true
+	c.pass(time.Second)
+	assert.Equal(t, c.logs["a"], c.logs["c"])
+	assert.T(t, !c.ms["a"].byID["c"].IsLagging() && !c.ms["c"].self.IsLagging())
+}
+
+func TestWritesWaitForNeededMember(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192})
+	c.write(3 * time.Second)
+	c.kill("b")
+	c.propose("a", 1<<20)
+	c.pass(DefaultTimeout + time.Second)
+	c.mustEnd("a", 1<<20, Readonly)
+
+	c.propose("a", 1<<21)
+	c.pass(time.Second)
+	c.fed = true
+	c.pass(time.Second)
+	c.mustEnd("a", 1<<21, OK)
+}
+
+func TestMemberThatFellBehindCopiesWhenLoadDrops(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192, LogSeqns: 1200})
+	asks := func() bool {
+		m := c.ms["c"]
+		m.Step(c.now, "a", []Message{{Kind: Behind, Lo: m.learnedIndex + 1, Num: c.ms["a"].recentLoad()}})
+		return m.out.Snapshot != ""
+	}
+	c.write(3 * time.Second)
+	c.ms["c"].progressAt = c.now // it still gets some entries
+	for range 10 {
+		assert.T(t, !asks())
+		c.write(time.Second)
+	}
+	c.pass(time.Second)
+	assert.T(t, asks())
+}
+
+// Promise: A member without quorum holds a new write, and answers that nothing was written
+// unless the quorum returns in time.
+func TestMemberWithoutQuorumHoldsWrites(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.drop = func(from, to ID, _ *Message) bool { return from == "a" || to == "a" }
+	c.pass(200 * time.Millisecond)
+	c.propose("a", 1)
+	c.pass(2 * time.Second)
+	c.propose("a", 2)
+	c.pass(DefaultTimeout - 2*time.Second - 100*time.Millisecond)
+	assert.Equal(t, (*Done)(nil), c.ended("a", 1))
+	c.pass(time.Second)
+	c.mustEnd("a", 1, Readonly)
+
+	c.drop = nil
+	c.pass(2 * DefaultFill)
+	c.mustEnd("a", 2, OK)
+	assert.Equal(t, 1, len(c.logs["b"]))
+}

@@ -1,0 +1,63 @@
+package consensus
+
+// If the quorum needs a weak member, nominations queue on the way to it. Once that takes longer than
+// Config.Timeout, each write fails and still uses the member's capacity. So a node that had to wait
+// for a lagging member limits its bytes in flight to what the quorum takes in time. Quick answers double
+// the limit with each round trip, up to Config.MaxInflight (TestQuorumWaitsForWeakMember).
+
+// pacing is the part of a Machine with the limit of its bytes in flight.
+type pacing struct {
+	limit int64 // at most Config.MaxInflight
+
+	// How long nominations took since the limit was lowered.
+	latest, shortest int64
+}
+
+const (
+	minInflight = 32 << 10 // the lowest limit
+	queueShare  = 8        // nominations may queue for this part of Config.Timeout
+)
+
+// awaitsLaggingMember reports whether this node has a quorum only with a member that is lagging.
+func (m *Machine) awaitsLaggingMember() bool {
+	isHeard := func(x *node) bool { return x.IsHeard() }
+	canVote := func(x *node) bool { return x == m.self || x.IsHeard() && !x.IsLagging() }
+	return m.currentConfig().suspects() != 0 && !m.holdsForQuorum(canVote) && m.holdsForQuorum(isHeard)
+}
+
+func (m *Machine) isPaced() bool { return m.pacing.limit < m.cfg.MaxInflight }
+
+// beginPacing lowers the limit of the bytes in flight to its minimum.
+func (m *Machine) beginPacing() { m.pacing = pacing{limit: min(minInflight, m.cfg.MaxInflight)} }
+
+// adjustPacing sets the limit by the speed at which p, and the bytes ahead of it, were chosen.
+func (m *Machine) adjustPacing(p *proposal) {
+	if !m.isPaced() {
+		return
+	}
+	c, took := &m.pacing, max(1, m.now-p.sentAt)
+	if c.shortest == 0 || took < c.shortest {
+		c.shortest = took
+	}
+	target := min(c.shortest, int64(m.cfg.Timeout)/3) + int64(m.cfg.Timeout)/queueShare
+	c.latest = min(took, target)
+
+	fits := int64(min(float64(p.inflight)*float64(target)/float64(took), float64(m.cfg.MaxInflight)))
+	switch {
+	case took > target:
+		c.limit = max(fits, min(minInflight, m.cfg.MaxInflight))
+	case fits > c.limit:
+		c.limit = min(fits, c.limit+int64(len(p.value))) // one answer proves little, since they come in bursts
+	}
+}
+
+// hasRoomFor reports whether p may be nominated within the limit of the bytes in flight.
+func (m *Machine) hasRoomFor(p *proposal) bool {
+	return m.proposals.inflight == 0 || m.proposals.inflight+int64(len(p.value)) <= m.pacing.limit
+}
+
+// isTooLate reports whether p has too little time left to succeed. It is then refused. Otherwise an
+// overload would nominate each write just before its deadline.
+func (m *Machine) isTooLate(p *proposal) bool {
+	return m.isPaced() && p.deadline-m.now < min(3*m.pacing.latest, int64(m.cfg.Timeout)*3/4)
+}

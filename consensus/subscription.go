@@ -1,0 +1,112 @@
+package consensus
+
+// subscription is a node's request for all values that this node applied from a seqn on.
+type subscription struct {
+	until int64 // it ends then, unless the node repeats its request
+	acked int64 // the node has all seqns below
+	pos   int64 // all seqns below were sent
+	moved int64 // when acked last moved, or its value was sent
+
+	// The bytes that the node has acknowledged in the present period, and in the previous one.
+	taken       [2]int64
+	periodBegun int64
+}
+
+// onFollow starts or extends a subscription. It sends values again only when they cannot be waiting
+// on the link, since a narrow one would fill with copies.
+func (m *Machine) onFollow(x *node, msg *Message) {
+	if msg.Lo <= m.log.floor {
+		m.sendBehind(x)
+		return
+	}
+
+	sub := &x.sub
+	if upTo := min(msg.Lo, sub.pos); upTo > sub.acked {
+		sub.noteTaken(m.now, m.log.bytesIn(sub.acked, upTo), m.detector.LastingTime()/4)
+	}
+	isOverdue := sub.until < m.now || m.now-sub.moved > max(int64(m.cfg.Fill)/2, m.detector.RepeatWait())
+	sub.until = m.now + x.SilenceLimit()
+	switch {
+	case msg.Lo > sub.acked:
+		sub.acked, sub.pos, sub.moved = msg.Lo, max(sub.pos, msg.Lo), m.now
+	case isOverdue && x.HasReceived(sub.moved):
+		sub.acked, sub.pos, sub.moved = msg.Lo, msg.Lo, m.now // messages were lost: send them again
+	}
+}
+
+func (s *subscription) noteTaken(now, bytes, period int64) {
+	switch age := now - s.periodBegun; {
+	case age > 2*period:
+		s.taken, s.periodBegun = [2]int64{}, now
+	case age > period:
+		s.taken, s.periodBegun = [2]int64{0, s.taken[0]}, now
+	}
+	s.taken[0] += bytes
+}
+
+// Limits on the values for a subscriber, in bytes.
+const (
+	maxAhead    = 4 << 20  // are sent at once
+	maxWindow   = 8 << 20  // may be unacknowledged at most
+	firstWindow = 64 << 10 // may always be unacknowledged
+)
+
+const windowParts = 8
+
+// roomFor returns how many bytes the subscriber x may get now. A member's heartbeats and votes wait
+// behind them. So it has no more unacknowledged than it took in about the last second, which
+// doubles with each round trip until its link is full. It gets them in parts, since a node that
+// waits for the end of a long frame hears nothing.
+func (m *Machine) roomFor(x *node) int64 {
+	if !m.isMember(x) {
+		return maxAhead
+	}
+	window := min(firstWindow+x.sub.taken[0]+x.sub.taken[1], maxWindow)
+	return min(window-m.log.bytesIn(x.sub.acked, x.sub.pos), window/windowParts)
+}
+
+// streamApplied sends the subscribers what was applied since the last call.
+func (m *Machine) streamApplied() {
+	for _, x := range m.nodes {
+		sub := &x.sub
+		if sub.until < m.now || sub.pos > m.applied || !x.IsLinked() {
+			continue
+		}
+		if sub.pos <= m.log.floor {
+			m.sendBehind(x)
+			sub.until = 0
+			continue
+		}
+		if sub.pos == sub.acked {
+			sub.moved = m.now
+		}
+		sub.pos = m.tellApplied(x, sub.pos, min(m.applied+1, sub.acked+m.cfg.Alpha/2), maxAhead/entryBytes, m.roomFor(x))
+	}
+}
+
+// tellApplied sends x what was applied in [lo, hi), up to limit mutations, and until they fill room
+// bytes. It returns the first seqn that it did not send.
+func (m *Machine) tellApplied(x *node, lo, hi int64, limit int, room int64) int64 {
+	for i := m.log.firstFrom(lo); i < m.log.next; i++ {
+		e := m.log.at(i)
+		if e.Seqn >= hi {
+			break
+		}
+		if limit == 0 || room <= 0 {
+			return lo
+		}
+		limit--
+		room -= int64(len(e.Value)) + entryBytes
+		if lo < e.Seqn {
+			m.sendRequested(x, Message{Kind: Value, Lo: lo, Hi: e.Seqn})
+		}
+		m.sendRequested(x, Message{Kind: Value, Lo: e.Seqn, Hi: e.Seqn + 1, Value: e.Value})
+		lo = e.Seqn + 1
+	}
+
+	if lo < hi {
+		m.sendRequested(x, Message{Kind: Value, Lo: lo, Hi: hi})
+		lo = hi
+	}
+	return lo
+}

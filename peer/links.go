@@ -37,12 +37,13 @@ type link struct {
 
 	// Used by the loop alone.
 	frame      wire.Frame
-	lastHeard  int64 // when the last message came
-	lastSent   int64 // when the last message was sent
-	dropped    int64 // messages
-	saved      int64 // what the journal next to this node has on disk, if the other node does not know that yet; or 0
-	awaits     int64 // until then the other node receives such news at once
-	askClockAt int64 // when to ask the other node for its clock
+	lastHeard  int64  // when received was last seen to grow
+	received   uint64 // bytes; on a narrow link, a single frame can take longer than maxSilence
+	lastSent   int64  // when the last message was sent
+	dropped    int64  // messages
+	saved      int64  // what the journal next to this node has on disk, if the other node does not know that yet; or 0
+	awaits     int64  // until then the other node receives such news at once
+	askClockAt int64  // when to ask the other node for its clock
 }
 
 // newLink returns the link to the node at addr that has sent a hello.
@@ -298,6 +299,8 @@ func (l *loop) keepLinks() {
 		l.keepDialing(r)
 		if r.link != nil {
 			alone = false
+		}
+		if r.link != nil && !l.machine.IsWeak(id) {
 			farthest = max(farthest, r.link.roundTrip)
 		}
 	}
@@ -360,6 +363,10 @@ func (l *loop) dialEnded(id consensus.ID) {
 func maxSilence(cfg *Config) time.Duration { return max(minSilence, silenceFill*cfg.Fill) }
 
 func (l *loop) keepAlive(k *link) {
+	if received := k.conn.Received(); received != k.received {
+		k.received, k.lastHeard = received, l.now
+	}
+
 	silence := int64(maxSilence(l.cfg))
 	if l.now-k.lastHeard > silence {
 		l.node.links.Info("closing an unresponsive link", "node", k.id, "addr", k.addr)

@@ -65,7 +65,6 @@ func (l *loop) runOnce() {
 		if a.event != nil {
 			a.event(l, a.link)
 		} else if l.linkTo(a.link.id) == a.link {
-			a.link.lastHeard = l.now
 			l.machine.Step(l.now, a.link.id, a.msgs)
 		}
 	}

@@ -49,9 +49,9 @@ type Conn struct {
 	// entry is the connection's place in its poller, or nil. The reader sets it once, under mu.
 	entry *entry
 
-	progress atomic.Uint64 // see Progress
-	input    input
-	released bool // it has ended, so it takes nothing more of cfg.Bulk, whose mutex protects this
+	received, sent atomic.Uint64 // bytes
+	input          input
+	released       bool // it has ended, so it takes nothing more of cfg.Bulk, whose mutex protects this
 
 	mu      sync.Mutex
 	changed sync.Cond // signals less output, or err
@@ -102,7 +102,10 @@ func (c *Conn) Silent() bool {
 // that were written after a partial write. While the number grows the other end is alive, even if
 // no frame is complete. Bytes that the network takes immediately prove nothing, and are not
 // counted.
-func (c *Conn) Progress() uint64 { return c.progress.Load() }
+func (c *Conn) Progress() uint64 { return c.received.Load() + c.sent.Load() }
+
+// Received returns the number of bytes that were read so far. Any goroutine may call it.
+func (c *Conn) Received() uint64 { return c.received.Load() }
 
 // Close ends the connection immediately. Queued output is lost, except what an earlier Flush wrote.
 func (c *Conn) Close() error {

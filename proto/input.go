@@ -139,7 +139,7 @@ func (c *Conn) SetMaxFrame(n int) { c.cfg.MaxFrame = n }
 
 func (c *Conn) countInput(n int) {
 	c.input.w += n
-	c.progress.Add(uint64(n))
+	c.received.Add(uint64(n))
 	c.cfg.Traffic.Received.Add(int64(n))
 	if c.cfg.Own != nil {
 		c.cfg.Own.Received.Add(int64(n))

@@ -229,7 +229,7 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 		c.cfg.Own.Sent.Add(int64(n))
 	}
 	if o.short {
-		c.progress.Add(uint64(n))
+		c.sent.Add(uint64(n))
 	}
 
 	o.removeWritten(n)

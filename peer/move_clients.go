@@ -57,14 +57,13 @@ func (n *node) hasOtherMembers() bool {
 	return slices.ContainsFunc(registry.Members(n.st.View()), func(id consensus.ID) bool { return id != n.me.ID })
 }
 
-// noteSickness publishes whether a majority calls this node sick. Its answers then say so, and each
-// client decides whether to move, since only the client knows how far away the other nodes are.
+// noteSickness publishes whether this node is sick, or stays behind. Its answers then say so, and
+// each client decides whether to move, since only the client knows how far away the other nodes are.
 func (l *loop) noteSickness() {
-	isOwnAndSlow := func(m consensus.MemberInfo) bool { return m.ID == l.me.ID && m.Slow }
-	l.node.sick.Store(slices.ContainsFunc(l.machine.Info().Members, isOwnAndSlow))
+	l.node.sick.Store(l.machine.IsWeak(l.me.ID))
 }
 
-// Sickness reports whether a majority of the members calls the node sick, and if so, the time over
+// Sickness reports whether the node is sick or stays behind, and if so, the time over
 // which its clients should spread their moves to other nodes. A nil Local is not sick.
 func (l *Local) Sickness() (spread time.Duration, isSick bool) {
 	if l == nil || !l.node.sick.Load() {

@@ -59,6 +59,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 
 		SlowNetwork: info.SlowNetwork,
 		Forwarded:   info.Forwarded,
+		LagMS:       time.Duration(info.Lag).Milliseconds(),
 	}
 
 	for _, m := range info.Members {
@@ -69,6 +70,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		s.Members = append(s.Members, proto.MemberStatus{
 			ID: m.ID, HeardMS: heard, Links: m.Links, Suspect: m.Suspect, Applied: m.Applied,
 			Slow: m.Slow, AnswerUS: (m.Answer + int64(time.Microsecond) - 1) / int64(time.Microsecond),
+			LagMS: time.Duration(m.Lag).Milliseconds(), Behind: m.Behind,
 		})
 	}
 	return s

@@ -70,6 +70,9 @@ type Status struct {
 	// its own entries would have delayed the others.
 	Forwarded int64 `json:"forwarded,omitempty"`
 
+	// for how many milliseconds this node has lacked a change that another one has; 0 up to release 1.4.0
+	LagMS int64 `json:"lag_ms,omitempty"`
+
 	// whether the nodes have the same tree; zero up to release 1.3.0
 	Trees TreeStatus `json:"trees,omitzero"`
 	// the port of the node's HTTP API; 0 if it has none
@@ -168,4 +171,10 @@ type MemberStatus struct {
 	// how long it usually takes to answer this node, in microseconds; 0 if this node does not
 	// measure it: for itself, and as a follower
 	AnswerUS int64 `json:"answer_us"`
+
+	// LagMS says for how long it has lacked a change that this node has, in milliseconds. Behind says
+	// that it cannot keep up: its lag has been seconds for a while, which distance never causes.
+	// Releases up to 1.4.0 send neither.
+	LagMS  int64 `json:"lag_ms,omitempty"`
+	Behind bool  `json:"behind,omitempty"`
 }

@@ -62,6 +62,8 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 		st.Trees.Compared)
 	gauge(to, "lag_revisions", "Revisions that this node is behind the most advanced member.",
 		health.NewestRev(st)-st.Applied)
+	gauge(to, "lag_seconds", "Time for which this node has lacked a change that another one has applied.",
+		secondsOr(st.LagMS, 0))
 
 	sizes := s.cfg.Store.Sizes()
 	gauge(to, "files", "Files in the tree.", sizes.Files)
@@ -113,6 +115,9 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 		gauge(to, "member_lag_revisions",
 			"Revisions that a member is behind the most advanced one, by its latest report.",
 			health.NewestRev(st)-m.Applied, labels...)
+		gauge(to, "member_lag_seconds",
+			"Time for which a member has lacked a change that this node has applied, by its latest report.",
+			secondsOr(m.LagMS, 0), labels...)
 		gauge(to, "member_silent_seconds",
 			"Time since this node's last message from a member, or since its start if there was none.",
 			secondsOr(m.HeardMS, time.Since(s.began).Seconds()), labels...)

@@ -106,6 +106,8 @@ var situations = []struct {
 	{5, func(f *Facts) { f.Status.Members[1].Slow, f.Busiest = true, func() string { return "cron@10.0.0.7" } },
 		"at risk slow: b:1 (B) is slow; the client cron@10.0.0.7 causes most of the load"},
 	{2, func(f *Facts) { f.Status.Members[1].Applied = MaxLag + 1 }, "at risk lag: a:1 (A) is far behind the others"},
+	{3, func(f *Facts) { f.Status.Members[1].Behind = true }, "at risk lag: b:1 (B) is far behind the others"},
+	{3, func(f *Facts) { f.Status.LagMS = 5001 }, "at risk lag: a:1 (A) is far behind the others"},
 	{3, func(f *Facts) { f.Slots = append(f.Slots, Slot{"3", ""}, Slot{"4", "TYPO"}) },
 		"at risk slot: slots 3, 4 have no node, but the cluster still has quorum, and can lose 1 more member"},
 

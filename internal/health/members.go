@@ -16,10 +16,6 @@ import (
 // silence is how long a suspected member may stay unheard, and still count as alive.
 const silence = time.Second
 
-// MaxLag is how many revisions a healthy node may be behind another one. A busy cluster writes that
-// many in a fraction of a second.
-const MaxLag = 100_000
-
 // IsHeard reports whether a node heard a member recently, so that it counts as alive. A member that
 // consensus does not suspect always does: with a long -fill, heartbeats are seconds apart.
 func IsHeard(m proto.MemberStatus) bool { return IsHeardWithin(m, silence) }
@@ -150,21 +146,6 @@ func (f Facts) restartingMembers() Finding {
 	slices.Sort(addrs)
 	return Finding{AtRisk, causeRestarts, subject(slices.Compact(addrs), "keeps", "keep") + " restarting",
 		"Read in the node's log why it ends. Look for a lack of memory, and for a failing liveness probe"}
-}
-
-func (f Facts) laggingNodes() Finding {
-	newest := NewestRev(f.Status)
-	late := f.members(func(m proto.MemberStatus) bool { return IsHeard(m) && newest-m.Applied > MaxLag })
-	for _, n := range f.nodes() {
-		if own := name(n.Addr, n.ID); newest-n.Applied > MaxLag && !slices.Contains(late, own) {
-			late = append(late, own)
-		}
-	}
-	if late == nil {
-		return Finding{}
-	}
-	return Finding{AtRisk, causeLag, subject(late, "is", "are") + " far behind the others",
-		"Check the machine's CPU, memory and network"}
 }
 
 // suspectMajority is for members that are heard, but too late for the node to count on them.

@@ -28,12 +28,9 @@ type Check struct {
 // clients would get "connection refused" from the Service instead of an error that names the
 // certificate, and a rolling update with the new one would stall. Released nodes stay ready, too.
 func Readiness(st *proto.Status) []Check {
-	quorum, lag := "", ""
+	quorum, lag := "", describeLag(st, NewestRev(st))
 	if n := Responsive(st); n < st.Quorum {
 		quorum = fmt.Sprintf("%d of %d members are heard, and it takes %d", n, len(st.Members), st.Quorum)
-	}
-	if n := NewestRev(st) - st.Applied; n > MaxLag {
-		lag = fmt.Sprintf("%d revisions behind", n)
 	}
 	checks := []Check{{Name: "loop"}, {Name: "quorum", Why: quorum}, {Name: "lag", Why: lag}}
 

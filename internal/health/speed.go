@@ -9,10 +9,11 @@ import (
 // Speed is how soon a member answers the other nodes.
 type Speed struct {
 	Slow   bool
+	Behind bool          // it cannot keep up with the writes
 	Answer time.Duration // how long it usually takes to answer the nearest member; 0: unknown
 }
 
-// Speeds returns a row for each member, by id, from the statuses of any nodes. A member is slow if
+// Speeds returns a row for each member, by id, from the statuses of any nodes. A member is slow, or behind, if
 // more than half of the other members among them say so. Its own report, and those of followers,
 // count only if there are no others: a slow member can be the last to know.
 func Speeds(nodes ...*proto.Status) map[string]Speed {
@@ -37,8 +38,11 @@ func Speeds(nodes ...*proto.Status) map[string]Speed {
 }
 
 func mergeSpeed(reports []proto.MemberStatus) (s Speed) {
-	slow := 0
+	slow, behind := 0, 0
 	for _, m := range reports {
+		if m.Behind {
+			behind++
+		}
 		if m.Slow && IsHeard(m) {
 			slow++
 		}
@@ -46,7 +50,7 @@ func mergeSpeed(reports []proto.MemberStatus) (s Speed) {
 			s.Answer = d
 		}
 	}
-	s.Slow = 2*slow > len(reports)
+	s.Slow, s.Behind = 2*slow > len(reports), 2*behind > len(reports)
 	return s
 }
 

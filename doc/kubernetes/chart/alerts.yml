@@ -315,7 +315,7 @@ groups:
           cure: "overwrite the files of the certificate, and find out why it was not renewed"
 
       - alert: DoozerNodeLags
-        expr: doozerd_lag_revisions > 100000
+        expr: doozerd_lag_seconds > 5 or doozerd_lag_revisions > 100000
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -324,7 +324,7 @@ groups:
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}
-            {{- else -}} {{ $labels.instance }} is {{ $value }} revisions behind {{- end }}
+            {{- else -}} {{ $labels.instance }} stays behind the other nodes {{- end }}
           cure: >-
             {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
             {{ . | first | label "cure" }}

@@ -317,8 +317,16 @@ packages: pack
 
 # Take a cluster of the latest release through an upgrade, bad settings, a rotation and a reboot, under systemd and as root.
 maintenance: export NO_SKIP = 1
-maintenance: pack bin/$(RELEASED)
-	$(GO) $(TEST) -count=1 -v ./internal/release -run TestMaintenance -packages ../../bin/packages -released ../../bin/$(RELEASED)
+maintenance: pack bin/$(RELEASED) bin/sshd
+	$(GO) $(TEST) -count=1 -v -timeout 50m ./internal/release -run TestMaintenance -packages ../../bin/packages \
+		-released ../../bin/$(RELEASED) -sshd ../../bin/sshd
+
+# The packages of sshd and sudo, with those that this machine lacks for them. Only the test's hosts install them.
+bin/sshd:
+	mkdir -p $@.new/partial
+	apt-get install -y -q --no-install-recommends --reinstall --download-only -o Dir::Cache::archives=$(CURDIR)/$@.new \
+		openssh-client openssh-server sudo
+	mv $@.new $@
 
 # The packages of that release, as its own Makefile builds them.
 bin/$(RELEASED):

@@ -21,13 +21,6 @@ const (
 	clearanceQuiet = 5 * time.Second        // until the first note. A healthy cluster passes sooner
 )
 
-// clearance is the answer to a script.
-type clearance struct {
-	OK        bool              `json:"ok"`
-	State     health.State      `json:"state,omitempty"`
-	Obstacles []health.Obstacle `json:"obstacles"`
-}
-
 // awaitClearance waits until the nodes at an address or host may stop, or for "" until the whole
 // cluster is healthy. It prints the verdict. excused names dead members.
 func (inv *invocation) awaitClearance(ctx context.Context, stopping string, excused []string) error {
@@ -36,7 +29,8 @@ func (inv *invocation) awaitClearance(ctx context.Context, stopping string, excu
 
 	var syncs health.Syncs
 	var noted []health.Obstacle
-	last := clearance{Obstacles: []health.Obstacle{{Cause: health.ObstacleLate, Why: "not all nodes have answered yet"}}}
+	var last health.Clearance
+	last.Obstacles = []health.Obstacle{{Cause: health.ObstacleLate, Why: "not all nodes have answered yet"}}
 	for begun := time.Now(); ; {
 		next, err := inv.surveyClearance(ctx, &syncs, stopping, excused)
 		if end, _ := ctx.Deadline(); time.Until(end) <= 0 { // this survey would blame healthy nodes
@@ -63,7 +57,7 @@ func (inv *invocation) awaitClearance(ctx context.Context, stopping string, excu
 // surveyClearance asks all nodes once. It returns only errors that waiting cannot fix.
 func (inv *invocation) surveyClearance(
 	ctx context.Context, syncs *health.Syncs, stopping string, excused []string,
-) (clearance, error) {
+) (health.Clearance, error) {
 	var cl *cluster
 	err := inv.connect(ctx, false) // each time, since a recovery may have replaced the cluster
 	if err == nil {
@@ -73,7 +67,7 @@ func (inv *invocation) surveyClearance(
 	var facts health.Facts
 	switch {
 	case errors.Is(err, client.ErrPermission), errors.As(err, new(usageError)):
-		return clearance{}, err
+		return health.Clearance{}, err
 	case err != nil:
 		facts = inv.factsOfOutage(ctx)
 	default:
@@ -90,7 +84,9 @@ func (inv *invocation) surveyClearance(
 	if err != nil && facts.Waiting == nil {
 		found[0].Why += ": " + cli.OneLine(err)
 	}
-	return clearance{len(found) == 0, health.Assess(facts).State(), append([]health.Obstacle{}, found...)}, nil
+	return health.Clearance{
+		OK: len(found) == 0, State: health.Assess(facts).State(), Obstacles: append([]health.Obstacle{}, found...),
+	}, nil
 }
 
 // idsOf returns the ids of the nodes that some words name, each by an id, an address or a host.
@@ -125,7 +121,7 @@ func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word stri
 	return found
 }
 
-func (inv *invocation) printClearance(c clearance, stopping string) error {
+func (inv *invocation) printClearance(c health.Clearance, stopping string) error {
 	switch {
 	case inv.format == inJSON:
 		return inv.printJSON(c)

@@ -87,8 +87,9 @@ each machine. See "doozerd init -h" and "doozerd join -h":
     doozerd init -bootstrap-once prod 10.0.0.1 10.0.0.2 10.0.0.3
     ssh 10.0.0.1 sudo doozerd join - <prod.cluster
 
-Later, "doozerd cluster-file" on a node writes that file again, and "doozerd
-rotate" replaces its secrets and its CA.
+Later, "doozerd roll" takes a changed file or a new release to all machines.
+"doozerd cluster-file" on a node writes that file again, and "doozerd rotate"
+replaces its secrets and its CA.
 
 Without flags, doozerd is a one-node cluster for development: its data is in
 memory only, and everyone who reaches a port can read and write it. With

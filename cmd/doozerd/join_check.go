@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto/access"
@@ -39,6 +40,10 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 		opt.peer.Secrets = opt.peer.Secrets.Optional()
 	}
 
+	if opt.given["max-bytes"] {
+		v.warnOfLimit(ctx, opt.peer.MaxBytes)
+	}
+
 	staged := *opt
 	staged.tls.CA, staged.caKey = cmp.Or(copies[opt.tls.CA], opt.tls.CA), cmp.Or(copies[opt.caKey], opt.caKey)
 	err = errors.Join(v.checkPorts(ctx, opt), checkNode(ctx, &staged, true, log))
@@ -54,6 +59,24 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 		err = errors.New(text)
 	}
 	return errors.Join(wrong, err)
+}
+
+// warnOfLimit names a limit below the present tree. It asks only nodes that the machine already knows.
+func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) {
+	m := v.machine
+	if !m.IsNode() {
+		return
+	}
+	ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
+	defer cancel()
+	addrs := append([]string{dialable(m.Listens())}, m.Peers()...)
+	_ = askCluster(ctx, nodeLogin(m), addrs, func(ctx context.Context, c *client.Client) error { // it may be down
+		st, err := c.Status(ctx)
+		if err == nil {
+			v.warn(health.LimitBelowTree(maxBytes, st))
+		}
+		return err
+	})
 }
 
 // checkSecretsFile returns an error if systemd would not read the secrets as they are planned.

@@ -25,6 +25,9 @@ func (v *joinVerb) findPending(ctx context.Context) (pending []string, err error
 	if !v.backup && v.isRunning(ctx) {
 		st = v.askForSettings(ctx)
 	}
+	if st != nil && !health.HearsMajority(st) {
+		v.warn("the node has lost quorum, and its memory may have the newest data: see doozer status before any restart")
+	}
 	hasCompared := st != nil && st.Settings != nil && !st.Settings.Invalid && !st.Settings.Unknown
 	if hasCompared {
 		pending = st.Settings.Pending

@@ -139,19 +139,18 @@ func (v *rotateVerb) confirmStep(ctx context.Context, step setup.Step) error {
 // listTasks returns what the operator has to do after a step. next is the file that has taken it.
 func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 	file := quoteForShell(v.path)
-	tasks := []string{"Join each machine, the backup with -backup: ssh <machine> sudo doozerd join - <" + file}
+	tasks := []string{"Take it to all machines: doozerd roll " + file}
 	then := fmt.Sprintf("Continue with: doozerd rotate %s %s", next.NextStep(), file)
 	switch step {
 	case setup.Begin:
-		tasks = append(tasks, "Restart the nodes one at a time, and the backup.",
-			"Give the new secrets to programs that use the cluster's, and not a user's.")
+		tasks = append(tasks, "Give the new secrets to programs that use the cluster's, and not a user's.")
 		if next.NextStep() == setup.Switch {
 			tasks = append(tasks, `Run "doozer client-file refresh" for each client file, and replace all copies of ca.pem.`)
 		}
 	case setup.Finish:
-		tasks = append(tasks, "Restart the nodes one at a time. Until then they accept the old secrets.")
+		tasks[0] += "\n   Until their restart, the nodes accept the old secrets."
 		if next.Secret(access.MetricsVariable) != "" {
-			tasks = slices.Insert(tasks, 1, "Give the file's new "+access.MetricsVariable+" to your monitors, before any restart.")
+			tasks = slices.Insert(tasks, 0, "Give the file's new "+access.MetricsVariable+" to your monitors, before any restart.")
 		}
 		if next.IssuesCertificates() {
 			tasks = append(tasks, "Refresh the client files and copies of ca.pem again, so that they drop the old CA.")
@@ -163,7 +162,7 @@ func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 	for i, task := range append(tasks, then) {
 		fmt.Fprintf(&b, "%d. %s\n", i+1, task)
 	}
-	b.WriteString("\nOne script does the joins and restarts: doozer help doc/maintenance.md#rolling-restart\n")
+	b.WriteString("\nWithout systemd or ssh, join and restart each machine by hand: doozer help doc/maintenance.md#rolling-restart\n")
 	return b.String()
 }
 

@@ -35,12 +35,13 @@ type setupVerb interface {
 func findSetupVerb(name string) setupVerb {
 	return map[string]setupVerb{
 		"init": new(initVerb), "join": new(joinVerb), "cluster-file": new(clusterFileVerb), "rotate": new(rotateVerb),
+		"roll": new(rollVerb),
 	}[name]
 }
 
 // setupTopics returns the parts of the manual page for these verbs.
 func setupTopics() (topics []cli.Topic) {
-	for _, verb := range []setupVerb{new(initVerb), new(joinVerb), new(clusterFileVerb), new(rotateVerb)} {
+	for _, verb := range []setupVerb{new(initVerb), new(joinVerb), new(rollVerb), new(clusterFileVerb), new(rotateVerb)} {
 		topics = append(topics, verb.describe(new(flag.FlagSet)))
 	}
 	return topics

@@ -78,6 +78,9 @@ const Unhealthy = Dir + "/unhealthy"
 // of a node that gave up a differing tree, though no majority of the members was against it.
 const Unconfirmed = Dir + "/unconfirmed"
 
+// Roll is the directory of the lock that "doozerd roll" holds.
+const Roll = Dir + "/roll"
+
 // Files about recovery.
 const (
 	Recovery = Dir + "/recovery" // the directory

@@ -11,6 +11,13 @@ import (
 // This file decides whether a script may continue. Assess reports the faults that nodes have seen,
 // which can take a minute. A script needs evidence that there is none.
 
+// Clearance is the answer to a script.
+type Clearance struct {
+	OK        bool       `json:"ok"`
+	State     State      `json:"state,omitempty"` // "": there was no time to ask all nodes
+	Obstacles []Obstacle `json:"obstacles"`
+}
+
 // Obstacle is a reason why a script has to wait.
 type Obstacle struct {
 	Cause string `json:"cause"` // that of a Finding, or one of the following
@@ -21,12 +28,29 @@ type Obstacle struct {
 const (
 	ObstacleUnknownNode = "unknown-node"
 	ObstacleLate        = "late"
-	obstacleNeeded      = "needed"
+	ObstacleNeeded      = "needed"
 	obstacleChanging    = "changing"
 	obstacleUnsynced    = "unsynced"
 	obstacleSettings    = "settings"
 	obstacleReleases    = "releases"
 )
+
+// IsFault reports whether an obstacle is a finding, other than those that rolling restarts cause:
+// some nodes have a change and others do not, and a third attempt restarts the first node again.
+func (o Obstacle) IsFault() bool {
+	return !slices.Contains([]string{
+		ObstacleUnknownNode, ObstacleLate, ObstacleNeeded, obstacleChanging, obstacleUnsynced, obstacleSettings,
+		obstacleReleases, causeRotation.Name, causeTiming.Name, causeRestarts.Name,
+	}, o.Cause)
+}
+
+// FitsDeadMember reports whether a dead member causes such an obstacle, sooner or later.
+func (o Obstacle) FitsDeadMember() bool {
+	return slices.Contains([]string{causeSilent.Name, causeSlot.Name, causeJournalBehind.Name}, o.Cause)
+}
+
+// FitsDeadBackup is FitsDeadMember for a backup.
+func (o Obstacle) FitsDeadBackup() bool { return o.Cause == causeBackup.Name }
 
 // obstacles is a list without duplicates.
 type obstacles []Obstacle
@@ -160,7 +184,7 @@ func (all *obstacles) checkQuorum(f Facts, view *proto.Status, syncs *Syncs, sto
 		answering = append(answering, m.ID)
 	}
 	if staying < view.Quorum {
-		all.add(obstacleNeeded, fmt.Sprintf("%s would remain, and a quorum is %d", count(staying, "member"), view.Quorum))
+		all.add(ObstacleNeeded, fmt.Sprintf("%s would remain, and a quorum is %d", count(staying, "member"), view.Quorum))
 	}
 }
 
@@ -187,7 +211,7 @@ func (all *obstacles) checkJournals(f Facts, journals []string, syncs *Syncs, st
 		}
 	}
 	if isExplained := len(*all) > 0; !isExplained && len(journals) > 0 && working <= len(journals)/2 {
-		all.add(obstacleNeeded, fmt.Sprintf("%d of %s would remain, which is no quorum", working, count(len(journals), "journal")))
+		all.add(ObstacleNeeded, fmt.Sprintf("%d of %s would remain, which is no quorum", working, count(len(journals), "journal")))
 	}
 }
 

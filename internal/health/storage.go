@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -143,6 +144,15 @@ func (f Facts) fullTree() Finding {
 	return Finding{AtRisk, causeFull, list(clauses, ", ") + ", and writes above the limit are refused",
 		"Delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below " +
 			"/ctl/quota"}
+}
+
+// LimitBelowTree says why a value of -max-bytes would stop the writes of a node's cluster, or returns "".
+func LimitBelowTree(maxBytes int64, st *proto.Status) string {
+	if maxBytes <= 0 || maxBytes > st.Bytes {
+		return ""
+	}
+	return fmt.Sprintf("max-bytes is %d bytes, and the tree already has %d: check its unit. As soon as one member "+
+		"runs with that limit, the whole cluster refuses writes that add data", maxBytes, st.Bytes)
 }
 
 func (f Facts) refusingNodes() Finding {

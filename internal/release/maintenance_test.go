@@ -5,6 +5,7 @@ package release
 import (
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -22,9 +23,10 @@ import (
 
 var released = flag.String("released", "", "the folder with the packages of the latest release (make maintenance)")
 
-// roll runs the manual's script, and checks on which hosts it restarts a service: "41" is 10.0.0.4,
-// and then 10.0.0.1. A function stands in for ssh and sudo, and runs hook after each command.
-func (h hosts) roll(succeeds bool, restarts, hook string) string {
+// runReleasedScript runs the script that the manual of 1.4.0 printed, and checks on which hosts it
+// restarts a service, as roll does. A function stands in for ssh and sudo, and runs hook after each
+// command.
+func (h hosts) runReleasedScript(restarts, hook string) {
 	first := h.at[firstHost]
 	t := first.t
 	t.Helper()
@@ -35,33 +37,32 @@ func (h hosts) roll(succeeds bool, restarts, hook string) string {
 	script += `*) return 255;; esac; }
 		ssh() { echo "$ ssh $* # $(date +%T)" >&2; to=$1; shift 2; on "$to" sh -c "$*" || return; ` + hook + "\n}\n"
 
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+printed.Block(t, "maintenance.md", "-may-stop"))
+	text, err := os.ReadFile("testdata/roll-1.4.0.txt")
+	assert.Equal(t, nil, err)
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+string(text))
 	cmd.Dir = first.path(home)
 	out, err := cmd.CombinedOutput()
 	t.Logf("$ ./roll\n%s", out)
-	assert.Equal(t, succeeds, err == nil, err)
+	assert.Equal(t, nil, err)
 	got := ""
 	for _, found := range regexp.MustCompile(`(?m)^\$ ssh 10.0.0.(\d) .* restart `).FindAllSubmatch(out, -1) {
 		got += string(found[1])
 	}
 	assert.Equal(t, restarts, got)
-	return string(out)
 }
 
 // probe is a hook that uses the cluster.
 const probe = "on " + firstHost + " env -C " + home + " sh probe.sh >&2 </dev/null"
 
-// The manual's script takes a cluster of the latest release through an upgrade, bad settings and a
-// rotation, and its clients notice nothing. Then the hosts return without their disks.
+// "doozerd roll" takes a cluster of the latest release through an upgrade, bad settings, a lost disk
+// and a rotation, and its clients lose nothing. Then all hosts return without their disks.
 func TestMaintenanceUnderSystemd(t *testing.T) {
 	if *released == "" {
 		t.Skip("make maintenance")
 	}
 	testenv.NeedsTool(t, "etcdctl")
 	h := bootHosts(t, 4, debsIn(t, *released, names...))
-	for _, b := range h.at {
-		b.mustRun("systemctl", "start", "systemd-journald")
-	}
+	h.startSSH(t)
 	h.expect(true, "doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3 && echo etcd = :2379 >>prod.cluster", "")
 	for _, addr := range nodeHosts {
 		h.expect(true, "ssh "+addr+" sudo doozerd join - <prod.cluster", "")
@@ -69,9 +70,12 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 	h.expect(true, "ssh 10.0.0.4 sudo doozerd join -backup - <prod.cluster", "has the tree on disk")
 	h.startClients(t)
 
-	for _, change := range []func(*testing.T){h.upgrade, h.tryBadSettings, h.rotate} {
+	for _, change := range []func(*testing.T){
+		h.upgrade, h.tryBadSettings, h.rotate, h.mistypeLimit, h.loseDisk, h.changeByScript,
+	} {
 		h.checkChange(t, change)
 	}
+	h.at[firstHost].mustRun("systemctl", "stop", "writer")
 	h.powerDown(t)
 	h.rebootWithoutDisks(t)
 }
@@ -86,7 +90,8 @@ func (h hosts) checkChange(t *testing.T, change func(*testing.T)) {
 		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
 	}()
 	change(t)
-	h.roll(true, "", probe)
+	h.roll(true, "")
+	h.expect(true, "sudo sh probe.sh", "")
 	h.expect(true, "sudo doozer status -wait -t 3m", "yes")
 	h.checkClients(t)
 }
@@ -148,7 +153,7 @@ func (h hosts) background(unit, command string) {
 func (h hosts) startClients(t *testing.T) {
 	dir := h.at[firstHost].path(home)
 	assert.Equal(t, nil, testenv.BuildProgramsIn("../../cmd/doozer-etcd/proof", dir, "./holder"))
-	says(t, "cp", "testdata/probe.sh", dir)
+	says(t, "cp", "testdata/probe.sh", "testdata/writer.sh", dir)
 	h.expect(true, "sudo doozer user add web write '/web/**' write '/etcd/.web.**' -save web.client", "")
 	h.expect(true, refreshCAs+" && sed -n 's/^secret = //p' web.client >login && touch written", "")
 	h.expect(true, refreshMonitor+" && echo https://"+strings.Join(nodeHosts, ":2379,https://")+":2379 >endpoints", "")
@@ -159,13 +164,15 @@ func (h hosts) startClients(t *testing.T) {
 	h.background("watch", "doozer -client-file web.client watch -r "+rev+" /web/n")
 	h.background("lock", "doozer -client-file web.client lock /web/lock sh -c 'echo locked; sleep infinity'")
 	h.background("holder", "./holder `cat endpoints login` ca.pem /web/n")
+	h.background("writer", "sh writer.sh")
 	h.await("cat lock.out holder.out", "locked\nwatching\n")
 }
 
-// checkClients checks that the sessions last, and that each watch has seen each write once.
+// checkClients checks that the sessions last, that each watch has seen each write once, and that
+// the cluster has each write that it has acknowledged.
 func (h hosts) checkClients(t *testing.T) {
-	h.expect(true, "sudo journalctl -q -t watch -t lock -t holder", "")
-	for _, unit := range []string{"watch", "lock", "holder"} {
+	h.expect(true, "sudo journalctl -q -t watch -t lock -t holder -t writer", "")
+	for _, unit := range []string{"watch", "lock", "holder", "writer"} {
 		state := h.at[firstHost].showUnit(unit, "ActiveState,ExecMainStatus,ExecMainExitTimestamp")
 		if !strings.Contains(state, "ActiveState=active") {
 			t.Fatalf("%s has ended: %s", unit, state)
@@ -174,10 +181,12 @@ func (h hosts) checkClients(t *testing.T) {
 	for _, file := range []string{"watch.out", "holder.out"} {
 		h.await("grep '^[0-9]' "+file+" | cmp - written && echo same", "same")
 	}
-	h.expect(true, "wc -l written", "")
+	h.expect(true, "sort writer.out >acknowledged && test -s acknowledged && wc -l written acknowledged", "")
+	h.expect(true, "doozer -client-file web.client ls /web/load | sort | comm -13 - acknowledged | sed 's/^/lost /' | "+
+		"{ ! grep lost; }", "")
 }
 
-// upgrade installs this release. The operator interrupts the script twice.
+// upgrade installs this release. The operator interrupts the roll, and then starts two at once.
 func (h hosts) upgrade(t *testing.T) {
 	for _, b := range h.at {
 		for _, deb := range debsIn(t, *packages, names...) {
@@ -185,43 +194,85 @@ func (h hosts) upgrade(t *testing.T) {
 			b.mustRun("dpkg", "--no-triggers", "-i", "/packages/"+filepath.Base(deb))
 		}
 	}
-	h.roll(false, "41", probe+`; case $* in *"-may-stop 10.0.0.2") exit 130;; esac`)
+	h.startRoll("interrupted")
+	h.await("grep -A9 -F [2/4] interrupted.out", "It is ready")
+	h.at[firstHost].mustRun("systemctl", "kill", "--signal=INT", "interrupted")
+	h.await("cat interrupted.out", "doozerd: roll:")
 	h.expect(false, "sudo doozer status -wait -t 10", "different releases")
-	h.roll(false, "2", probe+`; case $* in *restart*) exit 130;; esac`)
-	h.roll(true, "3", probe)
+
+	h.startRoll("first")
+	h.await("cat first.out", "Plan:")
+	require.Contains(t, h.roll(true, ""), "Waiting for another roll")
+	h.expect(true, "cat interrupted.out first.out", "Done: all machines")
+	assert.Equal(t, "4123", restartsIn(h.at[firstHost].mustRun("cat", home+"/interrupted.out", home+"/first.out")))
 	h.expect(true, "echo bootstrap-once = true >>prod.cluster", "")
 }
 
 // tryBadSettings tries a setting that join refuses, and one that fails only after the restart.
 func (h hosts) tryBadSettings(t *testing.T) {
 	h.expect(true, "cp prod.cluster good.cluster && echo hist = 0 >>prod.cluster", "")
-	require.Contains(t, h.roll(false, "", probe), "-hist")
+	require.Contains(t, h.roll(false, ""), "-hist")
 
 	h.background("squatter", "systemd-socket-activate --accept -l 2380 /bin/true")
 	h.await("sudo journalctl -t squatter", "Listening")
 	h.expect(true, "sed s/:2379/:2380/ good.cluster >prod.cluster", "")
-	require.Contains(t, h.roll(false, "1", probe), "not ready")
+	require.Contains(t, h.roll(false, "1"), "not ready")
 	h.at["10.0.0.2"].mustRun("grep", "-x", "etcd = :2379", "/etc/doozer/doozerd.conf")
 
 	h.expect(true, "cp good.cluster prod.cluster", "")
-	h.roll(true, "1", probe)
+	h.roll(true, "1")
+}
+
+// mistypeLimit forgets the unit of max-bytes. An operator who insists gets as far as one node.
+func (h hosts) mistypeLimit(t *testing.T) {
+	h.expect(true, "cp prod.cluster good.cluster && echo max-bytes = 512 >>prod.cluster", "")
+	require.Contains(t, h.roll(false, ""), "check its unit")
+	said := h.roll(false, "1", "-yes")
+	require.Contains(t, said, "warning: max-bytes is 512 bytes")
+	require.Contains(t, said, "new since the restart of 10.0.0.1: the store is full")
+	require.Contains(t, h.roll(false, ""), "Some nodes already run with this change")
+
+	h.expect(true, "cp good.cluster prod.cluster", "")
+	h.roll(true, "1")
+}
+
+// loseDisk lets the second node return from its restart with an empty mount point.
+func (h hosts) loseDisk(t *testing.T) {
+	second := h.at["10.0.0.2"]
+	second.mustRun("mkdir", "-p", "/run/systemd/system/doozer-journal.service.d")
+	second.write("/run/systemd/system/doozer-journal.service.d/lose.conf",
+		"[Service]\nExecStopPost=-+/bin/sh -c 'mkdir /lost && mv /var/lib/doozer-journal/* /lost'\n")
+	second.mustRun("systemctl", "daemon-reload")
+	h.expect(true, "echo timeout = 90 >>prod.cluster", "")
+	require.Contains(t, h.roll(false, "12"), "new journal")
+	require.Contains(t, h.roll(false, ""), "Some nodes already run with this change")
+
+	h.expect(true, "sudo doozer status 2>&1 | grep -o 'doozer rm /ctl/[[:alnum:]/]*' | sh -e", "")
+	h.roll(true, "3")
 }
 
 // rotate replaces the secrets and the CA.
 func (h hosts) rotate(*testing.T) {
 	h.expect(true, "sudo cp /etc/doozer/client old.client", "")
-	h.expect(true, "doozerd rotate begin prod.cluster", "")
-	h.roll(true, "4123", probe)
-	h.expect(true, refreshCAs+" && doozer client-file refresh old.client", "")
+	h.expect(true, "doozerd rotate begin prod.cluster", "doozerd roll prod.cluster")
+	h.roll(true, "4123")
+	h.expect(true, refreshCAs+" && doozer client-file refresh old.client && sh probe.sh", "")
 
 	h.expect(true, "doozerd rotate -yes switch prod.cluster", "")
-	h.roll(true, "", probe)
+	h.roll(true, "")
 
 	h.expect(true, "doozerd rotate -yes finish prod.cluster && "+refreshMonitor, "")
-	h.roll(true, "4123", probe)
+	h.expect(true, "sudo sh probe.sh", "")
+	h.roll(true, "4123")
 	h.expect(true, refreshCAs, "")
 	h.expect(true, "doozerd rotate finish prod.cluster", "no rotation is under way")
 	h.expect(false, "sudo doozer -client-file old.client rev", "permission denied")
+}
+
+// changeByScript changes a setting as operators of 1.4.0 do.
+func (h hosts) changeByScript(*testing.T) {
+	h.expect(true, "sed -i /^timeout/d prod.cluster", "")
+	h.runReleasedScript("123", probe)
 }
 
 // rebootWithoutDisks cuts the power. The hosts boot again with their settings, but with empty mount
@@ -278,7 +329,7 @@ func (h hosts) checkDailyChanges(t *testing.T) {
 	h.expect(false, check, "ReadWritePaths=")
 	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "#another-data-directory")
 	second.mustRun("sh", "-ec", printed.Block(t, "maintenance.md", "ReadWritePaths"))
-	h.roll(true, "2", "") // the journal of the old directory still has its port
+	h.runReleasedScript("2", "") // the journal of the old directory still has its port
 	second.mustRun("ls", "/srv/doozer/id")
 
 	// Containers can have a substitute for systemctl, which shows fewer properties.

@@ -306,6 +306,9 @@ func (c *Cluster) completeSecrets() error {
 	return err
 }
 
+// Text returns the content of the file.
+func (c *Cluster) Text() string { return c.text }
+
 // Secret returns the secret with the name of a variable, or "".
 func (c *Cluster) Secret(variable string) string { return c.secrets[variable] }
 

@@ -1,0 +1,111 @@
+package roll
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// A roll holds its lock through "doozer lock" on a node's machine. That process moves between the
+// nodes as any client does, and its files are below /ctl, where no quota counts.
+
+const (
+	// lockLease keeps the lock through 55 s without a quorum, as when one of two members restarts.
+	lockLease = "2m"
+
+	// lockHolder runs under the lock. It ends with its input, or when the heartbeats stop, since
+	// sshd can take hours to notice that the operator's machine is gone.
+	lockHolder = "echo " + lockedLine + `; while [ -n "$(timeout --foreground 2m head -c 1)" ]; do :; done`
+	lockedLine = "locked"
+
+	heartbeatInterval = 2 * time.Second
+	lockQuiet         = 5 * time.Second  // until a roll says that it waits
+	releaseLimit      = 10 * time.Second // after that, the holder finds out by itself
+)
+
+// lock is a running "doozer lock".
+type lock struct {
+	released chan struct{} // ends its input
+	ended    chan struct{}
+	err      error // valid after ended
+	kill     context.CancelFunc
+}
+
+// Read returns the heartbeats.
+func (l *lock) Read(p []byte) (int, error) {
+	select {
+	case <-l.released:
+		return 0, io.EOF
+	case <-time.After(heartbeatInterval):
+		return copy(p, "x"), nil
+	}
+}
+
+// release ends the process, so that the next roll starts at once. l may be nil.
+func (l *lock) release() {
+	if l == nil {
+		return
+	}
+	close(l.released)
+	defer time.AfterFunc(releaseLimit, l.kill).Stop()
+	<-l.ended
+	l.kill()
+}
+
+// holdLock returns when the roll has the lock. It takes a lost one again.
+func (r *roller) holdLock(ctx context.Context) error {
+	if r.NoLock {
+		return nil
+	}
+	if r.lock != nil {
+		select {
+		case <-r.lock.ended:
+			r.out.printf("  The lock was lost. Taking it again.")
+			r.lock.release()
+		default:
+			return nil
+		}
+	}
+
+	locked := r.startLock(ctx)
+	for quiet := time.After(lockQuiet); ; {
+		select {
+		case <-locked:
+			return nil
+		case <-r.lock.ended:
+			return fmt.Errorf("doozer lock at %s has ended: %w\n-no-lock continues without the lock", r.via, r.lock.err)
+		case <-quiet:
+			r.out.printf(`Waiting for another roll: "sudo doozer locks %s" shows it. -no-lock continues without the lock.`,
+				ctl.Roll)
+		}
+	}
+}
+
+// startLock starts the process. The channel is closed when that has the lock.
+func (r *roller) startLock(ctx context.Context) <-chan struct{} {
+	ctx, kill := context.WithCancel(ctx)
+	l := &lock{released: make(chan struct{}), ended: make(chan struct{}), kill: kill}
+	locked := make(chan struct{})
+	noteLocked := sync.OnceFunc(func() { close(locked) })
+	cmd := Command{
+		Host: r.via, Args: r.doozer("lock", "-lease", lockLease, ctl.Roll, "sh", "-c", lockHolder),
+		Stdin: l, Stderr: r.out.indented(),
+		Stdout: &lineWriter{each: func(line string) {
+			if line == lockedLine {
+				noteLocked()
+			}
+		}},
+	}
+	go func() {
+		defer close(l.ended)
+		if l.err = r.Shell(ctx, cmd); l.err == nil {
+			l.err = io.ErrUnexpectedEOF
+		}
+	}()
+	r.lock = l
+	return locked
+}

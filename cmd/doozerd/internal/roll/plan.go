@@ -1,0 +1,222 @@
+package roll
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/proto"
+)
+
+// This file decides which machines a roll visits, and in which order. It does no I/O.
+
+// node is a line of "doozer status -o json".
+type node struct {
+	Addr string        `json:"addr"`
+	Slot string        `json:"slot"` // "": it is no member
+	Says *proto.Status `json:"says"` // nil: it does not answer
+}
+
+// role is what a machine does for its cluster.
+type role string
+
+// The roles.
+const (
+	backup   role = "backup"
+	follower role = "follower"
+	member   role = "member"
+)
+
+// machine is a host in the plan.
+type machine struct {
+	host    string
+	role    role
+	silent  bool // its node does not answer
+	broken  bool // its node is silent, or not ready
+	leftOut bool
+}
+
+// unit returns the name of the machine's service.
+func (m machine) unit() string {
+	if m.role == backup {
+		return "doozer-backup"
+	}
+	return "doozerd"
+}
+
+// rank orders the machines. An old backup can stop at data of a new release. A broken node keeps
+// the members from stopping, and the change may be its repair. A follower risks no vote.
+func (m machine) rank() int {
+	return slices.Index([]bool{m.role == backup, m.broken, m.role == follower, true}, true)
+}
+
+// String returns the machine's line in the plan.
+func (m machine) String() string {
+	text := m.host + ": " + string(m.role)
+	switch {
+	case m.leftOut:
+		return text + ", left out"
+	case m.silent:
+		return text + ", does not answer"
+	case m.broken:
+		return text + ", not ready"
+	}
+	return text
+}
+
+// plan has the machines of a roll, in their order.
+type plan struct {
+	machines []machine
+	members  int // 0: unknown
+}
+
+// sshHost matches a host that ssh cannot take for a flag. The names of backups come from the tree.
+var sshHost = regexp.MustCompile(`^[\w:][\w.:@%-]*$`)
+
+// hostOf returns the host of an address, or the word itself if it has no port.
+func hostOf(word string) string {
+	if host, _, err := net.SplitHostPort(word); err == nil {
+		word = host
+	}
+	return strings.ToLower(word)
+}
+
+// makePlan returns the machines of the file and of the cluster. nodes is empty if none answers.
+func makePlan(cfg Config, nodes []node) (plan, error) {
+	var p plan
+	addrs, backups := slices.Clone(cfg.Peers), cfg.Backups
+	var answering []string
+	for _, n := range nodes {
+		if n.Slot != "" {
+			p.members++
+		}
+		if _, _, err := net.SplitHostPort(n.Addr); err == nil { // a member can lack its address after a recovery
+			addrs = append(addrs, n.Addr)
+		}
+		if n.Says != nil {
+			answering = append(answering, n.Addr)
+		}
+		if n.Says != nil && n.Says.Recovery != nil && backups == nil {
+			for _, b := range n.Says.Recovery.Backups {
+				backups = append(backups, b.Name)
+			}
+		}
+	}
+	if host := cmp.Or(sharedHost(cfg.Peers), sharedHost(answering)); host != "" {
+		return plan{}, fmt.Errorf("several nodes are at %s, and the package has one service on each machine: "+
+			"restart them by hand, as in %s", host, manual)
+	}
+
+	for _, host := range backups {
+		p.add(machine{host: host, role: backup})
+	}
+	for _, addr := range addrs {
+		p.add(describeNode(hostOf(addr), nodes))
+	}
+	slices.SortStableFunc(p.machines, func(a, b machine) int { return a.rank() - b.rank() })
+	return p, errors.Join(p.leaveOut(cfg.Without), p.checkHosts())
+}
+
+// sharedHost returns a host that has two of some addresses, or "".
+func sharedHost(addrs []string) string {
+	for i, addr := range addrs {
+		if slices.ContainsFunc(addrs[:i], func(other string) bool { return hostOf(other) == hostOf(addr) }) {
+			return hostOf(addr)
+		}
+	}
+	return ""
+}
+
+// describeNode returns the machine at a host. The cluster can still list its earlier nodes. One
+// that it does not list counts as a member.
+func describeNode(host string, nodes []node) machine {
+	m := machine{host: host, role: member, silent: true, broken: true}
+	here := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return hostOf(n.Addr) != host })
+	if len(here) > 0 && !slices.ContainsFunc(here, func(n node) bool { return n.Slot != "" }) {
+		m.role = follower
+	}
+	for _, n := range here {
+		if st := n.Says; st != nil {
+			fails := slices.ContainsFunc(health.Readiness(st), func(c health.Check) bool { return c.Why != "" })
+			m.silent, m.broken = false, fails || st.Etcd != nil && !st.Etcd.Serves
+		}
+	}
+	return m
+}
+
+func (p *plan) add(m machine) {
+	if !slices.Contains(p.machines, m) {
+		p.machines = append(p.machines, m)
+	}
+}
+
+// leaveOut marks the machines at some hosts. A typo must not start a node that has to stay stopped.
+func (p *plan) leaveOut(words []string) error {
+	for _, word := range words {
+		var hosts []string
+		found := false
+		for i, m := range p.machines {
+			if hosts = append(hosts, m.host); strings.EqualFold(m.host, hostOf(word)) {
+				p.machines[i].leftOut, found = true, true
+			}
+		}
+		if !found {
+			return fmt.Errorf("-without: %q is none of %s", word, strings.Join(hosts, ", "))
+		}
+	}
+	return nil
+}
+
+func (p plan) checkHosts() error {
+	for _, m := range p.machines {
+		if !m.leftOut && !sshHost.MatchString(m.host) {
+			return fmt.Errorf("the %s %q is no host for ssh. %s", m.role, m.host, m.wayAround())
+		}
+	}
+	return nil
+}
+
+// wayAround says how a roll continues if it cannot use the machine.
+func (m machine) wayAround() string {
+	if m.role == backup {
+		return "Name the hosts of all backups with -backup, or leave this one out with -without " + m.host
+	}
+	return "If it is dead, or has to stay stopped, add -without " + m.host
+}
+
+// checkService returns an error unless a roll may join a machine whose service has an ActiveState.
+// A join would start a stopped service, or install one on a host that only has a backup's name.
+func (m machine) checkService(state string) error {
+	if state != "inactive" {
+		return nil
+	}
+	return fmt.Errorf("%s does not run %s. Start it, or join the machine if it is new. %s", m.host, m.unit(), m.wayAround())
+}
+
+// deadMembers returns the hosts of the members that are left out, and do not answer.
+func (p plan) deadMembers() (hosts []string) {
+	for _, m := range p.machines {
+		if m.leftOut && m.silent && m.role == member {
+			hosts = append(hosts, m.host)
+		}
+	}
+	return hosts
+}
+
+// needsAllMembers reports whether the cluster has no quorum without any one of its members.
+func (p plan) needsAllMembers() bool { return p.members == 1 || p.members == 2 }
+
+// lowersLimit says why the file's max-bytes would stop writes that work now, or returns "".
+func lowersLimit(maxBytes int64, nodes []node) string {
+	for _, n := range nodes {
+		if st := n.Says; st != nil && (st.MaxBytes < 0 || maxBytes < st.MaxBytes) {
+			return health.LimitBelowTree(maxBytes, st)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,273 @@
+// Package roll takes a cluster file to all machines of its cluster, and restarts one at a time.
+//
+// It reaches them only through ssh and sudo, and runs the commands that an operator would type. It
+// keeps no record: "doozerd join -due" says what each machine lacks, so a roll can be repeated.
+// makePlan and decide make all decisions, and the rest is the I/O around them.
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// Config describes a roll.
+type Config struct {
+	Path, Text string   // of the cluster file
+	Peers      []string // its addresses
+	MaxBytes   int64    // its max-bytes; 0: none
+
+	Backups []string // their hosts; nil: the names under which they report
+	Without []string // the hosts to leave out
+	NoLock  bool
+	Login   []string // the flags that doozer needs on a node
+
+	Shell Shell
+	Out   io.Writer // gets the plan and the progress
+	// Confirm returns nil if the operator accepts a risk.
+	Confirm func(ctx context.Context, risk string) error
+}
+
+// restartPause is longer than systemd waits before it starts a failed node again.
+const restartPause = 5 * time.Second
+
+// roller is a roll in progress.
+type roller struct {
+	Config
+	situation
+	out  *printer
+	via  string // the host at which doozer runs
+	lock *lock  // nil: none is held
+}
+
+// Run does a roll. Its error says how to continue, or how to go back.
+func Run(ctx context.Context, cfg Config) error {
+	r := &roller{Config: cfg, out: &printer{to: cfg.Out}}
+	defer func() { r.lock.release() }()
+	if err := r.prepare(ctx); err != nil {
+		return fmt.Errorf("%w\nNothing was changed", orInterrupted(ctx, err))
+	}
+
+	for i, m := range r.machines {
+		if m.leftOut {
+			continue
+		}
+		r.out.printf("[%d/%d] %s", i+1, len(r.machines), m.host)
+		switch err := r.visit(ctx, m); {
+		case err != nil && ctx.Err() != nil:
+			return fmt.Errorf("%w at %s. Repeat the command to continue", cli.ErrInterrupted, m.host)
+		case err != nil:
+			return fmt.Errorf("%w\nThe roll has halted at %s. Fix the cause, and repeat the command.\n"+
+				"To go back, undo your edit of %s, or install the earlier packages, and repeat it. "+
+				"That restarts only the changed machines", err, m.host, cfg.Path)
+		}
+	}
+
+	r.printFaults()
+	if len(cfg.Without) > 0 {
+		r.out.printf("Done, except for %s: roll again after its return.", strings.Join(cfg.Without, ", "))
+	} else {
+		r.out.printf("Done: all machines run with %s.", cfg.Path)
+	}
+	return nil
+}
+
+func orInterrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return cli.ErrInterrupted
+	}
+	return err
+}
+
+// prepare takes the lock, and then makes and prints the plan. It changes no machine.
+func (r *roller) prepare(ctx context.Context) error {
+	nodes, down := r.survey(ctx)
+	if !r.NoLock && down == nil {
+		if err := r.holdLock(ctx); err != nil {
+			return err
+		}
+		nodes, down = r.survey(ctx) // another roll may have run meanwhile
+	}
+	if r.via == "" {
+		return fmt.Errorf("ssh reaches none of the file's peers: %w", down)
+	}
+	if !r.NoLock && down != nil {
+		return fmt.Errorf("%w\nA cluster that does not serve grants no lock. If this change repairs it, add -no-lock", down)
+	}
+
+	var err error
+	if r.plan, err = makePlan(r.Config, nodes); err != nil {
+		return err
+	}
+	r.out.printf("Plan: join these machines in turn, and restart each one that needs it.")
+	for _, m := range r.machines {
+		r.out.printf("  %s", m)
+	}
+	if err := r.checkServices(ctx); err != nil {
+		return err
+	}
+
+	answer, err := r.askClearance(ctx, lookLimit, "-wait")
+	if err != nil {
+		return err
+	}
+	r.known = r.faults(answer)
+	r.printFaults()
+	if why := lowersLimit(r.MaxBytes, nodes); why != "" {
+		return r.Confirm(ctx, why+".")
+	}
+	return nil
+}
+
+func (r *roller) printFaults() {
+	for _, o := range r.known {
+		r.out.printf("Status says: %s.", o.Why)
+	}
+}
+
+// checkServices returns an error for each machine that would halt the roll halfway.
+func (r *roller) checkServices(ctx context.Context) (wrong error) {
+	for _, m := range r.machines {
+		if m.leftOut {
+			continue
+		}
+		state, err := r.query(ctx, m.host, "systemctl", "show", "--value", "--property=ActiveState", m.unit())
+		if err != nil {
+			err = fmt.Errorf("%w\n%s", err, m.wayAround())
+		}
+		wrong = errors.Join(wrong, err, m.checkService(strings.TrimSpace(state)))
+	}
+	return wrong
+}
+
+// visit takes one machine through its turn.
+func (r *roller) visit(ctx context.Context, m machine) error {
+	r.machine = m
+	if err := r.holdLock(ctx); err != nil {
+		return err
+	}
+	due, err := r.join(ctx)
+	if err != nil && m.broken && wait.Sleep(ctx, restartPause) { // join has seen the failure with the old files
+		due, err = r.join(ctx)
+	}
+	switch {
+	case err != nil:
+		return err
+	case m.role == backup && due == "":
+		return nil
+	case m.role == backup:
+		return r.apply(ctx, due)
+	}
+
+	r.via = m.host // its client file now fits the cluster file
+	switch {
+	case due == "" && !m.silent: // join may have started a silent one
+		r.resumed = true
+		return nil
+	case due == restart:
+		err = r.await(ctx, beforeRestart)
+	}
+	if err == nil && due != "" {
+		err = r.apply(ctx, due)
+	}
+	if err != nil {
+		return err
+	}
+	r.resumed = false
+	return r.await(ctx, afterRestart)
+}
+
+// What "doozerd join -due" can ask of systemctl.
+const (
+	restart = "restart"
+	reload  = "reload"
+)
+
+// join installs the file, and returns what is due. If nothing is, it waits for the service.
+func (r *roller) join(ctx context.Context) (due string, err error) {
+	args := []string{"doozerd", "join", "-due", "-"}
+	if r.machine.role == backup {
+		args = slices.Insert(args, 3, "-backup")
+	}
+	said, err := r.change(ctx, strings.NewReader(r.Text), args...)
+	lines := strings.Split(strings.TrimSpace(said), "\n")
+	last := lines[len(lines)-1]
+	due, _ = strings.CutSuffix(last, " "+r.machine.unit())
+	if err == nil && last != "" && due != restart && due != reload {
+		err = fmt.Errorf("join at %s has printed %.100q, which is no task for systemctl", r.machine.host, last)
+	}
+	return due, err
+}
+
+// apply restarts or reloads the service, and waits until it is ready on all its ports.
+func (r *roller) apply(ctx context.Context, due string) error {
+	unit := r.machine.unit()
+	if err := r.holdLock(ctx); err != nil {
+		return err
+	}
+	r.out.printf("  systemctl %s %s", due, unit)
+	if _, err := r.change(ctx, nil, "timeout", "15m", "systemctl", due, unit); err != nil {
+		return fmt.Errorf(`%w: "journalctl -u %s" there says why`, err, unit)
+	}
+	due, err := r.join(ctx)
+	if err == nil && due == restart {
+		return fmt.Errorf("%s still needs a restart: look for a drop-in of %s that overrides its settings", r.machine.host, unit)
+	}
+	return err
+}
+
+// await looks at the cluster until decide ends a phase.
+func (r *roller) await(ctx context.Context, p phase) (err error) {
+	args := []string{"-wait"}
+	if r.phase = p; p == beforeRestart {
+		args = []string{"-may-stop", r.machine.host}
+		for _, host := range r.deadMembers() {
+			args = append(args, "-without", host)
+		}
+	}
+
+	noted := ""
+	for begun, limit := time.Now(), lookLimit; ; limit = min(2*limit, maxLookLimit) {
+		if r.answer, err = r.askClearance(ctx, limit, args...); err != nil {
+			return err
+		}
+		r.waited = time.Since(begun)
+		switch d := decide(r.situation); d.action {
+		case retry:
+			if d.why != noted {
+				r.out.printf("  waiting: %s", d.why)
+			}
+			noted = d.why
+			continue
+		case halt:
+			return errors.New(d.why)
+		case ask:
+			err = r.Confirm(ctx, d.why)
+			if err == nil && p == beforeRestart && time.Since(begun)-r.waited > lookLimit {
+				return r.lookAgain(ctx, d, args)
+			}
+		}
+		if p == afterRestart {
+			r.known = r.faults(r.answer)
+		}
+		return err
+	}
+}
+
+// lookAgain checks that the cluster has not become worse while a question was open.
+func (r *roller) lookAgain(ctx context.Context, accepted decision, args []string) (err error) {
+	if r.answer, err = r.askClearance(ctx, 2*lookLimit, args...); err != nil {
+		return err
+	}
+	if d := decide(r.situation); d != accepted && d.action != proceed {
+		return errors.New(d.why)
+	}
+	return nil
+}

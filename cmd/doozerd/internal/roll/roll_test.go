@@ -1,0 +1,215 @@
+package roll
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/require"
+)
+
+// site models the machines behind ssh: the members a, b and c, and the backup z. "make maintenance"
+// has real ones.
+type site struct {
+	lock chan struct{} // has a value while the lock is held
+	lose chan struct{} // ends its holder
+
+	mu              sync.Mutex
+	onDisk, running map[string]string // the cluster file, by host
+	stopped         string            // a host
+	restarts        string            // their hosts
+	silent          bool              // -may-stop refuses
+}
+
+func newSite() *site {
+	return &site{
+		lock: make(chan struct{}, 1), lose: make(chan struct{}), onDisk: map[string]string{}, running: map[string]string{},
+	}
+}
+
+// config returns a roll of a file. The file "bad" fills the store.
+func (s *site) config(text string) Config {
+	return Config{
+		Path: "prod.cluster", Text: text, Peers: []string{"a:8046", "b:8046", "c:8046"}, Shell: s.run, Out: io.Discard,
+		Confirm: func(_ context.Context, risk string) error { return errors.New("declined: " + risk) },
+	}
+}
+
+func (s *site) run(ctx context.Context, c Command) error {
+	line := strings.Join(c.Args, " ")
+	if strings.HasPrefix(line, "doozer lock") {
+		return s.holdLock(ctx, c)
+	}
+	if !wait.Sleep(ctx, time.Second) {
+		return ErrUnreachable
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unit := map[bool]string{false: "doozerd", true: "doozer-backup"}[c.Host == "z"]
+	out := json.NewEncoder(c.Stdout)
+	switch {
+	case line == "doozer status -o json":
+		fmt.Fprintln(c.Stdout, "Welcome!")
+		for _, n := range nodesOf("am bm cm", "z") {
+			_ = out.Encode(n) // a buffer does not fail
+		}
+	case strings.HasPrefix(line, "doozer status"):
+		return out.Encode(s.verdict(slices.Contains(c.Args, "-wait")))
+	case strings.HasSuffix(line, "ActiveState "+unit):
+		fmt.Fprintln(c.Stdout, map[bool]string{false: "active", true: "inactive"}[c.Host == s.stopped])
+	case strings.HasPrefix(line, "doozerd join -due") && slices.Contains(c.Args, "-backup") == (c.Host == "z"):
+		text, err := io.ReadAll(c.Stdin)
+		if s.onDisk[c.Host] = string(text); string(text) != s.running[c.Host] {
+			fmt.Fprintln(c.Stdout, "restart", unit)
+		}
+		return err
+	case strings.HasSuffix(line, "systemctl restart "+unit):
+		s.running[c.Host], s.restarts = s.onDisk[c.Host], s.restarts+c.Host
+	default:
+		return fmt.Errorf("unexpected: %s", line)
+	}
+	return nil
+}
+
+func (s *site) verdict(whole bool) health.Clearance {
+	said := ""
+	if s.silent {
+		said = "silent"
+	} else if whole && slices.Contains([]string{s.running["a"], s.running["b"], s.running["c"]}, "bad") {
+		said = "full"
+	}
+	return health.Clearance{OK: said == "", State: health.Well, Obstacles: obstacles(said)}
+}
+
+func (s *site) holdLock(ctx context.Context, c Command) error {
+	select {
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
+	case <-ctx.Done():
+		return ErrUnreachable
+	}
+	fmt.Fprintln(c.Stdout, lockedLine)
+	for ctx.Err() == nil {
+		select {
+		case <-s.lose:
+			return errors.New("exit status 75")
+		default:
+		}
+		if _, err := c.Stdin.Read(make([]byte, 1)); err != nil {
+			break
+		}
+	}
+	return nil
+}
+
+// inVirtualTime runs a test with a new site, whose lock has to be free at the end.
+func inVirtualTime(t *testing.T, test func(t *testing.T, s *site)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite()
+		test(t, s)
+		assert.Equal(t, 0, len(s.lock))
+	})
+}
+
+func TestInterruptedRollContinues(t *testing.T) {
+	for seconds := range 30 {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second+time.Millisecond)
+			defer cancel()
+			if err := Run(ctx, s.config("new")); err != nil {
+				require.Contains(t, err.Error(), "interrupted")
+			}
+			assert.Equal(t, nil, Run(t.Context(), s.config("new")))
+			assert.Equal(t, "zabc", s.restarts, seconds)
+		})
+	}
+}
+
+func TestBadChangeReachesOneNode(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		for _, want := range []string{"new since the restart of a: full", "declined: Some nodes already run"} {
+			said := fmt.Sprint(Run(t.Context(), s.config("bad")))
+			require.Contains(t, said, want)
+			require.Contains(t, said, "To go back")
+			assert.Equal(t, "za", s.restarts)
+		}
+		assert.Equal(t, nil, Run(t.Context(), s.config("")))
+		assert.Equal(t, "zaza", s.restarts)
+	})
+}
+
+func TestSecondRollWaits(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		var rolls sync.WaitGroup
+		for _, text := range []string{"first", "second"} {
+			rolls.Go(func() { assert.Equal(t, nil, Run(t.Context(), s.config(text))) })
+			time.Sleep(3 * time.Second)
+		}
+		rolls.Wait()
+		assert.Equal(t, "zabczabc", s.restarts)
+
+		s.lock <- struct{}{}
+		cfg := s.config("third")
+		cfg.NoLock = true
+		assert.Equal(t, nil, Run(t.Context(), cfg))
+		<-s.lock
+	})
+}
+
+func TestNoRestartAfterLossOfLock(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		done := make(chan error)
+		go func() { done <- Run(t.Context(), s.config("new")) }()
+		time.Sleep(4 * time.Second)
+		go func() { s.lose <- struct{}{} }()
+		s.lock <- struct{}{}
+		time.Sleep(time.Hour)
+		s.mu.Lock()
+		assert.Equal(t, "", s.restarts)
+		s.mu.Unlock()
+		<-s.lock
+		assert.Equal(t, nil, <-done)
+		assert.Equal(t, "zabc", s.restarts)
+	})
+}
+
+func TestStoppedServiceGetsNoFile(t *testing.T) {
+	for host, want := range map[string]string{"b": "zac", "z": "abc"} {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			s.stopped = host
+			cfg := s.config("new")
+			require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "-without "+host)
+			assert.Equal(t, 0, len(s.onDisk))
+			cfg.Without = []string{host}
+			assert.Equal(t, nil, Run(t.Context(), cfg))
+			assert.Equal(t, []string{want, ""}, []string{s.restarts, s.onDisk[host]})
+		})
+	}
+}
+
+// A member can die while a question is open.
+func TestLateConsentIsCheckedAgain(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		s.running = map[string]string{"z": "bad", "a": "bad"}
+		cfg := s.config("bad")
+		cfg.Confirm = func(context.Context, string) error {
+			time.Sleep(time.Hour)
+			s.silent = true
+			return nil
+		}
+		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "b may not stop")
+		assert.Equal(t, "", s.restarts)
+	})
+}

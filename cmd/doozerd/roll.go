@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/ha/doozer/cmd/doozerd/internal/roll"
+	"github.com/ha/doozer/cmd/doozerd/internal/setup"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/proto/access"
+)
+
+// rollVerb takes a cluster file to all machines. Package roll has the rules.
+type rollVerb struct {
+	roll.Config
+	yes       bool
+	cert, key string // on the nodes
+}
+
+func (v *rollVerb) describe(fs *flag.FlagSet) cli.Topic {
+	fs.Var((*list)(&v.Without), "without", "leave out this `host`, which is dead or has to stay stopped; repeatable")
+	fs.Var((*list)(&v.Backups), "backup",
+		"the `host` of a backup, for ssh; repeatable (default: the names under which backups report)")
+	fs.BoolVar(&v.NoLock, "no-lock", false, "do not wait for another roll, or for a cluster that is down")
+	fs.BoolVar(&v.yes, "yes", false, "answer each question with yes, as for a cluster of one or two members")
+	fs.StringVar(&v.cert, "tlscert", packageFile("node.pem"), "with tlsclients: the `file` of a client certificate on each node")
+	fs.StringVar(&v.key, "tlskey", packageFile("node.key"), "the `file` of its key")
+	return cli.Topic{Title: "Roll out a change", Items: cli.FlagItems(fs), Text: `    doozerd roll [flags] <cluster file>
+
+Joins each machine through your ssh and sudo, and restarts it if its settings,
+secrets or programs have changed. The hosts are those of the file and of the
+cluster: backups first, then broken nodes, followers and members. A node stops
+only when the others can do without it.
+
+It halts at a failure, and at a finding of "doozer status" that is new since its
+last restart and lasts a minute. Repeat it to continue, also after Ctrl-C. A
+second roll waits for the first.
+`}
+}
+
+func (v *rollVerb) run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	if len(args) != 1 {
+		return cli.UsageError("give the cluster file")
+	}
+	c, err := readCluster(args[0], stderr)
+	if err != nil {
+		return err
+	}
+	if err := v.readSettings(c); err != nil {
+		return err
+	}
+	v.Path, v.Text, v.Peers = args[0], c.Text(), c.Peers
+	v.Shell, v.Out = runOverSSH, stdout
+	v.Confirm = func(ctx context.Context, risk string) error { return v.confirm(ctx, stdout, risk) }
+	return roll.Run(ctx, v.Config)
+}
+
+// readSettings sets the fields that follow from the settings in a cluster file.
+func (v *rollVerb) readSettings(c *setup.Cluster) error {
+	opt := new(options)
+	fs := opt.flagSet()
+	if err := fs.Parse(c.Args()); err != nil {
+		return err
+	}
+	if settings.Given(fs)["max-bytes"] {
+		v.MaxBytes = opt.peer.MaxBytes
+	}
+	if fs.Lookup("tlsclients").Value.String() == "true" {
+		v.Login = []string{"-tlscert", v.cert, "-tlskey", v.key}
+	}
+	if c.Secret(access.RWVariable) == "" { // join writes no client file
+		v.Login = append(v.Login, "-a", strings.Join(c.Peers, ","))
+		if c.HasTLS() {
+			v.Login = append(v.Login, "-tlsca", packageFile("ca.pem"))
+		}
+	}
+	return nil
+}
+
+// confirm returns nil if the operator accepts a risk.
+func (v *rollVerb) confirm(ctx context.Context, out io.Writer, risk string) error {
+	for line := range strings.Lines(risk) {
+		fmt.Fprintln(out, cli.PrintableText(strings.TrimSpace(line)))
+	}
+	switch {
+	case v.yes:
+		return nil
+	case !term.IsTerminal(int(os.Stdin.Fd())):
+		return errors.New("without a terminal, accept that with -yes")
+	}
+	yes, err := cli.Confirm(ctx, os.Stdin, out, "Continue?")
+	if err == nil && !yes {
+		err = errors.New("the answer was no")
+	}
+	return err
+}
+
+// sshFailed is the exit status by which ssh reports an error of its own.
+const sshFailed = 255
+
+// runOverSSH is a roll.Shell. It gives ssh no option, so that the user's configuration decides.
+func runOverSSH(ctx context.Context, c roll.Command) error {
+	args := []string{c.Host, "sudo"}
+	for _, word := range c.Args {
+		args = append(args, quoteForShell(word))
+	}
+	cmd := exec.CommandContext(ctx, "ssh", args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
+	cmd.WaitDelay = time.Second // a shared connection outlives ssh, and can keep its output open
+	if err := children.Start(cmd); err != nil {
+		return fmt.Errorf("%w: %w", roll.ErrUnreachable, err)
+	}
+
+	switch err := children.Wait(cmd); {
+	case ctx.Err() != nil:
+		return fmt.Errorf("%w: %w", roll.ErrUnreachable, context.Cause(ctx))
+	case cmd.ProcessState.ExitCode() == sshFailed:
+		return roll.ErrUnreachable
+	case errors.Is(err, exec.ErrWaitDelay):
+		return nil
+	default:
+		return err
+	}
+}

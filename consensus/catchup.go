@@ -62,7 +62,7 @@ func (m *Machine) requestStream() {
 func (m *Machine) sourceServes(x *node) bool {
 	wait, isHeard := max(int64(m.cfg.Fill), m.detector.RepeatWait()), x.IsHeard()
 	if m.self.IsLagging() {
-		wait = m.detector.LastingTime() + 2*x.RTT().Usual
+		wait = int64(m.cfg.LagTime) + 2*x.RTT().Usual
 		isHeard = x.IsLinked() && m.now-x.HeardAt() <= wait
 	}
 	silent := m.now-m.progressAt > wait && m.now-m.catchUp.sourceAt > wait && m.isBehind()
@@ -88,8 +88,8 @@ func (m *Machine) isBehind() bool {
 }
 
 // nextSource returns the next source, a different one with each call if possible. It prefers nodes
-// with the data that this node lacks, and among them the members. A follower can be a source too:
-// the only node with the data may have lost its membership.
+// with the data that this node lacks, and among them the members that are not sick. A follower can
+// be a source too: the only node with the data may have lost its membership.
 func (m *Machine) nextSource() *node {
 	var best *node
 	rank := 0
@@ -100,10 +100,13 @@ func (m *Machine) nextSource() *node {
 		}
 		r := 0
 		if m.isMember(x) {
-			r++
+			r += 2
+		}
+		if m.isMember(x) && x.IsSick() {
+			r--
 		}
 		if x.Applied() > m.learnedIndex {
-			r += 2
+			r += 3
 		}
 		if r > rank {
 			best, rank = x, r

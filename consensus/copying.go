@@ -2,8 +2,9 @@ package consensus
 
 // A node fetches a snapshot when the entries that it lacks are no longer stored. After a pause or a
 // partition it does so at once. A node that fell behind while it ran would fall behind again, and
-// each copy costs the sender. So it waits until the load has dropped, which includes a log that has
-// stopped for it. Its own capacity may return too, so it also tries after a pause, which doubles.
+// each copy costs the sender. So it waits until the load is light or has dropped, which includes
+// a log that has stopped for it. Its own capacity may return too, so it also tries after a pause,
+// which doubles.
 
 // copying is the part of a Machine with the time of its next snapshot.
 type copying struct {
@@ -16,10 +17,11 @@ type copying struct {
 }
 
 const (
-	minCopyPause = 288 // in fill times: by default 20 s
+	minCopyPause = 9 // times Config.LagTime: by default 20 s
 	maxCopyPause = 16 * minCopyPause
-	loadPeriod   = 8 // in fill times
-	loadDrop     = 4 // a load has dropped when it is this part of the highest one
+	loadShare    = 4       // the load is measured over this part of Config.LagTime
+	loadDrop     = 4       // a load has dropped when it is this part of the highest one
+	lightLoad    = 8 << 10 // bytes in that time; heartbeats take more
 
 	// freeCopies is the number of snapshots in a row that do not wait. The first one may have taken
 	// so long that the log has moved on.
@@ -31,9 +33,9 @@ func (m *Machine) sendBehind(x *node) {
 	m.send(x, Message{Kind: Behind, Lo: m.log.floor, Num: m.recentLoad()})
 }
 
-// recentLoad returns the bytes that this node has applied in the last loadPeriod.
+// recentLoad returns the bytes that this node has applied lately.
 func (m *Machine) recentLoad() int64 {
-	before := m.detector.AppliedBefore(m.now - loadPeriod*int64(m.cfg.Fill))
+	before := m.detector.AppliedBefore(m.now - int64(m.cfg.LagTime)/loadShare)
 	return m.log.bytesIn(before+1, m.applied+1)
 }
 
@@ -47,7 +49,7 @@ func (m *Machine) onBehind(x *node, msg *Message) {
 		m.planCopy()
 	}
 	c.highestLoad = max(c.highestLoad, msg.Num)
-	if msg.Num <= c.highestLoad/loadDrop {
+	if msg.Num <= max(c.highestLoad/loadDrop, lightLoad) {
 		c.after = 0
 	}
 	if m.now >= c.after {
@@ -57,19 +59,19 @@ func (m *Machine) onBehind(x *node, msg *Message) {
 
 // planCopy sets the time of the next snapshot, when this node has just lost the log.
 func (m *Machine) planCopy() {
-	c, fill := &m.copying, int64(m.cfg.Fill)
+	c, lagTime := &m.copying, int64(m.cfg.LagTime)
 	c.lostAt = m.learnedIndex
 	if m.now < c.after {
 		return // further entries have arrived during the wait
 	}
 	c.highestLoad = 0
-	if m.now-c.copiedAt > max(2*c.pause, minCopyPause*fill) {
+	if m.now-c.copiedAt > max(2*c.pause, minCopyPause*lagTime) {
 		c.inRow, c.pause = 0, 0
 	}
 
-	fellWhileRunning := m.self.IsLagging() && m.now-m.progressAt < m.detector.LastingTime()
+	fellWhileRunning := m.self.IsLagging() && m.now-m.progressAt < lagTime
 	if fellWhileRunning || c.inRow >= freeCopies {
-		c.pause = min(max(2*c.pause, minCopyPause*fill), maxCopyPause*fill)
+		c.pause = min(max(2*c.pause, minCopyPause*lagTime), maxCopyPause*lagTime)
 		c.after = m.now + c.pause
 	}
 }
@@ -78,4 +80,18 @@ func (m *Machine) planCopy() {
 func (c *copying) noteCopy(now int64) {
 	c.copiedAt, c.after = now, 0
 	c.inRow++
+}
+
+// NoteTreeBytes says how large a snapshot of this node would be.
+func (m *Machine) NoteTreeBytes(n int64) { m.treeBytes = n }
+
+// copyGain is how many times larger than the tree, and than a subscriber's window, its backlog has to
+// be for a copy, which costs the subscriber its history.
+const copyGain = 8
+
+// shouldCopy reports whether all writes wait for the subscriber x, and a snapshot would end that far
+// sooner than the entries from lo on.
+func (m *Machine) shouldCopy(x *node, lo int64) bool {
+	return m.treeBytes > 0 && x.StaysBehind() && m.awaitsLaggingMember() &&
+		m.log.bytesIn(lo, m.applied+1) > copyGain*max(m.treeBytes, x.sub.window())
 }

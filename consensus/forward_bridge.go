@@ -28,14 +28,14 @@ func (m *Machine) refuseForwardsIfCutOff() {
 	}
 }
 
-// findBridge returns the fittest member that hears this node and a majority, if this node needs
-// one. Otherwise it returns nil.
+// findBridge returns the fittest member that hears this node and a majority that can vote, if this
+// node needs one. Otherwise it returns nil.
 func (m *Machine) findBridge() (best *node) {
-	if !m.self.IsPartitioned() || m.isFollower() {
+	if !m.self.IsPartitioned() && !m.awaitsLaggingMember() || m.isFollower() {
 		return nil
 	}
 	for _, x := range m.currentConfig().nodes {
-		isHeardByX := func(y *node) bool { return x.Hears(y.Peer) }
+		isHeardByX := func(y *node) bool { return x.Hears(y.Peer) && (y == m.self || !y.IsLagging()) }
 		isBridge := m.fitnessOf(x) != unfit && !x.IsSuspect() && m.holdsForQuorum(isHeardByX)
 		if isBridge && (best == nil || m.fitnessOf(x) < m.fitnessOf(best)) {
 			best = x

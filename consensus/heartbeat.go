@@ -91,8 +91,9 @@ func (m *Machine) joinBeatOf(x *node) {
 // highest seqn in use. It answers a request for a read lease, and repeats this node's skips if x is
 // stuck.
 func (m *Machine) onBeat(x *node, msg *Message) {
-	if stalled := msg.Lo == x.Applied() && msg.Lo < m.highestInUse; stalled && x.told > msg.Lo+1 {
-		x.told = msg.Lo + 1 // it may have missed the skips
+	stalled := msg.Lo == x.Applied() && msg.Lo < m.highestInUse
+	if stalled && x.told > msg.Lo+1 && x.HasReceived(x.retoldAt) {
+		x.told, x.retoldAt = msg.Lo+1, m.now // it may have missed the skips
 	}
 	x.NoteApplied(msg.Lo)
 	paces := detector.Paces{Low: msg.VRound, High: msg.Round}
@@ -150,6 +151,7 @@ func (m *Machine) sendDueBeats() {
 
 	m.self.NoteApplied(m.applied)
 	m.detector.Judge(detector.Load{Writing: m.writesMuch(), QuietBeats: m.quietBeats, Newest: m.newestApplied()})
+	m.resumeCaughtUp()
 	m.distance.judgeWriters()
 	m.reviewForwardTarget()
 	m.chooseRelays()

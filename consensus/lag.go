@@ -17,6 +17,19 @@ import "github.com/ha/doozer/consensus/internal/detector"
 // isWithheld reports whether x gets no messages of a kind, because they concern open entries.
 func (x *node) isWithheld(k Kind) bool { return x.IsLagging() && k.ranged() }
 
+// resumeCaughtUp makes this node's open rounds due again when a member has stopped lagging. That
+// member got none of their messages, and the time between repetitions has grown meanwhile.
+func (m *Machine) resumeCaughtUp() {
+	for _, x := range m.nodes {
+		if x.wasLagging && !x.IsLagging() && x != m.self {
+			for _, in := range m.win.instances(m.win.lo, min(m.filling.coordinated, m.win.hi)) {
+				in.sent, in.times = 0, 0
+			}
+		}
+		x.wasLagging = x.IsLagging()
+	}
+}
+
 // needsFilling reports whether x's skips cannot be expected before its slots are in use.
 func (m *Machine) needsFilling(x *node) bool {
 	return x.IsSurelyPartitioned() || x.IsLagging() || m.holdsWindowBack(x)
@@ -26,7 +39,7 @@ func (m *Machine) needsFilling(x *node) bool {
 // window. The log would then advance at x's speed, and x would never lag. A member that nominates
 // needs its slots, and its own writes slow down with it.
 func (m *Machine) holdsWindowBack(x *node) bool {
-	if x.Pace() == detector.Quick || x == m.self || m.now-x.nominatedAt < m.detector.LastingTime()/2 {
+	if x.Pace() == detector.Quick || x == m.self || m.now-x.nominatedAt < int64(m.cfg.LagTime)/2 {
 		return false
 	}
 	lacks := int64(m.log.next - m.log.firstFrom(x.Applied()+1))
@@ -36,7 +49,7 @@ func (m *Machine) holdsWindowBack(x *node) bool {
 // mayBeFilledAhead reports whether this node takes part in rounds on unused slots of x. The filler
 // applies the stricter needsFilling, by its own measurements, which may be a heartbeat ahead.
 func (m *Machine) mayBeFilledAhead(x *node) bool {
-	return x.IsPartitioned() || x.IsLagging() || x.Lag() > m.detector.LastingTime()/2 || x.Pace() > detector.Quick
+	return x.IsPartitioned() || x.IsLagging() || x.Lag() > int64(m.cfg.LagTime)/2 || x.Pace() > detector.Quick
 }
 
 // newestApplied returns the highest seqn that this node, or a trusted one with a link, has applied.

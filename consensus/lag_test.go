@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -32,7 +33,7 @@ func newStarved(t *testing.T, cfg Config) *starved {
 func (c *starved) write(d time.Duration) {
 	for end := c.now + int64(d); c.now < end; c.pass(10 * time.Millisecond) {
 		c.keys++
-		c.propose("a", c.keys)
+		c.ms["a"].Propose(c.now, c.keys, fmt.Appendf(nil, "%500d", c.keys))
 	}
 }
 
@@ -105,4 +106,45 @@ func TestMemberWithoutQuorumHoldsWrites(t *testing.T) {
 	c.pass(2 * DefaultFill)
 	c.mustEnd("a", 2, OK)
 	assert.Equal(t, 1, len(c.logs["b"]))
+}
+
+func TestPacingEndsWhenItIsNotNeeded(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.ms["a"].beginPacing()
+	for key := range uint64(10) {
+		c.propose("a", key)
+		c.pass(time.Second)
+	}
+	assert.T(t, !c.ms["a"].isPaced())
+}
+
+// a reaches only b and the lagging e, and b has a quick quorum.
+func TestBridgeAvoidsLaggingMember(t *testing.T) {
+	c := newCluster(t, 8192, "a", "b", "c", "d", "e")
+	c.drop = func(from, to ID, msg *Message) bool {
+		link := min(from, to) + max(from, to)
+		return link == "ac" || link == "ad" || to == "e" && msg.Kind.ranged() && msg.Hi > 20
+	}
+	for key := range uint64(100) {
+		c.propose("b", key)
+		c.pass(40 * time.Millisecond)
+	}
+	assert.T(t, c.ms["a"].awaitsLaggingMember())
+	c.propose("a", 1)
+	c.pass(time.Second)
+	c.mustEnd("a", 1, OK)
+}
+
+func TestRoundsResumeWhenMemberHasCaughtUp(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192})
+	c.write(3 * time.Second)
+	c.dead["b"] = true
+	c.propose("a", 1<<20) // it is nominated, and repeated ever more rarely
+	c.pass(2 * time.Second)
+	c.fed = true
+	for c.ms["a"].byID["c"].IsLagging() {
+		c.pass(time.Millisecond)
+	}
+	c.pass(10 * time.Millisecond)
+	c.mustEnd("a", 1<<20, OK)
 }

@@ -23,7 +23,7 @@ type appliedChunk struct {
 	offsets [appliedChunkSize]int64 // the bytes that were added before each
 }
 
-// entryBytes is the memory of an entry, without its value.
+// entryBytes is about the memory of an entry, without its value.
 const entryBytes = 32
 
 func (k *appliedLog) at(i int) *Entry {

@@ -43,6 +43,10 @@ type Config struct {
 	// always if PreferReads is set
 	LeaseIdle time.Duration
 
+	// how long a member may lack an entry before it is lagging; by default 2.2 s, or 8 Fill if that is
+	// longer
+	LagTime time.Duration
+
 	// Lease is the earlier name of ReadLease, and counts if that is 0.
 	Lease time.Duration
 }
@@ -154,6 +158,7 @@ type Machine struct {
 
 	retirement retirement
 
+	treeBytes      int64 // see NoteTreeBytes
 	contradictions int64
 	out            Output
 }
@@ -172,10 +177,12 @@ func New(cfg Config, st State) (*Machine, error) {
 		return nil, err
 	}
 	m := &Machine{
-		cfg:      cfg,
-		rand:     rand.New(rand.NewPCG(cfg.Seed, cfg.Seed^0x9e3779b97f4a7c15)),
-		byID:     make(map[ID]*node),
-		detector: detector.New(detector.Config{Self: cfg.Self, Fill: cfg.Fill, PreferReads: cfg.PreferReads}),
+		cfg:  cfg,
+		rand: rand.New(rand.NewPCG(cfg.Seed, cfg.Seed^0x9e3779b97f4a7c15)),
+		byID: make(map[ID]*node),
+		detector: detector.New(detector.Config{
+			Self: cfg.Self, Fill: cfg.Fill, LagTime: cfg.LagTime, PreferReads: cfg.PreferReads,
+		}),
 		pacing:   pacing{limit: cfg.MaxInflight},
 		forwards: forwards{open: make(map[int64]*proposal)},
 		log:      appliedLog{maxBytes: cfg.LogBytes, maxSeqns: cfg.LogSeqns},
@@ -208,6 +215,7 @@ func (cfg Config) withDefaults() Config {
 	}
 
 	def((*int64)(&cfg.LeaseIdle), detector.CalmFills*int64(cfg.Fill))
+	def((*int64)(&cfg.LagTime), int64(max(detector.DefaultLagTime, 8*cfg.Fill)))
 	def((*int64)(&cfg.Tick), int64(DefaultTick))
 	def(&cfg.MaxInflight, DefaultMaxInflight)
 	def(&cfg.LogBytes, DefaultLogBytes)

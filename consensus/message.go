@@ -45,9 +45,9 @@ const (
 	// Follow requests all values that the receiver applied or will apply, from Lo
 	// on. It is repeated as long as they are needed. Lo.
 	Follow
-	// Behind says that the sender no longer stores the seqns up to Lo, so that the
-	// receiver needs a snapshot. Lo; Num: the bytes that the sender has applied lately, or 0
-	// from released nodes.
+	// Behind says that the sender no longer stores the seqns up to Lo, or that they would take too
+	// long, so that the receiver needs a snapshot. Lo; Num: the bytes that the sender has applied
+	// lately, or 0 from released nodes.
 	Behind
 	// Beat is the heartbeat. Lo: applied; Hi: the highest use that the sender knows;
 	// IDs: the members that it hears; Flag: Hi is beyond its window; Num: the time of

@@ -21,6 +21,7 @@ type node struct {
 
 	learnsByVote bool // see LearnsByVote
 
+	wasLagging  bool  // at the last heartbeat of this node
 	nominatedAt int64 // when its last mutation in round 1 arrived
 
 	filledTo int64 // this node filled its slots ahead of use up to there,
@@ -36,6 +37,7 @@ type node struct {
 	refusalSent  int64 // the highest number that this node refused, of those that it gave
 	rejectedAt   int64 // when this node last reported its slots that were promised to others
 	told         int64 // this node sent it the skips below
+	retoldAt     int64 // when this node last began to repeat them
 	toldAll      int64 // it sent all members its skips below
 	wantSkip     bool  // it needs those above
 	wantBeat     bool  // it needs a heartbeat now

@@ -11,6 +11,8 @@ type pacing struct {
 
 	// How long nominations took since the limit was lowered.
 	latest, shortest int64
+
+	neededAt int64 // when a proposal last waited because of it
 }
 
 const (
@@ -25,10 +27,16 @@ func (m *Machine) awaitsLaggingMember() bool {
 	return m.currentConfig().suspects() != 0 && !m.holdsForQuorum(canVote) && m.holdsForQuorum(isHeard)
 }
 
-func (m *Machine) isPaced() bool { return m.pacing.limit < m.cfg.MaxInflight }
+// isPaced reports whether the limit is below Config.MaxInflight, and has lately held a proposal back.
+// An unused one must not remain, since it would take a network that slows down later for a queue.
+func (m *Machine) isPaced() bool {
+	return m.pacing.limit < m.cfg.MaxInflight && m.now-m.pacing.neededAt < 2*int64(m.cfg.Timeout)
+}
 
 // beginPacing lowers the limit of the bytes in flight to its minimum.
-func (m *Machine) beginPacing() { m.pacing = pacing{limit: min(minInflight, m.cfg.MaxInflight)} }
+func (m *Machine) beginPacing() {
+	m.pacing = pacing{limit: min(minInflight, m.cfg.MaxInflight), neededAt: m.now}
+}
 
 // adjustPacing sets the limit by the speed at which p, and the bytes ahead of it, were chosen.
 func (m *Machine) adjustPacing(p *proposal) {
@@ -51,9 +59,15 @@ func (m *Machine) adjustPacing(p *proposal) {
 	}
 }
 
-// hasRoomFor reports whether p may be nominated within the limit of the bytes in flight.
-func (m *Machine) hasRoomFor(p *proposal) bool {
-	return m.proposals.inflight == 0 || m.proposals.inflight+int64(len(p.value)) <= m.pacing.limit
+// admitBytes reports whether p may be nominated within the limit of the bytes in flight, and notes a
+// wait for the pace.
+func (m *Machine) admitBytes(p *proposal) bool {
+	bytes := m.proposals.inflight + int64(len(p.value))
+	if m.proposals.inflight > 0 && bytes > m.pacing.limit && m.isPaced() {
+		m.pacing.neededAt = m.now
+		return false
+	}
+	return m.proposals.inflight == 0 || bytes <= m.cfg.MaxInflight
 }
 
 // isTooLate reports whether p has too little time left to succeed. It is then refused. Otherwise an

@@ -66,7 +66,7 @@ func (m *Machine) nominateQueued() {
 	case m.isStranded():
 		m.refuseForwardsIfCutOff()
 		return
-	case m.awaitsLaggingMember():
+	case m.awaitsLaggingMember() && m.findBridge() == nil:
 		m.beginPacing()
 		return
 	}
@@ -99,7 +99,7 @@ func (m *Machine) nominateQueued() {
 			continue
 		}
 		s := m.nextSlot()
-		if s == 0 || !m.hasRoomFor(p) {
+		if s == 0 || !m.admitBytes(p) {
 			return
 		}
 		m.proposals.queue.pop()

@@ -20,9 +20,13 @@ func (m *Machine) onFollow(x *node, msg *Message) {
 		return
 	}
 
+	if m.shouldCopy(x, msg.Lo) { // the stream goes on, since the copy may fail
+		m.send(x, Message{Kind: Behind, Lo: m.applied})
+	}
+
 	sub := &x.sub
 	if upTo := min(msg.Lo, sub.pos); upTo > sub.acked {
-		sub.noteTaken(m.now, m.log.bytesIn(sub.acked, upTo), m.detector.LastingTime()/4)
+		sub.noteTaken(m.now, m.log.bytesIn(sub.acked, upTo), int64(m.cfg.LagTime)/4)
 	}
 	isOverdue := sub.until < m.now || m.now-sub.moved > max(int64(m.cfg.Fill)/2, m.detector.RepeatWait())
 	sub.until = m.now + x.SilenceLimit()
@@ -53,6 +57,9 @@ const (
 
 const windowParts = 8
 
+// window returns how many bytes a member may have unacknowledged.
+func (s *subscription) window() int64 { return min(firstWindow+s.taken[0]+s.taken[1], maxWindow) }
+
 // roomFor returns how many bytes the subscriber x may get now. A member's heartbeats and votes wait
 // behind them. So it has no more unacknowledged than it took in about the last second, which
 // doubles with each round trip until its link is full. It gets them in parts, since a node that
@@ -61,7 +68,7 @@ func (m *Machine) roomFor(x *node) int64 {
 	if !m.isMember(x) {
 		return maxAhead
 	}
-	window := min(firstWindow+x.sub.taken[0]+x.sub.taken[1], maxWindow)
+	window := x.sub.window()
 	return min(window-m.log.bytesIn(x.sub.acked, x.sub.pos), window/windowParts)
 }
 

@@ -76,6 +76,7 @@ func (c *Cluster) startNode(n *node, snap *snapshot) {
 		ReadLease:   time.Duration(readLease),
 		MaxInflight: c.p.MaxInflight,
 		PreferReads: c.p.PreferReads,
+		LagTime:     c.p.lagTime(),
 		LeaseIdle:   time.Duration(c.p.LeaseIdle),
 	}, snap.state)
 	if err != nil {

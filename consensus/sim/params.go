@@ -344,3 +344,6 @@ func (p *Params) longestDelay() int64 {
 	}
 	return p.DelayHi + longest
 }
+
+// lagTime returns consensus.Config.LagTime, which shrinks with the fill time so that faults reach it.
+func (p *Params) lagTime() time.Duration { return time.Duration(32 * p.Fill) }

@@ -106,7 +106,10 @@ func TestQuorumWaitsForWeakMember(t *testing.T) {
 			w.Kill(1+i, true)
 		}
 		w.awaitCatchUp(40_000 * ms)
-		w.measure(10_000 * ms)
+		if first := w.measure(4000 * ms); first.rate == 0 {
+			t.Errorf("%+v: no write follows when the member has caught up", c)
+		}
+		w.measure(6000 * ms)
 		w.failed = 0
 		got := w.measure(15_000 * ms)
 		if w.err != nil || got.rate < c.capacity*7/10 || c.load.writers > 0 && c.load.bytes <= 1000 && w.failed > 0 {
@@ -157,4 +160,23 @@ func TestWeakMemberGetsLargeValuesOnce(t *testing.T) {
 	w.measure(40_000 * ms)
 	got := (w.applies[0] - before) * int64(load.bytes) / 40
 	assert.T(t, got > narrow.inbound*6/10 && w.failed == 0, got, w.failed)
+}
+
+func TestNeededMemberCopiesSmallTree(t *testing.T) {
+	w := startWeak(Params{Members: 3}, steady, narrow)
+	w.nodes[1].m.NoteTreeBytes(100_000)
+	w.nodes[2].m.NoteTreeBytes(100_000)
+	w.measure(25_000 * ms) // its backlog takes a minute
+	assert.Equal(t, 0, w.tally.Snapshots)
+	w.Kill(1, true)
+	w.awaitCatchUp(10_000 * ms)
+	assert.Equal(t, nil, w.err)
+}
+
+// Members repeat their skips to one that reports no progress.
+func TestRepeatedSkipsFloodNoLink(t *testing.T) {
+	both := weakness{inbound: minLinkSpeed, outbound: minLinkSpeed}
+	w := startWeak(Params{Members: 7}, weakLoad{rate: 800, bytes: 100, nodes: 1}, both, both)
+	w.measure(5000 * ms)
+	assert.T(t, w.inFree[0]-w.now < 15_000*ms, w.inFree[0]-w.now)
 }

@@ -20,6 +20,7 @@ const (
 type Config struct {
 	Self        string        // this node's id
 	Fill        time.Duration // how long a member may be silent on a quiet network
+	LagTime     time.Duration // how long a member may lack an entry
 	PreferReads bool          // far members count as quick
 }
 
@@ -27,6 +28,7 @@ type Config struct {
 // nanoseconds of the node's monotonic clock.
 type Detector struct {
 	fill        int64
+	lagTime     int64
 	preferReads bool
 
 	now      int64
@@ -113,7 +115,7 @@ func (g *Group) minority() int { return max(0, len(g.members)-g.quorum()) }
 
 // New returns a detector that knows only its own node. The caller has to call SetGroups next.
 func New(cfg Config) *Detector {
-	d := &Detector{fill: int64(cfg.Fill), preferReads: cfg.PreferReads}
+	d := &Detector{fill: int64(cfg.Fill), lagTime: int64(cfg.LagTime), preferReads: cfg.PreferReads}
 	d.self = d.AddPeer(cfg.Self)
 	return d
 }

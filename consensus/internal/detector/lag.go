@@ -1,11 +1,18 @@
 package detector
 
+import "time"
+
 // A member with a narrow link or little processor time may take fewer writes than the cluster makes.
 // Its queues then grow without limit, and look like an ever longer distance. So lag has a fixed
 // limit in time, which no distance explains. Revisions would not do, since skips make them jump.
 
-// caughtUpFills is the lag, in fill times and beyond the RTT, at which a node has caught up.
-const caughtUpFills = 4
+const (
+	// DefaultLagTime is the default of Config.LagTime: twice the longest RTT of a connected quorum, and
+	// half of the time for a request.
+	DefaultLagTime = 2240 * time.Millisecond
+
+	caughtUpShare = 8 // a node has caught up at this part of it, beyond the RTT
+)
 
 // lag says how far a node is behind.
 type lag struct {
@@ -30,7 +37,7 @@ func (p *Peer) IsLagging() bool { return p.lag.since > 0 }
 
 // StaysBehind reports whether p has been lagging for longer than it takes to catch up after a pause.
 func (p *Peer) StaysBehind() bool {
-	return p.IsLagging() && p.d.now-p.lag.since > p.d.LastingTime()
+	return p.IsLagging() && p.d.now-p.lag.since > p.d.lagTime
 }
 
 // QueueGrowth returns how much later than lately at best p answers now, although it is heard.
@@ -55,14 +62,14 @@ func (d *Detector) AppliedBefore(t int64) int64 { return d.ownLog.seqnAt(t) }
 func (d *Detector) judgeLags(newest int64) {
 	d.ownLog.add(d.self.lag.applied, d.now)
 	d.newestLog.add(newest, d.now)
-	limit := d.LastingTime() + 2*d.network.longestRTT
+	limit := d.lagTime + 2*d.network.longestRTT
 
 	own := &d.self.lag
 	own.time = 0
 	if newest > own.applied {
 		own.time = d.newestLog.ageOfNext(own.applied, d.now)
 	}
-	own.update(d.now, own.time > limit, own.time <= caughtUpFills*d.fill)
+	own.update(d.now, own.time > limit, own.time <= d.lagTime/caughtUpShare)
 
 	wasPaused := d.now-d.pausedAt < d.fill // newer heartbeats may still be unread
 	for _, p := range d.peers {
@@ -73,7 +80,7 @@ func (d *Detector) judgeLags(newest int64) {
 		queued := p.unansweredFor()
 		isMeasured := p.isMember() && d.self.isMember()
 		exceeds := max(p.lag.time, queued) > limit && isMeasured && !wasPaused
-		caughtUp := p.lag.time <= p.trips.Usual+caughtUpFills*d.fill && queued <= limit/2
+		caughtUp := p.lag.time <= p.trips.Usual+d.lagTime/caughtUpShare && queued <= limit/2
 		p.lag.update(d.now, exceeds, caughtUp || !isMeasured)
 	}
 }

@@ -24,7 +24,7 @@ type trio struct {
 }
 
 func newTrio() trio {
-	d := trio{Detector: New(Config{Self: "a", Fill: DefaultFill})}
+	d := trio{Detector: New(Config{Self: "a", Fill: DefaultFill, LagTime: DefaultLagTime})}
 	d.b, d.c = d.AddPeer("b"), d.AddPeer("c")
 	d.SetGroups([]*Group{NewGroup(d.peers)})
 	d.SetTime(1000*ms, 0)

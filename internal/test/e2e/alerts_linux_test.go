@@ -110,7 +110,7 @@ func TestAlertsOfRealCluster(t *testing.T) {
 
 	m.procs[0].Kill()
 	unreachable := health.Assess(health.Facts{})[0]
-	m.await("no node answers", func() error { return m.findAlert("DoozerDown", "critical", unreachable) })
+	m.await("no node answers", func() error { return m.findAlert("DoozerDown", "critical", unreachable, unreachable.Steps()) })
 	out = m.statusOnTerminal(monitoredRO)
 	assert.T(t, strings.HasPrefix(out, unreachable.String()+"\nsteps: "+unreachable.Steps()+"\n"), out)
 
@@ -305,7 +305,12 @@ func (m *monitored) expect(cause, alert, severity string) (found health.Finding)
 		if found, err = m.findEverywhere(cause); err != nil {
 			return err
 		}
-		return m.findAlert(alert, severity, found)
+		// The JSON of a finding lacks its section.
+		label := regexp.MustCompile(`cause="` + cause + `".*section="(.+?)"`).FindStringSubmatch(m.get("/metrics", monitoredRO))
+		if label == nil {
+			return fmt.Errorf("/metrics has no section for %s", cause)
+		}
+		return m.findAlert(alert, severity, found, "doozer help doc/"+label[1])
 	})
 	m.t.Logf("%s: %s", alert, found)
 	return found
@@ -347,15 +352,15 @@ func (m *monitored) firingAlerts() ([]alert, error) {
 	return slices.DeleteFunc(answer.Data.Alerts, func(a alert) bool { return a.State != "firing" }), err
 }
 
-// findAlert returns an error unless an alert fires with the words of a finding.
-func (m *monitored) findAlert(name, severity string, found health.Finding) error {
+// findAlert returns an error unless an alert fires with the words and the steps of a finding.
+func (m *monitored) findAlert(name, severity string, found health.Finding, steps string) error {
 	alerts, err := m.firingAlerts()
 	for _, a := range alerts {
 		if a.Labels["alertname"] == name && a.Labels["severity"] == severity &&
 			a.Annotations["summary"]+". "+a.Annotations["cure"]+"." == found.String() &&
-			a.Annotations["steps"] == found.Steps() {
+			a.Annotations["steps"] == steps {
 			return nil
 		}
 	}
-	return fmt.Errorf("no alert %s says %q: %v, %v", name, found, alerts, err)
+	return fmt.Errorf("no alert %s says %q and %q: %v, %v", name, found, steps, alerts, err)
 }

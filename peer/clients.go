@@ -212,7 +212,7 @@ func errorOfDone(d *consensus.Done) error {
 	case consensus.OK:
 		return errorOf(d.Code)
 	case consensus.Readonly:
-		return api.ErrReadonly
+		return api.ErrNotProposed
 	}
 	return api.ErrOutcomeUnknown
 }

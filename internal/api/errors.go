@@ -18,11 +18,15 @@ var (
 	// ErrReadonly: nothing was proposed or forwarded, so the client can repeat the write at another
 	// node.
 	ErrReadonly = errors.New("read-only")
+	// ErrNotProposed is the ErrReadonly of a write that has waited in vain for a quorum.
+	ErrNotProposed = fmt.Errorf("%w: %s", ErrReadonly, detailNotProposed)
 	// ErrOutcomeUnknown: the write may have happened, or may still happen.
 	ErrOutcomeUnknown = errors.New(proto.DetailOutcomeUnknown)
 	// ErrNoQuorum: no majority confirmed the read in time.
 	ErrNoQuorum = errors.New(proto.DetailNoQuorum)
 )
+
+const detailNotProposed = "no quorum in time, so nothing was written"
 
 // ErrNoSession is the error for a request that needs a session which does not exist.
 var ErrNoSession = errors.New("there is no such session: it has ended, or never began")
@@ -67,6 +71,7 @@ var problems = []struct {
 	{errRecovered, proto.Response_TOO_LATE, proto.ReasonRecovered, "", http.StatusGone},
 	{store.ErrTooLate, proto.Response_TOO_LATE, "", "", http.StatusGone},
 	{store.ErrBadPath, proto.Response_BAD_PATH, "", "", http.StatusBadRequest},
+	{ErrNotProposed, proto.Response_READONLY, "", detailNotProposed, http.StatusServiceUnavailable},
 	{ErrReadonly, proto.Response_READONLY, "", "", http.StatusServiceUnavailable},
 	{store.ErrValueTooLarge, proto.Response_OTHER, proto.ReasonValueTooLarge, proto.DetailValueTooLarge,
 		http.StatusRequestEntityTooLarge},

@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -16,7 +17,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// maxAnswer limits the wait for "outcome unknown" and "no quorum". Nodes answer after 4.5 s, and a
+// maxAnswer limits the wait for "read only" and "no quorum". Nodes answer after 4.5 s, and a
 // busy machine needs longer.
 const maxAnswer = 30 * time.Second
 
@@ -43,7 +44,8 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	for i := range 3 {
 		wg.Go(func() {
 			_, err := c.Set(timed(t), fmt.Sprint("/new/", i), client.Missing, nil)
-			assert.Equal(t, client.ErrOutcomeUnknown.Error(), cause(err))
+			assert.T(t, errors.Is(err, client.ErrReadonly), err)
+			assert.T(t, strings.HasSuffix(err.Error(), "no quorum in time, so nothing was written"), err)
 		})
 		wg.Go(func() {
 			_, _, err := c.Get(timed(t), "/message")

@@ -60,14 +60,14 @@ func (m *Machine) requestStream() {
 // A lagging node is patient. Its link may be full of what the source has sent, and another one would
 // send the same again.
 func (m *Machine) sourceServes(x *node) bool {
-	wait, isHeard := max(int64(m.cfg.Fill), m.detector.RepeatWait()), x.IsHeard()
+	wait, isHeard := max(int64(m.cfg.Fill), m.detector.Waits().Repeat), x.IsHeard()
 	if m.self.IsLagging() {
 		wait = int64(m.cfg.LagTime) + 2*x.RTT().Usual
 		isHeard = x.IsLinked() && m.now-x.HeardAt() <= wait
 	}
 	silent := m.now-m.progressAt > wait && m.now-m.catchUp.sourceAt > wait && m.isBehind()
 	hasBetter := x.IsSick() && slices.ContainsFunc(m.currentConfig().nodes, func(y *node) bool {
-		return y != m.self && y.IsHealthy() && !y.IsSick()
+		return y != m.self && y.IsHealthy()
 	})
 	return isHeard && m.trustsValuesOf(x) && !silent && !hasBetter
 }

@@ -92,6 +92,6 @@ const copyGain = 8
 // shouldCopy reports whether all writes wait for the subscriber x, and a snapshot would end that far
 // sooner than the entries from lo on.
 func (m *Machine) shouldCopy(x *node, lo int64) bool {
-	return m.treeBytes > 0 && x.StaysBehind() && m.awaitsLaggingMember() &&
+	return m.treeBytes > 0 && m.awaitsLaggingMember() && x.Status().Behind &&
 		m.log.bytesIn(lo, m.applied+1) > copyGain*max(m.treeBytes, x.sub.window())
 }

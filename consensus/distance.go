@@ -103,5 +103,5 @@ func (d *distance) judgeWriters() {
 // entries. If it is the main writer, the few writes of the others lose less by waiting than its own
 // would by being forwarded.
 func (m *Machine) isRemote() bool {
-	return m.detector.IsRemote() && !m.distance.mainWriter
+	return m.detector.IsDistant() && m.self.IsOutlying() && !m.cfg.PreferReads && !m.distance.mainWriter
 }

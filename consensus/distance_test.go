@@ -33,7 +33,7 @@ func TestBriefHighRTTIsNoDistance(t *testing.T) {
 		return c.now + 10*ms
 	}
 	c.passApart(time.Second, apart, func() {})
-	assert.T(t, c.ms["a"].detector.QuorumRTT().Base >= 20*ms && !c.ms["a"].detector.IsDistant())
+	assert.T(t, c.ms["a"].detector.Network().Nearest.Base >= 20*ms && !c.ms["a"].detector.IsDistant())
 	c.passApart(2*time.Second, apart, func() {})
 	assert.T(t, c.ms["a"].detector.IsDistant())
 }

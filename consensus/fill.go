@@ -114,7 +114,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 		if x == m.self {
 			break
 		}
-		if x != c.owner(s) && x.IsHealthy() && !x.IsSick() {
+		if x != c.owner(s) && x.IsHealthy() {
 			turn++
 		}
 	}
@@ -122,7 +122,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 	if m.isAppliedElsewhere(s) {
 		turn += 4 // another node has it, and requestStream asks for it
 	}
-	wait := c.owner(s).OwnerWait() + turn*m.detector.RoundWait()
+	wait := c.owner(s).OwnerWait() + turn*m.detector.Waits().Round
 	if m.self.IsSick() {
 		wait += m.detector.LastingTime()
 	}
@@ -145,7 +145,7 @@ func (m *Machine) backOff() {
 	if m.now < m.filling.backsOffUntil {
 		return // the same defeat, by another message
 	}
-	m.filling.delay = max(min(2*m.filling.delay, maxBackoff*int64(m.cfg.Fill)), m.detector.RoundWait()/2)
+	m.filling.delay = max(min(2*m.filling.delay, maxBackoff*int64(m.cfg.Fill)), m.detector.Waits().Round/2)
 	m.filling.next = m.now + m.filling.delay/2 + m.rand.Int64N(m.filling.delay)
 	m.filling.backsOffUntil = m.filling.next
 }
@@ -201,7 +201,7 @@ const slowest = 100
 
 // repeatAfter returns how long an answer may take after so many repetitions.
 func (m *Machine) repeatAfter(times uint8, v []byte) int64 {
-	return m.detector.RepeatWait()<<times + int64(len(v))*slowest
+	return m.detector.Waits().Repeat<<times + int64(len(v))*slowest
 }
 
 // resetRepeatCounts shortens the time to the next repetitions. It is called for a new link, because

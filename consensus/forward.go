@@ -39,7 +39,7 @@ func (m *Machine) isFollower() bool {
 // delaysOthers reports whether the writes of all others would wait for entries of this member,
 // because it is slow or remote. Forwarding has a price: if the other member ends, the outcome is
 // unknown. So a moment of slowness does not count.
-func (m *Machine) delaysOthers() bool { return m.self.IsLastinglySlow() || m.isRemote() }
+func (m *Machine) delaysOthers() bool { return m.self.IsSlow() || m.isRemote() }
 
 // chooseNominator returns the node that is to nominate the mutations of this node's clients: this
 // node itself, or a member to which they are forwarded. A follower forwards them, and so does a
@@ -64,7 +64,7 @@ func (m *Machine) chooseNominator() *node {
 	if m.forwards.waitsSince == 0 {
 		m.forwards.waitsSince = m.now
 	}
-	if m.now-max(m.forwards.waitsSince, to.refusalsDue) < 2*m.detector.AnswerWait() {
+	if m.now-max(m.forwards.waitsSince, to.refusalsDue) < 2*m.detector.Waits().Answer {
 		return nil
 	}
 	m.forwards.writesTo, m.forwards.waitsSince = to, 0

@@ -60,14 +60,13 @@ func (m *Machine) isBetterTarget(x, y *node) bool {
 // fitnessOf returns the fitness of x. After a refusal x is unfit for a moment, since an immediate
 // second attempt would only keep both busy.
 func (m *Machine) fitnessOf(x *node) fitness {
-	isReachable := x.IsHeard() || (x == m.forwards.via && x.IsHeldUp())
 	refusedLately := x.refusesUntil > 0 && m.now-x.refusesUntil < m.detector.LastingTime()
 	switch {
-	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !isReachable || x.IsSurelyDeaf():
+	case x == m.self || !m.isMember(x) || x.retired || m.now < x.refusesUntil || !x.IsReachable(x == m.forwards.via):
 		return unfit
 	case x.IsSurelyPartitioned():
 		return partitioned
-	case x.Pace() == detector.Slow && (!m.detector.IsDistant() || x.IsLastinglySlow()):
+	case x.Pace() == detector.Slow && (!m.detector.IsDistant() || x.IsSlow()):
 		return sluggish
 	case x.IsOutlying() || (m.detector.IsDistant() && refusedLately):
 		return peripheral

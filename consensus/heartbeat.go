@@ -63,7 +63,7 @@ func (m *Machine) workPending() bool {
 // 0.675*Fill. The next request follows after Fill/2, and its grant must arrive before that lease
 // ends. A distant member has longer read leases.
 func (m *Machine) grantsAreFast() bool {
-	return m.detector.QuorumRTT().Usual <= int64(m.cfg.Fill)/16
+	return m.detector.Network().Nearest.Usual <= int64(m.cfg.Fill)/16
 }
 
 // beatSlack returns how much earlier a heartbeat may be sent if there is a tick anyway, and how
@@ -95,10 +95,10 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 	if stalled && x.told > msg.Lo+1 && x.HasReceived(x.retoldAt) {
 		x.told, x.retoldAt = msg.Lo+1, m.now // it may have missed the skips
 	}
-	x.NoteApplied(msg.Lo)
-	paces := detector.Paces{Low: msg.VRound, High: msg.Round}
-	troubles := detector.DecodeTroubles(msg.Value)
-	x.SetReport(detector.Report{Hears: msg.IDs, Paces: paces, OutsideWindow: msg.Flag, Troubles: troubles})
+	x.SetReport(detector.Report{
+		Applied: msg.Lo, Hears: msg.IDs, Paces: detector.Paces{Low: msg.VRound, High: msg.Round},
+		OutsideWindow: msg.Flag, Troubles: detector.DecodeTroubles(msg.Value),
+	})
 	if m.trustsValuesOf(x) { // a follower's read may wait for an entry that only a cut-off member knows
 		m.noteUse(min(msg.Hi, m.win.hi+m.cfg.Alpha), x) // a higher use is reported again later
 	}
@@ -149,8 +149,9 @@ func (m *Machine) sendDueBeats() {
 		m.beats.shift = m.rand.Int64N(m.detector.BusyBeatInterval()/2) - m.detector.BusyBeatInterval()/4
 	}
 
-	m.self.NoteApplied(m.applied)
-	m.detector.Judge(detector.Load{Writing: m.writesMuch(), QuietBeats: m.quietBeats, Newest: m.newestApplied()})
+	m.detector.Judge(detector.Load{
+		Writing: m.writesMuch(), QuietBeats: m.quietBeats, Applied: m.applied, Newest: m.newestApplied(),
+	})
 	m.resumeCaughtUp()
 	m.distance.judgeWriters()
 	m.reviewForwardTarget()

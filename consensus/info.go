@@ -38,18 +38,19 @@ func (m *Machine) Info() Info {
 	info := Info{
 		Now: m.now, Applied: m.applied, Use: m.highestInUse,
 		Member: c.self >= 0, Writable: !m.isFollower(),
-		Quorum: quorum(c), Contradictions: m.contradictions, SlowNetwork: m.detector.IsNetworkSlow(),
+		Quorum: quorum(c), Contradictions: m.contradictions, SlowNetwork: m.detector.Network().IsSlow,
 		Forwarded: m.forwards.asDelayer, Lag: m.self.Lag(),
 	}
 
 	for _, x := range c.nodes {
-		mi := MemberInfo{ID: x.id, Heard: x.HeardAt(), Links: x.CountLinks(), Suspect: x.IsSuspect(),
-			Slow: x.IsSick(), Late: x.HasComplaints(), Answer: x.RTT().Usual, Applied: x.Applied(),
-			Lag: x.Lag(), Behind: x.StaysBehind()}
+		status := x.Status()
+		mi := MemberInfo{ID: x.id, Heard: x.HeardAt(), Links: status.Links, Suspect: x.IsSuspect(),
+			Slow: x.IsSick(), Late: status.Late, Answer: x.RTT().Usual, Applied: x.Applied(),
+			Lag: x.Lag(), Behind: status.Behind}
 		if x == m.self {
 			mi.Heard, mi.Applied = m.now, m.applied
 		}
-		info.Strained = info.Strained || x.IsLastinglySlow()
+		info.Strained = info.Strained || x.IsSlow()
 		info.Members = append(info.Members, mi)
 	}
 
@@ -93,5 +94,5 @@ func (m *Machine) Hearing() map[ID][]ID {
 // IsWeak reports whether the node id is sick, or stays behind.
 func (m *Machine) IsWeak(id ID) bool {
 	x := m.byID[id]
-	return x != nil && (x.IsSick() || x.StaysBehind())
+	return x != nil && x.IsWeak()
 }

@@ -103,7 +103,7 @@ func (m *Machine) slotsAhead() int64 {
 	case m.forwards.writesTo == m.self && (m.writesMuch() || m.proposals.queue.len() > 0):
 		return 0
 	}
-	beats := 1 + m.detector.QuorumRTT().Base/m.detector.BusyBeatInterval()
+	beats := 1 + m.detector.Network().Nearest.Base/m.detector.BusyBeatInterval()
 	return max(minAhead, 2*n*beats*max(m.writes[0], m.writes[1])) * int64(m.self.AwaitedBy())
 }
 

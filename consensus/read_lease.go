@@ -195,7 +195,7 @@ func (m *Machine) mayHoldReadLease(x *node) bool {
 // mutationStuck reports whether a mutation that this node knows has not been learned for longer
 // than healthy members need.
 func (m *Machine) mutationStuck() bool {
-	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.detector.AnswerWait()
+	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.detector.Waits().Answer
 }
 
 // onGrant records how soon x answered, and its grant, if there is one. The grant counts from the

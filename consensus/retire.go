@@ -38,7 +38,7 @@ func (m *Machine) Retire() time.Duration {
 			length = max(length, m.readLeaseLength(x))
 		}
 	}
-	return time.Duration(scaleDuration(length, 1+ClockError) + m.detector.FarthestRTT())
+	return time.Duration(scaleDuration(length, 1+ClockError) + m.detector.Network().Farthest)
 }
 
 // announceRetirement tells x to forward nothing to this node, if it has retired. Nodes of version

@@ -28,7 +28,7 @@ func (m *Machine) onFollow(x *node, msg *Message) {
 	if upTo := min(msg.Lo, sub.pos); upTo > sub.acked {
 		sub.noteTaken(m.now, m.log.bytesIn(sub.acked, upTo), int64(m.cfg.LagTime)/4)
 	}
-	isOverdue := sub.until < m.now || m.now-sub.moved > max(int64(m.cfg.Fill)/2, m.detector.RepeatWait())
+	isOverdue := sub.until < m.now || m.now-sub.moved > max(int64(m.cfg.Fill)/2, m.detector.Waits().Repeat)
 	sub.until = m.now + x.SilenceLimit()
 	switch {
 	case msg.Lo > sub.acked:

@@ -54,9 +54,9 @@ type Detector struct {
 	brokenLink bool
 
 	// Computed by Judge.
-	network  network
+	network  delays
 	steadyAt int64 // when there was last no doubt
-	farthest int64 // see FarthestRTT
+	farthest int64 // see Network
 	nearest  RTT   // of the last member that this node needs for a quorum
 	distant  bool
 	nearAt   int64 // when the nearest quorum was last near; 0: never
@@ -86,14 +86,13 @@ type Peer struct {
 	complaint complaint
 
 	// Computed by updateLiveness.
-	sick          bool
-	partitioned   bool
-	partitionedAt int64
-	pace          Pace
-	awaitedBy     int
-	outlying      bool
+	sick        bool
+	partitioned episode
+	pace        Pace
+	awaitedBy   int
+	outlying    bool
 
-	slowSince int64 // 0: its pace is not slow
+	slowPace episode // its pace is Slow
 }
 
 // Group is a set of members.
@@ -175,7 +174,7 @@ func (p *Peer) NoteJoined() { p.since = p.d.now }
 
 // SetLinked says that a connection to p has begun or ended.
 func (p *Peer) SetLinked(linked bool) {
-	p.linked, p.spoke, p.lag.since = linked, false, 0
+	p.linked, p.spoke, p.lag.episode = linked, false, episode{}
 	if linked {
 		p.heardAt, p.answeredTo, p.silent = p.d.now, p.d.now, false
 	}
@@ -218,6 +217,19 @@ func (d *Detector) ReviewHearing() (changed bool) {
 		d.heardIDs = append(d.heardIDs, p.id)
 	}
 	return true
+}
+
+// Status has the facts about a member that are computed on demand, mainly for monitoring.
+type Status struct {
+	Links  int  // the members in force that have a two-way link to it, and itself
+	Late   bool // a member complains about it
+	Behind bool // it has been lagging for longer than Config.LagTime
+}
+
+// Status returns the status of p.
+func (p *Peer) Status() Status {
+	late := slices.ContainsFunc(p.d.groups[0].members, func(q *Peer) bool { return q.complainsOf(p) })
+	return Status{Links: p.countLinks(), Late: late, Behind: p.staysBehind()}
 }
 
 // isMember reports whether p is in any group.

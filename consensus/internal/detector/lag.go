@@ -18,13 +18,10 @@ const (
 type lag struct {
 	applied int64 // the last seqn that it has applied, as far as this node knows
 	time    int64 // since the next one was known to be applied elsewhere
-	since   int64 // when it began to lag; 0: it does not
+	episode       // of lagging
 }
 
-// NoteApplied says that p has applied the log up to a seqn.
-func (p *Peer) NoteApplied(seqn int64) { p.lag.applied = seqn }
-
-// Applied returns the seqn of the last NoteApplied.
+// Applied returns the last seqn that p has applied, as of its last heartbeat.
 func (p *Peer) Applied() int64 { return p.lag.applied }
 
 // Lag returns for how long p has lacked an entry that this node has applied, as of its last message.
@@ -33,12 +30,10 @@ func (p *Peer) Lag() int64 { return p.lag.time }
 
 // IsLagging reports whether p's lag, or the queue on the link to it, has exceeded the limit, and p
 // has not caught up since.
-func (p *Peer) IsLagging() bool { return p.lag.since > 0 }
+func (p *Peer) IsLagging() bool { return p.lag.active }
 
-// StaysBehind reports whether p has been lagging for longer than it takes to catch up after a pause.
-func (p *Peer) StaysBehind() bool {
-	return p.IsLagging() && p.d.now-p.lag.since > p.d.lagTime
-}
+// staysBehind reports whether p has been lagging for longer than it takes to catch up after a pause.
+func (p *Peer) staysBehind() bool { return p.lag.outlasts(p.d.lagTime, p.d.now) }
 
 // QueueGrowth returns how much later than lately at best p answers now, although it is heard.
 func (p *Peer) QueueGrowth() int64 {
@@ -59,8 +54,9 @@ func (d *Detector) AppliedBefore(t int64) int64 { return d.ownLog.seqnAt(t) }
 
 // judgeLags updates the lag of all nodes. Another member is compared with this node's own log, so
 // this node can always send what a lagging member lacks.
-func (d *Detector) judgeLags(newest int64) {
-	d.ownLog.add(d.self.lag.applied, d.now)
+func (d *Detector) judgeLags(applied, newest int64) {
+	d.self.lag.applied = applied
+	d.ownLog.add(applied, d.now)
 	d.newestLog.add(newest, d.now)
 	limit := d.lagTime + 2*d.network.longestRTT
 
@@ -86,10 +82,5 @@ func (d *Detector) judgeLags(newest int64) {
 }
 
 func (l *lag) update(now int64, exceeds, caughtUp bool) {
-	switch {
-	case caughtUp:
-		l.since = 0
-	case exceeds && l.since == 0:
-		l.since = now
-	}
+	l.set((exceeds || l.active) && !caughtUp, now)
 }

@@ -35,8 +35,14 @@ func (p *Peer) Hears(q *Peer) bool {
 // members only.
 func (p *Peer) isDeaf() bool { return !p.Hears(p.d.self) && p.d.self.isMember() }
 
-// IsSurelyDeaf reports whether p does not hear this node, and a slow network does not explain that.
-func (p *Peer) IsSurelyDeaf() bool { return p.isDeaf() && p.unansweredFor() > maxDelay }
+// isSurelyDeaf reports whether p does not hear this node, and a slow network does not explain that.
+func (p *Peer) isSurelyDeaf() bool { return p.isDeaf() && p.unansweredFor() > maxDelay }
+
+// IsReachable reports whether writes may be forwarded to p. If they go to p already, they stay
+// there during a silence that one lost packet explains.
+func (p *Peer) IsReachable(inUse bool) bool {
+	return (p.IsHeard() || (inUse && p.isHeldUp())) && !p.isSurelyDeaf()
+}
 
 // IsSuspect reports whether p is considered failed: it is silent, deaf, lagging, or behind its
 // window.
@@ -44,8 +50,8 @@ func (p *Peer) IsSuspect() bool {
 	return p != p.d.self && (!p.IsHeard() || p.isDeaf() || p.IsLagging() || p.report.OutsideWindow)
 }
 
-// CountLinks counts the members in force that have a two-way link to p, and p itself.
-func (p *Peer) CountLinks() (n int) {
+// countLinks counts the members in force that have a two-way link to p, and p itself.
+func (p *Peer) countLinks() (n int) {
 	for _, q := range p.d.groups[0].members {
 		if q == p || hearEachOther(p, q) {
 			n++
@@ -70,18 +76,18 @@ func hearEachOther(p, q *Peer) bool {
 }
 
 // IsPartitioned reports whether p is a member with two-way links to less than a quorum.
-func (p *Peer) IsPartitioned() bool { return p.partitioned }
+func (p *Peer) IsPartitioned() bool { return p.partitioned.active }
 
 // PartitionedAt returns when p last became partitioned.
-func (p *Peer) PartitionedAt() int64 { return p.partitionedAt }
+func (p *Peer) PartitionedAt() int64 { return p.partitioned.begun }
 
 // IsSurelyPartitioned reports whether p is partitioned, and a slow network does not explain that.
 func (p *Peer) IsSurelyPartitioned() bool {
-	return p.partitioned && (!p.linked || p.d.now-p.partitionedAt >= p.d.doubt())
+	return p.partitioned.active && (!p.linked || p.d.now-p.partitioned.begun >= p.d.doubt())
 }
 
-// IsHealthy reports whether p is neither suspect nor partitioned.
-func (p *Peer) IsHealthy() bool { return !p.partitioned && !p.IsSuspect() }
+// IsHealthy reports whether p is not suspect, partitioned or sick.
+func (p *Peer) IsHealthy() bool { return !p.IsSuspect() && !p.partitioned.active && !p.sick }
 
 // IsWellConnected reports whether p is not suspect, and has two-way links to all members that are
 // not suspect either.
@@ -110,7 +116,7 @@ func (d *Detector) updateLiveness() {
 			if p.IsSuspect() {
 				g.suspects |= 1 << place
 			}
-			p.setPartitioned(d.now-p.since > d.fill && p.CountLinks() < current.quorum())
+			p.partitioned.set(d.now-p.since > d.fill && p.countLinks() < current.quorum(), d.now)
 			d.brokenLink = d.brokenLink || p.missesAnyOf(g)
 		}
 	}
@@ -121,17 +127,10 @@ func (d *Detector) updateLiveness() {
 	}
 	for _, p := range current.members {
 		isBetter := d.filler == nil || (d.filler.pace == Slow && p.pace < Slow)
-		if isBetter && p.IsHealthy() {
+		if isBetter && !p.IsSuspect() && !p.partitioned.active {
 			d.filler = p
 		}
 	}
-}
-
-func (p *Peer) setPartitioned(partitioned bool) {
-	if partitioned && !p.partitioned {
-		p.partitionedAt = p.d.now
-	}
-	p.partitioned = partitioned
 }
 
 // missesAnyOf reports whether this node hears p, and a third member of g that p does not hear.

@@ -12,8 +12,20 @@ import (
 // maxDelay limits the delays that timeouts follow. A request fails anyway on a slower network.
 const maxDelay = int64(1500 * time.Millisecond)
 
-// network is the state of the links to the most prompt quorum.
-type network struct {
+// Network describes the links of this node.
+type Network struct {
+	Nearest  RTT   // of the last member that this node needs for a quorum, or zero
+	Farthest int64 // the highest distance of a member that this node hears, and waits for
+	IsSlow   bool  // see isNetworkSlow
+}
+
+// Network returns the present state of the links.
+func (d *Detector) Network() Network {
+	return Network{Nearest: d.nearest, Farthest: d.farthest, IsSlow: d.isNetworkSlow()}
+}
+
+// delays is the state of the links to the most prompt quorum.
+type delays struct {
 	longestRTT int64 // of the latest answers, and of those that are still missing
 	rttRise    int64 // how far that is above the base RTT
 	longestGap int64 // between two messages, in the last seconds
@@ -39,11 +51,11 @@ func (d *Detector) measureNetwork() {
 			rtt := max(p.trips.longest, p.unansweredFor())
 			rtts, rises = append(rtts, rtt), append(rises, rtt-p.trips.Base)
 		}
-		if p.IsHeard() && !p.IsSurelyDeaf() {
+		if p.IsHeard() && !p.isSurelyDeaf() {
 			gaps = append(gaps, min(p.gaps.longest(), latestRTT+d.idleBeatInterval()))
 		}
 	}
-	d.network = network{delayOfQuorum(rtts, needed), delayOfQuorum(rises, needed), delayOfQuorum(gaps, needed)}
+	d.network = delays{delayOfQuorum(rtts, needed), delayOfQuorum(rises, needed), delayOfQuorum(gaps, needed)}
 	if d.doubt() == 0 {
 		d.steadyAt = d.now
 	}
@@ -52,21 +64,21 @@ func (d *Detector) measureNetwork() {
 // slowFills is the RTT, in fill times, that distance hardly explains: by default 350 ms.
 const slowFills = 5
 
-// IsNetworkSlow reports whether the nearest quorum answers later than distance explains, or later
+// isNetworkSlow reports whether the nearest quorum answers later than distance explains, or later
 // than fill and with a jitter that lasts. A single gap is forgotten after twice LastingTime.
-func (d *Detector) IsNetworkSlow() bool {
+func (d *Detector) isNetworkSlow() bool {
 	fill := max(d.fill, int64(DefaultFill))
 	jitters := d.nearest.Usual > fill && d.now-d.steadyAt > 3*d.LastingTime()
 	return jitters || (d.distant && d.nearest.Usual > slowFills*fill)
 }
 
 // delayOfQuorum returns the longest of the needed shortest delays, or of all if there are fewer.
-func delayOfQuorum(delays []int64, needed int) int64 {
-	if needed = min(needed, len(delays)); needed == 0 {
+func delayOfQuorum(times []int64, needed int) int64 {
+	if needed = min(needed, len(times)); needed == 0 {
 		return 0
 	}
-	slices.Sort(delays)
-	return min(delays[needed-1], maxDelay)
+	slices.Sort(times)
+	return min(times[needed-1], maxDelay)
 }
 
 // unansweredFor returns the least age of the oldest heartbeat that p has not answered.

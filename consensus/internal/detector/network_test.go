@@ -67,7 +67,7 @@ func TestOneMemberLengthensNoTimeout(t *testing.T) {
 	d.pass(10_000, prompt, jittery)
 	assert.Equal(t, fill, d.c.SilenceLimit())
 	assert.Equal(t, int64(0), d.doubt())
-	assert.T(t, !d.IsNetworkSlow())
+	assert.T(t, !d.Network().IsSlow)
 }
 
 func TestTimeoutsRiseAtOnceAndFallSlowly(t *testing.T) {
@@ -77,7 +77,7 @@ func TestTimeoutsRiseAtOnceAndFallSlowly(t *testing.T) {
 	assert.T(t, d.b.IsSuspect() && !d.b.IsSurelyPartitioned() && d.b.OwnerWait() > 190*ms, d.b.OwnerWait())
 	d.pass(10, jittery, jittery)
 	assert.Equal(t, 495*ms, d.c.SilenceLimit())
-	assert.Equal(t, 750*ms, d.RoundWait())
+	assert.Equal(t, 750*ms, d.Waits().Round)
 
 	steady := link{10, 300}
 	d.pass(2000, steady, steady)
@@ -85,7 +85,7 @@ func TestTimeoutsRiseAtOnceAndFallSlowly(t *testing.T) {
 	d.pass(2600, steady, steady)
 	assert.Equal(t, int64(0), d.doubt())
 	d.pass(200, prompt, prompt)
-	assert.Equal(t, []int64{fill, fill, 0}, []int64{d.c.SilenceLimit(), d.AnswerWait(), d.doubt()})
+	assert.Equal(t, []int64{fill, fill, 0}, []int64{d.c.SilenceLimit(), d.Waits().Answer, d.doubt()})
 }
 
 // After c's death the quorum needs b, so the timeouts follow b.
@@ -100,7 +100,7 @@ func TestWhichNetworkIsSlow(t *testing.T) {
 	for l, slow := range map[link]bool{prompt: false, {10, 320}: false, {10, 400}: true, jittery: true, {200, 5}: false} {
 		d := newTrio()
 		d.pass(10_000, l, l)
-		assert.Equal(t, slow, d.IsNetworkSlow(), l)
+		assert.Equal(t, slow, d.Network().IsSlow, l)
 	}
 
 	d, far := newTrio(), link{10, 200}
@@ -108,7 +108,7 @@ func TestWhichNetworkIsSlow(t *testing.T) {
 	d.pass(1000, dead, dead)
 	for range 100 {
 		d.pass(100, far, far)
-		assert.T(t, !d.IsNetworkSlow(), "one gap")
+		assert.T(t, !d.Network().IsSlow, "one gap")
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 	Quick   Pace = iota // its answers arrive about as soon as those of the nearest quorum
 	Far                 // its base RTT is higher: it skips its slots ahead of use
 	Awaited             // it is far, and a member that writes would wait for its vote: it gets no read lease
-	Slow                // it answers later than its RTT explains: it forwards its writes
+	Slow                // it answers later than its base RTT explains: see IsSlow
 )
 
 // Paces has the paces of a list of members, as two bits for each.
@@ -67,20 +67,15 @@ func (p *Peer) MayBeFar() bool {
 	return isNew || p.rating.pace > Quick || p.outlying
 }
 
-// IsLastinglySlow reports whether p has been slow for so long that its slowness was measured more
-// than once. A busy machine can make a healthy member look slow for a moment.
-func (p *Peer) IsLastinglySlow() bool {
-	return p.sick || (p.slowSince > 0 && p.d.now-p.slowSince > p.d.LastingTime())
-}
-
-// IsRemote reports whether this node is so far from the others that they should not wait for its
-// entries.
-func (d *Detector) IsRemote() bool { return d.distant && d.self.outlying && !d.preferReads }
+// IsSlow reports whether p is sick, or its pace has been Slow for so long that this was measured
+// more than once. A busy machine can give a healthy member that pace for a moment.
+func (p *Peer) IsSlow() bool { return p.sick || p.slowPace.outlasts(p.d.LastingTime(), p.d.now) }
 
 // Load describes the recent writes.
 type Load struct {
 	Writing    bool  // this node writes more than the pulse of an idle one
 	QuietBeats int   // heartbeats in a row with far fewer writes than there were lately
+	Applied    int64 // the last seqn that this node has applied
 	Newest     int64 // the highest seqn that a node has applied
 }
 
@@ -91,7 +86,7 @@ const paceMargin = 32
 // time before it sends its heartbeats.
 func (d *Detector) Judge(load Load) {
 	d.measureNetwork()
-	d.judgeLags(load.Newest)
+	d.judgeLags(load.Applied, load.Newest)
 	measured := d.judgeDistances()
 	for _, p := range d.peers {
 		if p != d.self {
@@ -103,11 +98,7 @@ func (d *Detector) Judge(load Load) {
 	d.composeReport()
 	d.updateLiveness()
 	for _, p := range d.peers {
-		if p.pace < Slow {
-			p.slowSince = 0
-		} else if p.slowSince == 0 {
-			p.slowSince = d.now
-		}
+		p.slowPace.set(p.pace == Slow, d.now)
 	}
 }
 
@@ -234,7 +225,7 @@ func (g *Group) callsOutlying(q *Peer) bool {
 		if p.sick {
 			says = q.outlying
 		}
-		if says && p != q && !p.partitioned {
+		if says && p != q && !p.partitioned.active {
 			votes++
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 // Report is what a heartbeat says about its sender's view.
 type Report struct {
+	Applied       int64    // the last seqn that the sender has applied
 	Hears         []string // the other members that the sender hears
 	Paces         Paces    // of those members
 	OutsideWindow bool     // the sender knows of use beyond its window, because it was paused
@@ -57,6 +58,7 @@ func DecodeTroubles(b []byte) Troubles {
 
 // SetReport takes the report in a heartbeat of p.
 func (p *Peer) SetReport(r Report) {
+	p.lag.applied = r.Applied
 	if r.LateSyncs > p.lateSyncs {
 		p.late.periods[0] += r.LateSyncs - p.lateSyncs
 		p.lateSyncs = r.LateSyncs
@@ -73,7 +75,8 @@ func (p *Peer) SetReport(r Report) {
 	p.d.updateLiveness()
 }
 
-// OwnReport returns the report for this node's heartbeats. The caller knows OutsideWindow.
+// OwnReport returns the report for this node's heartbeats. The caller knows Applied and
+// OutsideWindow.
 func (d *Detector) OwnReport() Report { return d.own }
 
 // composeReport reports what this node knows about the members. It calls a sick one slow, which

@@ -56,12 +56,6 @@ const highRTT = 8
 
 func (d *Detector) isHighRTT(base int64) bool { return base > min(d.fill, int64(DefaultFill))/highRTT }
 
-// QuorumRTT returns the RTT of the last member that this node needs for a quorum, or zero.
-func (d *Detector) QuorumRTT() RTT { return d.nearest }
-
-// FarthestRTT returns the highest distance of a member that this node hears, and waits for.
-func (d *Detector) FarthestRTT() int64 { return d.farthest }
-
 // IsDistant reports whether this node's nearest quorum is in another region.
 func (d *Detector) IsDistant() bool { return d.distant }
 

@@ -79,10 +79,9 @@ func (c *complaint) renew(now, fill int64) {
 // IsSick reports whether a quorum of the members complains about p.
 func (p *Peer) IsSick() bool { return p.sick }
 
-// HasComplaints reports whether any member complains about p.
-func (p *Peer) HasComplaints() bool {
-	return slices.ContainsFunc(p.d.groups[0].members, func(q *Peer) bool { return q.complainsOf(p) })
-}
+// IsWeak reports whether p is sick, or stays behind. A node knows the latter of itself even if the
+// complaints of the others wait on its link.
+func (p *Peer) IsWeak() bool { return p.sick || p.staysBehind() }
 
 // NoteSyncs says how long n further syncs of this node's journal took together. The part above fill
 // for each counts as late time. Other members cannot measure it, so heartbeats report it.
@@ -147,7 +146,7 @@ func (d *Detector) listComplaints() (ids []string) {
 	var late []*Peer
 	g := d.groups[0]
 	for _, p := range g.members {
-		if p.complaint.lasts(d.now) || (p != d.self && p.StaysBehind()) {
+		if p.complaint.lasts(d.now) || (p != d.self && p.staysBehind()) {
 			late = append(late, p)
 		}
 	}

@@ -94,7 +94,7 @@ func TestSicknessNeedsAQuorum(t *testing.T) {
 	d.pass(1000, dead, prompt)
 	assert.T(t, d.c.IsSick(), "c still hears b")
 	d.c.SetReport(Report{Hears: []string{"a"}})
-	assert.T(t, !d.c.IsSick() && d.c.HasComplaints(), "the quorum needs it")
+	assert.T(t, !d.c.IsSick() && d.c.Status().Late, "the quorum needs it")
 }
 
 func TestAtMostAMinorityIsSick(t *testing.T) {

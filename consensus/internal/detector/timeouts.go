@@ -8,6 +8,22 @@ const CalmFills = 16
 // it: by default 2.2 s. A single wrong measurement expires in half of that time.
 func (d *Detector) LastingTime() int64 { return 2 * CalmFills * d.fill }
 
+// episode says whether a condition holds, and since when.
+type episode struct {
+	active bool
+	begun  int64 // the present episode, or the last one
+}
+
+func (e *episode) set(active bool, now int64) {
+	if active && !e.active {
+		e.begun = now
+	}
+	e.active = active
+}
+
+// outlasts reports whether e has been active for longer than a limit.
+func (e *episode) outlasts(limit, now int64) bool { return e.active && now-e.begun > limit }
+
 // BusyBeatInterval returns the time between two heartbeats while there is work.
 func (d *Detector) BusyBeatInterval() int64 { return d.fill / 4 }
 
@@ -35,22 +51,24 @@ func (p *Peer) SilenceLimit() int64 {
 	return d.fill + d.BeatInterval() - d.BusyBeatInterval() + max(d.extraSilence(), queued)
 }
 
-// expectedRTT returns how long the answers of a quorum, and of all healthy members, may take.
-func (d *Detector) expectedRTT() int64 { return max(d.network.longestRTT, d.farthest) }
+// Waits are the timeouts that are the same for all members.
+type Waits struct {
+	Repeat int64 // after which an unanswered message may be lost
+	Round  int64 // that another member gets for a round of Paxos
+	Answer int64 // for healthy members, before this node does something else
+}
 
-// RepeatWait returns the time after which an unanswered message may be lost.
-func (d *Detector) RepeatWait() int64 { return max(d.fill/4, d.expectedRTT()/4*5) }
-
-// RoundWait returns the time that another member gets for a round of Paxos.
-func (d *Detector) RoundWait() int64 { return max(d.fill/2, d.expectedRTT()/2*5) }
-
-// AnswerWait returns how long this node waits for healthy members before it does something else.
-func (d *Detector) AnswerWait() int64 { return max(d.fill, d.RoundWait()) }
+// Waits returns the present timeouts. They follow how long the answers of a quorum, and of all
+// healthy members, may take.
+func (d *Detector) Waits() Waits {
+	rtt := max(d.network.longestRTT, d.farthest)
+	return Waits{Repeat: max(d.fill/4, rtt/4*5), Round: max(d.fill/2, rtt/2*5), Answer: max(d.fill, rtt/2*5)}
+}
 
 // isRelayed reports whether p has a quorum, so that its entries arrive at least through other
 // members. Just after p fell silent, their reports are too old to show that.
 func (p *Peer) isRelayed() bool {
-	return !p.partitioned && (p.IsHeard() || p.silence() > p.d.AnswerWait())
+	return !p.partitioned.active && (p.IsHeard() || p.silence() > p.d.Waits().Answer)
 }
 
 // OwnerWait returns how long the log waits for an entry of p. A suspect member in another region
@@ -59,7 +77,7 @@ func (p *Peer) isRelayed() bool {
 func (p *Peer) OwnerWait() int64 {
 	switch {
 	case !p.IsSuspect() || p.isRelayed():
-		return p.d.AnswerWait()
+		return p.d.Waits().Answer
 	case !p.linked:
 		return p.d.fill
 	}
@@ -70,9 +88,9 @@ func (p *Peer) OwnerWait() int64 {
 	return wait
 }
 
-// IsHeldUp reports whether this node is distant, and one lost packet can explain p's silence.
-func (p *Peer) IsHeldUp() bool {
-	return p.d.distant && p.linked && !p.partitioned && p.silence() <= p.d.AnswerWait()
+// isHeldUp reports whether this node is distant, and one lost packet can explain p's silence.
+func (p *Peer) isHeldUp() bool {
+	return p.d.distant && p.linked && !p.partitioned.active && p.silence() <= p.d.Waits().Answer
 }
 
 // deadFills is the silence, in fill times, after which a partitioned member has probably died.
@@ -81,5 +99,5 @@ const deadFills = 5
 // SeemsDead reports whether p has probably died. A silence is not enough, since lost packets cause
 // long ones on a long link. The other members must not hear p either.
 func (p *Peer) SeemsDead() bool {
-	return p.partitioned && !p.d.self.partitioned && p.silence() > deadFills*p.d.fill+p.d.doubt()
+	return p.partitioned.active && !p.d.self.partitioned.active && p.silence() > deadFills*p.d.fill+p.d.doubt()
 }

@@ -1,7 +1,5 @@
 package consensus
 
-import "github.com/ha/doozer/consensus/internal/detector"
-
 // fitness says how well a member is suited to nominate forwarded mutations. Lower is better.
 type fitness uint8
 
@@ -66,7 +64,7 @@ func (m *Machine) fitnessOf(x *node) fitness {
 		return unfit
 	case x.IsSurelyPartitioned():
 		return partitioned
-	case x.Pace() == detector.Slow && (!m.detector.IsDistant() || x.IsSlow()):
+	case x.IsSlow():
 		return sluggish
 	case x.IsOutlying() || (m.detector.IsDistant() && refusedLately):
 		return peripheral

@@ -126,3 +126,18 @@ func TestOneRefusalOnSlowLinkCausesNoChain(t *testing.T) {
 		assert.Equal(t, int64(4), c.ms["z"].forwards.lastNum, rtt)
 	}
 }
+
+func TestBriefSlownessKeepsForwardTarget(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.drop = func(from, _ ID, msg *Message) bool {
+		if from == "b" && msg.Kind == Beat {
+			msg.VRound, msg.Round = 0b10, 0b10 // c has the pace Slow
+		}
+		return false
+	}
+	a := c.ms["a"]
+	c.pass(2 * time.Second)
+	assert.Equal(t, central, a.fitnessOf(a.byID["c"]))
+	c.pass(time.Second)
+	assert.Equal(t, sluggish, a.fitnessOf(a.byID["c"]))
+}

@@ -127,7 +127,7 @@ func (d *Detector) updateLiveness() {
 	}
 	for _, p := range current.members {
 		isBetter := d.filler == nil || (d.filler.pace == Slow && p.pace < Slow)
-		if isBetter && !p.IsSuspect() && !p.partitioned.active {
+		if isBetter && p.IsHealthy() {
 			d.filler = p
 		}
 	}

@@ -37,7 +37,7 @@ func (p *Peer) staysBehind() bool { return p.lag.outlasts(p.d.lagTime, p.d.now) 
 
 // QueueGrowth returns how much later than lately at best p answers now, although it is heard.
 func (p *Peer) QueueGrowth() int64 {
-	if p == p.d.self || !p.IsHeard() || !p.trips.enough() || p.isDeaf() {
+	if !p.IsHeard() || !p.trips.enough() || p.isDeaf() {
 		return 0
 	}
 	return p.unansweredFor() - p.trips.Base
@@ -75,7 +75,7 @@ func (d *Detector) judgeLags(applied, newest int64) {
 		p.lag.time = d.ownLog.ageOfNext(p.lag.applied, d.now)
 		queued := p.unansweredFor()
 		isMeasured := p.isMember() && d.self.isMember()
-		exceeds := max(p.lag.time, queued) > limit && isMeasured && !wasPaused
+		exceeds := max(p.lag.time, queued) > limit && !wasPaused
 		caughtUp := p.lag.time <= p.trips.Usual+d.lagTime/caughtUpShare && queued <= limit/2
 		p.lag.update(d.now, exceeds, caughtUp || !isMeasured)
 	}

@@ -93,7 +93,7 @@ func (p *Peer) IsHealthy() bool { return !p.IsSuspect() && !p.partitioned.active
 // not suspect either.
 func (p *Peer) IsWellConnected() bool {
 	for _, q := range p.d.peers {
-		if q != p && q.isMember() && !q.IsSuspect() && !(p.Hears(q) && q.Hears(p)) {
+		if q.isMember() && !q.IsSuspect() && !(p.Hears(q) && q.Hears(p)) {
 			return false
 		}
 	}
@@ -101,6 +101,7 @@ func (p *Peer) IsWellConnected() bool {
 }
 
 // IsFiller reports whether p is the lowest healthy member, which fills the slots of partitioned ones.
+// A member with the pace Slow comes after all others.
 func (p *Peer) IsFiller() bool { return p == p.d.filler }
 
 // HasBrokenLink reports whether this node hears two members, one of which does not hear the other.

@@ -7,11 +7,12 @@ import "slices"
 // others with that of its nearest quorum, and reports the paces in its heartbeats. The highest pace
 // counts.
 //
-// A member is slow after four measurements in a row, and quick again after 16 times fill without
-// any. A full load of writes can make a healthy member slow. That ends with the load, so then three
+// A pace rises after four measurements in a row, and falls after 16 times fill without any. A full
+// load of writes can give a healthy member the pace Slow. That ends with the load, so then three
 // prompt answers in a row make it quick again: see hasRecovered.
 
-// Pace says how soon a member answers. Each value has the effects of the ones before it.
+// Pace says how soon a member answers. Above Quick the member is far, and the value says why. Each
+// value has the effects of the ones before it.
 type Pace uint8
 
 // The paces. Heartbeats carry these numbers.
@@ -43,7 +44,7 @@ func (p *Peer) Pace() Pace { return p.pace }
 // Quick if p is silent or sick: a sick member's own stops make the others look slow.
 func (p *Peer) PaceOf(q *Peer) Pace {
 	switch {
-	case p == q || p.sick:
+	case p.sick:
 		return Quick
 	case q.sick:
 		return Slow
@@ -198,7 +199,7 @@ func (g *Group) updatePaces() {
 				q.awaitedBy++
 			}
 		}
-		q.outlying = (q.awaitedBy > 0 || q.outlying) && g.callsOutlying(q)
+		q.outlying = g.callsOutlying(q)
 	}
 
 	for i, q := range g.members {

@@ -7,38 +7,37 @@
 // A member's base RTT is the minimum of its last 16 heartbeat round trips. A node's nearest quorum
 // is the one that answers first. The times are those for the default fill.
 //
-//	x is         condition                                effect
+//	x is         if                                       then
 //
-//	silent       no link, or no message within the        heartbeats do not list x; no writes are
-//	             silence limit                            forwarded to it, but see IsHeldUp
-//	deaf         its heartbeats do not list this node     after 1.5 s, no writes are forwarded to
-//	                                                      x, and timeouts do not follow it
-//	lagging      its lag, or its oldest unanswered        x gets only the entries that it requests;
-//	             heartbeat, exceeded 2.2 s plus twice     its slots are filled ahead of use; after
-//	             the quorum's RTT; until it catches up    2.2 s more, this node complains about x
-//	suspect      it is silent, deaf, lagging, or behind   a stuck log fills all its used slots; x
-//	             its window                               gets no read lease
+//	suspect      it is silent: no link, or no message     a stuck log fills all its used slots; x
+//	             within the silence limit; or deaf: its   gets no read lease; where the network does
+//	             heartbeats do not list this node; or it  not explain its silence or deafness, it
+//	             is behind its window, or lagging         gets no forwarded writes: see IsReachable
 //	partitioned  it has two-way links with less than a    its slots are filled ahead of use; x
 //	             quorum                                   fills none, and is the last choice for
 //	                                                      forwarded writes
-//	far          at another member, its base RTT exceeds  x skips its slots ahead of use
-//	             the median RTT of the nearest quorum
-//	             by an eighth plus 2 ms
-//	awaited      it is far from a member that writes      also, x gets no read lease
-//	slow         its median RTT exceeds that limit, and   also, x forwards its writes if that
-//	             its base RTT does not explain it         lasts for 2.2 s
-//	sick         a quorum finds it repeatedly late, and   x is slow, and forwards at once; it skips
-//	             four times as much as the others; or     half a window ahead, and fills last; its
-//	             did so within its clean time             paces of others do not count; clients and
-//	                                                      followers leave it; status calls it slow
-//	outlying     a majority reports it as far, awaited    nodes prefer to forward their writes
-//	             or slow                                  to other members
-//	distant      the base RTT to its own nearest quorum   x shares its votes, and sends fewer
-//	             exceeds 9 ms                             heartbeats; read leases are longer
-//	remote       it is distant and outlying               x forwards its writes, unless it is the
-//	                                                      main writer
+//	lagging      its lag, or its oldest unanswered        x gets only the entries that it requests;
+//	             heartbeat, exceeded 2.2 s plus twice     its slots are filled ahead of use
+//	             the quorum's RTT; until it catches up
+//	far          at another member, its median RTT        x skips its slots ahead of use; it gets no
+//	             exceeds that of the nearest quorum by    read lease if a write would wait for its
+//	             an eighth plus 2 ms                      vote: see Pace
+//	outlying     a majority finds it far                  nodes prefer to forward to other members;
+//	                                                      between regions x forwards its own writes,
+//	                                                      unless it is the main writer
+//	slow         it has been far for 2.2 s, and its base  x forwards its writes, and gets no
+//	             RTT does not explain that; or it is      forwarded ones while others can take them
+//	             sick
+//	sick         a quorum finds it repeatedly late, and   x skips half a window ahead, and fills
+//	             four times as much as the others, or     last; its paces of others do not count;
+//	             did so within its clean time; or finds   clients and followers leave it; status
+//	             it lagging for 2.2 s                     calls it slow
 //
-// With Config.PreferReads no member is far, awaited or remote.
+// Sick implies slow, and slow implies far. With Config.PreferReads, a base RTT makes no member far.
+//
+// A node is between regions (distant) if the base RTT to its nearest quorum exceeds 9 ms. That
+// describes its links, and no fault: it shares its votes, sends fewer heartbeats, and has longer read
+// leases.
 //
 // # Timeouts
 //
@@ -59,15 +58,17 @@
 //	do not relay its entries      doubt, and a base RTT above 9 ms
 //
 // The base RTT of the farthest member counts as the RTT if it is higher, up to 8 times fill, unless
-// that member is lagging or sick, or it has risen while the member was slow. Read leases follow none
-// of these waits, because a recovery has to know their limit.
+// that member is lagging or sick, or it has risen while the member's pace was Slow. Read leases
+// follow none of these waits, because a recovery has to know their limit.
 //
 // # Files
 //
 //   - detector.go, report.go: the inputs, and what heartbeats report
-//   - liveness.go: silent, suspect and partitioned members
-//   - round_trips.go, pace.go: the measurements, and far and slow members
+//   - liveness.go: suspect and partitioned members
+//   - round_trips.go, pace.go: the measurements, and far, outlying and slow members
 //   - lag.go, progress.go: how far nodes are behind, in time
 //   - sickness.go: late time, complaints and sick members
 //   - network.go, timeouts.go: the delays of the most prompt quorum, and how long to wait
+//   - testdata: scenarios for the conditions. For a new one, write its inputs (see TestScenarios), run
+//     `go test -run Scenarios -update`, and check the answers that it adds.
 package detector

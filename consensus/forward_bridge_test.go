@@ -72,6 +72,51 @@ func TestRefusalsOfBridgeKeepOrder(t *testing.T) {
 	assert.T(t, c.mustEnd("z", 1, OK).Seqn < c.mustEnd("z", 2, OK).Seqn)
 }
 
+// d regains its quorum while a write of z is on its way to the bridge.
+func TestWriteDoesNotOvertakeThoseAtBridge(t *testing.T) {
+	c := clusterWithLinks(t, "ab ac ad dz")
+	isCut := c.drop
+	var delayed []Message
+	c.drop = func(from, to ID, msg *Message) bool {
+		if to == "a" && msg.Kind == Forward {
+			delayed = append(delayed, *msg)
+			return true
+		}
+		return isCut(from, to, msg)
+	}
+	c.propose("z", 1)
+	c.run()
+	assert.Equal(t, 1, len(delayed))
+
+	for _, id := range []ID{"b", "c"} {
+		c.ms["d"].LinkUp(c.now, id)
+		c.ms[id].LinkUp(c.now, "d")
+	}
+	c.drop = func(from, to ID, msg *Message) bool { return max(from, to) != "d" && isCut(from, to, msg) }
+	c.pass(DefaultFill)
+	assert.T(t, !c.ms["d"].self.IsPartitioned())
+	c.propose("z", 2)
+	c.pass(DefaultFill)
+	c.ms["a"].Step(c.now, "d", delayed)
+	c.pass(time.Second)
+	assert.T(t, c.mustEnd("z", 1, OK).Seqn < c.mustEnd("z", 2, OK).Seqn)
+}
+
+// Otherwise members that take each other for bridges could pass a write around in a cycle.
+func TestWritesOfMembersAreNotPassedToBridge(t *testing.T) {
+	c := clusterWithLinks(t, "ab ac ad de")
+	d, isCut := c.ms["d"], c.drop
+	assert.T(t, d.findBridge() == d.byID["a"])
+	sent := map[Kind]int{}
+	c.drop = func(from, to ID, msg *Message) bool {
+		sent[msg.Kind]++
+		return isCut(from, to, msg)
+	}
+	d.Step(c.now, "e", []Message{{Kind: Forward, Num: 1, Value: []byte("e-1")}})
+	c.run()
+	assert.Equal(t, []int{0, 1}, []int{sent[Forward], sent[ForwardRefused]})
+}
+
 // The links of f and g stay open, but f hears only a, and g only f. Both learn that their slots are filled.
 func TestPartitionedMembersUseUpNoWindow(t *testing.T) {
 	const alpha = 1024

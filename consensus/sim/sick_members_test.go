@@ -159,6 +159,23 @@ func TestSickMemberDelaysNobody(t *testing.T) {
 	}
 }
 
+// The stops are too short for the others to fill, and the sick member cannot foresee the burst.
+func TestBurstDuringStopOfSickMember(t *testing.T) {
+	const period = 250 * ms
+	h := newAiling(t, Params{Members: 3}, nextDoor)
+	h.ails[0] = ailment{stops: outage{50 * ms, period}}
+	h.pass(8)
+	assert.Equal(t, []int{0}, h.sickAt(1))
+
+	assert.Equal(t, nil, h.c.Advance(time.Duration(period-h.c.now%period+ms)))
+	done := 0
+	for range 200 {
+		h.c.Write(1, 100, func(int64) { done++ })
+	}
+	assert.Equal(t, nil, h.c.Advance(10*time.Millisecond))
+	assert.Equal(t, 200, done)
+}
+
 func TestFollowerLeavesSickMember(t *testing.T) {
 	for patient := range 3 {
 		h := newAiling(t, Params{Members: 3, Extra: 1}, nextDoor)

@@ -20,3 +20,11 @@ func TestProgressIsBoundedAndAboutRight(t *testing.T) {
 	assert.Equal(t, int64(0), h.ageOfNext(last, last*10*ms))
 	assert.Equal(t, []int64{0, last}, []int64{h.seqnAt(-1), h.seqnAt(last * 10 * ms)})
 }
+
+func TestStandingLogAddsNoMarks(t *testing.T) {
+	var h progress
+	for at := range int64(10) {
+		h.add(7, at)
+	}
+	assert.Equal(t, []mark{{7, 0}}, h.marks)
+}

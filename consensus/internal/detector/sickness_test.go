@@ -124,7 +124,8 @@ func TestSlowDiskIsSickness(t *testing.T) {
 }
 
 func TestTroublesSurviveTheWire(t *testing.T) {
-	for _, sent := range []Troubles{{}, {Deaf: []byte{0, 63}}, {[]byte{1}, 1<<40 - 1, []string{"a", "é"}}} {
+	for _, sent := range []Troubles{{}, {Deaf: []byte{0, 63}}, {[]byte{1}, 1<<40 - 1, []string{"a", "é"}},
+		{Deaf: []byte{1}, LateSyncs: 1}, {Deaf: []byte{1}, Complaints: []string{"a"}}} {
 		assert.Equal(t, sent, DecodeTroubles(sent.Encode()))
 	}
 	assert.Equal(t, Troubles{Deaf: []byte{1}}, DecodeTroubles([]byte{1, separator, 0x80}))

@@ -79,7 +79,8 @@ func (b *bench) sickColumns(members int) []sickColumn {
 
 // planSickRound returns the runs of a round, by ailment and column, and in stages. Those of one
 // stage run at the same time. A cluster that can answer in a few milliseconds runs alone, since a
-// wait for a processor would count. Clusters whose clients all wait for the ailment run in pairs.
+// wait for a processor would count. Clusters whose clients all wait for the ailment run in pairs,
+// unless their load is heavy.
 func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages [][]*sickRun) {
 	var waiting []*sickRun
 	for _, a := range ailments {
@@ -91,7 +92,7 @@ func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages []
 			}
 			r := b.newSickRun(column.system, members, column.sickSite)
 			r.ailment, row = a, append(row, r)
-			if column.title == sickLeader || a.slowsAllClients() {
+			if !a.hasHeavyLoad() && (column.title == sickLeader || a.slowsAllClients()) {
 				waiting = append(waiting, r)
 			} else {
 				stages = append(stages, []*sickRun{r})
@@ -161,6 +162,10 @@ func (a ailment) failedRow() string { return "most failed requests afterwards: "
 
 func (a ailment) lostRow() string { return "most lost sessions: " + a.name }
 
+func (a ailment) pinnedFailedRow() string {
+	return "most failed writes at the healthy members, throughout: " + a.name
+}
+
 // addRound adds the figures of an ailment, from a run for each column.
 func (t *sickTable) addRound(a ailment, runs []*sickRun) {
 	for i, r := range runs {
@@ -174,6 +179,9 @@ func (t *sickTable) addRound(a ailment, runs []*sickRun) {
 		t.losses.add(a.onsetRow(), 1+i, float64(r.failedEarly))
 		t.losses.add(a.failedRow(), 1+i, float64(failed-r.failedEarly))
 		t.losses.add(a.lostRow(), 1+i, float64(r.lostSessions))
+		if a.hasHeavyLoad() {
+			t.losses.add(a.pinnedFailedRow(), 1+i, float64(r.failed[sickRow(pinnedGroup, writes)]))
+		}
 
 		if a.name == noAilment { // with jitter, packets also wait for earlier ones
 			t.lateMedian = max(t.lateMedian, time.Duration(r.late.ValueAtPercentile(50))*time.Microsecond)
@@ -187,6 +195,12 @@ func (t *sickTable) addRound(a ailment, runs []*sickRun) {
 // to a multiple of that of writes in a healthy cluster.
 func (t *sickTable) addGoals(ailments []ailment) {
 	for _, a := range ailments {
+		if a.name == narrowLink {
+			t.addNarrowGoals(a)
+		}
+		if a.hasHeavyLoad() {
+			continue
+		}
 		limit := func(part *table, group string, factor float64) {
 			healthy := part.cells[cell{sickRow(noAilment, writes), 1}]
 			if len(healthy) == 0 || !slices.Contains(a.hiddenFrom, group) {
@@ -199,5 +213,14 @@ func (t *sickTable) addGoals(ailments []ailment) {
 		limit(t.pinned, pinnedGroup, 2)
 		limit(t.programs, programsGroup, 3)
 		t.losses.goals = append(t.losses.goals, goal{row: a.failedRow()}, goal{row: a.lostRow()})
+	}
+}
+
+// addNarrowGoals allows no failed write at the healthy members, from the onset. It limits their p99
+// to twice that with the member dead.
+func (t *sickTable) addNarrowGoals(a ailment) {
+	t.losses.goals = append(t.losses.goals, goal{row: a.pinnedFailedRow()})
+	if dead := t.pinned.cells[cell{sickRow(deadMember, writes), 1}]; len(dead) > 0 {
+		t.pinned.goals = append(t.pinned.goals, goal{row: sickRow(a.name, writes), most: 2 * median(dead)})
 	}
 }

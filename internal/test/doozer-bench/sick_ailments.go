@@ -32,9 +32,19 @@ const (
 	congestion = "congested"
 )
 
+// The ailments with a heavy load. The goals of the second refer to the first.
+const (
+	deadMember = "dead"
+	narrowLink = "narrow"
+)
+
+func (a ailment) hasHeavyLoad() bool { return a.name == deadMember || a.name == narrowLink }
+
 func (a ailment) hasSickMember() bool { return a.name != noAilment && a.name != congestion }
 
-func (a ailment) slowsAllClients() bool { return a.name != noAilment && len(a.hiddenFrom) == 0 }
+func (a ailment) slowsAllClients() bool {
+	return a.name != noAilment && len(a.hiddenFrom) == 0
+}
 
 func allAilments() []ailment {
 	const ms = time.Millisecond
@@ -54,6 +64,8 @@ func allAilments() []ailment {
 			losePackets(func(p sickPacket) bool { return p.sinceOnset%(3*time.Second) < time.Second })},
 		{"one-link", "", all, losePackets(func(p sickPacket) bool { return p.otherSite == 1 })},
 		{"deaf", "", all, losePackets(func(p sickPacket) bool { return p.isInbound })},
+		{deadMember, "killed, under 400 more writes of 1 kB a second", nil, killMember},
+		{narrowLink, "its link carries 1 Mbit/s, under the same load", []string{pinnedGroup}, narrowLinkTo(1e6 / 8)},
 		{congestion, "each packet between members takes 50 to 350 ms", nil, congestNetwork(false)},
 		{"congested-1-down", "", nil, congestNetwork(true)},
 	}
@@ -71,6 +83,11 @@ func stopRegularly(stopped, period time.Duration) cause {
 		}
 		return nil
 	}
+}
+
+// killMember kills the member and its journal.
+func killMember(ctx context.Context, r *sickRun) error {
+	return endNodes(ctx, r.nodes[r.sickSite:r.sickSite+1], syscall.SIGKILL)
 }
 
 // delaySyncs delays each sync of the process that writes the member's data. It needs strace.
@@ -102,7 +119,7 @@ type sickPacket struct {
 func losePackets(matches func(sickPacket) bool) cause {
 	return func(ctx context.Context, r *sickRun) error {
 		onset := time.Now()
-		return r.disturbLinks(ctx, func(from, to int) (time.Duration, bool) {
+		return r.disturbLinks(ctx, func(from, to, _ int) (time.Duration, bool) {
 			switch r.sickSite {
 			case from:
 				return 0, matches(sickPacket{to, false, time.Since(onset)})
@@ -117,7 +134,7 @@ func losePackets(matches func(sickPacket) bool) cause {
 // delayPackets delays the member's packets, in both directions.
 func delayPackets(delay func() time.Duration) cause {
 	return func(ctx context.Context, r *sickRun) error {
-		return r.disturbLinks(ctx, func(from, to int) (time.Duration, bool) {
+		return r.disturbLinks(ctx, func(from, to, _ int) (time.Duration, bool) {
 			if from == r.sickSite || to == r.sickSite {
 				return delay(), false
 			}
@@ -126,11 +143,35 @@ func delayPackets(delay func() time.Duration) cause {
 	}
 }
 
+// narrowQueue is how long a packet may wait for a narrow link. Later ones are lost, as in a router.
+const narrowQueue = 200 * time.Millisecond
+
+// narrowLinkTo limits the bytes a second that the member receives, and those that it sends.
+func narrowLinkTo(capacity int) cause {
+	return func(ctx context.Context, r *sickRun) error {
+		var inboundFreeAt, outboundFreeAt time.Time
+		return r.disturbLinks(ctx, func(from, to, bytes int) (time.Duration, bool) {
+			freeAt := &inboundFreeAt
+			if from == r.sickSite {
+				freeAt = &outboundFreeAt
+			} else if to != r.sickSite {
+				return 0, false
+			}
+			delay := max(time.Until(*freeAt), 0) + time.Duration(bytes)*time.Second/time.Duration(capacity)
+			if delay > narrowQueue {
+				return 0, true
+			}
+			*freeAt = time.Now().Add(delay)
+			return delay, false
+		})
+	}
+}
+
 // congestNetwork delays each packet between members by 50 to 350 ms. It can also cut the member off.
 func congestNetwork(cutsMember bool) cause {
 	return func(ctx context.Context, r *sickRun) error {
 		r.cut[r.sickSite].Store(cutsMember)
-		return r.disturbLinks(ctx, func(from, to int) (time.Duration, bool) {
+		return r.disturbLinks(ctx, func(from, to, _ int) (time.Duration, bool) {
 			if from == r.programsSite() || to == r.programsSite() {
 				return 0, false
 			}
@@ -142,8 +183,8 @@ func congestNetwork(cutsMember bool) cause {
 // disturbLinks applies a fault to all packets until ctx ends.
 func (w *wan) disturbLinks(ctx context.Context, fault linkFault) error {
 	var hadEffect atomic.Bool
-	w.fault.Store(new(linkFault(func(from, to int) (time.Duration, bool) {
-		delay, isLost := fault(from, to)
+	w.fault.Store(new(linkFault(func(from, to, bytes int) (time.Duration, bool) {
+		delay, isLost := fault(from, to, bytes)
 		if delay > 0 || isLost {
 			hadEffect.Store(true)
 		}

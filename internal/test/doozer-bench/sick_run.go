@@ -16,6 +16,9 @@ import (
 const (
 	sickPrograms = 18
 	sickRate     = 60.0 // writes a second by each group of clients, and as many reads
+
+	heavyRate  = 400 // further writes a second at one healthy member, for the ailments with a heavy load
+	heavyBytes = 1000
 )
 
 // sickRun is a new cluster with one ailment. The programs have the last site, and the members the
@@ -146,6 +149,9 @@ func (r *sickRun) applyLoad(ctx context.Context, a ailment, span time.Duration) 
 			streams = appendStreams(streams, c, pinnedGroup, sickRate/float64(r.members-1))
 		}
 	}
+	if a.hasHeavyLoad() {
+		streams = append(streams, r.heavyWrites())
+	}
 	var programs []libraryClient
 	var sessions []<-chan struct{}
 	for range sickPrograms {
@@ -178,6 +184,15 @@ func (r *sickRun) applyLoad(ctx context.Context, a ailment, span time.Duration) 
 	return err
 }
 
+// heavyWrites returns the heavy load. It is at the second site, which is never sick, and never has
+// etcd's first leader.
+func (r *sickRun) heavyWrites() stream {
+	value := bytes.Repeat([]byte("x"), heavyBytes)
+	return stream{row: sickRow(pinnedGroup, writes), rate: heavyRate, request: func(ctx context.Context) error {
+		return r.clients[1].set(ctx, filesDir+"/heavy", value)
+	}}
+}
+
 // warmUpFor returns the time from the onset of an ailment until latency counts.
 func warmUpFor(span time.Duration) time.Duration { return span / 3 }
 
@@ -199,8 +214,8 @@ func (r *sickRun) runWhileSick(ctx context.Context, a ailment, span time.Duratio
 	err := r.runStreams(running.ctx, warmUpFor(span), span, streams)
 	cure()
 	err = errors.Join(err, running.wait())
-	for _, node := range r.nodes[:r.members] {
-		if !node.Alive() {
+	for site, node := range r.nodes[:r.members] {
+		if wasKilled := a.name == deadMember && site == r.sickSite; !node.Alive() && !wasKilled {
 			err = errors.Join(err, fmt.Errorf("%s has ended: %s", node.Name, node.Stderr.Tail()))
 		}
 	}

@@ -78,6 +78,47 @@ func TestSickStagesAreFair(t *testing.T) {
 		}
 		got = append(got, sizes)
 	}
-	const want = "healthy 111, throttled 111, stalls 112, loss-2 112, loss-10 112, flaps 112, congested 222"
+	const want = "healthy 111, throttled 111, stalls 112, loss-2 112, loss-10 112, flaps 112, " +
+		"dead 111, narrow 111, congested 222"
 	assert.Equal(t, want, strings.Join(got, ", "))
+}
+
+// A narrow link carries its capacity to the member, from all sites together, and drops the excess.
+func TestNarrowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, result := new(bench).newSickRun(spreadEtcd{}, 3, 2), make(chan error, 1)
+		ctx, cure := context.WithCancel(t.Context())
+		go func() { result <- findAilment(narrowLink).cause(ctx, r) }()
+		synctest.Wait()
+		send := func(from, to int) { r.accept(from, append(packetTo(to, 0), make([]byte, 1250-21)...), time.Now()) }
+		for i := range 100 { // each takes 10 ms
+			send(i%2, 2)
+			send(0, 1)
+		}
+		send(2, 0)
+
+		var arrived [3]int
+		count := func(to int, _ []byte) { arrived[to]++ }
+		r.deliverDue(time.Now().Add(105*ms), count)
+		assert.Equal(t, [3]int{1, 100, 10}, arrived)
+		r.deliverDue(time.Now().Add(time.Minute), count)
+		assert.Equal(t, int(narrowQueue/(10*ms)), arrived[2])
+		cure()
+		assert.Equal(t, nil, <-result)
+	})
+}
+
+// The narrow link is compared with a dead member, and its failed writes count from the onset.
+func TestNarrowGoals(t *testing.T) {
+	figures := newSickTable([]sickColumn{{title: "Doozer"}})
+	ailments := []ailment{findAilment(deadMember), findAilment(narrowLink)}
+	for i, took := range []time.Duration{2 * ms, 5 * ms} {
+		r, row := new(bench).newSickRun(spreadDoozer{}, 3, 2), sickRow(pinnedGroup, writes)
+		r.addTiming(row, 0, took, 0)
+		r.failed[row], r.failedEarly = i, i
+		figures.addRound(ailments[i], []*sickRun{r})
+	}
+	figures.addGoals(ailments)
+	require.Contains(t, figures.pinned.checkGoals(), "goal MISSED: narrow: writes, Doozer: at most 4, and it is 5")
+	require.Contains(t, figures.losses.checkGoals(), "throughout: narrow, Doozer: at most 0, and it is 1")
 }

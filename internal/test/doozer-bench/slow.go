@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -21,6 +22,9 @@ const (
 	mostSlowShare = 0.125           // a node that ran for more of the time was not slow
 	slowNotice    = 3 * time.Second // for the others to notice the slow node
 )
+
+// slowShareRow is the throughput next to the slow node, as a share of that next to a dead one.
+const slowShareRow = "slow / dead"
 
 // throttleCommand makes this program slow down the process whose id is its argument. A goroutine
 // next to the load would wait for a processor, while the node runs on.
@@ -102,7 +106,8 @@ func (b *bench) measureSlowFollowers(starters []starter) measurement {
 	}
 }
 
-// measureSlowFollower adds the throughput of one follower, before and while the other one is slow.
+// measureSlowFollower adds the throughput of one follower, while the other one is healthy, slow, and
+// dead.
 func (b *bench) measureSlowFollower(ctx context.Context, start starter, add record) error {
 	all, err := startSystems(ctx, b.disk, start)
 	if err != nil {
@@ -115,21 +120,37 @@ func (b *bench) measureSlowFollower(ctx context.Context, start starter, add reco
 		return err
 	}
 
+	var rates []float64
 	measure := func(state string) error {
 		got, err := b.measureFastest(ctx, s.at(s.addrs[(leader+2)%len(s.addrs)]), writes, many, 0)
 		add("writes per second at one node"+state, got.rate)
+		rates = append(rates, got.rate)
 		return err
 	}
 	if err := measure(""); err != nil {
 		return err
 	}
-	err = s.whileSlow(ctx, (leader+1)%len(s.addrs), func() error { return measure(", while a follower is slow") })
-	if err != nil {
+	other := (leader + 1) % len(s.addrs)
+	if s.journals != nil { // a load lasts until each journal has a new snapshot, which a weak one may never write
+		s.journals = slices.Delete(s.journals, other, other+1)
+	}
+	if err := s.whileSlow(ctx, other, func() error { return measure(", while a follower is slow") }); err != nil {
 		return err
 	}
 	_, later, err := s.findLeaderAndTerm(ctx)
-	if err == nil && later != term {
-		err = fmt.Errorf("the term rose from %d to %d, so the nodes may not have stayed followers", term, later)
+	if err != nil {
+		return err
 	}
-	return err
+	if later != term {
+		return fmt.Errorf("the term rose from %d to %d, so the nodes may not have stayed followers", term, later)
+	}
+
+	if err := errors.Join(endNodes(ctx, s.procs[other:other+1], syscall.SIGKILL), pauseFor(ctx, slowNotice)); err != nil {
+		return err
+	}
+	if err := measure(", while that follower is dead"); err != nil {
+		return err
+	}
+	add(slowShareRow, rates[1]/rates[2])
+	return nil
 }

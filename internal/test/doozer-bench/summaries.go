@@ -57,7 +57,7 @@ func (p published) secureSummary() string {
 		p.summaryFooter(secureSection)
 }
 
-// sickSummary has a row for each ailment.
+// sickSummary has a row for each published ailment that the appendix has.
 func (p published) sickSummary() string {
 	text := formatHeader("Doozer / etcd with a sick follower / with a sick leader",
 		"programs: a write, p99, ms", "at the healthy members: a write, p99, ms",
@@ -66,7 +66,7 @@ func (p published) sickSummary() string {
 		return p.findRow(sickSection, title, row).figures(doozerColumn, sickFollower, sickLeader)
 	}
 	for _, a := range allAilments() {
-		if row := sickRow(a.name, writes); a.label != "" {
+		if row := sickRow(a.name, writes); a.label != "" && len(p.findRow(sickSection, pinnedTitle, row)) > 0 {
 			text += formatRow("`"+a.name+"`: "+a.label, cell(programsTitle, row), cell(pinnedTitle, row),
 				cell(lossesTitle, a.onsetRow()), cell(lossesTitle, a.failedRow()))
 		}

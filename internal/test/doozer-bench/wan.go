@@ -35,7 +35,7 @@ type wan struct {
 }
 
 // linkFault decides what happens to a packet between two sites.
-type linkFault func(from, to int) (delay time.Duration, isLost bool)
+type linkFault func(from, to, bytes int) (delay time.Duration, isLost bool)
 
 type packet struct {
 	due  time.Time
@@ -84,7 +84,7 @@ func (w *wan) accept(from int, data []byte, now time.Time) {
 		due = due.Add(rand.N(badLineJitter))
 	}
 	if fault := w.fault.Load(); fault != nil {
-		delay, isLost := (*fault)(from, to)
+		delay, isLost := (*fault)(from, to, len(data))
 		if isLost {
 			return
 		}

@@ -71,6 +71,12 @@
 // as usual. On slow links a new connection takes four round trips, as with TLS and a secret.
 // script_slow_test.go has other exchanges on such links, such as a forced quorum.
 //
+// # Weak members
+//
+// In TestRandomWeakMembers a minority has narrow links, and the load is above or below their
+// capacity. The other members have to stay quick, and the weak ones have to stay members. Large
+// clusters are costly, so with a -simtime below a minute it runs one cluster of three.
+//
 // # Incidents
 //
 // TestRandomIncidents draws what people do outside of the assumptions (schedule_incidents.go):

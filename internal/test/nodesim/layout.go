@@ -34,6 +34,7 @@ type layout struct {
 	shortTimeout   bool // -timeout is shorter than many faults, and not a minute
 	shortHistory   bool // it holds some seconds of the load
 	smallRetention bool // the history and the files of journals are small, so they are replaced during a run
+	smallLog       bool // nodes keep 1 MB of changes for those that are behind
 	ledger         bool // the load is the ledger, as incidents need it
 
 	distances
@@ -90,6 +91,9 @@ func (l layout) nodeConfig(name rune) peer.Config {
 	}
 	if l.shortHistory {
 		cfg.History = 1000
+	}
+	if l.smallLog {
+		cfg.LogBytes = 1 << 20
 	}
 	if l.smallRetention {
 		cfg.History, cfg.LogSeqns = 500, 2000

@@ -16,7 +16,7 @@ import (
 // keepsWatches reports whether no watch of the load may end. Each recovery is lossless then, and
 // some journal has the history.
 func (s scenario) keepsWatches() bool {
-	return !s.layout.fast && !s.layout.smallRetention &&
+	return !s.layout.fast && !s.layout.smallRetention && !s.layout.smallLog &&
 		!has(s.steps, failReads, failSnapshots, fillDisk, growTree, expectQuota, skipSyncs, outrunHistory,
 			damageJournal, useFastMode)
 }

@@ -67,12 +67,17 @@ var firstDay = time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 
 // run runs a scenario in virtual time, and checks what its clients have seen. The seed draws the
 // operations of the clients, and what faults do to the disks.
-func run(t *testing.T, s scenario, seed uint64) (o outcome) {
+func run(t *testing.T, s scenario, seed uint64) outcome {
+	return runPlay(t, s, seed, func(w *world) ([]string, error) { return w.play(s.steps) })
+}
+
+// runPlay is run with a function in place of world.play.
+func runPlay(t *testing.T, s scenario, seed uint64, play func(*world) ([]string, error)) (o outcome) {
 	synctest.Test(t, func(*testing.T) {
 		time.Sleep(time.Until(firstDay))
 		w := newWorld(s, seed)
 		defer w.close()
-		o.steps, o.failure = w.play(s.steps)
+		o.steps, o.failure = play(w)
 		o.log, o.seen = w.log.String(), w.seen
 		o.seen.keepsWatches, o.seen.changesMode = s.keepsWatches(), has(s.steps, useFastMode, useDurableMode)
 	})

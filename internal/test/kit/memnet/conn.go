@@ -42,7 +42,8 @@ type stream struct {
 	from, to *Process
 	changed  sync.Cond
 	packets  []packet  // on their way, or not read yet; the oldest first
-	held     []packet  // the later ones, which wait for the end of a fault
+	held     []packet  // the later ones, which wait for the end of a fault, or for a narrow link
+	onLink   bool      // a piece has not passed the narrow links yet
 	buffered int       // the bytes of both
 	arrived  time.Time // when the packet that was read last arrived
 
@@ -82,15 +83,22 @@ func (s *stream) send(p packet) {
 // the writer.
 func (s *stream) release() {
 	defer s.changed.Broadcast()
-	if !s.isOpen() {
-		return
+	switch {
+	case !s.isOpen():
+	case s.isNarrow():
+		s.releasePiece()
+	default:
+		s.launch(s.held, time.Now())
+		s.held = s.held[:0]
 	}
+}
 
-	at := time.Now()
+// launch puts packets on their route at a time.
+func (s *stream) launch(packets []packet, at time.Time) {
 	if s.from.host != s.to.host {
 		at = at.Add(s.from.host.delay + s.to.host.delay + s.network.drawWay(s.from.host, s.to.host))
 	}
-	for _, p := range s.held {
+	for _, p := range packets {
 		switch {
 		case p.end == nil:
 			p.at = at.Add(delay)
@@ -101,7 +109,6 @@ func (s *stream) release() {
 		}
 		s.packets = append(s.packets, p)
 	}
-	s.held = s.held[:0]
 }
 
 // dropHeld loses the bytes that have not left the writer's host.

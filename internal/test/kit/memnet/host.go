@@ -17,6 +17,8 @@ type Host struct {
 	delay     time.Duration // that is added to the way of each packet from or to this host
 	ahead     atomic.Int64  // how far its wall clock is ahead, in nanoseconds
 	gain      int64         // by how many percent its monotonic clock is too fast
+
+	inbound, outbound link
 }
 
 func newHost(n *Network, ip string) *Host {

@@ -45,6 +45,10 @@ func Run(t *testing.T, fixed uint64, test func(t *testing.T, seed uint64)) {
 	flags.run(t, fixed, test)
 }
 
+// HasTimeFor reports whether Run has given seeds, or at least a time for fresh ones. Otherwise a test
+// whose seeds can take that long should run a cheap one.
+func HasTimeFor(d time.Duration) bool { return len(flags.seeds) > 0 || flags.freshTime() >= d }
+
 func (o *options) run(t *testing.T, fixed uint64, test func(t *testing.T, seed uint64)) {
 	t.Helper()
 	one := func(seed uint64) {

@@ -302,3 +302,17 @@ func TestSpeedIsJudgedByMostMembers(t *testing.T) {
 	v := Assess(f)
 	assert.Equal(t, []Cause{causeNetwork, causeSlow}, []Cause{v[0].Cause, v[1].Cause})
 }
+
+// During an upgrade, the first node to answer can be of a release that knows neither finding.
+func TestFindingsOfOnlyOneNode(t *testing.T) {
+	f, upgraded := healthy(3), healthy(3).Status
+	upgraded.ID, upgraded.Addr = "B", "b:1"
+	upgraded.Recovery.NewJournals = map[string]string{"K": "b:1"}
+	upgraded.Timing = map[string]string{"b:1": "-fill 2s", "c:1": "-fill 1s"}
+	f.Others = []*proto.Status{upgraded}
+	var causes []Cause
+	for _, finding := range Assess(f) {
+		causes = append(causes, finding.Cause)
+	}
+	assert.Equal(t, []Cause{causeNewJournal, causeTiming}, causes)
+}

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -75,8 +76,12 @@ func (f Facts) missingJournals() Finding {
 }
 
 func (f Facts) newJournals() Finding {
+	reported := make(map[string]string)
+	for _, n := range f.nodes() { // releases up to 1.4.0 report none
+		maps.Copy(reported, recoveryOf(n).NewJournals)
+	}
 	var addrs, commands []string
-	for journal, addr := range recoveryOf(f.Status).NewJournals {
+	for journal, addr := range reported {
 		addrs = append(addrs, addr)
 		commands = append(commands, "for "+addr+", doozer rm "+ctl.NewJournalFile(journal))
 	}

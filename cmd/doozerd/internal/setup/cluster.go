@@ -66,16 +66,19 @@ const writtenPrefix = "# Created at "
 // newFor is how long a cluster file counts as that of a cluster which has no data yet.
 const newFor = 24 * time.Hour
 
-// timestamp returns the present time for the line with writtenPrefix.
-func timestamp() string { return time.Now().UTC().Format(time.RFC3339) }
+// describedLine takes the place of that line in a file from Describe, whose cluster is never new.
+const describedLine = "# Written from a node of the existing cluster."
 
-// oldDate returns the time in the file if that is not within newFor of the present, and otherwise "".
-// A time far ahead counts too, since a new machine may not have set its clock.
-func (c *Cluster) oldDate() string {
+// whyNotNew says why the file's cluster may have data, or returns "". A time far ahead counts too,
+// since a new machine may not have set its clock.
+func (c *Cluster) whyNotNew() string {
 	for _, line := range textfile.Lines(c.text) {
+		if strings.TrimSpace(line) == describedLine {
+			return "the cluster file is of an existing cluster"
+		}
 		date, ok := strings.CutPrefix(strings.TrimSpace(line), writtenPrefix)
 		if at, err := time.Parse(time.RFC3339, date); ok && err == nil && time.Since(at).Abs() > newFor {
-			return date
+			return "the cluster file is of " + date
 		}
 	}
 	return ""
@@ -83,7 +86,7 @@ func (c *Cluster) oldDate() string {
 
 const clusterHead = `# A Doozer cluster. "doozerd join" installs it on a machine: see doozer help doc/production.md.
 # This file gives full control of the cluster. Keep it private, and keep a copy for later machines.
-` + writtenPrefix + `%s
+%s
 
 # Further settings of doozerd can follow these.
 cluster-name = %s
@@ -118,7 +121,8 @@ func NewText(name string, addrs []string, httpPort int, switches ...string) (str
 	for _, name := range switches {
 		further += asSetting(name, "true") + "\n"
 	}
-	return fmt.Sprintf(clusterText, timestamp(), name, strings.Join(peers, ", "), len(peers), httpPort, further,
+	created := writtenPrefix + time.Now().UTC().Format(time.RFC3339)
+	return fmt.Sprintf(clusterText, created, name, strings.Join(peers, ", "), len(peers), httpPort, further,
 		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 

@@ -34,7 +34,7 @@ func (m *Machine) Describe(now Members) (text string, own []string) {
 	shared, own := m.splitSettings()
 	lines := slices.Concat(shared.format(asSetting), []string{""}, m.secrets.format(asSecret),
 		values{openLine: m.secrets.openness(), tlsLine: string(m.tlsMode())}.format(asSetting))
-	text = fmt.Sprintf(clusterHead, timestamp(), m.Name(), strings.Join(peers, ", "), now.Slots, m.firstHTTPPort(peers)) +
+	text = fmt.Sprintf(clusterHead, describedLine, m.Name(), strings.Join(peers, ", "), now.Slots, m.firstHTTPPort(peers)) +
 		strings.Join(lines, "\n") + "\n"
 	if m.tlsMode() != tlsOff {
 		text += "\n" + m.blocks()

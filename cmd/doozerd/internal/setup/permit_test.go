@@ -57,3 +57,15 @@ func TestOnlyNewFilePermitsBootstrap(t *testing.T) {
 		}
 	}
 }
+
+// Operators write the file again right before they rebuild the machines.
+func TestFileFromNodePermitsNoBootstrap(t *testing.T) {
+	text, err := NewText("prod", []string{"db1", "db2"}, 8080, "bootstrap-once")
+	assert.Equal(t, nil, err)
+	m := newMachine(t, "db1")
+	install(t, m, text, Request{})
+	text, _ = m.Describe(Members{Addrs: m.Peers(), Slots: 2})
+
+	p := install(t, newMachine(t, "db2"), text, Request{})
+	assert.T(t, !p.permit && strings.Contains(p.Warning, "of an existing cluster"), p.Warning)
+}

@@ -105,17 +105,17 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	return p, err
 }
 
-// planPermit lets a machine's first join allow an empty cluster, unless the cluster file is old. Then
+// planPermit lets a machine's first join allow an empty cluster, unless the cluster is not new. Then
 // the machines were probably rebuilt, and their disks may be missing.
 func (m *Machine) planPermit(p *Plan, c *Cluster) {
-	date := c.oldDate()
-	if p.permit = date == ""; p.permit {
+	why := c.whyNotNew()
+	if p.permit = why == ""; p.permit {
 		return
 	}
-	p.Warning = strings.TrimSpace(fmt.Sprintf("%s\nthe cluster file is of %s, and the data directory is empty: "+
+	p.Warning = strings.TrimSpace(fmt.Sprintf("%s\n%s, and the data directory is empty: "+
 		"the node joins the running cluster, or waits for its disk or a restore. "+
 		"Only to begin an empty cluster, run this on each machine: touch %s",
-		p.Warning, date, filepath.Join(m.DataDir, peer.BootstrapPermit)))
+		p.Warning, why, filepath.Join(m.DataDir, peer.BootstrapPermit)))
 }
 
 // nodeSettings returns the settings that join decides. Those with the value "" have to go.

@@ -64,8 +64,23 @@ func openSaved(disk journal.Disk, path string) (*savedData, error) {
 	return &savedData{t.Head, t.Files, recordsAfter(a), path}, nil
 }
 
+// recordsAfter returns savedData.after for a journal. Archive.Records reports no gap before a snapshot
+// that no record follows, as when a backup has just copied the whole tree.
 func recordsAfter(a *journal.Archive) func(rev int64) iter.Seq2[*journal.Record, error] {
-	return func(rev int64) iter.Seq2[*journal.Record, error] { return a.Records(rev+1, math.MaxInt64) }
+	return func(rev int64) iter.Seq2[*journal.Record, error] {
+		return func(yield func(*journal.Record, error) bool) {
+			last := rev
+			for r, err := range a.Records(rev+1, math.MaxInt64) {
+				if last = max(last, r.GetRev()); !yield(r, err) {
+					return
+				}
+			}
+			if n := len(a.Snapshots); n > 0 && a.Snapshots[n-1].Rev > last {
+				yield(nil, fmt.Errorf("the changes after revision %d are only in the snapshot of revision %d",
+					last, a.Snapshots[n-1].Rev))
+			}
+		}
+	}
 }
 
 // openSnapshot reads a snapshot without keeping its files. Each counts as a record of its own.

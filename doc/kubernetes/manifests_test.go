@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -25,6 +26,14 @@ func TestGeneratedManifests(t *testing.T) {
 		"doc/kubernetes.md explains it.\n"+render("nodes.yaml"))
 	checkGenerated(t, "doozer-etcd.yaml", "# etcd's API for the programs of a namespace, in front of the cluster of "+
 		"doozer.yaml. doc/etcd.md explains it.\n"+render("etcd.yaml"))
+}
+
+// A pod that has lost its volume returns without an operator. With this setting, status would report
+// its new journal until one confirms it, and a new cluster would wait for its permits.
+func TestChartExpectsNoDisk(t *testing.T) {
+	if strings.Contains(newOfflineTools(t).helm("template doozer chart"), "bootstrap-once") {
+		t.Error("the chart sets -bootstrap-once")
+	}
 }
 
 // The chart has the alerts of doc/prometheus.

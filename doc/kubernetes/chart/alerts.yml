@@ -510,8 +510,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          steps: doozer help doc/recover.md#find-your-case
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
+          steps: doozer help doc/etcd.md#a-separate-doozer-etcd
+          runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#a-separate-doozer-etcd
           summary: "the doozer-etcd at {{ $labels.instance }} gets no answer from its cluster: its programs can neither read nor write"
           cure: "see DoozerNoQuorum. If the cluster works, check the address (-a) and the secret"
 
@@ -523,8 +523,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/recover.md#find-your-case
-          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#find-your-case
+          steps: doozer help doc/etcd.md#a-separate-doozer-etcd
+          runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#a-separate-doozer-etcd
           summary: "{{ $value | humanizePercentage }} of the calls at the doozer-etcd {{ $labels.instance }} fail"
           cure: "look at the codes in doozer_etcd_calls_total. ResourceExhausted: the cluster is full, or too many users are active. Unavailable: the cluster does not answer, or an import runs"
 

@@ -19,10 +19,30 @@ import (
 // leaseTimeout limits the attempts to put the session lease back.
 const leaseTimeout = 30 * time.Second
 
-// sessionsPlan is the part of the plan about sessions.
-var sessionsPlan = fmt.Sprintf("Meanwhile the session lease is at least %v, so that clients keep their locks.\n"+
-	"That does not protect sessions with a lease of their own, such as those of etcd's clients.\n"+
-	"If this command is killed, repeat it: it then puts the lease back.\n", longlease.Lease)
+// describeSessions returns the part of the plan about sessions.
+func (opt *options) describeSessions(ctx context.Context) string {
+	var first []longlease.Session
+	var count int
+	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
+		first, count, err = longlease.Unprotected(ctx, c)
+		return err
+	})
+
+	text := fmt.Sprintf("Meanwhile the session lease is at least %v, so that clients keep their locks.\n", longlease.Lease)
+	switch {
+	case err != nil:
+		text += fmt.Sprintf("That does not protect sessions with a lease of their own, which cannot be listed: %v\n", err)
+	case count > 0:
+		text += "These sessions have a lease of their own, and can lose their locks if the wait is about half of it:\n"
+	}
+	for _, s := range first {
+		text += fmt.Sprintf("  %s %v %.200q\n", s.Name, s.Lease, s.Label)
+	}
+	if more := count - len(first); more > 0 {
+		text += fmt.Sprintf("  and %d more\n", more)
+	}
+	return text + "If this command is killed, repeat it: it then puts the lease back.\n"
+}
 
 // raiseRevisions runs -raise-revisions. cfg is the node's configuration.
 func (opt *options) raiseRevisions(
@@ -30,7 +50,7 @@ func (opt *options) raiseRevisions(
 ) error {
 	confirmed := false
 	err := peer.RaiseRevisions(ctx, cfg, func(plan string) (yes bool, err error) {
-		if confirmed, err = confirm(plan + sessionsPlan); !confirmed || err != nil {
+		if confirmed, err = confirm(plan + opt.describeSessions(ctx)); !confirmed || err != nil {
 			return false, err
 		}
 		return true, opt.protectSessions(ctx, out)

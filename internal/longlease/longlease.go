@@ -6,6 +6,7 @@ package longlease
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -60,6 +61,40 @@ func End(ctx context.Context, c *client.Client) (ended bool, err error) {
 		return false, fmt.Errorf("put back %s: %w", ctl.Lease, err)
 	}
 	return true, nil
+}
+
+// Session is a session with a lease of its own.
+type Session struct {
+	Name, Label string
+	Lease       time.Duration // with its lock-delay
+}
+
+// maxListed limits the sessions that Unprotected returns.
+const maxListed = 10
+
+// Unprotected counts the sessions that Begin does not protect, and returns the first of them. Their
+// own leases are shorter than Lease, and only their clients can change them.
+func Unprotected(ctx context.Context, c *client.Client) (first []Session, count int, err error) {
+	prefix := ctl.SessionLease("")
+	for f, err := range c.Walk(ctx, prefix+"*") {
+		if err != nil {
+			return nil, 0, fmt.Errorf("list the leases of sessions: %w", err)
+		}
+		lease, isLease := ctl.ParseLifetime(string(f.Value))
+		if !isLease || lease >= Lease {
+			continue
+		}
+		if count++; count > maxListed {
+			continue
+		}
+		name := strings.TrimPrefix(f.Path, prefix)
+		text, _, err := c.Get(ctx, ctl.Sessions+"/"+name)
+		if err != nil {
+			return nil, 0, fmt.Errorf("read the session %s: %w", name, err)
+		}
+		first = append(first, Session{name, ctl.ParseSession(string(text)).Label, lease})
+	}
+	return first, count, nil
 }
 
 // read returns the files ctl.Lease and ctl.UsualLease.

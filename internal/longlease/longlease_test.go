@@ -59,3 +59,26 @@ func TestLeaseReturns(t *testing.T) {
 	begin(0, "10m")
 	end(false, "10m")
 }
+
+func TestUnprotectedSessions(t *testing.T) {
+	ctx, addr := t.Context(), memcluster.StartNode(t, peer.Config{}).Addr
+	withSessions := func(lease time.Duration, sessions int) *client.Client {
+		c, err := client.Config{SessionLease: lease}.Dial(ctx, addr)
+		assert.Equal(t, nil, err)
+		t.Cleanup(func() { c.Close() })
+		for range sessions {
+			_, err = c.NewSession(ctx)
+			assert.Equal(t, nil, err)
+		}
+		return c
+	}
+	withSessions(0, 1)
+	withSessions(Lease, 1)
+	first, count, err := Unprotected(ctx, withSessions(time.Minute, maxListed+1))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, maxListed+1, count)
+	assert.Equal(t, maxListed, len(first))
+	for _, s := range first {
+		assert.T(t, s.Name != "" && s.Label != "" && s.Lease == time.Minute, s)
+	}
+}

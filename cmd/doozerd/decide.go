@@ -30,13 +30,13 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 			"reaches, the only members. Shows what may be lost, asks, and exits")
 	fs.BoolVar(&opt.supersede, "supersede", false,
 		"with -force-quorum: declare that the forced cluster supersedes the other members, which stop serving when "+
-			"they meet it. Also settles a split brain in favour of this node.")
+			"they meet it. Also settles a split brain in favour of this node")
 	fs.StringVar(&opt.backup, "backup", "",
 		"with -force-quorum: list the writes that the survivors lack, from the backup or snapshot at this `path` "+
 			"(default: "+backupDataDir+", if it exists)")
 	fs.BoolVar(&opt.peer.Drill, "drill", false,
 		"for a node on a copied disk, and for commands to it: talk only to nodes that have this flag too, so that "+
-			"the real cluster is not affected")
+			"the real cluster is not affected. Give the node an address that no real client or backup uses")
 	fs.StringVar(&opt.reverse, "reverse", "",
 		"with -supersede, on a node that is superseded itself: the `id` of the cluster that has superseded it, and is to stop")
 	fs.StringVar(&opt.follow, "follow", "",

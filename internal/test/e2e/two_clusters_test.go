@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -152,10 +153,12 @@ func TestForceQuorum(t *testing.T) {
 func TestRaiseProtectsSessions(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
-	h := startHostsWithSecret(t, 3, "the secret of all nodes")
+	const secret = "the secret of all nodes"
+	h := startHostsWithSecret(t, 3, secret)
 	h.cutPower(0)
 	h.start(0, "-drill") // it cannot reach the others, as in a partition
 	h.procs[0].logged(t, "-drill=true")
+	h.expectRun(t, 1, "runs a drill: add -drill", h.doozerdAt(0, "-force-quorum", "-supersede", "-yes")...)
 	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-drill", "-force-quorum", "-yes")...)
 	h.expectRun(t, 0, "", "doozer", "-a", h.addrs[1], "put", "/real", "")
 	h.cutPower(0)
@@ -166,6 +169,12 @@ func TestRaiseProtectsSessions(t *testing.T) {
 	h.expectRun(t, 0, "", "doozer", "put", "/ctl/lease", "3s")
 	_, err := h.dial(1).NewSession(timed(t))
 	assert.Equal(t, nil, err)
+	own, err := client.Config{Secret: secret, SessionLease: time.Minute}.Dial(timed(t), h.addrs[1])
+	assert.Equal(t, nil, err)
+	defer own.Close()
+	unprotected, err := own.NewSession(timed(t))
+	assert.Equal(t, nil, err)
+	h.expectRun(t, 1, "about half of it:\n  "+unprotected.Name()+" 1m0s ", h.doozerdAt(1, "-raise-revisions")...)
 	h.expectRun(t, 0, "Waiting 3s, until all sessions have the longer lease.\nThe cluster serves above",
 		h.doozerdAt(1, "-raise-revisions", "-yes")...)
 	assert.Equal(t, "3s", getAfterOutage(t, dial(t, h.addrs[1]), "/ctl/lease"))

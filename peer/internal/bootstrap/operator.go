@@ -294,6 +294,13 @@ func (op Operator) surveyNodes(ctx context.Context) (*survey, error) {
 		next = s.askNew(ctx, op.Me, next)
 	}
 
+	// A drill's journal is a copy, so its id would lead the command to the real node.
+	for _, addr := range []string{cmp.Or(cfg.Advertise, local), local} {
+		if !op.Me.Drill && handshake.IsDrillRefusal(s.byAddr[addr].Problem) {
+			return nil, fmt.Errorf("the node at %s runs a drill: add -drill", addr)
+		}
+	}
+
 	own := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Journal == id })
 	if own < 0 {
 		why := cmp.Or(s.replies[0].Problem, errors.New("the journal is still being read, is damaged, or is a copy"))

@@ -60,11 +60,20 @@ type Identity struct {
 // ReadsTakeSecret reports whether a client without a secret can read nothing here.
 func (me *Identity) ReadsTakeSecret() bool { return me.Secrets.Everybody() == access.Nothing }
 
+// drillPrefix begins the name of a drill's cluster.
+const drillPrefix = "drill of "
+
+// IsDrillRefusal reports whether two nodes have refused each other, and one of them is of a drill.
+// The text is all that a refusal carries.
+func IsDrillRefusal(err error) bool {
+	return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), `"`+drillPrefix)
+}
+
 // nameInHello returns the name by which nodes accept each other. That of a drill has a space, which
 // no real name has. So real nodes of all releases refuse a drill before they learn anything about it.
 func (me *Identity) nameInHello() string {
 	if me.Drill {
-		return "drill of " + me.Cluster
+		return drillPrefix + me.Cluster
 	}
 	return me.Cluster
 }

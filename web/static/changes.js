@@ -59,9 +59,10 @@ export class Changes {
   }
 
   changed(files) {
-    if (!files.some(({ path }) => this.#selection.has(path))) return;
+    const selected = files.filter(({ path }) => this.#selection.has(path));
+    if (selected.length === 0) return;
     if (this.#paused || !this.#newest || this.#element.scrollTop > 0) this.#news.hidden = false;
-    else this.#latest.soon();
+    else this.#latest.soon(selected);
   }
 
   // Starts again with the newest changes.
@@ -101,6 +102,7 @@ export class Changes {
       this.#replace(fresh);
       this.#tell(page);
     }
+    return page.rev;
   }
 
   // Shows older changes.

@@ -71,7 +71,9 @@ export class FilePanel {
     if (path === this.#place.path && rev === this.#place.rev) return;
     if (path !== this.#place.path) this.#turn(path);
     this.#place = { path, rev };
-    this.#latest.now();
+    const shown = this.#tree.find(path)?.file;
+    this.#latest.stop();
+    this.#latest.soon(shown ? [shown] : []);
   }
 
   hide() {
@@ -86,7 +88,8 @@ export class FilePanel {
   changed(files) {
     const { path } = this.#place;
     const concerns = (file) => file.path === path || file.path.startsWith(path + "/") || file.path === `/ctl/link${path}`;
-    if (this.#failed || this.#down || files.some(concerns)) this.#latest.soon();
+    const own = files.filter(concerns);
+    if (this.#failed || this.#down || own.length > 0) this.#latest.soon(own);
   }
 
   // Switches to another path.
@@ -120,6 +123,7 @@ export class FilePanel {
       const isMissing = !rev && !now.rev && !now.entries && !this.#history.isKnown;
       this.#show({ ...now, past: rev, down, fixed, deleted: isMissing && this.#hadFiles });
       if (isMissing && !this.#hadFiles) await this.#findDeletion(path, signal);
+      return rev ? undefined : now.asOf;
     } catch (err) {
       signal.throwIfAborted();
       this.#failed = true;

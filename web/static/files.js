@@ -15,25 +15,26 @@ export function place(path) {
 
 // Reads a path: { rev, bytes, text, lifetime, time, by } for a file, where text is null if it is binary; { entries } for a directory,
 // with more if these are not all; { rev: 0 } if there is nothing. It reads what the cluster agreed on last. With
-// local it reads the state of this node, which the tree shows, and with rev that revision.
+// local it reads the state of this node, which the tree shows, and with rev that revision. The state that it
+// has read is at least of revision asOf, which is a further field of the result.
 export async function read(path, { rev = 0, local = false, signal } = {}) {
   const patience = AbortSignal.timeout(PATIENCE);
   signal = signal ? AbortSignal.any([signal, patience]) : patience;
   const query = { at: rev, local: local && !rev ? 1 : 0 };
   // Search for the path before requesting it, because browsers log "not found" as an error of the page.
-  const find = async (glob) => (await getJSON("walk", { glob, limit: 1, ...query }, signal)).files[0];
-  const file = path === "/" ? undefined : await find(path);
+  const find = (glob) => getJSON("walk", { glob, limit: 1, ...query }, signal);
+  const { files: [file], rev: asOf } = path === "/" ? { files: [] } : await find(path);
   const lifetime = lifetimeOf(file);
   const origin = { time: file?.time, by: file?.by };
-  if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime, ...origin };
-  if (!file && path !== "/" && !(await find(`${path}/**`))) return { rev: 0 };
+  if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime, asOf, ...origin };
+  if (!file && path !== "/" && (await find(`${path}/**`)).files.length === 0) return { rev: 0, asOf };
   const answer = await request("GET", place(path), { query, signal });
   if (!answer.headers.get("ETag")) {
     const { entries, next } = await answer.json();
-    return { rev: 0, entries, more: next !== undefined };
+    return { rev: 0, entries, more: next !== undefined, asOf };
   }
   const bytes = new Uint8Array(await answer.arrayBuffer());
-  return { rev: revisionOf(answer), bytes, text: textOf(bytes), lifetime, ...(file?.rev === revisionOf(answer) && origin) };
+  return { rev: revisionOf(answer), bytes, text: textOf(bytes), lifetime, asOf, ...(file?.rev === revisionOf(answer) && origin) };
 }
 
 // Writes bytes to a path if its revision is still rev; 0: if there is no file. Returns the new revision. It has no

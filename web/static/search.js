@@ -52,29 +52,34 @@ export class ValueSearch {
 
   /**
    * Searches again if changes from the stream can alter the matches.
-   * @param {{path: string, text?: string, cut?: boolean, del?: boolean}[]} files
+   * @param {{path: string, rev?: number, text?: string, cut?: boolean, del?: boolean}[]} files
    */
   changed(files) {
     if (!this.#text || this.#rev) return;
     const sought = this.#text.toUpperCase();
-    const mayAlter = files.some(({ path, text, cut, del }) => {
+    const altering = files.filter(({ path, text, cut, del }) => {
       const mayMatch = !del && (cut || text === undefined || text.toUpperCase().includes(sought));
       return mayMatch || this.matches.has(path);
     });
-    if (mayAlter) this.#latest.soon();
+    if (altering.length > 0) this.#latest.soon(altering);
   }
 
-  /** @param {AbortSignal} signal */
+  /**
+   * @param {AbortSignal} signal
+   * @returns {Promise<number | undefined>} the revision at which the search began
+   */
   async #search(signal) {
     await new Promise((resolve) => setTimeout(resolve, this.#delay));
     const began = performance.now();
     const matches = new Map();
     let problem = "";
+    let asOf;
     try {
       let after = "";
       do {
         const query = { text: this.#text, at: this.#rev, local: 1, limit: MOST - matches.size, after };
-        const { files, next } = await getJSON("search", query, signal);
+        const { files, next, rev } = await getJSON("search", query, signal);
+        asOf ??= rev;
         for (const match of files) matches.set(match.path, match);
         after = next;
       } while (after && matches.size < MOST);
@@ -88,5 +93,6 @@ export class ValueSearch {
     this.problem = problem;
     this.isPending = false;
     this.#found();
+    return this.#rev ? undefined : asOf;
   }
 }

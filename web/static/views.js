@@ -3,7 +3,7 @@
 // A view has three methods. show(place) is called when the view comes into sight, and at each change of the place
 // while it is in sight. hide() is called when it goes out of sight. changed(files, rev) is called while it is in
 // sight, at most 20 times a second, with the files that were changed or deleted since the last call, in the form of
-// the stream. With the first tree, files has all files.
+// the stream. A deletion has the revision rev there, which can be later than its own. With the first tree, files has all files.
 
 export class Views {
   #all = []; // { view, element, wanted, shown }
@@ -31,7 +31,8 @@ export class Views {
     this.show(this.#place);
   }
 
-  changed(files, rev) {
+  changed(changes, rev) {
+    const files = changes.map((file) => (file.del ? { ...file, rev } : file));
     for (const { view, shown } of this.#all) {
       if (shown) view.changed(files, rev);
     }

@@ -29,8 +29,8 @@ compare-and-set, and prints the new revision. A missing file is created.
     25
 
 - Nothing is written if the text is unchanged, or the editor fails.
-- It asks first if the text is now empty, or if its JSON or YAML is invalid,
-  repeats a key, or cannot be checked. Without a terminal it warns, and writes.
+- It asks first if the text is now empty, or if its JSON or YAML is invalid or
+  repeats a key. Without a terminal it warns, and writes.
 - After any error, your changes stay in a local file, which the message names.
 - If the value had no final newline, one that the editor adds is removed.
 - -t limits the read and the write, not the editor.
@@ -125,11 +125,14 @@ func trimAddedLineEnd(old, text []byte) []byte {
 // confirmEdit warns of an edit that is probably a mistake. On a terminal it returns an error unless
 // the user wants it.
 func (inv *invocation) confirmEdit(path string, old, text []byte) error {
-	warning := editcheck.Check(path, old, text).Text
-	if warning == "" {
+	found := editcheck.Check(path, old, text)
+	if found.Notice != "" {
+		inv.report("%s: %s", path, found.Notice)
+	}
+	if found.Text == "" {
 		return nil
 	}
-	inv.warn("%s: %s", path, warning)
+	inv.warn("%s: %s", path, found.Text)
 	if !cli.IsTerminal(inv.in) || !cli.IsTerminal(inv.errs) { // a question in a log gets no answer
 		return nil
 	}

@@ -15,13 +15,14 @@ import { size } from "./value.js";
 export class Editor {
   element = element("section", "editor stored");
   #path;
-  #on; // done(): the text is stored; close(keep): the editor closes, and keep says whether text would be lost otherwise
+  #on; // done(notice): the text is stored; close(keep): the editor closes, and keep says whether text would be lost otherwise
   #rev = 0; // revision of the text that the edit began with; 0: there was no file
   #base = ""; // the text that the edit began with
   #end = "\n"; // the line ending; the text field knows only line feeds
   #sent = null; // the text of a write with an unknown outcome
   #writing = null; // aborts the write in progress
   #conflict = null; // until the user resolves it
+  #notice = ""; // why the text of the latest write was not checked, as a sentence
   #missed = null; // the content that arrived during a write
 
   #field = element("textarea", "field");
@@ -71,7 +72,7 @@ export class Editor {
     const newer = now.rev > this.#rev || (now.rev === 0 && this.#rev > 0);
     this.#missed = this.#writing && now;
     if (!newer || this.#writing || this.#conflict) return;
-    if (this.#sent !== null && now.text === this.#sent && now.text === this.text) this.#on.done();
+    if (this.#sent !== null && now.text === this.#sent && now.text === this.text) this.#on.done(this.#notice);
     else if (now.text === this.text || (now.text && now.text === this.#sent)) this.#rebase(now);
     else if (this.changed) this.#differ(now);
     else if (editable(now) && now.rev) this.#begin(now);
@@ -96,7 +97,7 @@ export class Editor {
     try {
       this.#say("Saving…");
       await write(this.#path, bytes, rev, this.#writing.signal);
-      this.#on.done();
+      this.#on.done(this.#notice);
     } catch (err) {
       if (refused(err) && err.error !== "REV_MISMATCH") this.#say(`${explain(err)} Nothing was written; your text is still here.`);
       else await this.#look(rev, err);
@@ -108,7 +109,8 @@ export class Editor {
   // Returns whether to write a text. It asks if the text is probably a mistake, and puts the cursor in that line.
   async #check(bytes) {
     try {
-      const { warning, line } = await checkEdit(this.#path, bytes, this.#writing.signal);
+      const { warning, line, notice } = await checkEdit(this.#path, bytes, this.#writing.signal);
+      this.#notice = notice ? sentence(notice) : "";
       if (!warning) return true;
       this.#say(sentence(warning));
       if (line) this.#field.selectionStart = this.#field.selectionEnd = lines(this.#field.value).slice(0, line - 1).join("").length;
@@ -129,7 +131,7 @@ export class Editor {
       this.#say("No answer, so it is not known whether this was written. Your text is still here: save it again when the node answers.");
       return;
     }
-    if (now.text === this.text) this.#on.done();
+    if (now.text === this.text) this.#on.done(this.#notice);
     else if (now.rev !== rev) this.#differ(now);
     else this.#say("It is not known whether this will be written; so far it was not. Your text is still here, and it is safe to save again.");
   }

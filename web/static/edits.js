@@ -5,7 +5,7 @@ import { Editor } from "./edit.js";
 export class Edits {
   #editors = new Map(); // path to Editor
   #open = new Set(); // paths whose editor is in sight, and not put aside
-  #ended; // (path, stored): called when an editor is done or put aside
+  #ended; // (path, stored, notice): called when an editor is done or put aside
 
   constructor(ended) {
     this.#ended = ended;
@@ -31,12 +31,12 @@ export class Edits {
 
   // Begins to edit the current content. This replaces an edit that was put aside.
   begin(path, now) {
-    const end = (keep, stored) => {
+    const end = (keep, stored, notice = "") => {
       if (!keep) this.#editors.delete(path);
       this.#open.delete(path);
-      this.#ended(path, stored);
+      this.#ended(path, stored, notice);
     };
-    this.#editors.set(path, new Editor(path, now, { done: () => end(false, true), close: (keep) => end(keep, false) }));
+    this.#editors.set(path, new Editor(path, now, { done: (notice) => end(false, true, notice), close: (keep) => end(keep, false) }));
     this.resume(path);
   }
 

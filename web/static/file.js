@@ -35,7 +35,7 @@ export class FilePanel {
   #hadFiles = false; // whether files were deleted at or below the path, which its history does not show
   #history = null;
   #undo = null;
-  #edits = new Edits((path, stored) => this.#leave(path, stored));
+  #edits = new Edits((path, stored, notice) => this.#leave(path, stored, notice));
   #latest = new Latest(REST, (signal) => this.#load(signal));
 
   #name = element("h2", "path");
@@ -220,9 +220,10 @@ export class FilePanel {
   }
 
   // After an edit, shows the previous content again. If the edit was stored, the new content follows soon.
-  #leave(path, stored) {
+  #leave(path, stored, notice) {
     if (path !== this.#place.path) return;
-    if (!stored) this.#draw();
+    if (stored) this.#say(notice && `Saved. ${notice}`);
+    else this.#draw();
     this.#latest.now();
   }
 

@@ -44,7 +44,8 @@ export async function write(path, bytes, rev, signal) {
   return revisionOf(await request("PUT", place(path), { headers, body: bytes, signal }));
 }
 
-// Asks the node whether "doozer edit" would question a new value. Returns { warning, line }, or {} if it would not.
+// Asks the node whether "doozer edit" would question a new value. Returns { warning, line }; or, if it would not, {}
+// or { notice }.
 export async function checkEdit(path, bytes, signal) {
   try {
     return await (await request("POST", "check-edit", { query: { path }, body: bytes, signal })).json();

@@ -381,6 +381,13 @@ func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	b.press("Save anyway")
 	b.until(text("#file .facts"), "revision 2, 5 B")
 
+	// Now the old text is broken too, as a template is.
+	b.press("Edit")
+	b.typed(field, "{{.a}}")
+	b.press("Save")
+	b.untilSays("#file .notice", "Saved. The new text was not checked")
+	b.until(text("#file .facts"), "revision 3, 6 B")
+
 	// A proxy that refuses the check does not prevent the write.
 	b.eval(`{
 	  const real = fetch;
@@ -391,7 +398,8 @@ func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	b.press("Save")
 	b.untilSays(".confirm", "was not checked")
 	b.press("Save anyway")
-	b.until(text("#file .facts"), "revision 3, 2 B")
+	b.until(text("#file .facts"), "revision 4, 2 B")
+	b.until(text("#file .notice"), "none")
 }
 
 // Each line has a number next to its first row, also if it wraps, and after the field has scrolled.

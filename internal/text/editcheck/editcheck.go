@@ -9,10 +9,15 @@ import (
 	"strings"
 )
 
-// Warning is a reason to ask before a write. The zero value is none.
+// Warning is the result of a check: a reason to ask before a write, or a notice. The zero value is
+// neither.
 type Warning struct {
 	Text string `json:"warning,omitempty"` // a clause, which names the line
 	Line int    `json:"line,omitempty"`    // from 1; 0 if it is about the whole text
+
+	// Notice is a clause in place of Text, if the check cannot tell. It is no reason to ask, because
+	// it would come with each edit of that file.
+	Notice string `json:"notice,omitempty"`
 }
 
 // Kind says what is wrong with a text.
@@ -89,7 +94,8 @@ func CheckFile(name string, text []byte) *Problem {
 	return nil
 }
 
-// Check warns if an edit empties a file, or breaks its JSON or YAML, or if it cannot tell.
+// Check warns if an edit empties a file, or breaks its JSON or YAML. If it cannot tell, it returns
+// a notice.
 //
 // The extension of the name gives the format, or else the old value. The old value also shows what
 // the file's readers accept: its repeated keys and its dialect of JSON may stay.
@@ -103,7 +109,7 @@ func Check(name string, old, edited []byte) Warning {
 		return checkEdit(dialectOf(old).parse, old, edited)
 	case named == yamlFormat, named == unknownFormat && looksLikeYAML(old):
 		if len(edited) > MaxYAML {
-			return Warning{Text: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
+			return Warning{Notice: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
 		}
 		if len(old) > MaxYAML {
 			old = nil
@@ -120,9 +126,9 @@ func checkEdit(parse parser, old, edited []byte) Warning {
 	case problem == nil:
 		return Warning{}
 	case wasBroken != nil && !isBlank(old) && problem.Kind != RepeatedKey: // it may be a template
-		return Warning{"the new text was not checked, because the old one does not parse either. It " + problem.String(), problem.Line}
+		return Warning{Notice: "the new text was not checked, because the old one does not parse either. It " + problem.String()}
 	}
-	return Warning{"the new text " + problem.String(), problem.Line}
+	return Warning{Text: "the new text " + problem.String(), Line: problem.Line}
 }
 
 // findProblem returns the first problem of a text, or nil. It allows each key as many repetitions

@@ -10,14 +10,14 @@ func TestCheck(t *testing.T) {
 	for _, c := range []struct {
 		name, old, edited string
 		line              int
-		says              string // a part of the warning; "": there is none
+		says              string // a part of the warning or notice; "": there is none
 	}{
 		{"/a.json", "{}", `{"a": 1}`, 0, ""},
 		{"/a.JSON", "7", "[1,\n]", 2, "not valid JSON: line 2"},
 		{"/new.json", "", "{", 1, "JSON"},
-		{"/template.json", "{{.a}}", "{{.b}}", 1, "not checked"},
+		{"/template.json", "{{.a}}", "{{.b}}", 0, "not checked"},
 		{"/repaired.json", "{", "{}", 0, ""},
-		{"/utf16.json", "\xff\xfe1\x00", "\xff\xfe2\x00", 1, "not checked"},
+		{"/utf16.json", "\xff\xfe1\x00", "\xff\xfe2\x00", 0, "not checked"},
 		{"/a.json", "\uFEFF{}", "\uFEFF[1]", 0, ""},
 		{"/a.json", "\uFEFF{}", "\uFEFF[1\r\n2]", 2, "text is not valid JSON"},
 		{"/a.json", "{}", "\uFEFF{}", 1, "byte order mark"},
@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 		{"/a.yaml", "a: 1", strings.Repeat("[", 20_000), 1, "YAML"},
 		{"/a.yaml", large, large + "y", 0, "not checked"},
 		{"/new.yaml", "", "a: b: c", 1, "YAML"},
-		{"/template.yaml", "a: b: c", "a: b: d", 1, "not checked"},
+		{"/template.yaml", "a: b: c", "a: b: d", 0, "not checked"},
 		{"/a.yaml", large, "a: b: c", 1, "text is not valid YAML"},
 		{"/a", strings.Repeat("- a\n", MaxYAML/3), large, 0, "not checked"},
 		{"/a.yaml", "\uFEFFa: 1", "\uFEFFa: b: c", 1, "text is not valid YAML"},
@@ -79,7 +79,11 @@ func TestCheck(t *testing.T) {
 		{"/new", "", "\n", 0, ""},
 	} {
 		got := Check(c.name, []byte(c.old), []byte(c.edited))
-		if got.Line != c.line || !strings.Contains(got.Text, c.says) || (got.Text == "") != (c.says == "") {
+		said, other := got.Text, got.Notice
+		if c.says == "not checked" {
+			said, other = other, said
+		}
+		if got.Line != c.line || !strings.Contains(said, c.says) || (said == "") != (c.says == "") || other != "" {
 			t.Errorf("%s from %.60q to %.60q: got %+v, want line %d and %q", c.name, c.old, c.edited, got, c.line, c.says)
 		}
 	}

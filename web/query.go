@@ -60,6 +60,21 @@ func (rq *request) parseFile(known ...string) (path string, q *query) {
 	return path, q
 }
 
+// parseFileOrParameter is parseFile for a URL that can have the path in the parameter file instead.
+// A proxy resolves the names . and .. in a URL's path, and so would reach another file.
+func (rq *request) parseFileOrParameter(known ...string) (path string, q *query) {
+	path, q = rq.parseFile(append(known, "file")...)
+	file := q.values.Get("file")
+	switch {
+	case file == "":
+		return path, q
+	case path != "/":
+		q.fail("the parameter file needs the address /v1/files/, without a path")
+	}
+	q.err = cmp.Or(q.err, store.CheckPath(file))
+	return file, q
+}
+
 // parsePath is parseQuery for a request that also has the parameter path.
 func (rq *request) parsePath(known ...string) (path string, q *query) {
 	q = rq.parseQuery(append(known, "path")...)

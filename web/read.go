@@ -16,7 +16,7 @@ import (
 // getFile serves GET of a file, with its bytes, or of a directory, with its entries. With the
 // parameters newer and wait, it waits for another revision of a file.
 func (rq *request) getFile() error {
-	path, q := rq.parseFile("at", "rev", "local", "after", "limit", "newer", "wait")
+	path, q := rq.parseFileOrParameter("at", "rev", "local", "after", "limit", "newer", "wait")
 	after, limit := q.values.Get("after"), q.limit(maxEntries)
 	newer, wait := q.newer()
 	v, err := rq.viewOfPath(q, path)

@@ -27,7 +27,7 @@ type written struct {
 // writeFile serves PUT of a file, whose body is the new value, and DELETE of a file, or with the
 // parameter recurse of a directory. Like the verb DEL, a DELETE succeeds if there is none.
 func (rq *request) writeFile() error {
-	path, q := rq.parseFile("durable", "session", "ttl", "recurse")
+	path, q := rq.parseFileOrParameter("durable", "session", "ttl", "recurse")
 	toDisk, session, lifetime, recurse := q.flag("durable"), q.values.Get("session"), q.lifetime("ttl"),
 		q.flag("recurse")
 	if session != "" {

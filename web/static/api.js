@@ -12,11 +12,16 @@ export class ApiError extends Error {
   }
 }
 
+// The address of something below /v1, which can have a query already, with the parameters that have a value.
+export function urlOf(what, query) {
+  const wants = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
+  return wants.size ? `v1/${what}${what.includes("?") ? "&" : "?"}${wants}` : `v1/${what}`;
+}
+
 // Sends a request to /v1, and returns the answer if it is successful. Otherwise it throws an ApiError, or the error
 // of fetch if the node does not answer or signal is aborted.
 export async function request(method, what, { query = {}, headers = {}, body, signal } = {}) {
-  const wants = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
-  const answer = await fetch(`v1/${what}${wants.size ? "?" + wants : ""}`, { method, headers, body, signal });
+  const answer = await fetch(urlOf(what, query), { method, headers, body, signal });
   if (answer.ok) return answer;
   const said = await answer.text();
   let problem = {};

@@ -1,5 +1,6 @@
 // The content of a path, as the file panel shows it.
 
+import { urlOf } from "./api.js";
 import { button } from "./button.js";
 import { place } from "./files.js";
 import { element } from "./line.js";
@@ -74,7 +75,7 @@ export function lastChangeOf({ time, by, deleted }) {
 // A link that makes the browser save a file's value.
 export function download(path, past) {
   const link = element("a", "button", "Download");
-  link.href = `v1/${place(path)}${past ? `?at=${past}` : ""}`;
+  link.href = urlOf(place(path), { at: past });
   link.download = path.split("/").at(-1);
   return link;
 }

@@ -7,10 +7,12 @@ import { lifetimeOf } from "./timeleft.js";
 
 const PATIENCE = 30_000; // ms to wait for a value; the node itself gives up after some 5 s, and its journal after 25 s
 
-// The address of a file below /v1. A browser turns "/a/../b" into "/b", which is another file, unless the slashes are encoded.
+// The address of a file below /v1. Browsers turn "/a/../b" into "/b", which is another file, and proxies do so even if the slashes
+// are encoded. So such a path goes into the query.
 export function place(path) {
   const names = path.split("/");
-  return `files${names.map(encodeURIComponent).join(names.some((name) => /^\.\.?$/.test(name)) ? "%2F" : "/")}`;
+  if (names.some((name) => /^\.\.?$/.test(name))) return `files/?file=${encodeURIComponent(path)}`;
+  return `files${names.map(encodeURIComponent).join("/")}`;
 }
 
 // Reads a path: { rev, bytes, text, lifetime, time, by } for a file, where text is null if it is binary; { entries } for a directory,

@@ -199,7 +199,12 @@ func TestBrowserWorksBelowPath(t *testing.T) {
 	w.set("/d/a", "one")
 	node, err := url.Parse(start(t, web.Config{Store: w.Store, Node: lone{w}}))
 	assert.Equal(t, nil, err)
-	proxy := httptest.NewServer(http.StripPrefix("/tools/doozer", httputil.NewSingleHostReverseProxy(node)))
+	forward := http.StripPrefix("/tools/doozer", httputil.NewSingleHostReverseProxy(node))
+	proxy := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		r.URL.RawPath = "" // as nginx, which decodes a path and then resolves it
+		r.URL = r.URL.ResolveReference(&url.URL{Path: r.URL.Path, RawQuery: r.URL.RawQuery})
+		forward.ServeHTTP(out, r)
+	}))
 	t.Cleanup(proxy.Close)
 	page := proxy.URL + "/tools/doozer"
 
@@ -211,5 +216,19 @@ func TestBrowserWorksBelowPath(t *testing.T) {
 	b.until(`fetch(document.querySelector("#file a[download]").href).then((answer) => answer.text())`, "two")
 	b.visit("#/d?rev=1")
 	b.untilShown("/d/a", "[1] one")
+
+	// The names . and .. lead to no other file.
+	for _, path := range []string{"/d/./a", "/d/x/../a"} {
+		b.visit("#" + path)
+		b.press("Create it")
+		b.typed(field, "dots")
+		b.press("Save")
+		b.until(text("#file .body .text"), "dots")
+		b.until(`fetch(document.querySelector("#file a[download]").href).then((answer) => answer.text())`, "dots")
+		b.press("Delete")
+		b.press("Delete the file")
+		b.until(text("#file .facts"), "There is no file here.")
+	}
+	assert.Equal(t, "2 two", w.value("/d/a"))
 	b.assertClean(page)
 }

@@ -47,6 +47,10 @@ type Status struct {
 	MaxBytes int64         `json:"max_bytes"`        // the limit when this node accepts a write; -1 for none
 	Quotas   []QuotaStatus `json:"quotas,omitempty"` // of directories
 
+	// the limits of the history: -hist and -histbytes; 0 up to release 1.4.0
+	MaxHistory      int   `json:"max_history,omitempty"`
+	MaxHistoryBytes int64 `json:"max_history_bytes,omitempty"`
+
 	Recovery *RecoveryStatus `json:"recovery,omitempty"` // nil from older releases
 	Etcd     *EtcdStatus     `json:"etcd,omitempty"`     // nil without doozerd -etcd
 

@@ -27,7 +27,9 @@ func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 		st.Sessions = n
 	}
 
-	st.Bytes, st.MaxBytes = s.cfg.Store.Sizes().Bytes, statusLimit(s.cfg.Store.Limit())
+	sizes := s.cfg.Store.Sizes()
+	st.Bytes, st.MaxBytes = sizes.Bytes, statusLimit(s.cfg.Store.Limit())
+	st.MaxHistory, st.MaxHistoryBytes = sizes.MaxChanges, sizes.MaxHistoryBytes
 	for _, q := range s.cfg.Store.Quotas() {
 		st.Quotas = append(st.Quotas, proto.QuotaStatus{Dir: q.Dir, Bytes: q.Used, MaxBytes: statusLimit(q.Max)})
 	}

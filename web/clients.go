@@ -120,11 +120,14 @@ func (rq *request) auditError(err error) {
 
 // splitRoute returns the route of a request, and the path or glob that its URL names, if any.
 func splitRoute(r *http.Request) (route, path string) {
+	values := r.URL.Query()
+	if r.URL.Path == "/v1/files/" && values.Get("file") != "" {
+		return "/v1/files", values.Get("file")
+	}
 	for _, route := range []string{"/v1/files", "/v1/locks", "/v1/elections"} {
 		if strings.HasPrefix(r.URL.Path, route+"/") {
 			return route, r.URL.Path[len(route):]
 		}
 	}
-	values := r.URL.Query()
 	return r.URL.Path, cmp.Or(values.Get("glob"), values.Get("path"))
 }

@@ -190,6 +190,9 @@ func TestGetFiles(t *testing.T) {
 		{"a/%2e%2E/b", 200, "dots"},
 		{"a/../b", 200, "dots"},
 		{"%2E%2e", 200, "more"},
+		{"?file=/a/../b", 200, "dots"},
+		{"?file=b", 400, `{"error":"BAD_PATH","detail":"bad path: \"b\""}`},
+		{"a?file=/b", 400, `{"error":"OTHER","detail":"the parameter file needs the address /v1/files/, without a path"}`},
 		{
 			"a",
 			200,
@@ -210,7 +213,7 @@ func TestGetFiles(t *testing.T) {
 		{
 			"a/x?rve=1",
 			400,
-			`{"error":"OTHER","detail":"unknown parameter \"rve\"; known are [at rev local after limit newer wait]"}`,
+			`{"error":"OTHER","detail":"unknown parameter \"rve\"; known are [at rev local after limit newer wait file]"}`,
 		},
 		{"a/x?rev=1&rev=2", 400, `{"error":"OTHER","detail":"rev is given 2 times"}`},
 	} {

@@ -135,6 +135,7 @@ func startNode(ctx context.Context, ts *testscript.TestScript, name string, flag
 	// Nodes close a link that is silent for 20 times -fill. That must outlast a stall of the
 	// machine.
 	usual := []string{"-l", addrs[0], "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
+	usual = append(usual, strings.Fields(ts.Getenv("NODE_FLAGS"))...)
 	cmd := exec.Command("doozerd", append(usual, flags...)...)
 	cmd.Env = append(os.Environ(), access.RWVariable+"="+ts.Getenv(access.RWVariable),
 		access.ROVariable+"="+ts.Getenv(access.ROVariable))

@@ -163,6 +163,7 @@ The root and /ctl cannot be deleted.
     Delete 3 files below /config/old? [y/N] y
     31
 
+- It warns first if the deletion is too large for an undo without journals.
 - Without a terminal it needs -f. That also deletes concurrently written files,
   and works while the journals' disks are full.
 - Exit status 1: you declined. 5: files changed since the prompt, and nothing
@@ -199,8 +200,10 @@ func deleteDirectory(ctx context.Context, inv *invocation, args []string) error 
 	case err != nil:
 		return err
 	case inv.force:
+		inv.warnIfFinal(ctx, dir, all.Count)
 		inv.report("deleting %s below %s", filesText(all.Count), dir)
 	default:
+		inv.warnIfFinal(ctx, dir, all.Count)
 		question := fmt.Sprintf("Delete %s below %s?", filesText(all.Count), dir)
 		if err := inv.confirm(ctx, question, "nothing was deleted"); err != nil {
 			return err

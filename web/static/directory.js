@@ -9,6 +9,7 @@ import { plural } from "./value.js";
 
 const KEEP = 60_000; // ms for the browser to begin saving a download
 const MOST_UNDONE = 100_000; // files in a plan of the node: maxPlanned
+const ENTRY_WEIGHT = 150; // bytes that a file takes in addition to its path and value
 
 /**
  * Makes the browser save the files below a directory, and returns the name of the download. A plain link could not
@@ -28,8 +29,9 @@ export async function downloadDirectory(path, past) {
 }
 
 /**
- * The files below a directory: their number, how many belong to sessions, and their latest revision.
- * @typedef {{path: string, count: number, owned: number, rev: number}} Contents
+ * The files below a directory: their number, how many belong to sessions, their latest revision, and the bytes that their
+ * deletion takes in the history. doozer deldir has the same estimate.
+ * @typedef {{path: string, count: number, owned: number, rev: number, bytes: number}} Contents
  */
 
 /**
@@ -38,10 +40,11 @@ export async function downloadDirectory(path, past) {
  * @returns {Contents}
  */
 export function contentsOf(tree, path) {
-  const contents = { path, count: 0, owned: 0, rev: 0 };
+  const contents = { path, count: 0, owned: 0, rev: 0, bytes: 0 };
   const dir = tree.find(path);
   for (const file of dir?.entries ? tree.files(dir) : []) {
     contents.count++;
+    contents.bytes += ENTRY_WEIGHT + 2 * file.path.length + (file.len ?? 0);
     contents.rev = Math.max(contents.rev, file.rev);
     if (sessionOf(tree, file.path)) contents.owned++;
   }
@@ -51,14 +54,18 @@ export function contentsOf(tree, path) {
 /**
  * Asks whether to delete a directory.
  * @param {Contents} contents
+ * @param {{max_history?: number, max_history_bytes?: number, recovery?: {on: boolean, own_journal?: object}}} node its status
  * @returns {Promise<boolean>}
  */
-export function confirmDeletion({ path, count, owned }) {
+export function confirmDeletion({ path, count, owned, bytes }, node) {
   const details = ["All clients see the deletion at once."];
   if (owned > 0) {
     details.push(`Sessions own ${plural(owned, "file")} there, such as locks or services. Their programs may still run, and an undo does not bring these files back.`);
   }
-  if (count > MOST_UNDONE) {
+  const hasJournal = node.recovery?.on || node.recovery?.own_journal;
+  if (!hasJournal && (count >= (node.max_history ?? Infinity) || bytes > (node.max_history_bytes ?? Infinity))) {
+    details.push("This deletion cannot be undone: it is larger than the history, and the node has no journal. Save a copy first.");
+  } else if (count > MOST_UNDONE) {
     details.push(`This page cannot undo the deletion of more than ${plural(MOST_UNDONE, "file")}. Only doozer undo can, while the history or a journal has them.`);
   }
   const action = `Delete ${plural(count, "file")}`;

@@ -113,7 +113,8 @@ export class FilePanel {
     try {
       const now = await read(path, { rev, local: true, signal });
       if (!now.entries) await this.#history.load(signal);
-      const down = (await getJSON("cluster", {}, signal)).health === "down";
+      const { health, node } = await getJSON("cluster", {}, signal);
+      const down = health === "down";
       const fixed = this.user !== "" && !(await getJSON("access", { path, below: now.entries && 1 }, signal)).write;
       signal.throwIfAborted();
       this.#failed = false;
@@ -121,7 +122,7 @@ export class FilePanel {
       if (down !== this.#down) this.#say(down ? "Nothing can be written now: this node has lost quorum." : "");
       this.#down = down;
       const isMissing = !rev && !now.rev && !now.entries && !this.#history.isKnown;
-      this.#show({ ...now, past: rev, down, fixed, deleted: isMissing && this.#hadFiles });
+      this.#show({ ...now, past: rev, down, fixed, node, deleted: isMissing && this.#hadFiles });
       if (isMissing && !this.#hadFiles) await this.#findDeletion(path, signal);
       return rev ? undefined : now.asOf;
     } catch (err) {
@@ -243,7 +244,7 @@ export class FilePanel {
     const contents = contentsOf(this.#tree, path);
     const undo = this.#undo;
     if (contents.count === 0) return this.#say("The page has not received these files yet.");
-    if (!(await confirmDeletion(contents))) return;
+    if (!(await confirmDeletion(contents, this.#now.node))) return;
     const act = async () => undo.deleted(await deleteDirectory(contents));
     await this.#write(path, `Deleted ${plural(contents.count, "file")}.`, act, "The directory has changed since the question. Nothing was deleted.");
   }

@@ -381,12 +381,14 @@ func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	b.press("Save anyway")
 	b.until(text("#file .facts"), "revision 2, 5 B")
 
-	// Now the old text is broken too, as a template is.
+	// A template gets a notice, and no question.
+	w.set("/a.json", "{{.old}}")
+	b.until(text("#file .facts"), "revision 3, 8 B")
 	b.press("Edit")
 	b.typed(field, "{{.a}}")
 	b.press("Save")
 	b.untilSays("#file .notice", "Saved. The new text was not checked")
-	b.until(text("#file .facts"), "revision 3, 6 B")
+	b.until(text("#file .facts"), "revision 4, 6 B")
 
 	// A proxy that refuses the check does not prevent the write.
 	b.eval(`{
@@ -398,7 +400,7 @@ func TestBrowserWarnsOfBrokenJSON(t *testing.T) {
 	b.press("Save")
 	b.untilSays(".confirm", "was not checked")
 	b.press("Save anyway")
-	b.until(text("#file .facts"), "revision 4, 2 B")
+	b.until(text("#file .facts"), "revision 5, 2 B")
 	b.until(text("#file .notice"), "none")
 }
 

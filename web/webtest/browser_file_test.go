@@ -112,3 +112,39 @@ func TestBrowserShowsFile(t *testing.T) {
 	b.until("location.hash", "#/")
 	b.assertClean(url)
 }
+
+// With journals, the stream reports a change before a local read shows it. The page asks again.
+func TestBrowserAsksUntilChangeIsDurable(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/a", "one")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/")
+	b.untilShown("/a", "[1] one")
+	b.eval(`{
+	  const [real, answers] = [fetch, new Map()];
+	  window.behind = 0; // how many further local reads get the answer before
+	  window.fetch = async (url, how) => {
+	    if (!url.includes("local=1") || !url.includes(window.route)) return real(url, how);
+	    if (window.behind > 0) window.behind--;
+	    else answers.set(url, await (await real(url, how)).text());
+	    return new Response(answers.get(url));
+	  };
+	}`)
+
+	b.eval(`window.route = "v1/walk"`)
+	b.visit("#/a")
+	b.until(text("#file .body .text"), "one")
+	b.eval("window.behind = 2")
+	w.set("/a", "two")
+	b.until(text("#file .body .text"), "two")
+	b.eval("window.behind = 2")
+	w.del("/a")
+	b.until(text("#file .facts"), "There is no file here.")
+
+	b.eval(`window.route = "v1/changes"`)
+	b.visit("#changes")
+	b.untilSays("#changes", "/a")
+	b.eval("window.behind = 2")
+	w.set("/later", "x")
+	b.untilSays("#changes", "/later")
+}

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/chromedp/chromedp"
 
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
@@ -121,7 +123,7 @@ func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
 	assert.Equal(t, "4 good", w.value("/a"))
 
 	// A deletion that is too large for a plan says so first.
-	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 })) && true`, true)
+	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 }, {})) && true`, true)
 	b.untilSays(".confirm", "cannot undo the deletion of more than 100,000 files")
 }
 
@@ -176,4 +178,32 @@ func TestBrowserUndoesEarlierDeletion(t *testing.T) {
 		b.until(texts("#file > .buttons button"), []any{"Create it"})
 		b.until(`document.querySelector("#file .undo button").hidden`, true)
 	}
+}
+
+// Without a journal, the question says if a deletion does not fit into the history.
+func TestBrowserWarnsOfFinalDeletion(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	for _, path := range []string{"/many/1", "/many/2", "/many/3", "/small/1"} {
+		w.set(path, "")
+	}
+	w.set("/large/1", strings.Repeat("x", 2000))
+	node := &fakeNode{Node: lone{w}, status: proto.Status{MaxHistory: 3, MaxHistoryBytes: 2000}}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: node})+"/#/")
+	b.do(chromedp.EmulateViewport(1280, 720))
+	b.until(text("#count"), "5 files")
+	check := func(dir string, isFinal bool) {
+		t.Helper()
+		b.visit("#" + dir)
+		b.until(text("#file .path"), dir)
+		b.press("Delete")
+		b.untilSays(".confirm h2", dir)
+		b.until(text(".confirm")+`.includes("cannot be undone")`, isFinal)
+		b.press("Cancel")
+	}
+	check("/many", true)
+	check("/small", false)
+	check("/large", true)
+	node.reports(&proto.RecoveryStatus{On: true})
+	check("/many", false)
 }

@@ -15,8 +15,8 @@ type Warning struct {
 	Text string `json:"warning,omitempty"` // a clause, which names the line
 	Line int    `json:"line,omitempty"`    // from 1; 0 if it is about the whole text
 
-	// Notice is a clause in place of Text, if the check cannot tell. It is no reason to ask, because
-	// it would come with each edit of that file.
+	// Notice is a clause in place of Text, if the old value does not parse either. It is no reason
+	// to ask, because it comes with each edit of a template.
 	Notice string `json:"notice,omitempty"`
 }
 
@@ -94,8 +94,7 @@ func CheckFile(name string, text []byte) *Problem {
 	return nil
 }
 
-// Check warns if an edit empties a file, or breaks its JSON or YAML. If it cannot tell, it returns
-// a notice.
+// Check warns if an edit empties a file, or breaks its JSON or YAML. A template gets a notice.
 //
 // The extension of the name gives the format, or else the old value. The old value also shows what
 // the file's readers accept: its repeated keys and its dialect of JSON may stay.
@@ -109,7 +108,7 @@ func Check(name string, old, edited []byte) Warning {
 		return checkEdit(dialectOf(old).parse, old, edited)
 	case named == yamlFormat, named == unknownFormat && looksLikeYAML(old):
 		if len(edited) > MaxYAML {
-			return Warning{Notice: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
+			return Warning{Text: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
 		}
 		if len(old) > MaxYAML {
 			old = nil

@@ -14,9 +14,14 @@ func (m *Machine) isCutOff() bool {
 	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
 }
 
-// isStranded reports whether this node is a member that has neither a quorum nor a bridge.
+// isStranded reports whether this node is a member that has neither a quorum nor a bridge. While its
+// links last, that counts only after a time: a network that has just slowed down looks the same, and
+// there a write that waited for the proof of a quorum would come too late.
 func (m *Machine) isStranded() bool {
-	return m.self.IsPartitioned() && !m.isFollower() && m.findBridge() == nil
+	if !m.self.IsPartitioned() || m.isFollower() || m.findBridge() != nil {
+		return false
+	}
+	return m.isCutOff() || m.now-m.self.PartitionedAt() > int64(m.cfg.LagTime)
 }
 
 // refuseForwardsIfCutOff refuses the waiting mutations of other nodes, which may know a better member.

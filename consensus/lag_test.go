@@ -88,12 +88,12 @@ func TestMemberThatFellBehindCopiesWhenLoadDrops(t *testing.T) {
 	assert.T(t, asks())
 }
 
-// Promise: A member without quorum holds a new write, and answers that nothing was written
-// unless the quorum returns in time.
+// Promise: A member that has been without quorum for 2.5 s holds a new write, and answers that nothing
+// was written unless the quorum returns in time.
 func TestMemberWithoutQuorumHoldsWrites(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	c.drop = func(from, to ID, _ *Message) bool { return from == "a" || to == "a" }
-	c.pass(200 * time.Millisecond)
+	c.pass(2500 * time.Millisecond)
 	c.propose("a", 1)
 	c.pass(2 * time.Second)
 	c.propose("a", 2)

@@ -102,10 +102,19 @@ func (m *Machine) nominateQueued() {
 		if s == 0 || !m.admitBytes(p) {
 			return
 		}
+		if m.leapsInVain(s) {
+			return
+		}
 		m.proposals.queue.pop()
 		m.nominateAt(s, p)
 	}
 	m.forwards.waitsSince = 0
+}
+
+// leapsInVain reports whether this node is partitioned, and its slot s lies beyond those that others
+// have filled. Each mutation there would use up half a window, faster than a slow member can follow.
+func (m *Machine) leapsInVain(s int64) bool {
+	return m.self.IsPartitioned() && s > m.highestInUse+m.cfg.Alpha/4
 }
 
 // nominateAt nominates p at s, the next slot of this node.

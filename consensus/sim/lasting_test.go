@@ -96,3 +96,30 @@ func TestBrokenLinkOnSlowNetworkFailsNoWrite(t *testing.T) {
 		}
 	}
 }
+
+// For a round trip, each member looks partitioned to itself.
+func TestSuddenDelayFailsNoWrite(t *testing.T) {
+	for seed := range uint64(6) {
+		p := drawLasting(seed)
+		p.Extra, p.OpEvery, p.PRead, p.Alpha = 0, 50*ms, 0, consensus.DefaultAlpha
+		res := p.runSchedule(nil, func(c *Cluster) bool {
+			c.keepClientsBusy()
+			c.run(1000*ms, nil)
+			for a := range c.nodes {
+				for b := range a {
+					c.slowLink(a, b, lag{maxLastingDelay, maxLastingDelay})
+				}
+			}
+			c.run(serveTime, nil)
+			for _, o := range c.ops {
+				if o.end > 0 && o.status != consensus.OK {
+					c.fail("liveness: a write at %s failed: %s", o.node.id, describeOp(o))
+				}
+			}
+			return true
+		})
+		if res.Err != nil {
+			t.Error(res.Err)
+		}
+	}
+}

@@ -135,7 +135,7 @@ func TestScriptLoneSurvivor(t *testing.T) {
 	p.Timeout = 500 * ms
 	c := newScript(p)
 	undos := append(c.isolateNode(c.nodes[1], true, true), c.isolateNode(c.nodes[2], true, true)...)
-	c.run(c.now+2*p.Fill, nil)
+	c.run(c.now+2*p.Fill+int64(p.lagTime()), nil)
 	begun := c.now
 	write := c.propose(c.nodes[0], mutation{op: opSet, rev: clobber}, nil)
 	read := c.read(c.nodes[0], nil)

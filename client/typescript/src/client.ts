@@ -1,6 +1,5 @@
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
-import { Closers } from "./closers.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
@@ -20,7 +19,9 @@ import { changesOf, Watch, type Change } from "./watch.js";
 
 // Mirrors, sessions and registrations cannot import this module, and programs use their `client` as a whole `Client`.
 declare module "./requester.js" {
-  interface Requester extends Client {}
+  interface Declared {
+    client: Client;
+  }
 }
 
 export interface Options {
@@ -44,8 +45,6 @@ export class Client {
   readonly seenChanges = new SeenChanges();
   /** The stream that carries the watches. Programs do not need it. */
   readonly sharing: Sharing = new Sharing(this);
-  /** What `close` ends. Programs do not need it. */
-  readonly closers = new Closers();
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {
@@ -149,10 +148,10 @@ export class Client {
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**"): Promise<Walk> {
-    return this.#walkUntil(glob, undefined);
+    return this.walkUntil(glob, undefined);
   }
 
-  async #walkUntil(glob: string, signal: AbortSignal | undefined): Promise<Walk> {
+  private async walkUntil(glob: string, signal: AbortSignal | undefined): Promise<Walk> {
     const walk = await readFiles(this, glob, { signal });
     for (const file of walk.files) this.seenChanges.note(walk.rev, file);
     return walk;
@@ -171,7 +170,7 @@ export class Client {
 
   /** Is `watch` for a program that may have files already. */
   private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, progress: Progress, mayBeShort: boolean): AsyncGenerator<Change, void, undefined> {
-    return this.closers.whileYielding(options.signal, (end) => {
+    return this.nodes.closers.whileYielding(options.signal, (end) => {
       const begun = Watch.begin(this, glob, { rev: options.rev, mayBeShort }, progress, end.signal);
       if (options.rev === undefined) this.beginning.add(begun);
       const note = () => void this.beginning.delete(begun);
@@ -185,10 +184,10 @@ export class Client {
    * If the nodes no longer have all changes, as after a long outage, or if the rights of the user change, it yields the difference.
    */
   follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
-    return this.closers.whileYielding(options.signal, (end) => this.#followUntil(glob, end));
+    return this.nodes.closers.whileYielding(options.signal, (end) => this.followUntil(glob, end));
   }
 
-  async *#followUntil(glob: string, end: AbortController): AsyncGenerator<Change, void, undefined> {
+  private async *followUntil(glob: string, end: AbortController): AsyncGenerator<Change, void, undefined> {
     const { signal } = end;
     let known: Map<string, number> | undefined;
     let seen: number | undefined; // the revision of the files; undefined: they have to be read
@@ -196,7 +195,7 @@ export class Client {
       try {
         const isFirst = !known;
         if (seen === undefined || !known) {
-          const { files, rev } = await this.#walkUntil(glob, signal);
+          const { files, rev } = await this.walkUntil(glob, signal);
           const before = known ?? new Map<string, number>();
           [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
           for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };
@@ -222,7 +221,7 @@ export class Client {
    * needed. With the option `save`, the program can start while the cluster is down. With `check`, it sees only valid files.
    */
   mirror<T = unknown>(glob = "/**", options: MirrorOptions<T> = {}): Promise<Mirror<T, Client>> {
-    return this.closers.whileOpening((signal) => Mirror.begin<T, Client>(this, glob, options, signal));
+    return this.nodes.closers.whileOpening((signal) => Mirror.begin<T, Client>(this, glob, options, signal));
   }
 
   /**
@@ -231,7 +230,7 @@ export class Client {
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
-    return this.closers.whileOpening((signal) => Session.begin(this, options, true, signal));
+    return this.nodes.closers.whileOpening((signal) => Session.begin(this, options, true, signal));
   }
 
   /**
@@ -245,7 +244,7 @@ export class Client {
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
     const path = service.replace(/\/$/, "") + "/" + name;
-    return this.closers.whileOpening(() => Registration.begin(this, path, encode(value), check, options.background));
+    return this.nodes.closers.whileOpening(() => Registration.begin(this, path, encode(value), check, options.background));
   }
 
   /** Returns the leader of an election, or undefined. */
@@ -256,15 +255,18 @@ export class Client {
   /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */
   leaders(path: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void, undefined> {
     checkOptions(options, "signal");
-    return this.closers.whileYielding(options.signal, (end) => followLeaders(this, path, end));
+    return this.nodes.closers.whileYielding(options.signal, (end) => followLeaders(this, path, end));
   }
 
   /**
    * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
    * locks, and then its connections, except those of `fetch`. Requests under way still get their answers. The client stays usable.
+   *
+   * Returns a promise. The types are wide so that a subclass can have a `close` with any signature.
    */
+  close(...ignored: any[]): any;
   async close(): Promise<void> {
-    await this.closers.closeAll().finally(() => this.nodes.closeConnections());
+    await this.nodes.closers.closeAll().finally(() => this.nodes.closeConnections());
   }
 }
 

@@ -16,7 +16,7 @@ export type { Step } from "./steps.js";
 export type { Value } from "./values.js";
 export type { Change } from "./watch.js";
 
-// Further names of the same classes.
-export type { Mirror as MirrorOf } from "./mirror.js";
-export type { Registration as RegistrationOf } from "./registration.js";
-export type { Lock as LockOf, Session as SessionOf } from "./session.js";
+// The base classes. Unlike the classes above, their `client` is by default only a `Requester`.
+export type { MirrorOf } from "./mirror.js";
+export type { RegistrationOf } from "./registration.js";
+export type { LockOf, SessionOf } from "./session.js";

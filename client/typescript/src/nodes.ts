@@ -1,6 +1,7 @@
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
 import type { ClientFile, Content } from "./client_file.js";
+import { Closers } from "./closers.js";
 import { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
@@ -65,6 +66,9 @@ export class Nodes {
 
   /** What the sessions know about the load of the cluster. */
   readonly crowd = new Crowd();
+
+  /** What `Client.close` ends before the connections. */
+  readonly closers = new Closers();
 
   /** When a request last had a result, by performance.now(). */
   servedAt = -Infinity;

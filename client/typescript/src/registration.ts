@@ -4,7 +4,7 @@ import { Denied, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
 import type { File } from "./files.js";
 import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
-import type { Requester } from "./requester.js";
+import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
 import { check, del, put, type Step } from "./steps.js";
 import { sleep } from "./time.js";
@@ -28,12 +28,8 @@ export interface RegisterOptions {
 
 type Content = Pick<File, "path" | "value">;
 
-/**
- * Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another
- * program has registered under the same name. With a health check, the file exists only while the service is healthy. At other times
- * /ctl/unhealthy/<path> says why it is not.
- */
-export class Registration<C extends Requester = Requester> {
+/** The members of `Registration`, for any `Requester`. */
+export class RegistrationOf<C extends Requester = Requester> {
   /** Another program has registered under this name, which ends this registration. */
   replaced = false;
   /** Why the latest attempt to write or keep the file has failed. Undefined if it has succeeded. */
@@ -42,21 +38,21 @@ export class Registration<C extends Requester = Requester> {
   private readonly closed = new AbortController();
   private changed = new AbortController(); // aborted when another file may be wanted
   private readonly monitor: Monitor | undefined;
-  private session: Session | undefined;
+  private session: Session<C> | undefined;
   private readonly names: string[] = []; // the latest sessions, which may own the file
   private written: Content | undefined; // undefined: unknown
   private rev = 0; // a revision at which the file was so; 0 before the first write
   private watching: AbortController | undefined;
   private closing: Promise<void> | undefined;
 
-  private constructor(
+  protected constructor(
     readonly client: C,
     readonly path: string,
     readonly value: Uint8Array,
     health: HealthCheck | undefined,
   ) {
     this.monitor = health && new Monitor(path, health, () => this.changed.abort(), this.closed.signal);
-    this.closed.signal.addEventListener("abort", client.closers.add(() => this.close()));
+    this.closed.signal.addEventListener("abort", client.nodes.closers.add(() => this.close()));
   }
 
   /** Writes the file, unless that is left to the background, and keeps it. */
@@ -222,6 +218,15 @@ export class Registration<C extends Requester = Requester> {
     this.closing ??= this.session?.close();
     await this.closing;
   }
+}
+
+/**
+ * Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another
+ * program has registered under the same name. With a health check, the file exists only while the service is healthy. At other times
+ * /ctl/unhealthy/<path> says why it is not.
+ */
+export class Registration<C extends Requester = WholeClient> extends RegistrationOf<C> {
+  declare static [Symbol.hasInstance]: InstanceTest<RegistrationOf<any>>;
 }
 
 function isSame(a: Content, b: Content): boolean {

@@ -2,7 +2,7 @@ import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, Sessio
 import { LockGuard } from "./lock_guard.js";
 import { fileURL, isOutage } from "./nodes.js";
 import { Renewer, type Route } from "./renewal.js";
-import type { Requester } from "./requester.js";
+import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, longestWait, queueTime } from "./timeouts.js";
@@ -38,12 +38,8 @@ export interface SessionOptions {
   persistent?: boolean;
 }
 
-/**
- * Ties files and locks to this program: the cluster deletes them when the session ends. The session is renewed in the
- * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
- * to others.
- */
-export class Session<C extends Requester = Requester> {
+/** The members of `Session`, for any `Requester`. */
+export class SessionOf<C extends Requester = Requester> {
   /** Why the latest renewal has failed. Undefined if it has succeeded. */
   problem: Error | undefined;
 
@@ -51,12 +47,12 @@ export class Session<C extends Requester = Requester> {
   private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
-  private readonly held = new Set<Lock>();
-  private readonly guards = new WeakMap<Lock, LockGuard>();
+  private readonly held = new Set<LockOf>();
+  private readonly guards = new WeakMap<LockOf, LockGuard>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted
 
-  private constructor(
+  protected constructor(
     readonly client: C,
     readonly name: string,
     private lease: number,
@@ -67,7 +63,7 @@ export class Session<C extends Requester = Requester> {
   ) {
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
-    this.ended.addEventListener("abort", client.closers.add(() => this.close()));
+    this.ended.addEventListener("abort", client.nodes.closers.add(() => this.close()));
     const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
     void new Renewer({ ended: this.ended, look, send: (timeout, route) => this.sendRenewal(timeout, route) }, choice, crowd).run();
     void this.watchClock();
@@ -153,7 +149,7 @@ export class Session<C extends Requester = Requester> {
   }
 
   /** Watches the file of a lock after a revision. */
-  private guard(lock: Lock, after: number): void {
+  private guard(lock: LockOf, after: number): void {
     const spec = { glob: `${lock.path}/${this.name}-http`, after: String(Math.max(lock.token, after)), seen: lock.token };
     const guard = new LockGuard(spec, this.client.nodes.choice, () => void lock.release()); // an overwritten file must not block the queue
     this.guards.set(lock, guard);
@@ -161,7 +157,7 @@ export class Session<C extends Requester = Requester> {
   }
 
   /** Ends a lock that has another holder. Gives it a guard if it lacks one, or else waits a while for its loss if it is the only lock. */
-  private async readLock(lock: Lock): Promise<void> {
+  private async readLock(lock: LockOf): Promise<void> {
     const lacksGuard = this.guards.get(lock)?.hasEnded ?? true;
     let rev = 0;
     if (lacksGuard && this.client.sharing.isOffered) {
@@ -427,6 +423,15 @@ export class Session<C extends Requester = Requester> {
   }
 }
 
+/**
+ * Ties files and locks to this program: the cluster deletes them when the session ends. The session is renewed in the
+ * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
+ * to others.
+ */
+export class Session<C extends Requester = WholeClient> extends SessionOf<C> {
+  declare static [Symbol.hasInstance]: InstanceTest<SessionOf<any>>;
+}
+
 /** Returns a glob for a path, and for all that an earlier result matches. */
 function widenGlob(glob: string, path: string): string {
   if (glob === "" || glob === path) return path;
@@ -441,12 +446,8 @@ function ignoreFailure(why: unknown): void {
   if (!(why instanceof DoozerError)) throw why;
 }
 
-/**
- * A lock or an election that a session has. A program can be stopped for longer than its session lives. If two holders would do
- * harm, send `token` with each request to what the lock protects, and refuse lower ones there. For files in Doozer, add
- * `check` to the transaction.
- */
-export class Lock<C extends Requester = Requester> {
+/** The members of `Lock`, for any `Requester`. */
+export class LockOf<C extends Requester = Requester> {
   private readonly loss = new AbortController();
   private released: Promise<void> | undefined;
 
@@ -487,6 +488,15 @@ export class Lock<C extends Requester = Requester> {
     this.released ??= this.session.leave(this.path, this.token, this.free);
     return this.released;
   }
+}
+
+/**
+ * A lock or an election that a session has. A program can be stopped for longer than its session lives. If two holders would do
+ * harm, send `token` with each request to what the lock protects, and refuse lower ones there. For files in Doozer, add
+ * `check` to the transaction.
+ */
+export class Lock<C extends Requester = WholeClient> extends LockOf<C> {
+  declare static [Symbol.hasInstance]: InstanceTest<LockOf<any>>;
 }
 
 /** The leader of an election. */

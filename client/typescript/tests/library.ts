@@ -15,3 +15,4 @@ export const clients: Client[] = [named[0].client, named[2].client, named[3].ses
 export const classes = { Lock, Mirror, Registration, Session };
 export const begin = Session.begin;
 export const asLock = (value: unknown) => (value instanceof Lock ? value : undefined);
+export const closed: Promise<void> = db.close();

@@ -45,3 +45,15 @@ export const regionOf = (held: Lock): string | undefined => clientOf(held).regio
 export class NamedLock extends Lock {
   list = () => this.owner().list(this.path);
 }
+export const labelOf = (value: unknown) => (value instanceof Registration ? value.label : value instanceof NamedLock && value.list());
+
+// Subclasses from before `Client.close`.
+export class Tidy extends Client {
+  private closers: (() => void)[] = [];
+  close(): void {
+    for (const close of this.closers) close();
+  }
+}
+export class Polite extends Client {
+  close = (reason: string, code: number): boolean => reason.length > code;
+}

@@ -22,3 +22,17 @@ export const ownerOf = (session: Session): Client => session.owner();
 export const widen = <C extends Requester>(session: SessionOf<C>): [SessionOf, C] => [session, session.client];
 export const pathOf = (lock: LockOf<Client> | string): string => (lock instanceof Lock ? lock.path : lock);
 export const begin = async (client: Requester): Promise<[SessionOf, MirrorOf]> => [await Session.begin(client, {}), await Mirror.begin(client, "/**")];
+
+// A program's own requester has only these members.
+export const counting: Requester = {
+  nodes: db.nodes,
+  timeout: db.timeout,
+  sharing: db.sharing,
+  seenChanges: db.seenChanges,
+  ask: (...args) => db.ask(...args),
+  get: (path) => db.get(path),
+  walk: (glob) => db.walk(glob),
+  send: (...args) => db.send(...args),
+};
+export const ownSession: SessionOf = await Session.begin(counting, {});
+export const ownLock: LockOf = await ownSession.lock("/job");

@@ -9,6 +9,7 @@ import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
 from typing import Any, Callable
 from unittest.mock import patch
 
@@ -169,6 +170,45 @@ def check_sole_watch(db: doozer.Client, keep: Callable) -> None:
     assert admin.set(DIR + "/sole", "") == next(watch).rev and len(carried(db)) == 2
 
 
+def check_busy_watch(db: doozer.Client, keep: Callable) -> None:
+    """One busy watch leaves the stream, and returns at rest. It stays if it gets no connection. No change is lost or repeated."""
+    keep(patch.multiple(_watch, BUSY_WAITS=2, BUSY_TIME=600, ALONE_TIME=600))
+    keep(patch.multiple(_sharing, BUSY_TIME=600, MAX_ALONE=0))
+    connections, paths, pool = note_connections(db), [DIR + "/busy/a", DIR + "/busy/b"], keep(ThreadPoolExecutor())
+    keep(db.mirror(DIR + "/none"))
+    watches = busy, second, refused = [keep(db.watch(DIR + "/busy/*")) for _ in range(3)]
+
+    def pass_changes(watch: doozer.Watch) -> None:
+        taken = pool.submit(list, islice(watch, len(written) + 2 - counts[watch]))
+        time.sleep(0.01)  # so that the reader mostly waits
+        rev = admin.commit(*(doozer.put(path, "") for path in paths))
+        new = [(path, b"", rev) for path in paths]
+        assert taken.result(60) == written[counts[watch] :] + new
+        written.extend(new)
+        counts[watch] = len(written)
+
+    def refuse(*_: Any, **__: Any) -> None:
+        raise doozer.Unavailable("no further connection")
+
+    written: list = []
+    counts, inner = dict.fromkeys(watches, 0), [watch.inner._watch if "ON_LOOP" in globals() else watch for watch in watches]
+    while len(carried(db)) == 4:
+        pass_changes(busy)
+    for watch in [second] * 10 + [busy] * 3:
+        pass_changes(watch)
+    assert len(carried(db)) == 3
+
+    _watch.BUSY_WAITS, inner[0]._join_at = 1 << 30, time.monotonic()  # BUSY_TIME has passed
+    pass_changes(busy)
+    db._nodes.close_idle()
+    until(lambda: len(carried(db)) == 4 and count_open(connections) == 1)
+
+    _watch.BUSY_WAITS, inner[2]._request, db._sharing._busy = 2, refuse, (None, 0)
+    while inner[2]._may_be_short:
+        pass_changes(refused)
+    assert len(carried(db)) == 4 and refused.problem is None
+
+
 def check_close(db: doozer.Client, keep: Callable) -> None:
     """The end of a with statement ends all that the client has opened, also for a reader that waits. The client stays usable."""
     connections, path = note_connections(db), DIR + "/close"
@@ -276,7 +316,7 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
 logging.captureWarnings(True)  # Python 3.12 warns of the fork
 logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getMessage()))
 shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_older_node, check_lock_without_stream]
-alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_close, check_warnings]
+alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings]
 if "ON_LOOP" not in globals():
     shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]
 for most, checks in ((0, shared), (_sharing.MAX_ALONE, alone)):

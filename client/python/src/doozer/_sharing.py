@@ -18,7 +18,7 @@ from ._resumer import Resumer
 from ._runtime import Job, Runtime
 from ._stream import Event, Stream
 from ._survey import try_to_spawn
-from ._timeouts import BATCH_TIME, BEAT, PLACE_TIME, UNSHARED_TIME
+from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, PLACE_TIME, UNSHARED_TIME
 
 log = logging.getLogger(__package__)
 
@@ -71,6 +71,7 @@ class Sharing:
         self._refused_at = -inf
         self.places: dict[object, float] = {}  # until when each watch counts against MAX_ALONE
         self.newest: object = None  # the watch that has taken the latest place
+        self._busy: tuple[object, float] = None, -inf  # the one watch that may be alone because it is busy, and until when
         self.has_worked = False  # a shared stream has opened
         self.misses = 0  # how often in a row none has, while the stream of a single watch did
 
@@ -92,6 +93,13 @@ class Sharing:
         if len(self.places) < MAX_ALONE:
             self.places[key], self.newest = now + PLACE_TIME, key
         return key in self.places
+
+    def take_busy_place(self, key: object) -> bool:
+        """Return whether a busy watch may be alone for BUSY_TIME. Only one may, which bounds the connections of a fleet under load."""
+        (holder, end), now = self._busy, time.monotonic()
+        if holder is key or end < now:
+            self._busy = key, now + BUSY_TIME
+        return self._busy[0] is key
 
     def add(self, subscription: Subscription) -> None:
         """Let a stream carry a watch, from its position on."""
@@ -165,6 +173,10 @@ class SharedStream(Resumer):
             self._interrupt()
             if self.job is not None:
                 self.job.cancel()
+
+    def reopen_soon(self) -> None:
+        """Reopen with the next event, without the watches that have left."""
+        self._is_stale = True
 
     def forget(self) -> None:
         """Free the place of a stream that is over."""

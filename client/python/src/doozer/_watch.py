@@ -9,7 +9,7 @@ import time
 import weakref
 from collections import deque
 from functools import partial
-from math import inf
+from math import ceil, inf
 
 from ._attempts import Backoff
 from ._client import BaseClient
@@ -18,12 +18,13 @@ from ._inbox import Inbox
 from ._nodes import CHECK
 from ._resumer import Resumer
 from ._stream import Change, Event, Stream, change_in, final_error_in
-from ._timeouts import ALONE_TIME, BEAT, QUEUE_TIME
+from ._timeouts import ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME
 from ._values import check_glob
 
 log = logging.getLogger(__package__)
 
 TURN = 0.01  # seconds after which a watch with a backlog lets other tasks run, such as the renewal of a session
+BUSY_WAITS = 300  # handoffs that cost about as much as the handshakes that avoid them. A bulk of changes needs few
 
 
 class BaseWatch(Resumer):
@@ -31,7 +32,8 @@ class BaseWatch(Resumer):
 
     Its events come from the client's shared stream. Where that cannot carry it, it has a stream of its own, and returns when it is up to date.
     A watch that may be short also begins on a stream of its own, since the shared one would have to reopen for it. It joins after ALONE_TIME,
-    unless it is being read and has nothing to share with: a handoff between threads doubles the cost of a change.
+    unless it is being read and has nothing to share with: a handoff from the stream's job adds half to the cost of a change. For the same
+    reason, it has its own stream while it is busy.
     """
 
     def __init__(self, client: BaseClient, glob: str, rev: int | None, seen: int = 0, copy: Backoff | None = None) -> None:
@@ -50,6 +52,7 @@ class BaseWatch(Resumer):
         self._joining = threading.Lock()  # held by the reader of such a watch, or by the timer that lets it join
         self._scope: object = None  # of its own stream
         self._read_at = -inf  # when its reader last returned from that stream
+        self._wait_count, self._counted_at = 0, time.monotonic()  # how often the reader has waited for an event, and since when
         self._closed = False
         self.has_more = False  # the transaction of the latest change has more of them
         self._turn = 0.0  # when other tasks have last had a turn
@@ -105,7 +108,7 @@ class BaseWatch(Resumer):
         shares = self._shares and self._sharing.is_offered
         is_alone = shares and self._may_be_short and (self._is_sole if self._last else self._sharing.take_place(self._attempts))
         if is_alone or not (shares and self._last):
-            stream = await self._request(timeout, only_check=shares and not is_alone)
+            stream = await self._request(max(timeout, self._nodes.round_time) if self._last else timeout, only_check=shares and not is_alone)
             if stream.is_of_directory and not self._last:
                 log.warning("%s is a directory, so its watch reports no file in it: did you mean %r?", self._glob, self._glob.rstrip("/") + "/**")
             self._last, self._waits = self._last or stream.position, False
@@ -113,12 +116,37 @@ class BaseWatch(Resumer):
                 self._shares, self._attempts.in_background = is_alone and bool(stream.position), True
                 self._adopt(stream)
                 if self._shares:
-                    self._joining, self._scope, self._join_at = threading.Lock(), self._runtime.scope(), time.monotonic() + ALONE_TIME
-                    self._runtime.call_later(ALONE_TIME, partial(_join_unread, weakref.ref(self), self._joining))
+                    self._plan_join(ALONE_TIME)
                 elif shares:
                     self._sharing.note_refusal()
                 return
         self._subscribe(None)
+
+    def _plan_join(self, seconds: float) -> None:
+        self._joining, self._scope, self._join_at = threading.Lock(), self._runtime.scope(), time.monotonic() + seconds
+        self._runtime.call_later(ALONE_TIME, partial(_join_unread, weakref.ref(self), self._joining))
+
+    def _count_wait(self) -> bool:
+        """Count a wait of the reader, and return whether the watch has just earned BUSY_TIME on its own stream."""
+        self._wait_count += 1
+        if self._wait_count < BUSY_WAITS:
+            return False
+        since, self._counted_at, self._wait_count = self._counted_at, time.monotonic(), 0
+        return self._may_be_short and self._counted_at - since <= BUSY_TIME and self._sharing.take_busy_place(self._attempts)
+
+    async def _leave_while_busy(self, inbox: Inbox) -> None:
+        """Open an own stream after the last event that the reader has taken, and only then leave the shared one, which works."""
+        try:
+            stream = await self._request(ALONE_TIME, only_check=False)
+        except DoozerError:
+            self._may_be_short = False  # each further attempt would delay its changes again
+            return
+        shared = inbox.stream
+        self._drop()
+        self._adopt(stream)
+        self._plan_join(BUSY_TIME)
+        if shared is not None:
+            shared.reopen_soon()
 
     @property
     def _is_sole(self) -> bool:
@@ -146,9 +174,8 @@ class BaseWatch(Resumer):
     async def _request(self, timeout: float, only_check: bool) -> Stream:
         query = {"glob": self._glob, "rev": None if self._last else self._rev}
         headers = {"Last-Event-ID": self._last, "Doozer-Seen": str(self._seen), "Doozer-Until": self._until, CHECK: "1" if only_check else ""}
-        limit = max(timeout, self._nodes.round_time) if self._last else timeout
         self._attempts.queue_time = QUEUE_TIME if only_check else 0
-        return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, limit, BEAT, self._attempts)
+        return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, timeout, BEAT, self._attempts)
 
     async def _read(self, timeout: float | None = None) -> Change | None:
         """Read an event, and return the change in it, if there is one. Without a source of events, find one."""
@@ -177,6 +204,9 @@ class BaseWatch(Resumer):
             if not inbox.is_at_home:  # after a fork, or in the next event loop
                 self._drop()
                 return None
+            if self._count_wait():
+                await self._leave_while_busy(inbox)
+                return None
             await inbox.bell.wait()
 
     def _continue_alone(self, ended: Inbox) -> None:
@@ -195,11 +225,13 @@ class BaseWatch(Resumer):
         with self._joining:
             if not self._join_at or stream is None:
                 return None
+            if not stream.received and self._count_wait():
+                self._join_at = time.monotonic() + BUSY_TIME
             left = inf if self._is_sole else self._join_at - time.monotonic()
             if left <= 0:
                 self._join()
                 return None
-            change = await self._read_own(stream, left)
+            change = await self._read_own(stream, left if left == inf else ceil(left * 10) / 10)  # each new timeout costs a system call
             self._read_at = time.monotonic()
             if self._is_level and not self.has_more and not stream.received:
                 self._follow_choice()
@@ -290,7 +322,8 @@ def _join_unread(reference: weakref.ref[BaseWatch], joining: threading.Lock) -> 
         return
     if joining.acquire(blocking=False):
         try:
-            if watch._join_at and not (watch._is_sole and time.monotonic() - watch._read_at < ALONE_TIME):
+            now = time.monotonic()
+            if watch._join_at and not ((watch._is_sole or now < watch._join_at) and now - watch._read_at < ALONE_TIME):
                 watch._join()
         finally:
             joining.release()

@@ -226,6 +226,7 @@ export class RegistrationOf<C extends Requester = Requester> {
  * /ctl/unhealthy/<path> says why it is not.
  */
 export class Registration<C extends Requester = WholeClient> extends RegistrationOf<C> {
+  // biome-ignore lint/suspicious/noExplicitAny: as in the prototype of each generic class
   declare static [Symbol.hasInstance]: InstanceTest<RegistrationOf<any>>;
 }
 

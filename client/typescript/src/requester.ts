@@ -14,6 +14,7 @@ export interface Requester extends Asker {
 }
 
 /** client.ts declares its class here, for the modules that it imports. */
+// biome-ignore lint/suspicious/noEmptyInterface: only an interface can be extended from another module
 export interface Declared {}
 
 /** `Client`, for modules that cannot import it. */

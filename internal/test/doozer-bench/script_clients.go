@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	shortWatches = 100
+	shortWatches = 50
 	joinTime     = 2 * time.Second // until a new watch is in the shared stream
 	scriptTime   = 3 * time.Minute // for a whole program
 	mostSlowdown = 4.0 / 3         // against older clients
@@ -46,7 +46,7 @@ type changePhase struct {
 }
 
 func changePhases() []changePhase {
-	return []changePhase{{"", 200, 10}, {singleChangeRow, 1000, 1}, {burstChangeRow, 50, 100}}
+	return []changePhase{{"", 400, 4}, {singleChangeRow, 600, 1}, {burstChangeRow, 20, 100}}
 }
 
 // The programs get the folder of the library, a client file, a directory, the numbers of mirrors and

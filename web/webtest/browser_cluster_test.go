@@ -224,7 +224,7 @@ func TestBrowserShowsThatClusterIsOld(t *testing.T) {
 	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
-	b.until(summary, wellWords)
+	b.until(nodeRows+".length", 3.0)
 	b.eval(`{
 	  window.usual = AbortSignal.timeout.bind(AbortSignal);
 	  AbortSignal.timeout = () => usual(100); // no need to wait that long here

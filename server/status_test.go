@@ -24,7 +24,8 @@ func TestStatus(t *testing.T) {
 	var s proto.Status
 	assert.Equal(t, nil, json.Unmarshal(r.Value, &s))
 	assert.Equal(t, proto.Status{ID: "me", Member: true, Rev: 2, Applied: 2, FirstKept: 1, Sessions: 1, Clients: 1,
-		MaxClients: DefaultMaxClients, MaxStreams: DefaultMaxStreams, Bytes: 645, MaxBytes: -1, Rights: proto.RightsAdmin}, s)
+		MaxClients: DefaultMaxClients, MaxStreams: DefaultMaxStreams, Bytes: 645, MaxBytes: -1, Rights: proto.RightsAdmin,
+		MaxHistory: 360_000, MaxHistoryBytes: 256 << 20}, s)
 }
 
 // TestStatusAfterRead: a member without a read lease reads first, to find out whether it gets one.

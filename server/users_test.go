@@ -399,7 +399,9 @@ func TestStatusOfUser(t *testing.T) {
 			FirstKept:  1,
 			MaxClients: DefaultMaxClients,
 			MaxStreams: DefaultMaxStreams,
-			Quotas:     []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}},
+
+			MaxHistory: 360_000, MaxHistoryBytes: 256 << 20,
+			Quotas: []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}},
 		}, ask())
 	w.setRules("read /**")
 	st := ask()

@@ -270,6 +270,7 @@ func (m *Machine) LinkUp(now int64, id ID) {
 	}
 	x.vouched, x.learnsByVote, x.told, x.sub = false, false, 0, subscription{}
 	x.retired = false
+	x.SetAnswersRarely(true) // until LearnsByVote
 	x.SetLinked(true)
 	m.resetRepeatCounts()
 	m.sendDueBeats()
@@ -303,10 +304,11 @@ func (m *Machine) Vouch(id ID, known bool) {
 }
 
 // LearnsByVote says that the linked node id is of a release whose nodes can learn a value by their
-// own vote. So it can wait for LEARN.
+// own vote. So it can wait for LEARN. It also answers each heartbeat.
 func (m *Machine) LearnsByVote(id ID) {
 	if x := m.byID[id]; x != nil {
 		x.learnsByVote = true
+		x.SetAnswersRarely(false)
 	}
 }
 

@@ -74,11 +74,12 @@ type Peer struct {
 	silent  bool   // it has exceeded the silence limit since heardAt, which may have risen later
 	report  Report // from its last heartbeat
 
-	gaps       peak  // between its messages
-	answeredTo int64 // when this node sent the last heartbeat that it answered, or the link began
-	trips      roundTrips
-	distance   int64  // its base RTT up to maxBaseRTT, which does not rise while it is slow: that is a queue
-	rating     rating // by this node's measurements
+	gaps          peak  // between its messages
+	answeredTo    int64 // when this node sent the last heartbeat that it answered, or the link began
+	answersRarely bool  // see SetAnswersRarely
+	trips         roundTrips
+	distance      int64  // its base RTT up to maxBaseRTT, which does not rise while it is slow: that is a queue
+	rating        rating // by this node's measurements
 
 	lag       lag
 	late      lateTime

@@ -40,13 +40,25 @@ func (p *Peer) QueueGrowth() int64 {
 	if !p.IsHeard() || !p.trips.enough() || p.isDeaf() {
 		return 0
 	}
-	return p.unansweredFor() - p.trips.Base
+	return p.queueTime() - p.trips.Base
+}
+
+// SetAnswersRarely says whether p may be of the first release, which answers a heartbeat only when it
+// grants a read lease. Missing answers then show no queue.
+func (p *Peer) SetAnswersRarely(rarely bool) { p.answersRarely = rarely }
+
+// queueTime returns how long messages wait on the link to p and back, at least.
+func (p *Peer) queueTime() int64 {
+	if p.answersRarely {
+		return 0
+	}
+	return p.unansweredFor()
 }
 
 // HasReceived reports whether all that this node sent to p before a time has arrived, or is lost.
-// Only members measure that, so for other nodes it is true.
+// If heartbeats do not measure that, it is true.
 func (p *Peer) HasReceived(sentAt int64) bool {
-	return p.answeredTo > sentAt || !p.isMember() || !p.d.self.isMember()
+	return p.answeredTo > sentAt || p.answersRarely || !p.isMember() || !p.d.self.isMember()
 }
 
 // AppliedBefore returns about the last seqn that this node had applied at a time.
@@ -73,7 +85,7 @@ func (d *Detector) judgeLags(applied, newest int64) {
 			continue
 		}
 		p.lag.time = d.ownLog.ageOfNext(p.lag.applied, d.now)
-		queued := p.unansweredFor()
+		queued := p.queueTime()
 		isMeasured := p.isMember() && d.self.isMember()
 		exceeds := max(p.lag.time, queued) > limit && !wasPaused
 		caughtUp := p.lag.time <= p.trips.Usual+d.lagTime/caughtUpShare && queued <= limit/2

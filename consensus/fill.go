@@ -9,7 +9,7 @@ package consensus
 //     A member without quorum starts no round, and none waits for it to do so.
 //   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest
 //     healthy member fills its slots up to half a window ahead. So a dead member costs one pause,
-//     and nothing after it (TestDeadMemberIsFilledAhead). So does a weak one: see lag.go.
+//     and nothing after it (TestDeadMemberIsFilledAhead). The same holds for a weak one: see lag.go.
 //   - A broken link: members relay what they learn to those that do not hear its source. So two
 //     members without a link between them delay no write: see relayValue.
 //   - A member that returns finds its next slots filled. The first REJECT names all of them, and it
@@ -26,9 +26,9 @@ type filling struct {
 	backsOffUntil int64 // the end of that delay
 }
 
-// fillAhead runs rounds on the slots of partitioned and weak members before they are in use, so that writes
-// do not wait for them. It fills up to half a window above the highest use, and continues as use
-// advances. Only the lowest member that hears a majority does this.
+// fillAhead runs rounds on the slots of partitioned and weak members before they are in use, so that
+// writes do not wait for them. It fills up to half a window above the highest use, and continues as
+// use advances. Only the lowest member that hears a majority does this.
 func (m *Machine) fillAhead() {
 	if !m.self.IsFiller() || m.self.IsLagging() {
 		return

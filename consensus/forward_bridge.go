@@ -4,6 +4,7 @@ package consensus
 // that one as a bridge: it forwards its own mutations, and those of followers. So a restarted node
 // that reaches only this member can take its slot, and add the vote that this member lacks. If the
 // bridge is lost, a follower's mutations end by its own timeout, since no message says "unknown".
+// A member whose own quorum needs a lagging member uses a bridge in the same way.
 
 // isCutOff reports whether this node is a member, and has links to less than a majority. Without a
 // bridge it then refuses forwarded mutations. A silence does not count, since it mostly ends soon.

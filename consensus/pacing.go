@@ -1,9 +1,9 @@
 package consensus
 
 // If the quorum needs a weak member, nominations queue on the way to it. Once that takes longer than
-// Config.Timeout, each write fails and still uses the member's capacity. So a node that had to wait
-// for a lagging member limits its bytes in flight to what the quorum takes in time. Quick answers double
-// the limit with each round trip, up to Config.MaxInflight (TestQuorumWaitsForWeakMember).
+// Config.Timeout, each write fails and still uses the member's capacity. So a node that has waited
+// for a lagging member limits its bytes in flight to what the quorum takes in time. Quick answers
+// double the limit with each round trip, up to Config.MaxInflight (TestQuorumWaitsForWeakMember).
 
 // pacing is the part of a Machine with the limit of its bytes in flight.
 type pacing struct {

@@ -61,9 +61,9 @@ const windowParts = 8
 func (s *subscription) window() int64 { return min(firstWindow+s.taken[0]+s.taken[1], maxWindow) }
 
 // roomFor returns how many bytes the subscriber x may get now. A member's heartbeats and votes wait
-// behind them. So it has no more unacknowledged than it took in about the last second, which
-// doubles with each round trip until its link is full. It gets them in parts, since a node that
-// waits for the end of a long frame hears nothing.
+// behind them. So the unacknowledged bytes are at most those that it took in about the last
+// second. They double with each round trip until its link is full. It gets them in parts, since a
+// node that waits for the end of a long frame hears nothing.
 func (m *Machine) roomFor(x *node) int64 {
 	if !m.isMember(x) {
 		return maxAhead

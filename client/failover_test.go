@@ -253,7 +253,7 @@ func TestNoMajority(t *testing.T) {
 		}
 		assert.T(t, errors.Is(err, ErrNoQuorum), err)
 		err = <-set
-		assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
+		assert.T(t, errors.Is(err, ErrReadonly), err)
 		t.Logf("a write and a read ended after %v", time.Since(begun).Round(time.Millisecond))
 	})
 }

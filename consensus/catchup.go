@@ -61,7 +61,7 @@ func (m *Machine) requestStream() {
 // send the same again.
 func (m *Machine) sourceServes(x *node) bool {
 	wait, isHeard := max(int64(m.cfg.Fill), m.detector.Waits().Repeat), x.IsHeard()
-	if m.self.IsLagging() {
+	if m.self.IsLagging() && m.isHeardBy(x) {
 		wait = int64(m.cfg.LagTime) + 2*x.RTT().Usual
 		isHeard = x.IsLinked() && m.now-x.HeardAt() <= wait
 	}
@@ -71,6 +71,9 @@ func (m *Machine) sourceServes(x *node) bool {
 	})
 	return isHeard && m.trustsValuesOf(x) && !silent && !hasBetter
 }
+
+// isHeardBy reports whether x hears this node, as far as heartbeats say: they list members only.
+func (m *Machine) isHeardBy(x *node) bool { return x.Hears(m.self.Peer) || !m.isMember(m.self) }
 
 // trustsValuesOf reports whether this node accepts values that x says it learned. It never accepts
 // them from a node that is neither a member nor registered.
@@ -88,8 +91,8 @@ func (m *Machine) isBehind() bool {
 }
 
 // nextSource returns the next source, a different one with each call if possible. It prefers nodes
-// with the data that this node lacks, and among them the members that are not sick. A follower can
-// be a source too: the only node with the data may have lost its membership.
+// with the data that this node lacks, and among them the members that are neither sick nor deaf. A
+// follower can be a source too: the only node with the data may have lost its membership.
 func (m *Machine) nextSource() *node {
 	var best *node
 	rank := 0
@@ -102,7 +105,7 @@ func (m *Machine) nextSource() *node {
 		if m.isMember(x) {
 			r += 2
 		}
-		if m.isMember(x) && x.IsSick() {
+		if m.isMember(x) && (x.IsSick() || !m.isHeardBy(x)) {
 			r--
 		}
 		if x.Applied() > m.learnedIndex {

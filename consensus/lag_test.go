@@ -162,3 +162,12 @@ func TestMemberThatAnswersNoHeartbeatsIsNotLagging(t *testing.T) {
 	c.mustEnd("a", 1, OK)
 	assert.T(t, a.byID["b"].HasReceived(c.now), "lost messages would never be repeated")
 }
+
+func TestLaggingMemberLeavesDeafSource(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192})
+	c.write(3 * time.Second)
+	deaf := c.ms["c"].catchUp.source.id
+	c.drop = func(from, to ID, _ *Message) bool { return from == "c" && to == deaf }
+	c.pass(6 * DefaultFill)
+	assert.Equal(t, len(c.logs["a"]), len(c.logs["c"]))
+}

@@ -39,7 +39,8 @@ func (m *Machine) needsFilling(x *node) bool {
 // window. The log would then advance at x's speed, and x would never lag. A member that nominates
 // needs its slots, and its own writes slow down with it.
 func (m *Machine) holdsWindowBack(x *node) bool {
-	if x.Pace() == detector.Quick || x == m.self || m.now-x.nominatedAt < int64(m.cfg.LagTime)/2 {
+	forwards := (x.IsSlow() || x.IsOutlying()) && m.now-x.nominatedAt > int64(m.cfg.Timeout)
+	if !forwards || x == m.self {
 		return false
 	}
 	lacks := int64(m.log.next - m.log.firstFrom(x.Applied()+1))

@@ -16,28 +16,31 @@ func reportFar(a *Machine) {
 
 // No heartbeat follows the writes, so each member seems to lack them all.
 func TestWhichMemberHoldsWindowBack(t *testing.T) {
-	c := newCluster(t, 1024, "a", "b", "c")
-	c.pass(2 * time.Second)
-	a := c.ms["a"]
-	write := func(from, to uint64) {
-		for key := from; key < to; key++ {
-			c.propose("b", key)
-			c.run()
+	for _, isSlow := range []bool{false, true} {
+		c := newCluster(t, 1024, "a", "b", "c")
+		c.drop = func(from, _ ID, msg *Message) bool {
+			if from == "b" && msg.Kind == Beat && isSlow {
+				msg.VRound, msg.Round = 0b10, 0b10 // c is slow
+			}
+			return false
 		}
+		c.pass(DefaultTimeout + time.Second)
+		a := c.ms["a"]
+		write := func(from, to uint64) {
+			for key := from; key < to; key++ {
+				c.propose("b", key)
+				c.run()
+			}
+		}
+
+		write(1, 40)
+		assert.T(t, !a.needsFilling(a.byID["c"]), "it lacks less than an eighth of the window")
+		write(40, 50)
+		assert.Equal(t, isSlow, a.needsFilling(a.byID["c"]))
+		assert.T(t, !a.needsFilling(a.self), "a fills no slots of its own")
+		a.byID["c"].nominatedAt = c.now
+		assert.T(t, !a.needsFilling(a.byID["c"]), "it uses its slots")
 	}
-
-	write(1, 40)
-	reportFar(a)
-	assert.T(t, !a.needsFilling(a.byID["c"]), "it lacks less than an eighth of the window")
-	write(40, 50)
-	assert.T(t, a.needsFilling(a.byID["c"]))
-	assert.T(t, !a.needsFilling(a.self), "a fills no slots of its own")
-
-	a.byID["c"].nominatedAt = c.now
-	assert.T(t, !a.needsFilling(a.byID["c"]), "it uses its slots")
-	a.byID["c"].nominatedAt = 0
-	a.byID["b"].SetReport(detector.Report{Hears: []ID{"a", "c"}})
-	assert.T(t, !a.needsFilling(a.byID["c"]), "it is quick")
 }
 
 func TestWhichMemberMayBeFilledAhead(t *testing.T) {

@@ -47,9 +47,10 @@ func (p *Peer) QueueGrowth() int64 {
 // grants a read lease. Missing answers then show no queue.
 func (p *Peer) SetAnswersRarely(rarely bool) { p.answersRarely = rarely }
 
-// queueTime returns how long messages wait on the link to p and back, at least.
+// queueTime returns how long messages wait on the link to p and back, at least. A deaf member
+// has a broken link and no queue, and may have a quorum of its own.
 func (p *Peer) queueTime() int64 {
-	if p.answersRarely {
+	if p.answersRarely || p.isDeaf() {
 		return 0
 	}
 	return p.unansweredFor()

@@ -74,8 +74,13 @@ func (p *Peer) isRelayed() bool {
 // OwnerWait returns how long the log waits for an entry of p. A suspect member in another region
 // gets a round trip more than fill, which is what a lost packet costs: a round that begins too early
 // takes two.
+//
+// Behind a broken link this node cannot measure how far p is. So it leaves a far one to the members
+// that hear it. Otherwise it would fill each of p's entries before that is relayed.
 func (p *Peer) OwnerWait() int64 {
 	switch {
+	case p.isRelayed() && p.silence() > p.d.LastingTime() && p.Pace() > Quick && p != p.d.self:
+		return max(p.d.Waits().Answer, maxBaseRTT*p.d.fill/2*5)
 	case !p.IsSuspect() || p.isRelayed():
 		return p.d.Waits().Answer
 	case !p.linked:

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
 	"testing"
@@ -15,13 +16,23 @@ import (
 // Promise: From 10 s after the last change of the network, each member of a connected quorum completes
 // a read and a write within 20 s. So does a follower that reaches them.
 func TestQuorumServes(t *testing.T) {
+	const lastFixed = 250 // these have to serve in half of the promised time
+	run := func(seed uint64, trace io.Writer) Result {
+		if seed <= lastFixed {
+			return runLastingWithin(serveTime, seed, trace)
+		}
+		return RunLasting(seed, trace)
+	}
 	if *seed != 0 {
-		replay(t, RunLasting, *seed)
+		replay(t, run, *seed)
 		return
 	}
 
-	workers := runtime.GOMAXPROCS(0)
-	report(t, "lasting faults, fixed seeds", runSeeds(RunLasting, 1, 30, time.Time{}, workers))
+	workers, fixed := runtime.GOMAXPROCS(0), lastFixed
+	if testing.Short() {
+		fixed = 30
+	}
+	report(t, "lasting faults, fixed seeds", runSeeds(run, 1, fixed, time.Time{}, workers))
 	if testing.Short() && *schedules == 0 {
 		return
 	}

@@ -36,10 +36,10 @@ func (m *Machine) needsFilling(x *node) bool {
 }
 
 // holdsWindowBack reports whether x lacks so many writes that its skips will soon end with its
-// window. The log would then advance at x's speed, and x would never lag. A member that nominates
-// needs its slots, and its own writes slow down with it.
+// window. The log would then advance at x's speed, and x would never lag. That counts only if it
+// forwards its writes: otherwise it needs its slots, and its own writes slow down with it.
 func (m *Machine) holdsWindowBack(x *node) bool {
-	forwards := (x.IsSlow() || x.IsOutlying()) && m.now-x.nominatedAt > int64(m.cfg.Timeout)
+	forwards := x.IsSlow() || x.IsOutlying() && m.now-x.nominatedAt > int64(m.cfg.Timeout)
 	if !forwards || x == m.self {
 		return false
 	}

@@ -38,8 +38,6 @@ func TestWhichMemberHoldsWindowBack(t *testing.T) {
 		write(40, 50)
 		assert.Equal(t, isSlow, a.needsFilling(a.byID["c"]))
 		assert.T(t, !a.needsFilling(a.self), "a fills no slots of its own")
-		a.byID["c"].nominatedAt = c.now
-		assert.T(t, !a.needsFilling(a.byID["c"]), "it uses its slots")
 	}
 }
 
@@ -93,4 +91,23 @@ func TestRoundsResumeOnlyWhenAnotherMemberCatchesUp(t *testing.T) {
 	a.byID["b"].wasLagging = true
 	a.resumeCaughtUp()
 	assert.Equal(t, uint8(0), open.times)
+}
+
+func TestOutlyingWriterKeepsItsSlots(t *testing.T) {
+	c := newCluster(t, 1024, "a", "b", "c", "d", "e")
+	c.drop = func(from, _ ID, msg *Message) bool {
+		if from != "a" && from != "e" && msg.Kind == Beat {
+			msg.VRound = 0b1000 // e is far
+		}
+		return false
+	}
+	c.pass(DefaultTimeout + time.Second)
+	for key := range uint64(50) {
+		c.propose("b", key)
+		c.run()
+	}
+	a := c.ms["a"]
+	assert.T(t, a.needsFilling(a.byID["e"]))
+	a.byID["e"].nominatedAt = c.now
+	assert.T(t, !a.needsFilling(a.byID["e"]))
 }

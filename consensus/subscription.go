@@ -87,7 +87,11 @@ func (m *Machine) streamApplied() {
 		if sub.pos == sub.acked {
 			sub.moved = m.now
 		}
-		sub.pos = m.tellApplied(x, sub.pos, min(m.applied+1, sub.acked+m.cfg.Alpha/2), maxAhead/entryBytes, m.roomFor(x))
+		span := m.cfg.Alpha / 2
+		if x.IsLagging() {
+			span = m.cfg.Alpha // it has to be quicker than a log that leaps by half a window in each round trip
+		}
+		sub.pos = m.tellApplied(x, sub.pos, min(m.applied+1, sub.acked+span), maxAhead/entryBytes, m.roomFor(x))
 	}
 }
 

@@ -44,7 +44,7 @@ func (m *Machine) holdsWindowBack(x *node) bool {
 		return false
 	}
 	lacks := int64(m.log.next - m.log.firstFrom(x.Applied()+1))
-	return lacks*int64(len(m.currentConfig().nodes)) > m.cfg.Alpha/8
+	return lacks*int64(len(m.currentConfig().nodes)) > m.cfg.Alpha/8 || x.Applied() < m.log.floor
 }
 
 // mayBeFilledAhead reports whether this node takes part in rounds on unused slots of x. The filler

@@ -133,6 +133,15 @@ func TestWeakMemberCopiesRarely(t *testing.T) {
 	}
 }
 
+// The member lacks more writes than the log has, and the log has less than an eighth of a window.
+func TestWeakMemberBeyondTheLog(t *testing.T) {
+	load := weakLoad{rate: 1144, writers: 32, bytes: 4000, nodes: 1}
+	w := startWeak(Params{Seed: 1798686311205743573, Members: 3, LogBytes: 1 << 20}, load, weakness{inbound: 895_528})
+	w.measure(weakSettle)
+	got := w.measure(weakMeasured)
+	assert.T(t, got.p99 < weakSlack, got)
+}
+
 // The member's skips keep arriving, each one later than the one before.
 func TestOnsetOfWeaknessCostsOnePause(t *testing.T) {
 	for _, members := range []int{3, 5} {

@@ -57,6 +57,7 @@ func TestImageWithEtcd(t *testing.T) {
 func TestPatchedGoBuildsPackages(t *testing.T) {
 	testenv.NeedsTool(t, "make")
 	testenv.TrackFile(t, "../../Makefile")
+	testenv.TrackFile(t, "release.mk")
 	for patched, builds := range map[string]int{"go1.9.0": 0, "go1.100.1": 2} {
 		commands := says(t, "make", "-n", "-C", "../..", "static", "product", "VERSION=v1", "PATCHED_GO="+patched)
 		assert.Equal(t, builds, strings.Count(commands, "GOTOOLCHAIN="+patched), commands)

@@ -2,7 +2,7 @@
 # Prepares the files of a release in bin/release, and publishes nothing. "make release" runs it.
 # It needs GNU tar, zip, Python and npm.
 #
-# Usage: release.sh VERSION SYSTEM..., with GO, SBOM and LDFLAGS of the Makefile in the environment
+# Usage: release.sh VERSION SYSTEM..., with GO, SBOM and LDFLAGS of release.mk in the environment
 set -eu
 version=${1#v}
 shift

@@ -102,4 +102,4 @@ static:
 
 # Write the plain manifests for Kubernetes from the Helm chart, and copy the alerts into it (needs helm).
 manifests:
-	NO_SKIP=1 $(GO) test -count=1 ./doc/kubernetes -run TestGenerated -update
+	NO_SKIP=1 $(GO) test -count=1 ./internal/test/kubernetes -run TestGenerated -update

@@ -33,7 +33,7 @@ TEST := test -vet=off -timeout 30m
 
 # The packages of the main module. UNITS leaves out the simulators and the tests of whole systems, which have targets of their own.
 PACKAGES = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|')
-UNITS    = $(filter-out ./consensus/sim% ./internal/test/nodesim% ./internal/test/e2e ./doc/kubernetes,$(PACKAGES))
+UNITS    = $(filter-out ./consensus/sim% ./internal/test/nodesim% ./internal/test/e2e ./internal/test/kubernetes,$(PACKAGES))
 
 # Many tests wait for nodes, so more packages run at a time than there are cores.
 AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
@@ -130,7 +130,7 @@ unit:
 
 # Test the Helm chart. Its pods need root.
 kubernetes:
-	$(GO) $(TEST) $(SHORT) $(call tests_in,./doc/kubernetes)
+	$(GO) $(TEST) $(SHORT) $(call tests_in,./internal/test/kubernetes)
 
 # Check that the code and its tests compile for macOS.
 darwin:

@@ -24,6 +24,14 @@ import (
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 
+const (
+	// manifests is the folder with the chart and the plain manifests. helm and kubectl run in it.
+	manifests = "../../../doc/kubernetes/"
+
+	// testdata is the path from there to this package's fixtures.
+	testdata = "../../internal/test/kubernetes/testdata/"
+)
+
 // patience limits each wait. It ends long before Go ends the test, so that logs are printed.
 const patience = 4 * time.Minute
 
@@ -34,9 +42,9 @@ func TestWithAPIServer(t *testing.T) {
 	testenv.SkipIfShort(t)
 	trackChart(t)
 	config := startAPIServer(t)
-	newTools(t, config, "default").kubectl("apply", "-f", "testdata/prometheus-kinds.yaml")
+	newTools(t, config, "default").kubectl("apply", "-f", testdata+"prometheus-kinds.yaml")
 	newTools(t, config, "default").kubectl("wait", "--for=condition=Established", "--timeout", patience.String(),
-		"-f", "testdata/prometheus-kinds.yaml")
+		"-f", testdata+"prometheus-kinds.yaml")
 
 	for name, test := range map[string]func(*tools){
 		"older-manifests": testOlderManifests,
@@ -55,8 +63,8 @@ func TestWithAPIServer(t *testing.T) {
 // trackChart makes go's test cache run the test again after a change of a file that only the tools
 // read.
 func trackChart(t *testing.T) {
-	for _, pattern := range []string{"*.yaml", "chart/*", "chart/templates/*", "testdata/*", "testdata/*/*"} {
-		paths, err := filepath.Glob(pattern)
+	for _, pattern := range []string{"*.yaml", "chart/*", "chart/templates/*", testdata + "*", testdata + "*/*"} {
+		paths, err := filepath.Glob(manifests + pattern)
 		assert.Equal(t, nil, err)
 		for _, path := range paths {
 			testenv.TrackFile(t, path)
@@ -165,7 +173,7 @@ func (k *tools) try(tool string, args ...string) (stdout, stderr string, err err
 	defer cancel()
 	var errs strings.Builder
 	cmd := exec.CommandContext(ctx, tool, append(args, "--namespace", k.namespace)...)
-	cmd.Env, cmd.Stderr = k.env, &errs
+	cmd.Dir, cmd.Env, cmd.Stderr = manifests, k.env, &errs
 	out, err := cmd.Output()
 	return string(out), errs.String(), err
 }

@@ -40,7 +40,7 @@ type image struct {
 // readImage reads the file that builds an image.
 func readImage(t *testing.T, name string) (i image) {
 	assert.NotEqual(t, "", images[name], name)
-	text := readFile(t, "../../internal/release/"+images[name])
+	text := readFile(t, "../../release/"+images[name])
 	for _, m := range regexp.MustCompile(`\$TARGETPLATFORM/(\S+)`).FindAllStringSubmatch(text, -1) {
 		i.programs = append(i.programs, m[1])
 	}
@@ -116,15 +116,15 @@ func startNetwork(k *tools) *pods {
 // buildPrograms builds the programs of all images, where every user can run them.
 func (c *pods) buildPrograms() {
 	t := c.t
-	programs := []string{"../../cmd/doozerd", "../../cmd/doozer", "../../cmd/doozer-backup"}
+	programs := []string{"../../../cmd/doozerd", "../../../cmd/doozer", "../../../cmd/doozer-backup"}
 	testenv.TrackSources(t, programs...)
-	testenv.TrackSourcesIn(t, "../../cmd/doozer-etcd", ".")
+	testenv.TrackSourcesIn(t, "../../../cmd/doozer-etcd", ".")
 	t.Setenv("CGO_ENABLED", "0") // as in the images
 	assert.Equal(t, nil, os.Chmod(filepath.Dir(c.dir), 0o755))
 	assert.Equal(t, nil, os.Chmod(c.dir, 0o755))
 	assert.Equal(t, nil, os.Mkdir(c.dir+"/bin", 0o755))
 	assert.Equal(t, nil, testenv.BuildPrograms(c.dir+"/bin", programs...))
-	assert.Equal(t, nil, testenv.BuildProgramsIn("../../cmd/doozer-etcd", c.dir+"/bin", "."))
+	assert.Equal(t, nil, testenv.BuildProgramsIn("../../../cmd/doozer-etcd", c.dir+"/bin", "."))
 }
 
 // load reads the objects from the server. Pods that begin later follow them.

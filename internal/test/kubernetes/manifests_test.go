@@ -39,15 +39,15 @@ func TestChartExpectsNoDisk(t *testing.T) {
 // The chart has the alerts of doc/prometheus.
 func TestGeneratedAlerts(t *testing.T) {
 	checkGenerated(t, "chart/alerts.yml", "# \"make manifests\" copies this file from doc/prometheus, because a chart "+
-		"cannot read files outside its folder.\n"+readFile(t, "../prometheus/alerts.yml"))
+		"cannot read files outside its folder.\n"+readFile(t, "../../../doc/prometheus/alerts.yml"))
 }
 
 // checkGenerated checks the text of a file, or writes it with -update.
 func checkGenerated(t *testing.T, path, want string) {
 	t.Helper()
 	if *update {
-		writeFile(t, path, want, 0o644)
-	} else if readFile(t, path) != want {
+		writeFile(t, manifests+path, want, 0o644)
+	} else if readFile(t, manifests+path) != want {
 		t.Errorf("doc/kubernetes/%s is out of date: run make manifests", path)
 	}
 }
@@ -61,7 +61,8 @@ func testOlderManifests(k *tools) {
 	assert.NotEqual(t, 0, len(older))
 
 	for _, path := range older {
-		_, errs, err := k.try("kubectl", "apply", "-f", filepath.Dir(path)) // the oldest pods are not "restricted"
+		commit := filepath.Base(filepath.Dir(path))
+		_, errs, err := k.try("kubectl", "apply", "-f", testdata+commit) // the oldest pods are not "restricted"
 		assert.Equal(t, nil, err, errs)
 		before := k.objects()
 		k.kubectl("apply", "--warnings-as-errors", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")

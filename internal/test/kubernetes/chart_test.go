@@ -150,7 +150,7 @@ func testQuorumIsKept(k *tools) {
 func testValuesArrive(k *tools) {
 	t := k.t
 	k.helm("install doozer chart")
-	k.helm("install store chart -f testdata/values.yaml")
+	k.helm("install store chart -f " + testdata + "values.yaml")
 	all := k.objects()
 	assert.Equal(t, []string{
 		"PodDisruptionBudget/doozer", "PodDisruptionBudget/store-doozer", "PodMonitor/store-doozer",
@@ -230,5 +230,5 @@ func checkAlerts(t *testing.T, rule object, job string) {
 		}
 	}
 	assert.T(t, slices.Contains(alerts, "DoozerNoTargets"), alerts)
-	assert.Equal(t, strings.Count(readFile(t, "../prometheus/alerts.yml"), "- alert:"), len(alerts))
+	assert.Equal(t, strings.Count(readFile(t, "../../../doc/prometheus/alerts.yml"), "- alert:"), len(alerts))
 }

@@ -184,7 +184,7 @@ func testPodsWithClientCertificates(k *tools) {
 // groups.
 func (c *pods) inManual(expression string) [][]string {
 	c.t.Helper()
-	found := regexp.MustCompile(expression).FindAllStringSubmatch(readFile(c.t, "../kubernetes.md"), -1)
+	found := regexp.MustCompile(expression).FindAllStringSubmatch(readFile(c.t, "../../../doc/kubernetes.md"), -1)
 	assert.T(c.t, len(found) > 0, expression)
 	return found
 }

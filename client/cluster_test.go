@@ -65,7 +65,7 @@ func isOtherCluster(t *testing.T, like, err error) {
 
 // Watches and waits promise every change, so they end when another cluster answers.
 //
-// Promise: Programs that need every change get an error.
+// Promise: new-cluster-ends-watches
 func TestOtherClusterEndsWatches(t *testing.T) {
 	eachSuccessor(t, func(t *testing.T, w *fakeCluster, c *Client, replace func()) {
 		watch, err := c.Watch(t.Context(), "/m/*", 0)
@@ -92,8 +92,7 @@ func TestOtherClusterEndsWatches(t *testing.T) {
 
 // A mirror continues with the files of the other cluster, whatever their revisions are.
 //
-// Promise: Programs that follow the current state, such as mirrors, continue with the files of the
-// new cluster.
+// Promise: mirrors-follow-new-cluster
 func TestOtherClusterIsMirrored(t *testing.T) {
 	eachSuccessor(t, func(t *testing.T, w *fakeCluster, c *Client, replace func()) {
 		m, err := c.Mirror(t.Context(), "/m/*")

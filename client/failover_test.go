@@ -20,8 +20,7 @@ import (
 // a load: no acknowledged write is lost, none is done twice, and the watches see
 // the whole history once.
 //
-// Promise: A write happens once or not at all. Neither nodes nor the Go client repeat a write
-// whose outcome is unknown.
+// Promise: at-most-once-writes
 func TestKillUnderFire(t *testing.T) {
 	nodes := startFireCluster(t)
 	scribe := nodes[2]

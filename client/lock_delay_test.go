@@ -17,8 +17,7 @@ import (
 // A user that may write only the lock's directory holds a lock with a delay, and is cut off. The
 // successor waits for the delay, and not much longer.
 //
-// Promise: A holder with a lock-delay, such as `doozer lock`, keeps its lock for that time beyond
-// all times on this page.
+// Promise: lock-delay
 func TestLockDelay(t *testing.T) {
 	const delay = 30 * time.Second
 	for _, name := range []string{

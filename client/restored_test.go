@@ -17,8 +17,7 @@ import (
 // the same name, which began with the old tree: nothing that it remembers of the first
 // is taken for a revision of the second.
 //
-// Promise: A write that compares with a revision of the old cluster cannot overwrite a file of the
-// new one.
+// Promise: old-revisions-cannot-overwrite
 func TestOutlivesItsCluster(t *testing.T) {
 	t.Run("all was saved", func(t *testing.T) { testOutlivesCluster(t, 0) })
 	t.Run("the last writes were not", func(t *testing.T) { testOutlivesCluster(t, 20) })

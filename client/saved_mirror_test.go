@@ -96,7 +96,7 @@ func awaitContents(t *testing.T, m *Mirror, want map[string]string) {
 // A mirror gets the files that become visible and loses the others, also by changes of a group and
 // while it is disconnected. Other changes of users do not make it read again.
 //
-// Promise: A mirror reloads when its user's read permissions change.
+// Promise: mirror-follows-permissions
 func TestMirrorFollowsRights(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/title\nread /shop/keys/**")

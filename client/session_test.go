@@ -180,8 +180,7 @@ func TestSessionReceivesNoRenewals(t *testing.T) {
 
 // A program that reaches no node loses its session before the cluster ends it.
 //
-// Promise: The Go client gives up its locks before the members can give them
-// to another process.
+// Promise: client-gives-up-locks-first
 func TestSessionOfTheCutOff(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")

@@ -118,7 +118,7 @@ func randomHistory(rnd *rand.Rand, n int) (history []Event) {
 // transactions in one piece, though its queue overflows time and again; whether
 // it takes changes one by one, or all that are there, or now so and now so.
 //
-// Promise: A watch can resume at any node, from any revision in that node's history.
+// Promise: resumable-watches
 func TestWatchLosesNothing(t *testing.T) {
 	for name, takes := range map[string]func(w *Watch, buf []Event) ([]Event, error){
 		"one by one": nextOne,

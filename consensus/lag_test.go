@@ -88,8 +88,7 @@ func TestMemberThatFellBehindCopiesWhenLoadDrops(t *testing.T) {
 	assert.T(t, asks())
 }
 
-// Promise: A member that has been without quorum for 2.5 s holds a new write, and answers that nothing
-// was written unless the quorum returns in time.
+// Promise: write-is-held-without-quorum
 func TestMemberWithoutQuorumHoldsWrites(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	c.drop = func(from, to ID, _ *Message) bool { return from == "a" || to == "a" }

@@ -20,7 +20,7 @@ import (
 // silent for 5 s, or is heard only now and then. The failing member is not removed either, as long
 // as it is heard within the timeout. Each write and each read at the healthy members succeeds.
 //
-// Promise: A broken link between two members neither stops nor removes a member.
+// Promise: broken-link-is-tolerated
 func TestHealthyMemberIsNeverKicked(t *testing.T) {
 	for name, c := range map[string]struct {
 		timeout time.Duration
@@ -161,8 +161,7 @@ func stallAndWrite(t *testing.T, r *running, d time.Duration) {
 // A member keeps its slot if it is heard only between two regular checks of the others. It loses
 // the slot one timeout after its end.
 //
-// Promise: Only a quorum can evict a member, and only after it was unreachable from most others for
-// `-timeout`. The last member is never evicted.
+// Promise: eviction-needs-quorum
 func TestBrieflyHeardMemberStays(t *testing.T) {
 	const timeout = 8 * time.Second // the regular checks are 400 ms apart
 	for phase := time.Duration(0); phase < 400*time.Millisecond; phase += 100 * time.Millisecond {

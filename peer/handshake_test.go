@@ -198,8 +198,7 @@ func unlinked(t *testing.T, r *running) {
 // An unknown program, or a node of a release without secrets, is refused before it learns anything.
 // This holds whatever it asks for, and also if its hello has other errors.
 //
-// Promise: A program that poses as a node, without the read-write secret, sees no data and does not
-// influence the cluster.
+// Promise: false-node-sees-nothing
 func TestCallerWithoutSecret(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		r := start(t, guardedConfig(t, "rw", "ro")())

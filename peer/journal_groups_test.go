@@ -115,7 +115,7 @@ func stopTogether(t *testing.T, nodes []*running) {
 
 // Nodes that are stopped together keep their slots, and end when the journals have everything.
 //
-// Promise: After a graceful shutdown of all nodes, the journals have everything.
+// Promise: graceful-shutdown-saves-all
 func TestStopTogetherWithJournals(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 20*time.Second)

@@ -57,7 +57,7 @@ const fullSpeedWrites = 400
 // TestKill kills each of three members in turn under writes to all of them. No acknowledged write
 // is lost, the others continue soon, and a spare takes the free slot.
 //
-// Promise: When any member fails, the others continue after a short pause.
+// Promise: failover
 func TestKill(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		quick := func(attach ...string) Config {

@@ -103,8 +103,7 @@ func TestFull(t *testing.T) {
 // A directory's quota is that of the cluster, whatever each node's bound, and changes while it
 // runs.
 //
-// Promise: A write that is refused with "over quota" changes nothing. Deletions, and writes that
-// add nothing, are never refused for space.
+// Promise: over-quota-changes-nothing
 func TestQuota(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)

@@ -52,8 +52,7 @@ func here(r *running, path string) bool {
 // The sessions are made under a long lease, which both keep until they are prolonged: so it does
 // not matter how long that takes. Then one is prolonged all the time, and the other one once.
 //
-// Promise: A session that is not renewed ends after one lease. Each failed member can add a
-// quarter of a lease, and overloaded machines more.
+// Promise: unrenewed-session-ends
 func TestSessionExpires(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		const lease = 1500 * time.Millisecond
@@ -99,8 +98,7 @@ func TestSessionExpires(t *testing.T) {
 
 // Another member continues a cleanup that one member began.
 //
-// Promise: The files of an ended session are deleted, and no others. A later session with the same
-// name does not get them.
+// Promise: session-files-are-deleted
 func TestMemberDiesWhileClearing(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
@@ -144,8 +142,7 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 
 // While there is no majority nothing can be prolonged, so nothing expires, and neither right after.
 //
-// Promise: The cluster expires no session while it has no quorum. The first outage since a session's
-// last renewal restores its full lease.
+// Promise: no-expiry-without-quorum
 func TestNoMajorityExpiresNobody(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		const lease = 800 * time.Millisecond
@@ -180,8 +177,7 @@ func TestNoMajorityExpiresNobody(t *testing.T) {
 
 // A client that can reach any node keeps its session, whichever die.
 //
-// Promise: A session that is renewed within its lease stays, even if members crash, pause or
-// restart, and whatever the wall clocks show.
+// Promise: renewed-session-stays
 func TestSessionOutlivesItsNodes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 5, 900*time.Millisecond)

@@ -44,8 +44,7 @@ func dialTLS(t *testing.T, r *running, cfg client.Config) *client.Client {
 // Nodes with certificates of one authority form a cluster, which outlives a member. Writes are
 // passed on in it, and trees sent. A client finds the next node, and speaks TLS with that one, too.
 //
-// Promise: With TLS, an attacker on the network can interrupt connections, but not read or change
-// the traffic, or pose as a node.
+// Promise: tls-protects-traffic
 func TestSecureCluster(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		ca := securetest.New(t, "ca")
@@ -130,7 +129,7 @@ func TestStrangersAndTLS(t *testing.T) {
 // A connection from another node has to show a node's certificate. Neither none nor a client's is
 // accepted.
 //
-// Promise: With TLS, nobody joins as a node without a server certificate from your CA.
+// Promise: nodes-need-certificates
 func TestPeerNeedsCertificate(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")

@@ -163,8 +163,7 @@ func TestNoSecret(t *testing.T) {
 // The server refuses every verb number that the client may not use, except for the ones that are
 // listed here. The requests are wrong in all other respects, so they end at once.
 //
-// Promise: A client with the read-only secret can read and watch everything except users and
-// groups, including the history. It cannot write, or use sessions.
+// Promise: read-only-secret
 func TestEveryVerbIsChecked(t *testing.T) {
 	h := guarded(t, "rw", "ro")
 	free := map[proto.Request_Verb]bool{present: true, cancel: true, rev: true, self: true, proto.Request_PEER: true}

@@ -89,7 +89,7 @@ func TestStrangersTakeNoPlace(t *testing.T) {
 // If there are too many pending connections, the oldest one is closed. So clients and nodes can
 // always connect.
 //
-// Promise: Connections without a request or a valid secret make room for clients and nodes.
+// Promise: idle-connections-make-room
 func TestStrangersMakeRoom(t *testing.T) {
 	type guest struct {
 		*proto.Conn

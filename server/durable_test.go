@@ -46,7 +46,7 @@ func (h *testServer) save(t *testing.T, rev int64) {
 
 // Without journals a durable write is refused, and nothing is proposed.
 //
-// Promise: A cluster without journals refuses a write that asks for durability.
+// Promise: durability-needs-journals
 func TestDurableNeedsJournals(t *testing.T) {
 	const refused = "flags 3 OTHER (recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover))"
 	for name, disks := range map[string]bool{"no tracker": false, "no sets": true} {
@@ -108,8 +108,7 @@ func TestDurableWithoutChange(t *testing.T) {
 
 // A write that does not become durable in time is answered with its revision in the error.
 //
-// Promise: If too few journals work, a durable write fails after 10 s with "outcome unknown: not
-// durable". It was applied, and becomes durable when the journals work again.
+// Promise: not-durable-timeout
 func TestNotDurableInTime(t *testing.T) {
 	h := startWithJournal(t, func(cfg *Config) { cfg.Durable.WriteLimit = 50 * time.Millisecond })
 	c := dial(t, h)

@@ -83,7 +83,7 @@ func TestHalfFramesAndSilence(t *testing.T) {
 
 // TestHeadersReserveNothing: connections that announce large frames take no memory for them.
 //
-// Promise: The node reserves no memory for a request before its bytes have arrived.
+// Promise: no-memory-before-bytes
 func TestHeadersReserveNothing(t *testing.T) {
 	h := start(t, nil)
 	var before, after runtime.MemStats
@@ -122,8 +122,7 @@ func TestRandomBytes(t *testing.T) {
 // TestNobodyReads: the server stops reading a client that never reads its responses. From then on
 // the client takes no more memory.
 //
-// Promise: A client that never reads its answers is disconnected, and so is one that sends a
-// request very slowly.
+// Promise: slow-clients-are-disconnected
 func TestNobodyReads(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/big", strings.Repeat("x", 100_000)))

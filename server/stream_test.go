@@ -53,7 +53,7 @@ func TestWatchFromNowSeesWhatFollowsIt(t *testing.T) {
 
 // Only a discovery watch gets the signal, and only for a write of this node's address after its entry leaving.
 //
-// Promise: A watch reports only real changes, except for a stopping member's signal to its clients.
+// Promise: only-real-changes
 func TestLeaveSignal(t *testing.T) {
 	h := startFilled(t) // at 7
 	self, other := "/ctl/node/"+h.node.ID(), "/ctl/node/B"

@@ -161,8 +161,7 @@ func (c *client) changes(tag int32) string {
 
 // TestUserCannotTellWhatIsHidden sends random requests of all verbs that read.
 //
-// Promise: A user reads, watches and writes what its rules allow, and learns the cluster's members
-// and revision. It cannot see other files in any way, or write them.
+// Promise: user-permissions
 func TestUserCannotTellWhatIsHidden(t *testing.T) {
 	testenv.SkipIfRace(t)
 	runOnce(t)

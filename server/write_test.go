@@ -125,7 +125,7 @@ func TestTxnOfRanges(t *testing.T) {
 
 // A watch gets the changes of a transaction together, with a flag on all but the last one.
 //
-// Promise: The changes of one transaction arrive together, and the last one is marked.
+// Promise: transactions-arrive-together
 func TestTxnIsWatchedAsOne(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)

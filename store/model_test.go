@@ -354,11 +354,11 @@ func (p *modelTest) compareEvents() {
 // TestModel compares all kinds of reads with the reference: at the newest revision, at all older
 // ones that are kept, and for views that are used long after their changes were trimmed.
 //
-// Promise: A compare-and-set fails if the file has a higher revision than the given one.
+// Promise: compare-and-set
 //
-// Promise: A transaction is atomic. Its checks hold at the revision of its writes.
+// Promise: atomic-transactions
 //
-// Promise: Reads at the same revision return the same tree at every node.
+// Promise: same-tree-at-revision
 func TestModel(t *testing.T) {
 	testenv.SkipIfRace(t)
 	raised := 0

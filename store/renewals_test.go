@@ -121,7 +121,7 @@ func drain(t *testing.T, w *Watch, limit int) (events []Event) {
 
 // While the list has all renewals, no read and no watch can tell that the history lacks them.
 //
-// Promise: Reads and watches show the latest renewals as they show any change.
+// Promise: latest-renewals-are-visible
 func TestRecentRenewalsAreExact(t *testing.T) {
 	testenv.SkipIfRace(t)
 	for seed := range uint64(6) {
@@ -161,11 +161,9 @@ func TestRecentRenewalsAreExact(t *testing.T) {
 // With a short list, the newest tree and each view that was taken of it stay exact. The past has
 // the right sessions, and a watch lacks only renewals.
 //
-// Promise: A read of an earlier revision has exactly the sessions of that revision. The file of
-// each can be that of an earlier write, and differ between nodes.
+// Promise: past-reads-have-exact-sessions
 //
-// Promise: A watch skips earlier renewals without an error. It gets each creation and each end of a
-// session.
+// Promise: watches-skip-earlier-renewals
 func TestOldRenewalsAreLeftOut(t *testing.T) {
 	for seed, cfg := range []Config{{History: 1}, {History: 40}, {History: 400}, {HistoryBytes: 20_000}} {
 		rng, p := rand.New(rand.NewPCG(uint64(seed), 1)), newTwins(t, cfg)
@@ -405,8 +403,7 @@ func TestSuccessorWithOtherRenewals(t *testing.T) {
 // With the default limits, an hour of 20 changes a second stays readable and watchable next to
 // 10,000 sessions, and to the pulses and reports of seven nodes with journals.
 //
-// Promise: With 10,000 sessions and default settings, 20 other changes a second stay in the history
-// for more than an hour.
+// Promise: history-lasts-an-hour
 func TestHistoryHoldsAnHourOfAFleet(t *testing.T) {
 	testenv.SkipIfRace(t)
 	if testing.Short() {

@@ -40,7 +40,7 @@ func (f *follower) read(limit int) {
 // random speeds. Each must return all matching changes of the reference, once and in order, up to
 // the point where it may be too late.
 //
-// Promise: Changes arrive at a watch in the order of their revisions, and none arrives twice.
+// Promise: ordered-watches
 func TestWatchModel(t *testing.T) {
 	testenv.SkipIfRace(t)
 	for seed := range uint64(6) {
@@ -177,7 +177,7 @@ func TestWatchOverflow(t *testing.T) {
 
 // A watch for changes that never happen does not become too late.
 //
-// Promise: No change is missing. A watch that cannot ensure this ends with "too late".
+// Promise: complete-watches
 func TestWatchTooLate(t *testing.T) {
 	s, _ := New(Config{History: 5})
 	patient, _ := s.Watch(mustGlob(t, "/b"), 0)

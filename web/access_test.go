@@ -317,7 +317,7 @@ func TestRights(t *testing.T) {
 // Pages of other origins can neither read nor write. Neither can a site whose name was made to
 // point here.
 //
-// Promise: Another website cannot use the permissions of a browser, also not by DNS rebinding.
+// Promise: no-cross-site-requests
 func TestOtherOrigins(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set("/x", "one")

@@ -14,7 +14,7 @@ import (
 
 // The cluster C has the history of A and B. The recovery of A has lost writes, and that of B none.
 //
-// Promise: After any other recovery, and after a restore, a watch from before ends with "too late".
+// Promise: watches-end-after-loss
 func TestWatchesAfterRecoveries(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	for _, first := range []int64{10, 100, 200} {

@@ -63,7 +63,7 @@ func TestEveryRouteAsksForSecret(t *testing.T) {
 	}
 }
 
-// Promise: A monitor with the metrics secret reads metrics and health, and no file.
+// Promise: metrics-secret
 func TestSecretForMetrics(t *testing.T) {
 	_, err := access.Config{RW: "rw", RO: "ro", Metrics: "ro"}.New()
 	assert.NotEqual(t, nil, err)
@@ -125,8 +125,7 @@ func TestWrongSecretsAreNoted(t *testing.T) {
 // If clients need a certificate, every address refuses a client without one, whatever its secret.
 // Health checks without details are the exception.
 //
-// Promise: With `-tlsclients`, a client without a certificate learns only that a node is there,
-// and whether it is healthy.
+// Promise: client-certificates
 func TestEveryRouteAsksForCertificate(t *testing.T) {
 	keys, err := secure.Open(securetest.New(t, "authority").Node(t))
 	assert.Equal(t, nil, err)

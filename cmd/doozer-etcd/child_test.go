@@ -241,8 +241,7 @@ func TestChildNeedsLoginWithSecret(t *testing.T) {
 // With -tlsclients, the child accepts the certificates that the node accepts. A login is needed as
 // well, unless -etcdcerts is set.
 //
-// Promise: At the port of `doozerd -etcd`, programs have to log in, unless `-etcdcerts` accepts
-// their certificate.
+// Promise: etcd-port-needs-login
 func TestChildNeedsCertificates(t *testing.T) {
 	t.Parallel()
 	for flag, withoutLogin := range map[string]error{"-etcdcerts=false": rpctypes.ErrGRPCUserEmpty, "-etcdcerts": nil} {

@@ -173,7 +173,7 @@ func putUntil(ctx context.Context, stop <-chan struct{}, c *clientv3.Client, key
 // While clients write, each node restarts, then all lose their power, and then etcd's client moves
 // to a doozer-etcd that has just started.
 //
-// Promise: A watch continues after a restart of each node, and after a lossless recovery.
+// Promise: watches-survive-lossless-recovery
 func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "python3")

@@ -160,8 +160,7 @@ func TestExpiredTokenOnlyRenewsLeases(t *testing.T) {
 
 // TestLogins checks who can log in, and that a login ends when the secret changes.
 //
-// Promise: etcd clients without a user have the permissions of `doozer-etcd`, and none with
-// `-users-only`.
+// Promise: anonymous-etcd-clients
 func TestLogins(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)

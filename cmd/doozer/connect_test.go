@@ -60,8 +60,7 @@ func (c *twoClusters) explanation() string {
 // A command that began with one cluster writes nothing to another one, even if the address list
 // names nodes of both.
 //
-// Promise: A write that began in one cluster is not sent to another one, unless that has recovered
-// or restored its files, or runs at its address.
+// Promise: writes-stay-in-their-cluster
 func TestWriteStaysInItsCluster(t *testing.T) {
 	c := startTwoClusters(t)
 	var errs strings.Builder

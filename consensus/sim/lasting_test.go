@@ -13,8 +13,7 @@ import (
 
 // TestQuorumServes runs schedules whose faults never end, of fixed and of new seeds, or replays one.
 //
-// Promise: From 10 s after the last change of the network, each member of a connected quorum completes
-// a read and a write within 20 s. So does a follower that reaches them.
+// Promise: connected-quorum-serves
 func TestQuorumServes(t *testing.T) {
 	const lastFixed = 250 // these have to serve in half of the promised time
 	run := func(seed uint64, trace io.Writer) Result {

@@ -34,20 +34,17 @@ func TestMain(m *testing.M) {
 
 // TestSim runs schedules of fixed and of new seeds, or replays one.
 //
-// Promise: Writes are linearizable: each takes effect at one moment between its request and its
-// answer.
+// Promise: linearizable-writes
 //
-// Promise: All nodes apply the same writes in the same order.
+// Promise: same-write-order
 //
-// Promise: No revision is used twice.
+// Promise: unique-revisions
 //
-// Promise: A read without a revision is linearizable at every node: it returns every write that
-// was acknowledged before the read began.
+// Promise: linearizable-reads
 //
-// Promise: A reported change is final.
+// Promise: reported-changes-are-final
 //
-// Promise: Every member that reaches a quorum accepts reads and writes, and so does every follower
-// that reaches them.
+// Promise: every-member-serves
 func TestSim(t *testing.T) {
 	if *seed != 0 {
 		replay(t, Run, *seed)

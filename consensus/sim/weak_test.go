@@ -11,8 +11,7 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// Promise: While a quorum is quick, a member that cannot keep up delays its writes no more than a
-// dead one.
+// Promise: slow-member-delays-no-writes
 func TestWeakMembersCostNothing(t *testing.T) {
 	if *seed != 0 {
 		replay(t, RunWeak, *seed)
@@ -45,8 +44,7 @@ func (w *weakCluster) viewOf(member int) consensus.MemberInfo {
 	return w.nodes[w.p.Members-1].m.Info().Members[member]
 }
 
-// Promise: That member keeps its vote and its journal, and is not evicted. It catches up by itself
-// when the load allows.
+// Promise: slow-member-keeps-its-vote
 func TestWeakMemberIsNamedAndCatchesUp(t *testing.T) {
 	w := startWeak(Params{Members: 3}, steady, narrow)
 	w.measure(15_000 * ms)
@@ -79,8 +77,7 @@ func TestFarMemberIsNotBehind(t *testing.T) {
 	}
 }
 
-// Promise: If the quorum needs a member that is behind, writes wait until it has caught up, and then
-// go at its speed. Writes that find no turn within 4.5 s are refused.
+// Promise: writes-wait-for-needed-member
 func TestQuorumWaitsForWeakMember(t *testing.T) {
 	for _, c := range []struct {
 		members  int

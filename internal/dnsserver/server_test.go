@@ -363,8 +363,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 
 // With a user, the zone has the services that this user may read, by the user's present rules.
 //
-// Promise: DNS shows all services to everyone who reaches its port, or with `-dns-user` those that
-// this user may read. It shows nothing else.
+// Promise: dns-shows-only-services
 func TestDNSShowsWhatUserMayRead(t *testing.T) {
 	s, _ := startServerFor(t, "127.0.0.1:0", "resolver")
 	tr := newTree(t)

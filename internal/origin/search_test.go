@@ -43,8 +43,7 @@ func revAt(stamps []Stamp, at time.Time) int64 {
 	}, at)
 }
 
-// Promise: A read by time ignores the timestamps of a node whose clock is wrong by more than 3 s,
-// as long as most clocks are right.
+// Promise: reads-by-time-ignore-wrong-clocks
 func TestRevAtIgnoresWrongClock(t *testing.T) {
 	for _, ahead := range [][]time.Duration{
 		{0, 0, time.Minute}, {0, 0, -time.Minute}, {0, 0, 3 * time.Second}, {0, 0, -3 * time.Second},

@@ -13,7 +13,7 @@ import (
 // Searches that work for 160 ms together take at least that time, although they run side by side. A
 // lone one takes twice its time.
 //
-// Promise: Searches of users among many hidden files share one processor.
+// Promise: searches-share-one-processor
 func TestSearchesShareOneProcessor(t *testing.T) {
 	for _, c := range []struct {
 		searches int

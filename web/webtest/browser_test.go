@@ -68,7 +68,7 @@ func TestBrowserFollowsTree(t *testing.T) {
 	b.assertClean(url)
 }
 
-// Promise: A value of a file cannot make the web UI run it as HTML or a script.
+// Promise: no-script-injection
 func TestBrowserShowsValuesAsText(t *testing.T) {
 	t.Parallel()
 	const markup = `<img src=x onerror="document.title='bad'"><script>document.title='bad'</script>&amp;`

@@ -20,6 +20,9 @@ var (
 
 	// renamedHeading matches a heading, and below it the anchors that earlier releases print for it.
 	renamedHeading = regexp.MustCompile(`(?m)^(#+ +(.*)\n)(<a id=".*"></a>)\n`)
+
+	// hiddenComment matches a comment for tests or generators, on its own line or within one.
+	hiddenComment = regexp.MustCompile(`(?m)^<!--.*-->\n| <!--.*?-->`)
 )
 
 // listPages prints the name and the title of each page of the manual.
@@ -52,6 +55,7 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 		return Usagef("the manual has no page %.80q (%s help %s lists them)", name, p.Name, manualTopic)
 	}
 	text := renamedHeading.ReplaceAllString(string(page), "$1")
+	text = hiddenComment.ReplaceAllString(text, "")
 	if anchor != "" {
 		text = sectionOf(text, currentAnchor(string(page), anchor))
 	}

@@ -168,9 +168,9 @@ func (s *site) followFirst(files map[string]string) {
 
 const waitsForMost = "it waits for its cluster A, or until 2 of its 3 addresses serve another: S at 127.0.0.1:3"
 
-// Promise: A minority of outdated nodes cannot take a backup away from its cluster.
+// Promise: backup-ignores-outdated-minority
 //
-// Promise: A backup saves its last state before it switches to a cluster that lacks some of it.
+// Promise: backup-saves-before-switch
 func TestBackupFollowsMostAddresses(t *testing.T) {
 	for name, stray := range map[string]map[string]string{
 		"restored": restoredFiles(), "rolled back": servingFiles("S", "A 1000", 5000),

@@ -114,10 +114,9 @@ func TestIdentityOfSnapshot(t *testing.T) {
 // A journal follows a cluster with its root after any number of recoveries that it has missed, also
 // if it has never seen that root itself. A member's follows no earlier cluster.
 //
-// Promise: Backups, journals and followers continue after any number of recoveries, also
-// interrupted ones.
+// Promise: backups-survive-recoveries
 //
-// Promise: No journal returns to an older cluster by itself.
+// Promise: journals-never-go-back
 func TestFollowsAfterMissedRecoveries(t *testing.T) {
 	for _, member := range []bool{false, true} {
 		dir := t.TempDir()

@@ -125,8 +125,7 @@ func (n *recovering) succeed(dropped int64, isRecovery bool) {
 	n.Put(n.t, ctl.Begun, record+" serving granting")
 }
 
-// Promise: A recovery leaves a gap in a backup only if the backup was behind all nodes' history, or
-// had saved a write that the recovery dropped.
+// Promise: backup-gaps
 func TestBackupGapAfterRecoveries(t *testing.T) {
 	for _, c := range []struct {
 		name     string

@@ -31,7 +31,7 @@ func fleetFiles(yield func(store.File, error) bool) {
 // files of 10,000 sessions and the reports of three nodes. No renewal reaches a journal, as package
 // nodesim checks.
 //
-// Promise: A member's journal keeps a day of these changes.
+// Promise: journal-lasts-a-day
 func TestJournalHoldsADayOfAFleet(t *testing.T) {
 	testenv.SkipIfRace(t)
 	if testing.Short() {

@@ -17,8 +17,7 @@ import (
 
 // A name of another site's DNS that leads to the tool's port gets neither metrics nor the status.
 //
-// Promise: The metrics of `doozer-backup run -listen` take no password. They show revisions,
-// errors and addresses, and no files.
+// Promise: backup-metrics-show-no-files
 func TestMetricsHosts(t *testing.T) {
 	h := ownhosts.New("backup.example").Guard(metricsHandler(newState("", "")))
 	for path, says := range map[string]string{

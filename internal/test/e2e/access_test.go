@@ -160,8 +160,7 @@ func TestCommandLineAccess(t *testing.T) {
 // A client without a secret gets "permission denied" for each verb, including verbs that are
 // answered later. It gets nothing else, whatever happens in the cluster meanwhile.
 //
-// Promise: An unauthenticated client learns the node's id, the cluster's id and revision, and
-// whether the node is healthy. It gets the same error for every other request.
+// Promise: unauthenticated-access
 func TestStrangerSeesNothing(t *testing.T) {
 	t.Parallel()
 	n := startGuarded(t, 1)[0]

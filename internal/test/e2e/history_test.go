@@ -39,7 +39,7 @@ func changesOn(t *testing.T, page, path string, count int) []shownChange {
 	return log.Changes
 }
 
-// Promise: A node with a journal keeps its history when it restarts, also after a power cut.
+// Promise: history-survives-restart
 func TestPageKeepsTheHistory(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)

@@ -14,8 +14,7 @@ import (
 // A member that sleeps longer than the timeout loses its slot to a spare. It notices that,
 // continues as a follower, registers again, and takes the next empty slot under its old id.
 //
-// Promise: A node that is behind catches up by itself, also after the others removed or replaced
-// it.
+// Promise: automatic-catch-up
 func TestRemovedWhileAsleepJoinsAgain(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, "-timeout", shortTimeout)
@@ -93,8 +92,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 // The last member is never removed: not for its silence while a spare waits for a slot, and not
 // when its slot is emptied or deleted.
 //
-// Promise: Only a quorum can evict a member, and only after it was unreachable from most others for
-// `-timeout`. The last member is never evicted.
+// Promise: eviction-needs-quorum
 func TestLastMemberIsNotRemoved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "A", "-timeout", shortTimeout)

@@ -24,10 +24,9 @@ const maxAnswer = 30 * time.Second
 // A surviving member without a majority does not hang. It reports soon that it has no quorum,
 // and answers local reads at once. No member is removed for its silence then.
 //
-// Promise: A read with `local` needs no other node, and can be stale.
+// Promise: local-reads
 //
-// Promise: Without quorum, `local` reads, reads of a revision, and watches from a revision still
-// work.
+// Promise: local-reads-without-quorum
 func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, "-timeout", shortTimeout)

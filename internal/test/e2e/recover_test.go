@@ -257,8 +257,7 @@ func TestSurvivorWaitsForHost(t *testing.T) {
 // write. So they wait for the third one, which has it. Hosts are cut off here because their nodes
 // are stopped.
 //
-// Promise: In the fast mode an acknowledged write is lost only if a majority of the members has
-// crashed before it was on disk.
+// Promise: fast-mode-loss
 func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	t.Parallel()
 	h := startJoinedHosts(t)
@@ -348,8 +347,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 // A watch gets "too late" after a recovery, a mirror shows the new tree, and a write that depends
 // on a lost revision fails.
 //
-// Promise: A recovery preserves revisions, quotas, and the files of sessions and locks. Clients see
-// the same tree, or get "too late".
+// Promise: recovery-preserves-tree
 func TestClientsThroughRecovery(t *testing.T) {
 	t.Parallel()
 	h := startJoinedHosts(t, "-fast-writes")

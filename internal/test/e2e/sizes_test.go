@@ -14,8 +14,7 @@ import (
 
 // Five nodes continue without two of them.
 //
-// Promise: While a quorum lives, an acknowledged write reaches every node, at the revision in the
-// answer.
+// Promise: writes-reach-every-node
 func TestKillTwoOfFive(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 5)

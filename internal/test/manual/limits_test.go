@@ -2,6 +2,7 @@ package manual_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -16,32 +17,47 @@ import (
 	"github.com/ha/doozer/web"
 )
 
-// The tables of limits have the same values as the code, where other packages can see them.
+// The tables of limits have the same values as the code, where other packages can see them. The
+// label of a row ends with the name of its constant, and the next cell begins with the value.
 func TestLimitsAreDocumented(t *testing.T) {
-	section := page(t, "doc/limits.md") + page(t, "doc/design.md")
-	number, size := func(n int) string {
-		return humanize.Comma(int64(n))
-	}, func(n int) string { return humanize.IBytes(uint64(n)) }
-	for _, want := range []string{
-		"| Directories with a quota | " + number(store.MaxQuotas) + " |",
-		"| A value, or all values of a transaction | " + strings.Replace(size(store.LargestValue), "2.0", "2", 1) + " |",
-		"| A path or glob | " + number(store.MaxPath) + " bytes |",
-		"| Names in a path | " + number(store.MaxNames) + " |",
-		"| Steps in a transaction | " + number(store.MostSteps) + " |",
-		"| Names in all paths of a transaction | " + number(store.MaxTxnNames) + " |",
-		fmt.Sprintf("| Locks, elections and barriers in one session of the Go client | %d |", client.MaxLocks),
-		fmt.Sprintf("| Silence of a session's client | %.0f s |", proto.DefaultLease.Seconds()),
-		fmt.Sprintf("| Members | %d |", consensus.MaxMembers),
-		fmt.Sprintf("| Silence of a member before writes go on | %d ms |", consensus.DefaultFill.Milliseconds()),
-		fmt.Sprintf("| Silence of a member before it is replaced | %.0f minute |", peer.DefaultTimeout.Minutes()),
-		"| Connections | " + number(server.DefaultMaxClients) + ",",
-		"| Watches | " + number(server.DefaultMaxStreams) + " |",
-		"| A request | " + strings.Replace(size(proto.MaxFrame), "4.0", "4", 1) + " |",
-		fmt.Sprintf("| Agreement on a read or write | %.1f s |", consensus.DefaultTimeout.Seconds()),
-		fmt.Sprintf("| Of these, watches and other requests that wait | %d |", web.DefaultMaxStreams),
-	} {
-		if !strings.Contains(section, "\n"+want) {
-			t.Errorf("the manual lacks a row that begins with %q", want)
+	number := func(n int) string { return humanize.Comma(int64(n)) }
+	size := func(n int) string { return strings.Replace(humanize.IBytes(uint64(n)), ".0", "", 1) }
+	values := map[string]string{
+		"store.MaxQuotas":          number(store.MaxQuotas),
+		"store.LargestValue":       size(store.LargestValue),
+		"store.MaxPath":            number(store.MaxPath) + " bytes",
+		"store.MaxNames":           number(store.MaxNames),
+		"store.MostSteps":          number(store.MostSteps),
+		"store.MaxTxnNames":        number(store.MaxTxnNames),
+		"client.MaxLocks":          number(client.MaxLocks),
+		"proto.DefaultLease":       fmt.Sprintf("%g s", proto.DefaultLease.Seconds()),
+		"consensus.MaxMembers":     number(consensus.MaxMembers),
+		"consensus.DefaultFill":    fmt.Sprintf("%d ms", consensus.DefaultFill.Milliseconds()),
+		"peer.DefaultTimeout":      fmt.Sprintf("%g minute", peer.DefaultTimeout.Minutes()),
+		"server.DefaultMaxClients": number(server.DefaultMaxClients),
+		"server.DefaultMaxStreams": number(server.DefaultMaxStreams),
+		"proto.MaxFrame":           size(proto.MaxFrame),
+		"consensus.DefaultTimeout": fmt.Sprintf("%g s", consensus.DefaultTimeout.Seconds()),
+		"web.DefaultMaxStreams":    number(web.DefaultMaxStreams),
+	}
+
+	row := regexp.MustCompile(`(?m)^\|.*<!-- limit: (\S+) --> \| (.*?)(?:, | \|)`)
+	documented := map[string]bool{}
+	for _, path := range files(t, ".md") {
+		for _, m := range row.FindAllStringSubmatch(read(t, path), -1) {
+			name, printed := m[1], m[2]
+			documented[name] = true
+			switch value, known := values[name]; {
+			case !known:
+				t.Errorf("%s names the limit %s: add its value to this test", fromRoot(path), name)
+			case printed != value:
+				t.Errorf("%s says that %s is %s: change it to %s", fromRoot(path), name, printed, value)
+			}
+		}
+	}
+	for name, value := range values {
+		if !documented[name] {
+			t.Errorf("add a row to doc/limits.md: | its label <!-- limit: %s --> | %s |", name, value)
 		}
 	}
 }

@@ -31,6 +31,9 @@ func page(t *testing.T, path string) string {
 	return read(t, filepath.Join(root, path))
 }
 
+// fromRoot shortens a path from files to the path from the repository's root.
+func fromRoot(path string) string { return strings.TrimPrefix(path, root+"/") }
+
 // files returns the paths of all files with an ending, except in hidden directories and node_modules.
 func files(t *testing.T, ending string) (paths []string) {
 	t.Helper()

@@ -8,43 +8,83 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// Each promise, an item of a list in these parts of the manual, is quoted in the comment of the
-// test that checks it, after the word "Promise". So nobody deletes the test, or changes the
-// promise, alone.
+// promiseName matches the name that follows a promise in a page.
+var promiseName = regexp.MustCompile(` <!-- promise: ([a-z0-9-]+) -->`)
+
+// Each promise of the manual has a name, which the comment of its test repeats. So neither the test
+// nor the promise can be deleted alone.
 func TestPromisesAreTested(t *testing.T) {
-	comments := testComments(t)
-	for _, part := range []struct {
-		path, from, to string
-		least          int
-	}{
-		{"doc/guarantees.md", "Writes", "Clocks", 30},
-		{"doc/design.md", "Renewals in the history", "Clients", 7},
-		{"doc/security.md", "Who can do what", "What is not protected", 10},
-		{"doc/upgrade-notes.md", "What still holds", "Older programs and files", 1},
-		{"doc/durability.md", "What still holds", "Durable writes", 1},
-	} {
-		_, text, _ := strings.Cut(page(t, part.path), "## "+part.from+"\n")
-		text, _, _ = strings.Cut(text, "## "+part.to+"\n")
-		promises := regexp.MustCompile(`(?m)^- (.*)$`).FindAllStringSubmatch(text, -1)
-		assert.T(t, len(promises) >= part.least, part.path, len(promises))
-		for _, p := range promises {
-			if promise := regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`).ReplaceAllString(p[1],
-				"$1"); !strings.Contains(comments, " Promise: "+promise+" ") {
-				t.Errorf("%s: no comment of a test quotes the promise: %s", part.path, promise)
+	tested := testedPromises(t)
+	promised := map[string]string{}
+	for _, path := range files(t, ".md") {
+		text, page := read(t, path), fromRoot(path)
+		for _, bullet := range unnamedPromises(text, page == "doc/guarantees.md") {
+			t.Errorf("%s: end this promise with <!-- promise: some-name -->: %s", page, bullet)
+		}
+		for _, m := range promiseName.FindAllStringSubmatch(text, -1) {
+			name := m[1]
+			if promised[name] != "" {
+				t.Errorf("%s: a promise in %s is already named %s: choose another name", page, promised[name], name)
 			}
+			if tested[name] == "" {
+				t.Errorf(`%s: a promise has no test: add the line "// Promise: %s" above the test that checks it`,
+					page, name)
+			}
+			promised[name] = page
+		}
+	}
+
+	for name, file := range tested {
+		if promised[name] == "" {
+			t.Errorf("%s: no page has <!-- promise: %s -->: correct the name, or add it to doc/guarantees.md",
+				file, name)
 		}
 	}
 }
 
-// testComments returns the comments in front of all tests, in one line.
-func testComments(t *testing.T) string {
+// testedPromises maps the name of each promise in the comment of a test to the file of that test.
+func testedPromises(t *testing.T) map[string]string {
 	t.Helper()
-	var all strings.Builder
-	ofTest := regexp.MustCompile(`(?m)((?:^//.*\n)+)func (?:Test|Fuzz)`)
+	tested := map[string]string{}
 	for _, path := range files(t, "_test.go") {
-		for _, m := range ofTest.FindAllStringSubmatch(read(t, path), -1) {
-			all.WriteString(regexp.MustCompile(`(?m)^//`).ReplaceAllString(m[1], " "))
+		var names []string // in the comment above the current line
+		for line := range strings.Lines(read(t, path)) {
+			if name, ok := strings.CutPrefix(line, "// Promise: "); ok {
+				names = append(names, strings.TrimSpace(name))
+			}
+			if strings.HasPrefix(line, "func Test") || strings.HasPrefix(line, "func Fuzz") {
+				for _, name := range names {
+					tested[name] = fromRoot(path)
+				}
+			}
+			if !strings.HasPrefix(line, "//") {
+				names = nil
+			}
 		}
 	}
-	return strings.Join(strings.Fields(all.String()), " ") + " "
+	return tested
+}
+
+// unnamedPromises returns the bullets of a page that need a name and have none. A bullet needs one
+// in a section with a named promise and in its subsections, or with wholePage, anywhere.
+func unnamedPromises(page string, wholePage bool) (bullets []string) {
+	within, outerLevel := false, 0
+	for section := range strings.SplitSeq(page, "\n#") {
+		level := len(section) - len(strings.TrimLeft(section, "#"))
+		if !within || level <= outerLevel {
+			within, outerLevel = promiseName.MatchString(section), level
+		}
+		for line := range strings.SplitSeq(section, "\n") {
+			if (within || wholePage) && strings.HasPrefix(line, "- ") && !promiseName.MatchString(line) {
+				bullets = append(bullets, line)
+			}
+		}
+	}
+	return bullets
+}
+
+func TestUnnamedPromises(t *testing.T) {
+	const page = "# Title\n- a\n## Promises\n- b\n- c <!-- promise: c -->\n### More\n- d\n## Advice\n- e\n"
+	assert.Equal(t, []string{"- b", "- d"}, unnamedPromises(page, false))
+	assert.Equal(t, []string{"- a", "- b", "- d", "- e"}, unnamedPromises(page, true))
 }

@@ -22,7 +22,7 @@ func TestDocsNameTests(t *testing.T) {
 	check := func(path string, named *regexp.Regexp) {
 		for _, m := range named.FindAllStringSubmatch(read(t, path), -1) {
 			if !tests[m[1]] {
-				t.Errorf("%s names %s, and there is no such test", strings.TrimPrefix(path, root+"/"), m[1])
+				t.Errorf("%s names %s, and there is no such test", fromRoot(path), m[1])
 			}
 		}
 	}
@@ -54,12 +54,12 @@ func TestDocsNameFiles(t *testing.T) {
 				}
 			}
 			if text == "" {
-				t.Errorf("%s names %s, and there is no such file", strings.TrimPrefix(page, root+"/"), m[1])
+				t.Errorf("%s names %s, and there is no such file", fromRoot(page), m[1])
 			}
 			for _, name := range strings.FieldsFunc(m[2], func(r rune) bool { return strings.ContainsRune(", `", r) }) {
 				if !regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + name + `\(`).MatchString(text) {
 					t.Errorf("%s names %s in %s, and there is no such function",
-						strings.TrimPrefix(page, root+"/"), name, m[1])
+						fromRoot(page), name, m[1])
 				}
 			}
 		}

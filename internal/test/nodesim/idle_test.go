@@ -22,9 +22,9 @@ type idleCluster struct{ *rivals }
 
 // Each seed does all checks, in another order and at other moments between two pulses.
 //
-// Promise: The journals of an idle cluster save the nodes' pulses within a second.
+// Promise: idle-journals-save-pulses
 //
-// Promise: An idle node notices within 10 s that its journal cannot sync.
+// Promise: idle-node-notices-failed-sync
 func TestRandomIdleness(t *testing.T) {
 	if testing.Short() {
 		runIdle(t, 0)

@@ -118,8 +118,7 @@ func (r *rivals) expectBound(next func() (up, down time.Duration)) {
 	r.expectLiving()
 }
 
-// Promise: Under any pattern of lapses, a session that is not renewed ends within two leases and
-// the grace period, in time with quorum.
+// Promise: bounded-expiry-under-lapses
 func TestRandomLapses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it tries fresh seeds")

@@ -5,10 +5,9 @@ import "testing"
 // More renewals than a history holds cost no node its past, and no node copies the tree for them:
 // neither one that has missed them, nor the members of a recovered cluster.
 //
-// Promise: Renewals take no room in the history or in a journal.
+// Promise: renewals-take-no-room
 //
-// Promise: A node that starts from its journal takes all sessions from the cluster, so all nodes
-// have the same tree.
+// Promise: restart-copies-sessions
 func TestRenewalsLeaveThePast(t *testing.T) {
 	log := passed(t, on(layout{members: 3, shortHistory: true}, holdSessions.on(""), mark.on(""),
 		kill.on("c"), renewOften.on(""), start.on("c"), expectWhole.on(""), expectEqualTrees.on(""),

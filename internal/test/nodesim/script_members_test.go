@@ -64,14 +64,13 @@ var memberScripts = map[string]scenario{
 		deleteJournals.on(""), expectJournals.on("abc")),
 }
 
-// Promise: The journal of a stopped or unreachable member keeps counting, so the quorum never
-// shrinks by itself.
+// Promise: quorum-never-shrinks
 //
-// Promise: A graceful shutdown does not pause writes, as long as the other members are a quorum.
+// Promise: shutdown-without-pause
 //
-// Promise: A deleted slot stays deleted, also after an outage.
+// Promise: deleted-slot-stays-deleted
 //
-// Promise: A member that shuts down waits until the journals have all acknowledged writes.
+// Promise: shutdown-waits-for-journals
 func TestMemberScripts(t *testing.T) {
 	for name, s := range memberScripts {
 		t.Run(name, func(t *testing.T) {

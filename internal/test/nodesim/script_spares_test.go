@@ -72,7 +72,7 @@ var spareScripts = map[string]scenario{
 		then(stopped("abcde")...).then(start.on("ab"), expectJournals.on("abc")).within(6 * time.Second),
 }
 
-// Promise: If the stop of a member would cost quorum, a ready spare takes a slot first.
+// Promise: spare-replaces-stopping-member
 func TestSpareScripts(t *testing.T) {
 	for name, s := range spareScripts {
 		t.Run(name, func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestSpareScripts(t *testing.T) {
 	}
 }
 
-// Promise: A spare replaces a dead member after -timeout, even if the other two often lose each
+// A spare replaces a dead member after -timeout, even if the other two often lose each
 // other for a moment, as on a lossy link.
 func TestSpareTakesSlotDespiteLapses(t *testing.T) {
 	s := on(withSpares(3, 1), emptyDisk.on("a"))
@@ -97,7 +97,7 @@ func TestSpareTakesSlotDespiteLapses(t *testing.T) {
 	}
 }
 
-// Promise: A node with a new disk takes the slot of the member at its address, without a wait for
+// A node with a new disk takes the slot of the member at its address, without a wait for
 // -timeout. That includes a first node, which has no -peers.
 func TestFirstNodeReturnsWithNewDisk(t *testing.T) {
 	s := on(layout{members: 3, founderAlone: true, ledger: true}, emptyDisk.on("a"), allowSplit.on("a"),

@@ -297,15 +297,13 @@ var scripts = []script{
 	},
 }
 
-// Promise: A durable write survives a crash of all nodes, as long as a quorum of the journals is
-// left.
+// Promise: durable-writes-survive
 //
-// Promise: Acquiring and releasing a lock are durable.
+// Promise: durable-locks
 //
-// Promise: A change has the same timestamp in all nodes, journals and backups.
+// Promise: same-timestamps
 //
-// Promise: It is the median of the members' clocks, so one wrong clock among three or more has no
-// effect.
+// Promise: median-timestamps
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
 		t.Run(s.name, func(t *testing.T) {

@@ -41,7 +41,7 @@ var slowRecoveries = []script{
 	},
 }
 
-// Promise: After a power cut or the restart of members, a connected quorum with intact journals serves again within 2 minutes.
+// Promise: connected-quorum-recovers
 func TestRecoveryOnSlowNetwork(t *testing.T) {
 	for _, s := range slowRecoveries {
 		t.Run(s.name, func(t *testing.T) {

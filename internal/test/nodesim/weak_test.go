@@ -266,7 +266,7 @@ func (r *weakRun) checkCopies() error {
 	return nil
 }
 
-// Promise: That member keeps its vote and its journal, and is not evicted. It catches up by itself when the load allows.
+// Promise: slow-member-keeps-its-vote
 func TestRandomWeakMembers(t *testing.T) {
 	testenv.SkipIfShort(t)
 	if !modeltest.HasTimeFor(time.Minute) {

@@ -79,7 +79,7 @@ func TestWhichRecoveriesAreLossless(t *testing.T) {
 	}
 }
 
-// Promise: After any other recovery, each TTL starts over, since a lost write may have renewed it.
+// Promise: ttl-restarts-after-loss
 func TestOnlyLosslessRecoveryKeepsTheServedTime(t *testing.T) {
 	for _, c := range []struct {
 		mode               string

@@ -95,7 +95,7 @@ func TestNoHistory(t *testing.T) {
 // Whatever the changes, a session lives for the longest lease since its last renewal. It lives
 // longer only after many changes, or after a change by an older node.
 //
-// Promise: A session has the longest lease that was in force since its last renewal.
+// Promise: longest-lease-counts
 func TestHistoryRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	values := []string{"", "1s", "2s", "5s", "7s", "10s", "1m", "1h", "not a lease"}
@@ -149,8 +149,7 @@ func TestManyChanges(t *testing.T) {
 // a session has the longest lease that its client can have read since the renewal that the tree
 // has, whatever changes began and were given up.
 //
-// Promise: A longer lease begins when it is on disk, so no client counts on one that an outage
-// undoes.
+// Promise: longer-lease-is-durable
 func TestHistoryThroughOutages(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	values := []string{"", "1s", "2s", "5s", "7s", "10s", "1m", "1h"}

@@ -56,8 +56,7 @@ func silentAt(addr string) Reply {
 	return Reply{Addr: addr, Seed: true, Problem: errors.New("refused")}
 }
 
-// Promise: Even after a disk was restored, emptied or rolled back, no node gives up data that it
-// knows to be durable, unless an operator says so.
+// Promise: durable-data-is-kept
 func TestFollowing(t *testing.T) {
 	k, old := firstAt(100, "ABC"), firstAt(99, "ABC")
 	l := recovered(k, "L", 1000, "ABC")
@@ -172,7 +171,7 @@ func TestClaims(t *testing.T) {
 	assert.Equal(t, "waits", outcome(freeAt("X", lone.State)))
 }
 
-// Promise: Journals that are restored from the same files, with the same `-peers`, begin one cluster.
+// Promise: restore-begins-one-cluster
 func TestRestoreBeginsOneCluster(t *testing.T) {
 	a, b := freeAt("A", restoredTo("A", "x")), freeAt("B", restoredTo("B", "x"))
 	empty := freeAt("C", State{})

@@ -47,7 +47,7 @@ var (
 	simtime  = flag.Duration("simtime", 3*time.Second, "how long to simulate runs of fresh seeds")
 )
 
-// Promise: A recovery causes no split brain, and no older state replaces a newer one.
+// Promise: no-split-brain
 func TestRecoverySimulated(t *testing.T) {
 	testenv.SkipIfRace(t)
 	if *seedFlag != 0 {

@@ -38,7 +38,7 @@ type graceCase struct {
 	ends   time.Duration // when the dead session ends, or up to a second later
 }
 
-// Promise: After such a disruption, a session that is not renewed can stay up to 45 s longer.
+// Promise: grace-period
 func TestGrace(t *testing.T) {
 	const s = time.Second
 	healthy := func(*troubledMember, time.Duration) {}

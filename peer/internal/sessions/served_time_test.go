@@ -42,8 +42,7 @@ func (l *tree) runMember(t *testing.T, node Node, path string, most time.Duratio
 	return time.Since(began)
 }
 
-// Promise: A TTL counts the time in which the cluster served, across restarts and lossless
-// recoveries. It may expire late, but never early, whatever the wall clocks show.
+// Promise: ttl-never-expires-early
 func TestLifetimeCountsAcrossRestarts(t *testing.T) {
 	const lifetime = time.Hour
 	for run, latest := range map[time.Duration]time.Duration{
@@ -111,8 +110,7 @@ func TestMembersCountTimeOnce(t *testing.T) {
 	})
 }
 
-// Promise: After the first outage since its last renewal, a session with its own lease, such as an
-// etcd lease, has that time in full again.
+// Promise: own-lease-restarts-after-outage
 func TestOwnLeaseBeginsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const session = ctl.Sessions + "/s"

@@ -28,6 +28,11 @@ type Answer struct {
 	ErrCode  Response_Err
 	Detail   []byte // of the error
 	Reason   []byte // of the error; older nodes send none: see ReasonInDetail
+
+	Stamp    []byte
+	Recorded bool
+	SpreadMs int32
+	Crowded  bool
 }
 
 // Decode decodes the Response in frame. It accepts the same messages as Response.UnmarshalVT,
@@ -67,6 +72,14 @@ func (a *Answer) Decode(frame []byte) error {
 			a.TimeLeft = int64(r.Varint())
 		case 32:
 			a.Sick = r.Varint() != 0
+		case 33:
+			a.Stamp = r.Bytes()
+		case 34:
+			a.Recorded = r.Varint() != 0
+		case 35:
+			a.SpreadMs = int32(r.Varint())
+		case 36:
+			a.Crowded = r.Varint() != 0
 		case 100:
 			a.Failed, a.ErrCode = true, Response_Err(r.Varint())
 		case 101:

@@ -29,6 +29,10 @@ func fullAnswer() *Response {
 		Lifetime:  proto.Int64(9),
 		TimeLeft:  proto.Int64(10),
 		Sick:      proto.Bool(true),
+		Stamp:     []byte("stamp"),
+		Recorded:  proto.Bool(true),
+		SpreadMs:  proto.Int32(300),
+		Crowded:   proto.Bool(true),
 	}
 }
 
@@ -48,6 +52,10 @@ func flatAnswer(m *Response) Answer {
 		Lifetime: m.GetLifetime(),
 		TimeLeft: m.GetTimeLeft(),
 		Sick:     m.GetSick(),
+		Stamp:    m.Stamp,
+		Recorded: m.GetRecorded(),
+		SpreadMs: m.GetSpreadMs(),
+		Crowded:  m.GetCrowded(),
 	}
 	if m.Previous != nil {
 		a.Previous, _ = proto.Marshal(m.Previous)
@@ -74,6 +82,7 @@ func sameAnswer(a, b Answer) bool {
 		same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes &&
 		same(a.Reason, b.Reason) && a.Tag == b.Tag && a.Lifetime == b.Lifetime && a.TimeLeft == b.TimeLeft &&
 		a.Sick == b.Sick &&
+		string(a.Stamp) == string(b.Stamp) && a.Recorded == b.Recorded && a.SpreadMs == b.SpreadMs && a.Crowded == b.Crowded &&
 		a.Flags == b.Flags && a.Len == b.Len && a.Rev == b.Rev && a.Failed == b.Failed && a.ErrCode == b.ErrCode
 }
 

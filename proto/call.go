@@ -23,6 +23,8 @@ const (
 	HasJournal  = 1 << 20
 	HasPage     = 1 << 21
 	HasFull     = 1 << 22
+	HasID       = 1 << 23
+	HasStamp    = 1 << 24
 	HasPrevious = 1 << 25
 	HasUntil    = 1 << 26
 	HasPlace    = 1 << 27
@@ -59,6 +61,7 @@ type Call struct {
 	Steps    []CallStep // valid until the next Decode
 
 	SameRights bool
+	ID, Stamp  []byte
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -116,6 +119,10 @@ func (c *Call) Decode(frame []byte) error {
 			c.Page = r.Bytes()
 		case 22:
 			c.Full = r.Varint() != 0
+		case 23:
+			c.ID = r.Bytes()
+		case 24:
+			c.Stamp = r.Bytes()
 		case 25:
 			c.Previous = r.Varint() != 0
 		case 26:

@@ -33,6 +33,8 @@ func full() *Request {
 		Time:     proto.Int64(1 << 40),
 
 		SameRights: proto.Bool(true),
+		Id:         []byte("id"),
+		Stamp:      []byte("stamp"),
 		Page: &Page{
 			From:  proto.String("a"),
 			To:    proto.String("b"),
@@ -81,6 +83,8 @@ func flat(m *Request) Call {
 		HasTime:     m.Time != nil,
 
 		HasSameRights: m.SameRights != nil,
+		HasID:         m.Id != nil,
+		HasStamp:      m.Stamp != nil,
 	} {
 		if is {
 			has |= bit
@@ -126,6 +130,8 @@ func flat(m *Request) Call {
 		Time:     m.GetTime(),
 
 		SameRights: m.GetSameRights(),
+		ID:         m.Id,
+		Stamp:      m.Stamp,
 	}
 }
 
@@ -159,7 +165,8 @@ func sameCall(a, b Call) bool {
 	return bytesSame && slices.EqualFunc(a.Steps, b.Steps, sameStep) && a.Has == b.Has && a.Verb == b.Verb &&
 		a.Tag == b.Tag && a.OtherTag == b.OtherTag &&
 		a.Offset == b.Offset && a.Limit == b.Limit && a.Rev == b.Rev && a.Local == b.Local && a.Durable == b.Durable &&
-		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until && a.SameRights == b.SameRights
+		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until && a.SameRights == b.SameRights &&
+		string(a.ID) == string(b.ID) && string(a.Stamp) == string(b.Stamp)
 }
 
 func TestDecodeFull(t *testing.T) {

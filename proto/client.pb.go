@@ -585,6 +585,8 @@ type Request struct {
 	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                          // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
 	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                // of WALK: a part of the files, together with their number
 	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // of GET: answer with the fields from 16 to 26, too. Of STAT: with lifetime and time_left
+	Id            []byte                 `protobuf:"bytes,23,opt,name=id" json:"id,omitempty"`                                    // of a write, with stamp: 16 to 64 random bytes. All attempts with this id together write once
+	Stamp         []byte                 `protobuf:"bytes,24,opt,name=stamp" json:"stamp,omitempty"`                              // with id: a Response.stamp from before the first attempt. Of any request, even empty: answer with stamp and spread_ms
 	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"`                       // of WATCH: events also have the file that the change replaced or deleted
 	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`                             // of WATCH: end after the changes up to this revision
 	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`                             // of WALK, for a queue: only the file with this revision and the one before it; 0: only the first
@@ -728,6 +730,20 @@ func (x *Request) GetFull() bool {
 		return *x.Full
 	}
 	return false
+}
+
+func (x *Request) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Request) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
 }
 
 func (x *Request) GetPrevious() bool {
@@ -968,6 +984,10 @@ type Response struct {
 	Lifetime      *int64                 `protobuf:"varint,30,opt,name=lifetime" json:"lifetime,omitempty"`                 // of a STAT with Request.full and without rev: in milliseconds; missing if the file has none
 	TimeLeft      *int64                 `protobuf:"varint,31,opt,name=time_left,json=timeLeft" json:"time_left,omitempty"` // with lifetime: the file stays at least so many milliseconds
 	Sick          *bool                  `protobuf:"varint,32,opt,name=sick" json:"sick,omitempty"`                         // of any response: a majority of the members calls this node sick, so prefer another one
+	Stamp         []byte                 `protobuf:"bytes,33,opt,name=stamp" json:"stamp,omitempty"`                        // for Request.stamp; missing if the cluster ignores ids
+	Recorded      *bool                  `protobuf:"varint,34,opt,name=recorded" json:"recorded,omitempty"`                 // of a write with an id: this is the result of all its attempts
+	SpreadMs      *int32                 `protobuf:"varint,35,opt,name=spread_ms,json=spreadMs" json:"spread_ms,omitempty"` // the time over which the clients of this node spread their moves to other nodes
+	Crowded       *bool                  `protobuf:"varint,36,opt,name=crowded" json:"crowded,omitempty"`                   // of any response: this node has far more than its share of the clients, so this one should move
 	ErrCode       *Response_Err          `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string                `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
 	Reason        *string                `protobuf:"bytes,102,opt,name=reason" json:"reason,omitempty"` // a stable name for the cause, if err_code has several: see reasons.go. Nodes up to 1.1.0 send none
@@ -1110,6 +1130,34 @@ func (x *Response) GetSick() bool {
 	return false
 }
 
+func (x *Response) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *Response) GetRecorded() bool {
+	if x != nil && x.Recorded != nil {
+		return *x.Recorded
+	}
+	return false
+}
+
+func (x *Response) GetSpreadMs() int32 {
+	if x != nil && x.SpreadMs != nil {
+		return *x.SpreadMs
+	}
+	return 0
+}
+
+func (x *Response) GetCrowded() bool {
+	if x != nil && x.Crowded != nil {
+		return *x.Crowded
+	}
+	return false
+}
+
 func (x *Response) GetErrCode() Response_Err {
 	if x != nil && x.ErrCode != nil {
 		return *x.ErrCode
@@ -1135,7 +1183,7 @@ var File_client_proto protoreflect.FileDescriptor
 
 const file_client_proto_rawDesc = "" +
 	"\n" +
-	"\fclient.proto\x12\x06doozer\"\x8d\x06\n" +
+	"\fclient.proto\x12\x06doozer\"\xb3\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1151,7 +1199,9 @@ const file_client_proto_rawDesc = "" +
 	"\adurable\x18\x13 \x01(\bR\adurable\x12\x18\n" +
 	"\ajournal\x18\x14 \x01(\tR\ajournal\x12 \n" +
 	"\x04page\x18\x15 \x01(\v2\f.doozer.PageR\x04page\x12\x12\n" +
-	"\x04full\x18\x16 \x01(\bR\x04full\x12\x1a\n" +
+	"\x04full\x18\x16 \x01(\bR\x04full\x12\x0e\n" +
+	"\x02id\x18\x17 \x01(\fR\x02id\x12\x14\n" +
+	"\x05stamp\x18\x18 \x01(\fR\x05stamp\x12\x1a\n" +
 	"\bprevious\x18\x19 \x01(\bR\bprevious\x12\x14\n" +
 	"\x05until\x18\x1a \x01(\x03R\x05until\x12\x14\n" +
 	"\x05place\x18\x1b \x01(\x03R\x05place\x12\x12\n" +
@@ -1228,7 +1278,7 @@ const file_client_proto_rawDesc = "" +
 	"\x04LESS\x10\x01\x12\t\n" +
 	"\x05EQUAL\x10\x02\x12\v\n" +
 	"\aGREATER\x10\x04\x12\a\n" +
-	"\x03NOT\x10\b\"\xd8\x05\n" +
+	"\x03NOT\x10\b\"\xc1\x06\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -1244,7 +1294,11 @@ const file_client_proto_rawDesc = "" +
 	"\achanged\x18\x1a \x01(\x03R\achanged\x12\x1a\n" +
 	"\blifetime\x18\x1e \x01(\x03R\blifetime\x12\x1b\n" +
 	"\ttime_left\x18\x1f \x01(\x03R\btimeLeft\x12\x12\n" +
-	"\x04sick\x18  \x01(\bR\x04sick\x12/\n" +
+	"\x04sick\x18  \x01(\bR\x04sick\x12\x14\n" +
+	"\x05stamp\x18! \x01(\fR\x05stamp\x12\x1a\n" +
+	"\brecorded\x18\" \x01(\bR\brecorded\x12\x1b\n" +
+	"\tspread_ms\x18# \x01(\x05R\bspreadMs\x12\x18\n" +
+	"\acrowded\x18$ \x01(\bR\acrowded\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
 	"err_detail\x18e \x01(\tR\terrDetail\x12\x16\n" +

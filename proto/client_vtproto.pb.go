@@ -103,6 +103,24 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xc8
 	}
+	if m.Stamp != nil {
+		i -= len(m.Stamp)
+		copy(dAtA[i:], m.Stamp)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Stamp)))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc2
+	}
+	if m.Id != nil {
+		i -= len(m.Id)
+		copy(dAtA[i:], m.Id)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Id)))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xba
+	}
 	if m.Full != nil {
 		i--
 		if *m.Full {
@@ -432,6 +450,46 @@ func (m *Response) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
+	if m.Crowded != nil {
+		i--
+		if *m.Crowded {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xa0
+	}
+	if m.SpreadMs != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.SpreadMs))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x98
+	}
+	if m.Recorded != nil {
+		i--
+		if *m.Recorded {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x90
+	}
+	if m.Stamp != nil {
+		i -= len(m.Stamp)
+		copy(dAtA[i:], m.Stamp)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Stamp)))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x8a
+	}
 	if m.Sick != nil {
 		i--
 		if *m.Sick {
@@ -603,6 +661,14 @@ func (m *Request) SizeVT() (n int) {
 	if m.Full != nil {
 		n += 3
 	}
+	if m.Id != nil {
+		l = len(m.Id)
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Stamp != nil {
+		l = len(m.Stamp)
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	if m.Previous != nil {
 		n += 3
 	}
@@ -745,6 +811,19 @@ func (m *Response) SizeVT() (n int) {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.TimeLeft))
 	}
 	if m.Sick != nil {
+		n += 3
+	}
+	if m.Stamp != nil {
+		l = len(m.Stamp)
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Recorded != nil {
+		n += 3
+	}
+	if m.SpreadMs != nil {
+		n += 2 + protohelpers.SizeOfVarint(uint64(*m.SpreadMs))
+	}
+	if m.Crowded != nil {
 		n += 3
 	}
 	if m.ErrCode != nil {

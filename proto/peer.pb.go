@@ -897,10 +897,11 @@ func (x *Msg) GetFlag() bool {
 
 // Frame is one frame between two nodes, with all messages that were ready.
 type Frame struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Msgs   []*Msg                 `protobuf:"bytes,1,rep,name=msgs,proto3" json:"msgs,omitempty"`
-	Saved  int64                  `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`   // the journal next to the sender has the tree on disk up to this revision; 0: no news
-	Awaits bool                   `protobuf:"varint,3,opt,name=awaits,proto3" json:"awaits,omitempty"` // clients of the sender wait for such news, so the receiver sends its own at once; from version 8 on
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Msgs    []*Msg                 `protobuf:"bytes,1,rep,name=msgs,proto3" json:"msgs,omitempty"`
+	Saved   int64                  `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`     // the journal next to the sender has the tree on disk up to this revision; 0: no news
+	Awaits  bool                   `protobuf:"varint,3,opt,name=awaits,proto3" json:"awaits,omitempty"`   // clients of the sender wait for such news, so the receiver sends its own at once; from version 8 on
+	Clients int64                  `protobuf:"varint,4,opt,name=clients,proto3" json:"clients,omitempty"` // the number of the sender's clients, plus 1; 0: no news
 	// Nodes compare their clocks, if their hellos have one.
 	Asks          int64 `protobuf:"varint,12,opt,name=asks,proto3" json:"asks,omitempty"`       // the sender asks for the receiver's clocks; the value is its own monotonic time
 	Answers       int64 `protobuf:"varint,13,opt,name=answers,proto3" json:"answers,omitempty"` // the value of asks to which the next two fields are the answer
@@ -961,6 +962,13 @@ func (x *Frame) GetAwaits() bool {
 	return false
 }
 
+func (x *Frame) GetClients() int64 {
+	if x != nil {
+		return x.Clients
+	}
+	return 0
+}
+
 func (x *Frame) GetAsks() int64 {
 	if x != nil {
 		return x.Asks
@@ -1008,6 +1016,7 @@ type SnapshotChunk struct {
 	WhyWhole      string    `protobuf:"bytes,10,opt,name=why_whole,json=whyWhole,proto3" json:"why_whole,omitempty"` // in the first chunk: why the others have all files
 	Changes       []*Change `protobuf:"bytes,11,rep,name=changes,proto3" json:"changes,omitempty"`                   // in order
 	Digest        uint32    `protobuf:"varint,12,opt,name=digest,proto3" json:"digest,omitempty"`                    // with done, after changes: of the whole tree; see peer/internal/snapshot/digest.go
+	Outcomes      []byte    `protobuf:"bytes,13,opt,name=outcomes,proto3" json:"outcomes,omitempty"`                 // before done, from format 4 on: a part of the results of the latest writes; see store/outcomes_copy.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1124,6 +1133,13 @@ func (x *SnapshotChunk) GetDigest() uint32 {
 		return x.Digest
 	}
 	return 0
+}
+
+func (x *SnapshotChunk) GetOutcomes() []byte {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
 }
 
 // Shared says that the chunks have only the files below /ctl. This release neither asks for that nor sends it.
@@ -1692,15 +1708,16 @@ const file_peer_proto_rawDesc = "" +
 	"\x03num\x18\x06 \x01(\x03R\x03num\x12\x14\n" +
 	"\x05value\x18\a \x01(\fR\x05value\x12\x10\n" +
 	"\x03ids\x18\b \x03(\tR\x03ids\x12\x12\n" +
-	"\x04flag\x18\t \x01(\bR\x04flag\"\xae\x01\n" +
+	"\x04flag\x18\t \x01(\bR\x04flag\"\xc8\x01\n" +
 	"\x05Frame\x12\x1f\n" +
 	"\x04msgs\x18\x01 \x03(\v2\v.doozer.MsgR\x04msgs\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\x03R\x05saved\x12\x16\n" +
-	"\x06awaits\x18\x03 \x01(\bR\x06awaits\x12\x12\n" +
+	"\x06awaits\x18\x03 \x01(\bR\x06awaits\x12\x18\n" +
+	"\aclients\x18\x04 \x01(\x03R\aclients\x12\x12\n" +
 	"\x04asks\x18\f \x01(\x03R\x04asks\x12\x18\n" +
 	"\aanswers\x18\r \x01(\x03R\aanswers\x12\x14\n" +
 	"\x05clock\x18\x0e \x01(\x03R\x05clock\x12\x12\n" +
-	"\x04time\x18\x0f \x01(\x03R\x04time\"\x93\x03\n" +
+	"\x04time\x18\x0f \x01(\x03R\x04time\"\xaf\x03\n" +
 	"\rSnapshotChunk\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12,\n" +
 	"\aconfigs\x18\x02 \x03(\v2\x12.doozer.MembershipR\aconfigs\x12\"\n" +
@@ -1714,7 +1731,8 @@ const file_peer_proto_rawDesc = "" +
 	"\twhy_whole\x18\n" +
 	" \x01(\tR\bwhyWhole\x12(\n" +
 	"\achanges\x18\v \x03(\v2\x0e.doozer.ChangeR\achanges\x12\x16\n" +
-	"\x06digest\x18\f \x01(\rR\x06digest\"4\n" +
+	"\x06digest\x18\f \x01(\rR\x06digest\x12\x1a\n" +
+	"\boutcomes\x18\r \x01(\fR\boutcomes\"4\n" +
 	"\x06Shared\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\")\n" +

@@ -862,6 +862,11 @@ func (m *Frame) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x60
 	}
+	if m.Clients != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Clients))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.Awaits {
 		i--
 		if m.Awaits {
@@ -921,6 +926,13 @@ func (m *SnapshotChunk) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Outcomes) > 0 {
+		i -= len(m.Outcomes)
+		copy(dAtA[i:], m.Outcomes)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Outcomes)))
+		i--
+		dAtA[i] = 0x6a
 	}
 	if m.Digest != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Digest))
@@ -1805,6 +1817,9 @@ func (m *Frame) SizeVT() (n int) {
 	if m.Awaits {
 		n += 2
 	}
+	if m.Clients != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Clients))
+	}
 	if m.Asks != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Asks))
 	}
@@ -1875,6 +1890,10 @@ func (m *SnapshotChunk) SizeVT() (n int) {
 	}
 	if m.Digest != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Digest))
+	}
+	l = len(m.Outcomes)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n

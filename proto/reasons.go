@@ -17,6 +17,7 @@ const (
 	ReasonNoJournals     Reason = "NO_JOURNALS"       // a durable write needs journals
 	ReasonValueTooLarge  Reason = "VALUE_TOO_LARGE"   // above LargestValue, or the node's own limit
 	ReasonOldNodes       Reason = "OLD_NODES"         // the write needs a newer format of mutations
+	ReasonStaleStamp     Reason = "STALE_STAMP"       // this attempt wrote nothing; of earlier ones that is unknown
 	ReasonRecovered      Reason = "RECOVERED"         // the watch cannot cross a recovery
 	ReasonRightsChanged  Reason = "RIGHTS_CHANGED"    // the user of the watch may read other files now
 )

@@ -60,6 +60,7 @@ func (v *rollVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 		return err
 	}
 	v.Path, v.Text, v.Peers = args[0], c.Text(), c.Peers
+	v.InRotation = c.NextStep() != setup.Begin
 	v.Shell, v.Out = runOverSSH, stdout
 	v.Confirm = func(ctx context.Context, risk string) error { return v.confirm(ctx, stdout, risk) }
 	return roll.Run(ctx, v.Config)

@@ -35,14 +35,22 @@ const (
 	obstacleReleases    = "releases"
 )
 
-// IsFault reports whether an obstacle is a finding, other than those that rolling restarts cause:
-// some nodes have a change and others do not, and a third attempt restarts the first node again.
+// IsFault reports whether an obstacle is a finding.
 func (o Obstacle) IsFault() bool {
 	return !slices.Contains([]string{
 		ObstacleUnknownNode, ObstacleLate, ObstacleNeeded, obstacleChanging, obstacleUnsynced, obstacleSettings,
-		obstacleReleases, causeRotation.Name, causeTiming.Name, causeRestarts.Name,
+		obstacleReleases,
 	}, o.Cause)
 }
+
+// IsRotation reports whether an obstacle is an unfinished rotation.
+func (o Obstacle) IsRotation() bool { return o.Cause == causeRotation.Name }
+
+// IsTiming reports whether an obstacle is that the members' timing differs.
+func (o Obstacle) IsTiming() bool { return o.Cause == causeTiming.Name }
+
+// IsRestarts reports whether an obstacle is a member that keeps restarting.
+func (o Obstacle) IsRestarts() bool { return o.Cause == causeRestarts.Name }
 
 // FitsDeadMember reports whether a dead member causes such an obstacle, sooner or later.
 func (o Obstacle) FitsDeadMember() bool {

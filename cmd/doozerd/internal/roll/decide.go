@@ -37,6 +37,11 @@ type situation struct {
 
 	known   []health.Obstacle // the faults at the start, or after the latest restart
 	resumed bool              // since then, the roll has passed a node that already ran with the file
+
+	// A roll itself causes some findings: see isExpected.
+	rotating bool // the file is in a rotation, or the cluster was at the start
+	uniform  bool // all members have had their turn, and their timing agreed at the start
+	crashed  bool // systemd has had to restart a member; only looked up if the answer names restarts
 }
 
 // action is what a roll does next.
@@ -105,7 +110,7 @@ func (s situation) decideRestart() decision {
 }
 
 func (s situation) decideAfterRestart() decision {
-	changed := filter(s.faults(s.answer), func(o health.Obstacle) bool { return !slices.Contains(s.known, o) })
+	changed := filter(s.faults(), func(o health.Obstacle) bool { return !slices.Contains(s.known, o) })
 	fresh := filter(changed, func(o health.Obstacle) bool {
 		return !slices.ContainsFunc(s.known, func(known health.Obstacle) bool { return known.Cause == o.Cause })
 	})
@@ -124,11 +129,23 @@ func (s situation) decideAfterRestart() decision {
 
 // faults returns the obstacles of "doozer status -wait" that neither a roll nor a machine that is
 // left out explains.
-func (p plan) faults(answer health.Clearance) []health.Obstacle {
-	lacksBackup := slices.ContainsFunc(p.machines, func(m machine) bool { return m.leftOut && m.role == backup })
-	return filter(answer.Obstacles, func(o health.Obstacle) bool {
-		return o.IsFault() && !(o.FitsDeadMember() && p.deadMembers() != nil) && !(o.FitsDeadBackup() && lacksBackup)
-	})
+func (s situation) faults() []health.Obstacle {
+	return filter(s.answer.Obstacles, func(o health.Obstacle) bool { return o.IsFault() && !s.isExpected(o) })
+}
+
+// isExpected reports whether a faultless roll has such a finding at this point.
+func (s situation) isExpected(o health.Obstacle) bool {
+	switch {
+	case o.IsRotation():
+		return s.rotating
+	case o.IsTiming():
+		return !s.uniform
+	case o.IsRestarts(): // a halt, the way back and a new attempt restart the first node three times
+		return !s.crashed
+	case o.FitsDeadBackup():
+		return slices.ContainsFunc(s.machines, func(m machine) bool { return m.leftOut && m.role == backup })
+	}
+	return o.FitsDeadMember() && s.deadMembers() != nil
 }
 
 func filter(all []health.Obstacle, keeps func(health.Obstacle) bool) []health.Obstacle {

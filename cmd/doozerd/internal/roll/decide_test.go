@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 		"repeated next to a fault": {beforeRestart, 3, machine{}, true, "full", "", ask, ask},
 
 		"well":                     {afterRestart, 3, machine{}, false, "", "", proceed, proceed},
-		"halfway":                  {afterRestart, 3, machine{}, false, "", "releases settings rotation timing", proceed, proceed},
+		"halfway":                  {afterRestart, 3, machine{}, false, "", "releases settings timing", proceed, proceed},
 		"a third attempt":          {afterRestart, 3, machine{}, false, "", "restarts", proceed, proceed},
 		"a new finding":            {afterRestart, 3, machine{}, false, "", "releases full", retry, halt},
 		"a cause of a new release": {afterRestart, 3, machine{}, false, "", "unheard-of", retry, halt},

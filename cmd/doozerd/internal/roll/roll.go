@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -23,6 +24,7 @@ type Config struct {
 	Path, Text string   // of the cluster file
 	Peers      []string // its addresses
 	MaxBytes   int64    // its max-bytes; 0: none
+	InRotation bool     // it has old secrets or two CAs
 
 	Backups []string // their hosts; nil: the names under which they report
 	Without []string // the hosts to leave out
@@ -55,10 +57,13 @@ func Run(ctx context.Context, cfg Config) error {
 		return fmt.Errorf("%w\nNothing was changed", orInterrupted(ctx, err))
 	}
 
+	timingAgreed := !slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsTiming)
+	skipsMember := slices.ContainsFunc(r.machines, func(m machine) bool { return m.leftOut && m.role == member })
 	for i, m := range r.machines {
 		if m.leftOut {
 			continue
 		}
+		r.uniform = timingAgreed && !skipsMember && i == len(r.machines)-1
 		r.out.printf("[%d/%d] %s", i+1, len(r.machines), m.host)
 		switch err := r.visit(ctx, m); {
 		case err != nil && ctx.Err() != nil:
@@ -114,11 +119,11 @@ func (r *roller) prepare(ctx context.Context) error {
 		return err
 	}
 
-	answer, err := r.askClearance(ctx, lookLimit, "-wait")
-	if err != nil {
+	if err := r.look(ctx, lookLimit, "-wait"); err != nil {
 		return err
 	}
-	r.known = r.faults(answer)
+	r.rotating = r.InRotation || slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRotation)
+	r.known = r.faults()
 	r.printFaults()
 	if why := lowersLimit(r.MaxBytes, nodes); why != "" {
 		return r.Confirm(ctx, why+".")
@@ -127,8 +132,10 @@ func (r *roller) prepare(ctx context.Context) error {
 }
 
 func (r *roller) printFaults() {
-	for _, o := range r.known {
-		r.out.printf("Status says: %s.", o.Why)
+	for _, o := range r.answer.Obstacles {
+		if o.IsTiming() || slices.Contains(r.known, o) {
+			r.out.printf("Status says: %s.", o.Why)
+		}
 	}
 }
 
@@ -168,6 +175,8 @@ func (r *roller) visit(ctx context.Context, m machine) error {
 
 	r.via = m.host // its client file now fits the cluster file
 	switch {
+	case due == "" && r.uniform && slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsTiming):
+		// No later restart will end that finding.
 	case due == "" && !m.silent: // join may have started a silent one
 		r.resumed = true
 		return nil
@@ -235,7 +244,7 @@ func (r *roller) await(ctx context.Context, p phase) (err error) {
 
 	noted := ""
 	for begun, limit := time.Now(), lookLimit; ; limit = min(2*limit, maxLookLimit) {
-		if r.answer, err = r.askClearance(ctx, limit, args...); err != nil {
+		if err = r.look(ctx, limit, args...); err != nil {
 			return err
 		}
 		r.waited = time.Since(begun)
@@ -255,15 +264,33 @@ func (r *roller) await(ctx context.Context, p phase) (err error) {
 			}
 		}
 		if p == afterRestart {
-			r.known = r.faults(r.answer)
+			r.known = r.faults()
 		}
 		return err
 	}
 }
 
+// look sets the answer of "doozer status" with some flags, and whether a member has crashed.
+func (r *roller) look(ctx context.Context, limit time.Duration, args ...string) (err error) {
+	r.answer, err = r.askClearance(ctx, limit, args...)
+	r.crashed = slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRestarts) &&
+		slices.ContainsFunc(r.machines, func(m machine) bool { return r.hasCrashed(ctx, m) })
+	return err
+}
+
+// hasCrashed reports whether systemd has restarted a member since an operator or a roll did, or cannot
+// tell. A node that was broken at the start can keep its count through its repair.
+func (r *roller) hasCrashed(ctx context.Context, m machine) bool {
+	if m.role != member || m.leftOut || m.broken {
+		return false
+	}
+	said, err := r.query(ctx, m.host, "systemctl", "show", "--property=NRestarts", m.unit())
+	return err != nil || !slices.Contains(strings.Fields(said), "NRestarts=0")
+}
+
 // lookAgain checks that the cluster has not become worse while a question was open.
 func (r *roller) lookAgain(ctx context.Context, accepted decision, args []string) (err error) {
-	if r.answer, err = r.askClearance(ctx, 2*lookLimit, args...); err != nil {
+	if err = r.look(ctx, 2*lookLimit, args...); err != nil {
 		return err
 	}
 	if d := decide(r.situation); d != accepted && d.action != proceed {

@@ -31,6 +31,8 @@ type site struct {
 	stopped         string            // a host
 	restarts        string            // their hosts
 	silent          bool              // -may-stop refuses
+	finding         func() string     // of -wait; nil: only that of the file "bad"
+	crashes         int               // of each node
 }
 
 func newSite() *site {
@@ -69,6 +71,8 @@ func (s *site) run(ctx context.Context, c Command) error {
 		return out.Encode(s.verdict(slices.Contains(c.Args, "-wait")))
 	case strings.HasSuffix(line, "ActiveState "+unit):
 		fmt.Fprintln(c.Stdout, map[bool]string{false: "active", true: "inactive"}[c.Host == s.stopped])
+	case strings.HasSuffix(line, "NRestarts "+unit):
+		fmt.Fprintf(c.Stdout, "NRestarts=%d\n", s.crashes)
 	case strings.HasPrefix(line, "doozerd join -due") && slices.Contains(c.Args, "-backup") == (c.Host == "z"):
 		text, err := io.ReadAll(c.Stdin)
 		if s.onDisk[c.Host] = string(text); string(text) != s.running[c.Host] {
@@ -89,6 +93,8 @@ func (s *site) verdict(whole bool) health.Clearance {
 		said = "silent"
 	} else if whole && slices.Contains([]string{s.running["a"], s.running["b"], s.running["c"]}, "bad") {
 		said = "full"
+	} else if whole && s.finding != nil {
+		said = s.finding()
 	}
 	return health.Clearance{OK: said == "", State: health.Well, Obstacles: obstacles(said)}
 }
@@ -148,6 +154,42 @@ func TestBadChangeReachesOneNode(t *testing.T) {
 		assert.Equal(t, nil, Run(t.Context(), s.config("")))
 		assert.Equal(t, "zaza", s.restarts)
 	})
+}
+
+func TestFindingsThatRollsCause(t *testing.T) {
+	for name, c := range map[string]struct {
+		cause      string
+		from, to   int // the numbers of restarts with which status reports it; the first is the backup's
+		crashes    int
+		inRotation bool
+		haltsAt    string
+	}{
+		"a third attempt":        {cause: "restarts", from: 2, to: 3},
+		"a crash loop":           {cause: "restarts", from: 2, to: 3, crashes: 3, haltsAt: "a"},
+		"an old crash loop":      {cause: "restarts", to: 3, crashes: 3},
+		"a rotation begins":      {cause: "rotation", from: 2, to: 4, inRotation: true},
+		"a rotation ends":        {cause: "rotation", to: 3},
+		"old secrets return":     {cause: "rotation", from: 3, to: 4, haltsAt: "b"},
+		"the timing changes":     {cause: "timing", from: 2, to: 3},
+		"the timing stays apart": {cause: "timing", from: 2, to: 4, haltsAt: "c"},
+		"the timing was apart":   {cause: "timing", to: 4},
+	} {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			s.crashes, s.finding = c.crashes, func() string {
+				if n := len(s.restarts); n < c.from || n > c.to {
+					return ""
+				}
+				return c.cause
+			}
+			cfg := s.config("new")
+			cfg.InRotation = c.inRotation
+			if err := Run(t.Context(), cfg); c.haltsAt == "" {
+				assert.Equal(t, nil, err, name)
+			} else {
+				require.Contains(t, fmt.Sprint(err), "new since the restart of "+c.haltsAt+": "+c.cause)
+			}
+		})
+	}
 }
 
 func TestSecondRollWaits(t *testing.T) {

@@ -36,7 +36,8 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 			"(default: "+backupDataDir+", if it exists)")
 	fs.BoolVar(&opt.peer.Drill, "drill", false,
 		"for a node on a copied disk, and for commands to it: talk only to nodes that have this flag too, so that "+
-			"the real cluster is not affected. Give the node an address that no real client or backup uses")
+			"the real cluster is not affected. To keep real clients away, the node ignores -http, -dns and -etcd, and "+
+			"needs a port that is neither the default nor in -peers")
 	fs.StringVar(&opt.reverse, "reverse", "",
 		"with -supersede, on a node that is superseded itself: the `id` of the cluster that has superseded it, and is to stop")
 	fs.StringVar(&opt.follow, "follow", "",
@@ -53,10 +54,6 @@ func (opt *options) validateDecision() error {
 	switch decides := opt.mode.decides(); {
 	case opt.supersede && opt.mode != modeForceQuorum:
 		return errors.New("-supersede needs -force-quorum")
-	case opt.supersede && opt.peer.Drill:
-		return errors.New("a drill supersedes no cluster: leave out -supersede")
-	case opt.peer.Drill && opt.names != "":
-		return errors.New(`-drill must not register with the real cluster's name service: give -b ""`)
 	case opt.backup != "" && opt.mode != modeForceQuorum:
 		return errors.New("-backup needs -force-quorum")
 	case opt.reverse != "" && !opt.supersede:

@@ -276,7 +276,8 @@ func (opt *options) validate() error {
 
 	dns := opt.dns.Config
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
-	return cmp.Or(opt.validateTLS(), opt.validateDecision(), opt.placePage(), opt.placeEtcd(), dns.Check(), cfg.Check())
+	return cmp.Or(opt.validateTLS(), opt.validateDecision(), opt.isolateDrill(), opt.placePage(), opt.placeEtcd(),
+		dns.Check(), cfg.Check())
 }
 
 // placePage sets the page's address from -http, or else from the host of -listen.

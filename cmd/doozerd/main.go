@@ -60,6 +60,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	opt.resolver = lookup.Of(ctx)
+	return runMode(ctx, args, opt, stdout, stderr)
+}
+
+// runMode does what the options ask for, and returns the exit status. They are parsed from args.
+func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io.Writer) int {
 	switch opt.mode {
 	case modeManual:
 		fmt.Fprint(stdout, opt.manual)
@@ -88,7 +93,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 		return 0
 	}
+	return runWithLog(ctx, args, opt, stdout, stderr)
+}
 
+// runWithLog is runMode for the modes that log: a node, and the check of its start.
+func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr io.Writer) int {
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
 	log := redact.NewLog(stderr, opt.logFormat, level)
@@ -101,7 +110,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	if opt.peer.Drill {
-		log.Warn("this is a drill: the node talks only to nodes with -drill")
+		log.Warn("this is a drill: the node talks only to nodes with -drill, and ignores -http, -dns and -etcd")
 	}
 	if opt.file != "" {
 		opt.peer.Settings = newStoredSettings(args, opt, level).status

@@ -156,7 +156,8 @@ func TestRaiseProtectsSessions(t *testing.T) {
 	const secret = "the secret of all nodes"
 	h := startHostsWithSecret(t, 3, secret)
 	h.cutPower(0)
-	h.start(0, "-drill") // it cannot reach the others, as in a partition
+	drill := freeAddr(t)
+	h.start(0, "-drill", "-listen", drill, "-advertise", drill) // it cannot reach the others, as in a partition
 	h.procs[0].logged(t, "-drill=true")
 	h.expectRun(t, 1, "runs a drill: add -drill", h.doozerdAt(0, "-force-quorum", "-supersede", "-yes")...)
 	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-drill", "-force-quorum", "-yes")...)

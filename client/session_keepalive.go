@@ -151,7 +151,16 @@ func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, 
 // checks the revision.
 func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Duration, rev int64, err error) {
 	r := ask(ctx, localGet(ctl.Lease))
-	return cmp.Or(s.own, proto.Lease(r.value)), r.rev, r.err
+	lease = proto.Lease(r.value)
+	if r.err != nil || s.own == 0 || lease < ctl.OutageLease {
+		return cmp.Or(s.own, lease), r.rev, r.err
+	}
+
+	planned := ask(ctx, localGet(ctl.Planned))
+	if errors.Is(planned.err, ErrPermission) { // a node of 1.4.0 or older
+		return s.own, r.rev, nil
+	}
+	return ctl.OwnLease(s.own, r.rev, planned.rev), r.rev, planned.err
 }
 
 // watchSessionFile ends the session when its file is deleted.

@@ -412,3 +412,21 @@ func TestRenewalNeverShortensTheAssumedLease(t *testing.T) {
 		assert.T(t, got.status == c.status && strings.Contains(got.body, c.says) && c.renews == (after > before), c, got)
 	}
 }
+
+func TestOwnLeaseIsLongerInPlannedOutage(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	name := beginTestSession(t, url)
+	w.set(ctl.SessionLease(name), "for 10s")
+	expect := func(assumed, want string) {
+		t.Helper()
+		got := call(t, "PUT", url+"/v1/sessions/"+name, "", leaseHeader, assumed)
+		assert.T(t, strings.Contains(got.body, want), got)
+	}
+
+	w.apply(store.EncodeTxn([]store.Step{
+		{Kind: store.Set, Path: ctl.Planned}, {Kind: store.Set, Path: ctl.Lease, Value: []byte("5m")},
+	}))
+	expect("10000", `"lease_ms":300000}`)
+	w.set(ctl.Lease, "5m")
+	expect("300000", `"lease_ms":10000,"not_renewed":true}`)
+}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // The limits of a lease in seconds. A shorter one gets minTTL, as in etcd. A longer one is refused,
@@ -122,6 +123,24 @@ func (v *view) granted(id int64) (time.Duration, error) {
 	return lifetime, err
 }
 
+// renewable is granted, or longer during a planned outage. etcd's clients count on the TTL in the
+// answer to each renewal.
+func (v *view) renewable(id int64) (time.Duration, error) {
+	own, err := v.granted(id)
+	if err != nil || own == 0 || own >= ctl.OutageLease {
+		return own, err
+	}
+	lease, err := v.file(ctl.Lease)
+	if err != nil || proto.Lease(lease.Value) < ctl.OutageLease {
+		return own, err
+	}
+	planned, err := v.file(ctl.Planned)
+	if errors.Is(err, client.ErrPermission) { // a node of 1.4.0 or older
+		return own, nil
+	}
+	return ctl.OwnLease(own, lease.Rev, planned.Rev), err
+}
+
 func (s *leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	return renewEach(stream, s.renew)
 }
@@ -168,7 +187,7 @@ func (s *keyStore) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveRespo
 		return nil, err
 	}
 
-	lifetime, err := v.granted(id)
+	lifetime, err := v.renewable(id)
 	if err != nil {
 		return nil, err
 	}

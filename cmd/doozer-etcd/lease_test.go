@@ -10,6 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/internal/longlease"
 )
 
 // renewalStream is the stream of a client that renews leases.
@@ -217,4 +219,25 @@ func TestImportOfLongLease(t *testing.T) {
 	assert.Equal(t, nil, err, out)
 	left, err := dialClient(t, startServer(t, node)).TimeToLive(ctx, lease.ID)
 	assert.T(t, err == nil && left.GrantedTTL == lease.TTL, left, err)
+}
+
+func TestRenewalIsLongerInPlannedOutage(t *testing.T) {
+	ctx := patientContext(t)
+	addr, s := startServerWith(t, startNode(t), &options{dir: "/etcd"})
+	c := dialClient(t, addr)
+	lease, err := c.Grant(ctx, 100)
+	assert.Equal(t, nil, err)
+	expectTTL := func(want int64) {
+		t.Helper()
+		renewed, err := c.KeepAliveOnce(ctx, lease.ID)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, renewed.TTL)
+	}
+
+	_, err = longlease.Begin(ctx, s.keys.client)
+	assert.Equal(t, nil, err)
+	expectTTL(300)
+	_, err = longlease.End(ctx, s.keys.client)
+	assert.Equal(t, nil, err)
+	expectTTL(100)
 }

@@ -21,25 +21,22 @@ const leaseTimeout = 30 * time.Second
 
 // describeSessions returns the part of the plan about sessions.
 func (opt *options) describeSessions(ctx context.Context) string {
-	var first []longlease.Session
-	var count int
+	var covers bool
 	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
-		first, count, err = longlease.Unprotected(ctx, c)
+		covers, err = longlease.CoversOwnLeases(ctx, c)
 		return err
 	})
 
-	text := fmt.Sprintf("Meanwhile the session lease is at least %v, so that clients keep their locks.\n", longlease.Lease)
+	text := fmt.Sprintf("Meanwhile the session lease is at least %v, so that clients keep their locks.\n"+
+		"A holder that dies can keep its lock for that long after the command.\n", longlease.Lease)
 	switch {
 	case err != nil:
-		text += fmt.Sprintf("That does not protect sessions with a lease of their own, which cannot be listed: %v\n", err)
-	case count > 0:
-		text += "These sessions have a lease of their own, and can lose their locks if the wait is about half of it:\n"
-	}
-	for _, s := range first {
-		text += fmt.Sprintf("  %s %v %.200q\n", s.Name, s.Lease, s.Label)
-	}
-	if more := count - len(first); more > 0 {
-		text += fmt.Sprintf("  and %d more\n", more)
+		text += fmt.Sprintf("Warning: that may fail: %v\n", err)
+	case covers:
+		text += "That includes sessions with a lease of their own, unless their Go library or doozer-etcd is of 1.4.0 or older.\n"
+	default:
+		text += "Warning: sessions with a lease of their own can lose their locks, " +
+			"because a node is missing, or is of 1.4.0 or older.\n"
 	}
 	return text + "If this command is killed, repeat it: it then puts the lease back.\n"
 }

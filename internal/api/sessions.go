@@ -24,7 +24,9 @@ func Lease(v store.View) time.Duration {
 func LeaseOf(v store.View, session string) time.Duration {
 	text, _ := v.Get(ctl.SessionLease(session))
 	if own, ok := ctl.ParseLifetime(string(text)); ok {
-		return own
+		_, leaseRev := v.Stat(ctl.Lease)
+		_, plannedRev := v.Stat(ctl.Planned)
+		return ctl.OwnLease(own, leaseRev, plannedRev)
 	}
 	return Lease(v)
 }

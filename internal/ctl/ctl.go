@@ -134,6 +134,10 @@ const (
 	// UsualLease has the content of Lease while a command has made that longer: see package longlease.
 	UsualLease = Recovery + "/usual-lease"
 
+	// Planned is an empty file that marks a planned outage. While it exists, the members keep each
+	// session with a lease of its own for at least OutageLease: see package longlease.
+	Planned = Recovery + "/planned"
+
 	// Saved is a directory. Saved/<journal> has the SavedReport of a journal.
 	Saved = Recovery + "/saved"
 

@@ -48,3 +48,15 @@ func ParseSession(text string) (s Session) {
 // SessionLease returns the path of the file with the lease of a single session: that session's file
 // has a lifetime. Without it the session has the lease of the cluster.
 func SessionLease(session string) string { return Links + Sessions + "/" + session }
+
+// OutageLease is the shortest lease during a planned outage.
+const OutageLease = 5 * time.Minute
+
+// OwnLease returns the lease that the client of a session with a lease of its own may count on, given
+// the revisions of Lease and Planned. They are equal from the start of a planned outage to its end.
+func OwnLease(own time.Duration, leaseRev, plannedRev int64) time.Duration {
+	if plannedRev > 0 && plannedRev == leaseRev {
+		return max(own, OutageLease)
+	}
+	return own
+}

@@ -1,12 +1,25 @@
 // Package longlease lengthens the cluster's session lease for a planned outage, so that clients keep
 // their locks and sessions. The usual lease waits in ctl.UsualLease. So the outage, or the end of
 // the program that began it, does not lose it, and a later End puts it back.
+//
+// # Sessions with a lease of their own
+//
+// A client gives up its locks by its own clock, so it has to learn of the longer lease, and the
+// members have to keep its session for as long as it may count on that:
+//
+//  1. Begin creates ctl.Planned, and waits until it is on disk. From then on the members keep these
+//     sessions for Lease, also after a power cut.
+//  2. Begin writes that file and ctl.Lease in one transaction. While their revisions are equal, a
+//     renewal counts for Lease: see ctl.OwnLease. Clients notice each write of ctl.Lease.
+//  3. End writes ctl.Lease again, and gives ctl.Planned a TTL of Lease. So the file outlives each
+//     renewal that has counted on it, even if the client never hears of the end.
 package longlease
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
+	"path"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -15,47 +28,103 @@ import (
 )
 
 // Lease is the lease during the outage. A lock survives 0.46 of it.
-const Lease = 5 * time.Minute
+const Lease = ctl.OutageLease
 
-// Begin sets the lease to Lease, unless it is that long already. It returns the time after which
-// each session has been renewed with it.
+// Begin sets the lease to Lease, unless it is that long already. It does the same for the sessions
+// with a lease of their own, if CoversOwnLeases. It returns the time after which each session has
+// been renewed with it.
 func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err error) {
-	lease, usual, err := read(ctx, c)
-	switch {
-	case err != nil:
+	covers, err := CoversOwnLeases(ctx, c)
+	if err != nil {
 		return 0, err
-	case proto.Lease(lease.Value) < Lease:
-		usual.Value = lease.Value
-		_, err = c.Commit(ctx, new(client.Txn).
-			Set(ctl.Lease, lease.Rev, []byte(Lease.String())).
-			Set(ctl.UsualLease, usual.Rev, usual.Value))
-		if err != nil {
-			return 0, fmt.Errorf("lengthen %s: %w", ctl.Lease, err)
+	}
+	txn := new(client.Txn)
+	if covers {
+		txn.SetPersistent(ctl.Planned, client.Clobber, nil)
+		if _, err := c.Durable().Commit(ctx, txn); err != nil && !errors.Is(err, client.ErrNoJournals) {
+			return 0, fmt.Errorf("write %s: %w", ctl.Planned, err)
 		}
-	case usual.Rev == client.Missing:
-		return 0, nil
 	}
 
+	lease, usual, err := read(ctx, c)
+	if err != nil {
+		return 0, err
+	}
+	if proto.Lease(lease.Value) < Lease {
+		usual.Value, lease.Value = lease.Value, []byte(Lease.String())
+		txn.Set(ctl.UsualLease, usual.Rev, usual.Value)
+	} else if usual.Rev == client.Missing {
+		usual.Value = lease.Value
+	}
+	if _, err = c.Commit(ctx, txn.Set(ctl.Lease, lease.Rev, lease.Value)); err != nil {
+		return 0, fmt.Errorf("lengthen %s: %w", ctl.Lease, err)
+	}
+	return renewalTime(ctx, c, proto.Lease(usual.Value))
+}
+
+// CoversOwnLeases reports whether all nodes know ctl.Planned. Releases up to 1.4.0 would end a
+// session while its client counts on Lease. They are those that register no ctl.Timing.
+func CoversOwnLeases(ctx context.Context, c *client.Client) (bool, error) {
+	entries := make(map[string]int)
+	for f, err := range c.Walk(ctx, ctl.NodeFile("*", "*")) {
+		if err != nil {
+			return false, fmt.Errorf("list the nodes: %w", err)
+		}
+		entries[path.Base(f.Path)]++
+	}
+	text, _, err := c.Get(ctx, ctl.Format)
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", ctl.Format, err)
+	}
+	format, _ := ctl.FormatNumbers(string(text)) // 0 has no TTLs
+	return format > 0 && entries[ctl.Timing] == entries[ctl.Addr], nil
+}
+
+// renewalTime returns the time within which clients renew all sessions whose leases are below Lease.
+func renewalTime(ctx context.Context, c *client.Client, usual time.Duration) (longest time.Duration, err error) {
 	if _, rev, err := c.Stat(ctx, ctl.Sessions); err != nil || rev == client.Missing {
 		return 0, err
 	}
-	return proto.Lease(usual.Value), nil
+	if usual < Lease {
+		longest = usual
+	}
+	for f, err := range c.Walk(ctx, ctl.SessionLease("*")) {
+		if err != nil {
+			return 0, fmt.Errorf("list the leases of sessions: %w", err)
+		}
+		if own, ok := ctl.ParseLifetime(string(f.Value)); ok && own < Lease {
+			longest = max(longest, own/2) // they renew after a third
+		}
+	}
+	return longest, nil
 }
 
-// End puts back the lease from before Begin, and reports whether there was one. A lease that an
-// operator has set meanwhile stays.
+// End undoes Begin, and reports whether there was anything to undo. A lease that an operator has set
+// meanwhile stays.
 func End(ctx context.Context, c *client.Client) (ended bool, err error) {
 	lease, usual, err := read(ctx, c)
-	if err != nil || usual.Rev == client.Missing {
+	if err != nil {
 		return false, err
 	}
-	txn := new(client.Txn).Del(ctl.UsualLease, usual.Rev)
+	txn, err := expirePlan(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	if usual.Rev != client.Missing {
+		txn.Del(ctl.UsualLease, usual.Rev)
+		if string(lease.Value) == Lease.String() {
+			lease.Value = usual.Value
+		}
+	}
 	switch {
-	case string(lease.Value) != Lease.String():
-	case len(usual.Value) == 0:
+	case txn.Len() == 0:
+		return false, nil
+	case len(lease.Value) > 0:
+		txn.Set(ctl.Lease, lease.Rev, lease.Value)
+	case lease.Rev != client.Missing:
 		txn.Del(ctl.Lease, lease.Rev)
 	default:
-		txn.Set(ctl.Lease, lease.Rev, usual.Value)
+		txn.Check(ctl.Lease, client.Missing)
 	}
 	if _, err = c.Commit(ctx, txn); err != nil {
 		return false, fmt.Errorf("put back %s: %w", ctl.Lease, err)
@@ -63,38 +132,22 @@ func End(ctx context.Context, c *client.Client) (ended bool, err error) {
 	return true, nil
 }
 
-// Session is a session with a lease of its own.
-type Session struct {
-	Name, Label string
-	Lease       time.Duration // with its lock-delay
-}
-
-// maxListed limits the sessions that Unprotected returns.
-const maxListed = 10
-
-// Unprotected counts the sessions that Begin does not protect, and returns the first of them. Their
-// own leases are shorter than Lease, and only their clients can change them.
-func Unprotected(ctx context.Context, c *client.Client) (first []Session, count int, err error) {
-	prefix := ctl.SessionLease("")
-	for f, err := range c.Walk(ctx, prefix+"*") {
-		if err != nil {
-			return nil, 0, fmt.Errorf("list the leases of sessions: %w", err)
-		}
-		lease, isLease := ctl.ParseLifetime(string(f.Value))
-		if !isLease || lease >= Lease {
-			continue
-		}
-		if count++; count > maxListed {
-			continue
-		}
-		name := strings.TrimPrefix(f.Path, prefix)
-		text, _, err := c.Get(ctx, ctl.Sessions+"/"+name)
-		if err != nil {
-			return nil, 0, fmt.Errorf("read the session %s: %w", name, err)
-		}
-		first = append(first, Session{name, ctl.ParseSession(string(text)).Label, lease})
+// expirePlan returns a transaction that gives ctl.Planned its TTL, if the file exists without one.
+func expirePlan(ctx context.Context, c *client.Client) (*client.Txn, error) {
+	const link = ctl.Links + ctl.Planned
+	_, rev, err := c.Stat(ctx, ctl.Planned)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", ctl.Planned, err)
 	}
-	return first, count, nil
+	_, linkRev, err := c.Stat(ctx, link)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", link, err)
+	}
+	txn := new(client.Txn)
+	if rev != client.Missing && linkRev == client.Missing {
+		txn.Check(ctl.Planned, rev).Set(link, client.Missing, ctl.FormatLifetime(Lease))
+	}
+	return txn, nil
 }
 
 // read returns the files ctl.Lease and ctl.UsualLease.

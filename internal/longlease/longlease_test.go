@@ -9,14 +9,12 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/peer"
 )
 
 func TestLeaseReturns(t *testing.T) {
-	ctx := t.Context()
-	c, err := client.Dial(ctx, memcluster.StartNode(t, peer.Config{}).Addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
+	ctx, c := t.Context(), dialNode(t, 0)
 	set := func(lease string) {
 		_, err := c.Set(ctx, ctl.Lease, client.Clobber, []byte(lease))
 		assert.Equal(t, nil, err)
@@ -47,7 +45,7 @@ func TestLeaseReturns(t *testing.T) {
 	end(false, "")
 
 	set("1m")
-	_, err = c.NewSession(ctx)
+	_, err := c.NewSession(ctx)
 	assert.Equal(t, nil, err)
 	begin(time.Minute, "5m0s")
 	begin(time.Minute, "5m0s") // after an interruption
@@ -57,28 +55,51 @@ func TestLeaseReturns(t *testing.T) {
 	set("10m")
 	end(true, "10m")
 	begin(0, "10m")
+	end(true, "10m")
 	end(false, "10m")
 }
 
-func TestUnprotectedSessions(t *testing.T) {
-	ctx, addr := t.Context(), memcluster.StartNode(t, peer.Config{}).Addr
-	withSessions := func(lease time.Duration, sessions int) *client.Client {
-		c, err := client.Config{SessionLease: lease}.Dial(ctx, addr)
-		assert.Equal(t, nil, err)
-		t.Cleanup(func() { c.Close() })
-		for range sessions {
-			_, err = c.NewSession(ctx)
-			assert.Equal(t, nil, err)
-		}
-		return c
-	}
-	withSessions(0, 1)
-	withSessions(Lease, 1)
-	first, count, err := Unprotected(ctx, withSessions(time.Minute, maxListed+1))
+// dialNode returns a client whose sessions have a lease, once its node has registered.
+func dialNode(t *testing.T, lease time.Duration) *client.Client {
+	c, err := client.Config{SessionLease: lease}.Dial(t.Context(), memcluster.StartNode(t, peer.Config{}).Addr)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, maxListed+1, count)
-	assert.Equal(t, maxListed, len(first))
-	for _, s := range first {
-		assert.T(t, s.Name != "" && s.Label != "" && s.Lease == time.Minute, s)
+	t.Cleanup(func() { c.Close() })
+	poll.Until(t, "the node has registered", func() bool {
+		covers, _ := CoversOwnLeases(t.Context(), c)
+		return covers
+	})
+	return c
+}
+
+func TestOwnLeaseIsLongerOnlyWithoutOlderNodes(t *testing.T) {
+	ctx, c := t.Context(), dialNode(t, time.Minute)
+	_, err := c.NewSession(ctx)
+	assert.Equal(t, nil, err)
+	expect := func(want time.Duration) {
+		t.Helper()
+		_, leaseRev, err := c.Stat(ctx, ctl.Lease)
+		assert.Equal(t, nil, err)
+		_, plannedRev, err := c.Stat(ctx, ctl.Planned)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, ctl.OwnLease(time.Minute, leaseRev, plannedRev))
+	}
+
+	for _, step := range []struct {
+		path, value string
+		want        time.Duration
+	}{
+		{ctl.Lease, "6s", Lease},
+		{ctl.Lease, "10m", Lease},
+		{ctl.NodeFile("AAAAAAAAAAAAAAAA", ctl.Addr), "127.0.0.1:1", time.Minute},
+	} {
+		_, err = c.Set(ctx, step.path, client.Clobber, []byte(step.value))
+		assert.Equal(t, nil, err)
+		renewed, err := Begin(ctx, c)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 30*time.Second, renewed)
+		expect(step.want)
+		_, err = End(ctx, c)
+		assert.Equal(t, nil, err)
+		expect(time.Minute)
 	}
 }

@@ -25,7 +25,7 @@ const (
 func (u *User) rightInCtl(path string) Right {
 	top, rest := ctl.CutTop(path)
 	switch {
-	case isPublic(top), isLineageFile(path):
+	case isPublic(top), isLineageFile(path), path == ctl.Planned:
 		return Read
 	case rest == "":
 	case top == ctl.Sessions:

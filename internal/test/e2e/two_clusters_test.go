@@ -159,8 +159,9 @@ func TestRaiseProtectsSessions(t *testing.T) {
 	drill := freeAddr(t)
 	h.start(0, "-drill", "-listen", drill, "-advertise", drill) // it cannot reach the others, as in a partition
 	h.procs[0].logged(t, "-drill=true")
-	h.expectRun(t, 1, "runs a drill: add -drill", h.doozerdAt(0, "-force-quorum", "-supersede", "-yes")...)
-	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-drill", "-force-quorum", "-yes")...)
+	force := []string{"doozerd", "-l", drill, "-recover", h.journal(0), "-force-quorum", "-yes"}
+	h.expectRun(t, 1, "runs a drill: add -drill", append(force, "-supersede")...)
+	h.expectRun(t, 0, "The cluster serves", append(force, "-drill")...)
 	h.expectRun(t, 0, "", "doozer", "-a", h.addrs[1], "put", "/real", "")
 	h.cutPower(0)
 	h.start(0)
@@ -170,13 +171,14 @@ func TestRaiseProtectsSessions(t *testing.T) {
 	h.expectRun(t, 0, "", "doozer", "put", "/ctl/lease", "3s")
 	_, err := h.dial(1).NewSession(timed(t))
 	assert.Equal(t, nil, err)
-	own, err := client.Config{Secret: secret, SessionLease: time.Minute}.Dial(timed(t), h.addrs[1])
+	own, err := client.Config{Secret: secret, SessionLease: 8 * time.Second}.Dial(timed(t), h.addrs[1])
 	assert.Equal(t, nil, err)
 	defer own.Close()
-	unprotected, err := own.NewSession(timed(t))
+	session, err := own.NewSession(timed(t))
 	assert.Equal(t, nil, err)
-	h.expectRun(t, 1, "about half of it:\n  "+unprotected.Name()+" 1m0s ", h.doozerdAt(1, "-raise-revisions")...)
-	h.expectRun(t, 0, "Waiting 3s, until all sessions have the longer lease.\nThe cluster serves above",
+	h.expectRun(t, 1, "That includes sessions with a lease of their own", h.doozerdAt(1, "-raise-revisions")...)
+	h.expectRun(t, 0, "Waiting 4s, until all sessions have the longer lease.\nThe cluster serves above",
 		h.doozerdAt(1, "-raise-revisions", "-yes")...)
 	assert.Equal(t, "3s", getAfterOutage(t, dial(t, h.addrs[1]), "/ctl/lease"))
+	assert.Equal(t, nil, session.Err())
 }

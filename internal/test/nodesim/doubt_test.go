@@ -17,7 +17,8 @@ import (
 type rivals struct {
 	*world
 	t              *testing.T
-	seed           uint64 // of the test's own faults
+	seed           uint64        // of the test's own faults
+	lease          time.Duration // of their sessions; 0: that of the cluster
 	holder, waiter *client.Session
 	service        *client.Registration // of the waiter's program
 	held           *client.Lock
@@ -57,7 +58,7 @@ func (r *rivals) doSteps(steps ...step) {
 // startProgram returns a client on one of clientHosts, and its session.
 func (r *rivals) startProgram(id int) (*client.Client, *client.Session) {
 	p := r.hosts[rune(clientHosts[id])].newProcess("client")
-	cfg := client.Config{DialContext: p.dial, Persistent: true}
+	cfg := client.Config{DialContext: p.dial, Persistent: true, SessionLease: r.lease}
 	if id == 1 {
 		cfg.Keepalive = 4 * time.Second // the waiter keeps its connection on a slow network
 	}
@@ -140,12 +141,17 @@ func (r *rivals) survive(begin, end action) {
 	}))
 }
 
-// cutOffHolder expects that the cluster ends the session of a holder that it does not hear, and
-// that the holder finds that out.
-func (r *rivals) cutOffHolder() {
+// isolateHolder cuts the links between the holder and the members.
+func (r *rivals) isolateHolder() {
 	for _, name := range "abc" {
 		r.net.Cut(r.hosts[rune(clientHosts[0])].net, r.hosts[name].net)
 	}
+}
+
+// cutOffHolder expects that the cluster ends the session of a holder that it does not hear, and
+// that the holder finds that out.
+func (r *rivals) cutOffHolder() {
+	r.isolateHolder()
 	r.awaitGrant()
 	r.expect(r.holder.State() == client.SessionInDoubt, "the holder is not in doubt")
 	r.net.Reconnect()

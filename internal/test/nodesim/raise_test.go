@@ -24,10 +24,12 @@ type settled struct {
 
 func TestRaise(t *testing.T) {
 	for name, test := range map[string]func(settled){
-		"with a waiter":        settled.requeueWaiter,
-		"beyond the lease":     settled.outlastLease,
-		"with a longer lease":  settled.keepLock,
-		"with differing trees": settled.refuseOddTree,
+		"with a waiter":         settled.requeueWaiter,
+		"beyond the lease":      settled.outlastLease,
+		"with a longer lease":   settled.keepLock,
+		"with own leases":       settled.keepLockWithOwnLease,
+		"with a cut-off holder": settled.outlastCutOffHolder,
+		"with differing trees":  settled.refuseOddTree,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -97,9 +99,8 @@ func (c settled) outlastLease() {
 	c.expect(c.holder.State() == client.SessionAlive, "the holder's session is not alive")
 }
 
-// keepLock lengthens the lease as doozerd does.
-func (c settled) keepLock() {
-	c.startRivals()
+// raiseWithLongLease lengthens the lease as doozerd does.
+func (c settled) raiseWithLongLease() {
 	var renewed time.Duration
 	c.must(c.ask(c.hosts['a'], func(ctx context.Context, admin *client.Client) (err error) {
 		renewed, err = longlease.Begin(ctx, admin)
@@ -115,8 +116,36 @@ func (c settled) keepLock() {
 	}))
 	_, rev := c.hosts['a'].tree.Load().View().Get(ctl.Lease)
 	c.expect(rev == client.Missing, "the lease stays long")
+	c.expect(c.held.Err() == nil, "the raise costs a lock")
+}
+
+func (c settled) keepLock() {
+	c.startRivals()
+	c.raiseWithLongLease()
 	c.doSteps(sleep(2 * time.Minute))
 	c.must(c.held.Err())
+}
+
+// keepLockWithOwnLease also expects that the session's own lease counts again afterwards.
+func (c settled) keepLockWithOwnLease() {
+	c.lease = 4 * time.Second
+	c.keepLock()
+	c.doSteps(sleep(longlease.Lease - time.Minute))
+	c.must(c.held.Err())
+	c.isolateHolder()
+	c.doSteps(sleep(2 * c.lease))
+	c.expect(len(c.granted) == 1, "the lease stays long")
+	c.awaitGrant()
+}
+
+// outlastCutOffHolder expects that the members wait for a holder that still counts on the long lease.
+func (c settled) outlastCutOffHolder() {
+	c.lease = 4 * time.Second
+	c.startRivals()
+	c.raiseWithLongLease()
+	c.isolateHolder()
+	c.doSteps(sleep(longlease.Lease))
+	c.awaitGrant()
 }
 
 func (c settled) refuseOddTree() {
@@ -131,4 +160,22 @@ func (c settled) refuseOddTree() {
 	c.doSteps(restarted("b")...)
 	c.must(c.eventually(c.raise))
 	flipped{c.rivals}.expectValue("abc", rightValue)
+}
+
+// A power cut must not undo the file on which clients with a lease of their own count.
+func TestLongLeaseWaitsForDisks(t *testing.T) {
+	withRivals(t, func(r *rivals) {
+		_, err := r.write(ctl.Lease, "10m") // so that Begin lengthens only their leases
+		r.must(err)
+		r.doSteps(seconds(2), pauseJournal.on("abc"))
+		err = r.ask(r.hosts['a'], func(ctx context.Context, admin *client.Client) error {
+			_, err := longlease.Begin(ctx, admin)
+			return err
+		})
+		v := r.hosts['a'].tree.Load().View()
+		_, leaseRev := v.Stat(ctl.Lease)
+		_, plannedRev := v.Stat(ctl.Planned)
+		r.doSteps(resume.on("abc"))
+		r.expect(err != nil && plannedRev > leaseRev, "clients count on a lease that is on no disk")
+	})
 }

@@ -184,6 +184,7 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 func (s limitedFiles) expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	v, now := seen.v, seen.now
 	standby := at.Delay(int64(api.Lease(v)))
+	_, plannedRev := v.Stat(ctl.Planned)
 	s.served.count(seen)
 	var due []deletion
 	checks := 0
@@ -192,14 +193,17 @@ func (s limitedFiles) expireBatch(ctx context.Context, at membership.Turn, seen 
 		_, rev := v.Get(f.path)
 		_, linkRev := v.Get(ctl.Links + f.path)
 		written := max(rev, linkRev)
-		var extra int64
+		var extra, longer int64
 		if store.IsSession(f.path) {
 			if f.rev != written && f.rev != unknownRev {
 				s.grace.noteRenewal(now, f.seen, f.lifetime)
 			}
 			extra = s.grace.extraTime(now, f.lifetime)
+			if plannedRev > 0 {
+				longer = max(int64(ctl.OutageLease)-f.lifetime, 0)
+			}
 		}
-		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), standby, extra)
+		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), standby+longer, extra)
 		s.reschedule(f)
 		if over {
 			due = append(due, deleteLinked(v, f.path, rev, linkRev))

@@ -31,6 +31,7 @@ type host struct {
 	interruptAfter time.Duration // see interruptCommand; 0: never
 	congestion     congestion
 
+	drill       atomic.Bool                 // its nodes and commands have -drill
 	readsFailed atomic.Bool                 // the disk has had read errors
 	tree        atomic.Pointer[store.Store] // of the latest node that has served
 

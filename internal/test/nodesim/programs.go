@@ -16,6 +16,7 @@ import (
 // nodeConfig returns the present settings of the node on a host.
 func (h *host) nodeConfig() peer.Config {
 	cfg := h.world.layout.nodeConfig(h.name)
+	cfg.Drill = h.drill.Load()
 	h.world.addresses.updateConfig(&cfg)
 	return cfg
 }

@@ -11,6 +11,8 @@ import (
 // outcome is unknown, and the mutation is not sent again. A member that is cut off passes on the
 // mutations of followers by the same rules, and never those of members: see forward_bridge.go.
 // For the order of the mutations see chooseNominator.
+//
+// A repeatable mutation is the exception: when its member fails, the sender gives it to another one.
 
 // forwards is the part of a Machine with the mutations that another node nominates for this one's
 // clients.
@@ -37,9 +39,15 @@ func (m *Machine) isFollower() bool {
 }
 
 // delaysOthers reports whether the writes of all others would wait for entries of this member,
-// because it is slow or remote. Forwarding has a price: if the other member ends, the outcome is
-// unknown. So a moment of slowness does not count.
+// because it is slow or remote. Forwarding has a price: if the other member ends, the outcome can
+// be unknown. So a moment of slowness does not count.
 func (m *Machine) delaysOthers() bool { return m.self.IsSlow() || m.isRemote() }
+
+// IsForwarding reports whether this node would forward a mutation now. That can change while the
+// mutation waits.
+func (m *Machine) IsForwarding() bool {
+	return m.isFollower() || m.delaysOthers() || m.findBridge() != nil
+}
 
 // chooseNominator returns the node that is to nominate the mutations of this node's clients: this
 // node itself, or a member to which they are forwarded. A follower forwards them, and so does a
@@ -205,18 +213,34 @@ func (m *Machine) onForwardRefused(x *node, msg *Message) {
 	}
 }
 
-// endForwardsTo ends the proposals that were forwarded to x. Their outcome can no longer be found
-// out.
+// endForwardsTo gives up the proposals that were forwarded to x. The repeatable ones return to the
+// queue. The outcome of the others can no longer be found out.
 func (m *Machine) endForwardsTo(x *node) {
-	var lost []*proposal
-	for _, p := range m.forwards.open {
-		if p.via == x {
-			lost = append(lost, p)
-		}
-	}
-	slices.SortFunc(lost, func(a, b *proposal) int { return cmp.Compare(a.viaNum, b.viaNum) })
-	for _, p := range lost {
+	m.resendForwardsTo(x)
+	for _, p := range m.forwardsTo(x) {
 		m.endForward(p)
 		m.endProposal(p, Unknown, 0, 0)
 	}
+}
+
+// resendForwardsTo queues the repeatable proposals that were forwarded to x again, in their order.
+func (m *Machine) resendForwardsTo(x *node) {
+	for _, p := range slices.Backward(m.forwardsTo(x)) { // so each one belongs at the front
+		if p.repeatable && !p.ended {
+			m.endForward(p)
+			p.via, p.resent = nil, true
+			m.proposals.queue.putBack(p)
+		}
+	}
+}
+
+// forwardsTo returns the proposals that x has not answered, in the order in which they were sent.
+func (m *Machine) forwardsTo(x *node) (open []*proposal) {
+	for _, p := range m.forwards.open {
+		if p.via == x {
+			open = append(open, p)
+		}
+	}
+	slices.SortFunc(open, func(a, b *proposal) int { return cmp.Compare(a.viaNum, b.viaNum) })
+	return open
 }

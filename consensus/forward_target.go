@@ -72,6 +72,22 @@ func (m *Machine) fitnessOf(x *node) fitness {
 	return central
 }
 
+// leaveFailedTargets takes the repeatable mutations back from members that are silent, deaf or
+// partitioned, if another member works. A wrong suspicion costs only a second entry.
+func (m *Machine) leaveFailedTargets() {
+	if len(m.forwards.open) == 0 {
+		return
+	}
+	if best := m.bestTarget(0); best == nil || m.fitnessOf(best) >= partitioned {
+		return
+	}
+	for _, x := range m.currentConfig().nodes {
+		if !x.IsReachable(true) || x.IsSurelyPartitioned() {
+			m.resendForwardsTo(x)
+		}
+	}
+}
+
 // abandonDeadTargets ends the mutations that wait for a member which has probably died. Their
 // outcome is unknown. Otherwise their clients would wait for seconds, until the link is closed, and
 // so would later writes, which must not overtake them.

@@ -14,6 +14,7 @@ type beats struct {
 func (m *Machine) Tick(now int64) {
 	m.advanceClock(now)
 	m.expireProposals()
+	m.leaveFailedTargets()
 	m.abandonDeadTargets()
 	m.expireReads()
 	m.expireReadLeases()

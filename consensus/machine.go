@@ -83,6 +83,7 @@ type Done struct {
 	Status Status
 	Seqn   int64 // a proposal: the seqn at which it was applied; a read: the seqn applied last when it ended
 	Code   int32 // a proposal: its result, as given to Applied
+	Resent bool  // a repeatable proposal: the log may also have it at other seqns, earlier or later
 }
 
 // Outbound contains messages for one node, in order. All or some of them may be lost.
@@ -316,11 +317,21 @@ func (m *Machine) LearnsByVote(id ID) {
 // be modified. The outcome is a Done with that key, at since + Config.Timeout at the latest. since
 // is the time at which the driver took the request, and may be earlier than the last input.
 func (m *Machine) Propose(since int64, key uint64, mutation []byte) {
+	m.proposeOwn(since, &proposal{key: key, value: mutation})
+}
+
+// ProposeRepeatable is Propose for a mutation that takes effect once, however often it is in the log.
+// If it was forwarded to a member that fails, another member gets it: see Done.Resent.
+func (m *Machine) ProposeRepeatable(since int64, key uint64, mutation []byte) {
+	m.proposeOwn(since, &proposal{key: key, value: mutation, repeatable: true})
+}
+
+func (m *Machine) proposeOwn(since int64, p *proposal) {
 	m.advanceClock(since)
-	if len(mutation) == 0 {
+	if len(p.value) == 0 {
 		panic("consensus: an empty mutation")
 	}
-	m.queueProposal(since, &proposal{key: key, value: mutation})
+	m.queueProposal(since, p)
 }
 
 // Read requests a linearizable read. The outcome is a Done with that key, after Config.Timeout at

@@ -4,13 +4,17 @@ package consensus
 // forwarded it.
 //
 // It waits in the queue. Then this node either nominates it at a slot of its own (s > 0), or
-// forwards it to a member (via). It returns to the queue only if another value was learned at s, or
-// if via refused it. In all other cases the log decides its outcome, or it is unknown.
+// forwards it to a member (via). It returns to the queue only if another value was learned at s, if
+// via refused it, or if it is repeatable and via has failed. In all other cases the log decides its
+// outcome, or it is unknown.
 type proposal struct {
 	value    []byte
 	arrival  int64 // its number among all proposals of this node
 	deadline int64
 	ended    bool // answered; it may still be in the log
+
+	repeatable bool // see ProposeRepeatable
+	resent     bool // a member has got it, and has not answered
 
 	// The receiver of the answer: a client of this node, identified by key, or the
 	// node from, which forwarded the mutation under the number num.
@@ -170,7 +174,7 @@ func (m *Machine) endProposal(p *proposal, status Status, seqn int64, code int32
 		if status == OK {
 			m.distance.own += weightOfWrite
 		}
-		m.out.Done = append(m.out.Done, Done{Key: p.key, Seqn: seqn, Code: code, Status: status})
+		m.out.Done = append(m.out.Done, Done{Key: p.key, Seqn: seqn, Code: code, Status: status, Resent: p.resent})
 		return
 	}
 
@@ -187,7 +191,7 @@ func (m *Machine) endProposal(p *proposal, status Status, seqn int64, code int32
 func (m *Machine) abandonProposal(p *proposal) {
 	switch {
 	case p.ended:
-	case p.s > 0 || p.via != nil:
+	case p.s > 0 || p.via != nil || p.resent:
 		m.endProposal(p, Unknown, 0, 0)
 	case p.from != nil:
 		m.refuseQueued(p.from) // with p: its sender's clock may be slower, so that it forwards p again

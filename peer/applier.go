@@ -109,7 +109,7 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 
 	a.applyBatch(to)
 	for _, err := range a.errs {
-		a.codes = append(a.codes, codeOf(err))
+		a.codes = append(a.codes, store.ResultCode(err))
 	}
 	return a.codes, a.changes
 }

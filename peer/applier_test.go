@@ -74,7 +74,7 @@ func TestApplierModel(t *testing.T) {
 				applied += 1 + rnd.Int64N(3)
 				m := mutation()
 				entries = append(entries, consensus.Entry{Seqn: applied, Value: m})
-				codes = append(codes, codeOf(twin.Apply([]store.Entry{{Seqn: applied, Mutation: m}}, applied, nil)[0]))
+				codes = append(codes, store.ResultCode(twin.Apply([]store.Entry{{Seqn: applied, Mutation: m}}, applied, nil)[0]))
 				if now := fmt.Sprint(registry.Members(twin.View())); now != last {
 					last = now
 					exp += fmt.Sprintln(applied, now)

@@ -63,6 +63,7 @@ type openProposal struct {
 	since int64 // the beginning of the turn that took it from the inbox
 	from  *flow // its flow in the queue, if it waited there
 	adds  []store.Charge
+	id    openID
 
 	guarded *rights.GuardedWrite // see server.Proposal
 }
@@ -123,6 +124,10 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 	if isLarge(p) {
 		large = len(p.Mutation)
 	}
+	id := openID{WriteID: p.ID}
+	if id.IsZero() && m.IsForwarding() {
+		id = newNodeID(c.quotas.st.View())
+	}
 	key := c.open.put(openProposal{
 		to:      p.To,
 		tag:     p.Tag,
@@ -131,11 +136,16 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 		since:   since,
 		from:    from,
 		adds:    adds,
+		id:      id,
 		guarded: p.Guarded,
 	})
 	c.openBytes += size
 	c.large.open += large
-	m.Propose(since, key, p.Mutation)
+	if id.IsZero() {
+		m.Propose(since, key, p.Mutation)
+	} else {
+		m.ProposeRepeatable(since, key, store.Identify(p.Mutation, &id.WriteID))
+	}
 }
 
 // read passes all reads of a turn to consensus as one.
@@ -172,16 +182,16 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 		if p.from != nil {
 			c.queue.finish(p.from)
 		}
-		err := errorOfDone(d)
+		rev, err := p.id.resultOf(c.quotas.st, d)
 		if p.large > 0 && err == nil {
-			c.large.addUnsaved(d.Seqn, p.large)
+			c.large.addUnsaved(rev, p.large)
 		}
 		if err != nil && p.guarded != nil {
 			if err = c.decideAgain(now, &p, err); err == nil {
 				return
 			}
 		}
-		c.completeTimed(&p, d.Seqn, err, now-p.since)
+		c.completeTimed(&p, rev, err, now-p.since)
 		return
 	}
 
@@ -201,7 +211,11 @@ func (c *clients) decideAgain(now int64, p *openProposal, result error) error {
 		return err
 	case mutation == nil:
 		return p.guarded.Result(result)
-	case !c.queue.push(now, server.Proposal{Mutation: mutation, Tag: p.tag, To: p.to, Guarded: p.guarded}):
+	}
+
+	again := server.Proposal{Mutation: mutation, Tag: p.tag, To: p.to, Guarded: p.guarded, ID: p.id.clientID()}
+	again.ID.FirstStep = p.guarded.Checks()
+	if !c.queue.push(now, again) {
 		return api.ErrReadonly
 	}
 	return nil
@@ -210,7 +224,7 @@ func (c *clients) decideAgain(now int64, p *openProposal, result error) error {
 func errorOfDone(d *consensus.Done) error {
 	switch d.Status {
 	case consensus.OK:
-		return errorOf(d.Code)
+		return store.ResultOf(d.Code)
 	case consensus.Readonly:
 		return api.ErrNotProposed
 	}

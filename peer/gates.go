@@ -28,7 +28,8 @@ import (
 type gate int
 
 const (
-	gateRights    gate = iota // its user may write this
+	gateID        gate = iota // no earlier attempt was applied, and its stamp is fresh
+	gateRights                // its user may write this
 	gateValues                // the values are right for their files under /ctl
 	gateLostRevs              // it does not depend on a revision that was lost in a recovery
 	gateFormat                // the tree has the format that it needs
@@ -48,6 +49,8 @@ var errParked = errors.New("the write waits")
 // mutation.
 func (n *node) passGate(g gate, p *server.Proposal) error {
 	switch g {
+	case gateID:
+		return n.checkID(p)
 	case gateRights:
 		return p.Guarded.Decide(n.st.View(), p.Mutation)
 	case gateValues:
@@ -106,7 +109,7 @@ func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.
 // isOrdinary reports whether a write certainly passes all gates, as that of a client with all
 // rights to files outside /ctl does.
 func (n *node) isOrdinary(p *server.Proposal) bool {
-	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) &&
+	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) && n.checkID(p) == nil &&
 		store.FormatOf(p.Mutation) <= n.st.View().Format() &&
 		store.EachFileStepIs(p.Mutation, func(path string, rev int64) bool {
 			return !ctl.Contains(path) && !n.lost.Has(rev)
@@ -124,6 +127,14 @@ func refuse(ps []server.Proposal) {
 	for i := range ps {
 		completeNow(&ps[i], 0, api.ErrReadonly)
 	}
+}
+
+// checkID refuses a write that the store would not apply because of its id.
+func (n *node) checkID(p *server.Proposal) error {
+	if p.ID.IsZero() {
+		return nil
+	}
+	return n.st.CheckID(&p.ID)
 }
 
 // checkValue returns an error if a file under /ctl cannot have a value. Values are checked here,
@@ -178,6 +189,7 @@ func (n *node) refuseBeforeEnd(mutation []byte) error {
 func guardWrite(p *server.Proposal) (err error) {
 	if p.Guarded != nil {
 		p.Mutation, err = p.Guarded.Guard()
+		p.ID.FirstStep = p.Guarded.Checks()
 	}
 	return err
 }

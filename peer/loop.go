@@ -117,7 +117,7 @@ func (l *loop) tick() {
 		l.keepLinks()
 		l.keepTime()
 		l.noteSickness()
-		l.machine.NoteTreeBytes(l.st.Sizes().Bytes)
+		l.machine.NoteTreeBytes(l.st.Sizes().Bytes + int64(l.st.View().OutcomesLen()))
 	}
 }
 

@@ -71,3 +71,11 @@ func (l *Local) Sickness() (spread time.Duration, isSick bool) {
 	}
 	return l.server.Spread(), true
 }
+
+// Spread returns the time over which the node's clients should spread their moves to other nodes.
+func (l *Local) Spread() time.Duration {
+	if l == nil {
+		return 0
+	}
+	return l.server.Spread()
+}

@@ -209,7 +209,7 @@ func (l *loop) openPollers() {
 func (n *node) ID() string { return n.me.ID }
 
 // Propose adds the writes that pass all gates to the inbox. Hurry has to follow.
-func (n *node) Propose(ps []server.Proposal) { n.passGates(gateRights, ps) }
+func (n *node) Propose(ps []server.Proposal) { n.passGates(gateID, ps) }
 
 // Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and
 // Hurry has to follow. It takes the time after the read has arrived, and the store is read after

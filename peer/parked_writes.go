@@ -170,7 +170,11 @@ func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	}
 	mutation := p.Mutation
 	for {
-		rev, err = n.members.ChangeMembers(n.life.ctx, mutation)
+		steps, _ := store.DecodeSteps(mutation) // ChangeMembers returns the error, and adds checks after them
+		p.ID.FirstStep, p.ID.EndStep = p.Guarded.Checks(), uint16(len(steps))
+		rev, err = n.members.ChangeMembers(n.life.ctx, mutation, func(ctx context.Context, checked []byte) (int64, error) {
+			return n.writeFrom(ctx, afterMemberGate, checked, p.ID)
+		})
 		next, denied := p.Guarded.Again(n.st.View(), err)
 		switch {
 		case denied != nil:

@@ -57,20 +57,20 @@ func (w untimedWaiter) CompleteTimed(tag uint64, seqn int64, err error, _ time.T
 
 // Write proposes a mutation, and waits until it is applied here. It returns the revision.
 func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return n.writeFrom(ctx, gateRights, mutation)
+	return n.writeFrom(ctx, gateRights, mutation, store.WriteID{})
 }
 
 // writeFrom is Write from one gate on.
-func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte) (int64, error) {
+func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte, id store.WriteID) (int64, error) {
 	w := newWaiter()
-	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w}})
+	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w, ID: id}})
 	n.Hurry()
 	return w.await(ctx)
 }
 
 // WriteChecked is Write for a mutation that package membership has checked, or made itself.
 func (n *node) WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return n.writeFrom(ctx, afterMemberGate, mutation)
+	return n.writeFrom(ctx, afterMemberGate, mutation, store.WriteID{})
 }
 
 // CatchUp waits until this node's store shows all changes that any node has acknowledged.
@@ -172,8 +172,16 @@ func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err err
 // *store.StepError with it, if the client may not write this. The caller need not check the rights
 // before. It counts the latency in Started.Counts itself, after its wait for the disks.
 func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error) {
+	return l.CommitOnce(ctx, who, mutation, store.WriteID{})
+}
+
+// CommitOnce is CommitAs for one attempt of a write with an id. After an error, Store.Outcome may
+// have the result of another attempt.
+func (l *Local) CommitOnce(
+	ctx context.Context, who *rights.Login, mutation []byte, id store.WriteID,
+) (rev int64, err error) {
 	w := untimedWaiter{newWaiter()}
-	l.node.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who)}})
+	l.node.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who), ID: id}})
 	l.node.Hurry()
 	return w.await(ctx)
 }

@@ -42,7 +42,7 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 		return // the node may try again when the cluster has begun
 	}
 
-	m.Urgent = n.isCopyUrgent
+	m.Urgent, m.Offered = n.isCopyUrgent, hello.Offered
 	m.StartFrom(n.st, hello.Base)
 	begun := time.Now()
 	learned := func(after int64) (*proto.Learned, error) { return n.learnedFor(hello, after) }

@@ -97,6 +97,7 @@ func newConn(srv *Server, nc net.Conn) *conn {
 	})
 	c.ctx, c.end = context.WithCancel(context.Background())
 	c.room.L = &c.mu
+	c.scratch.failover.srv = c.srv
 	c.setClient(cfg.Secrets.Anybody())
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/store"
 )
 
 // Node is what the server needs from its node. The methods are called from many goroutines, and
@@ -30,6 +31,7 @@ type Proposal struct {
 	Guarded *rights.GuardedWrite // decides whether the client may write this; nil: it may
 	MayWait time.Duration        // how long the node may keep it, to propose it together with others
 	Renews  bool                 // it renews a session, and may pass earlier writes of its connection
+	ID      store.WriteID        // for store.Identify; only if Config.TakesIDs
 }
 
 // Completer receives the results of proposals. The node's loop calls it, so it must be quick, and

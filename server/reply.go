@@ -54,6 +54,7 @@ type scratch struct {
 	store    *store.Store // knows how old its history is
 	nodeSick *atomic.Bool // Config.Sick
 	msg      proto.Response
+	failover failoverFields
 	tag      int32
 	flags    int32
 	length   int32
@@ -85,6 +86,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 		m.Tag = &a.tag
 	}
 
+	a.failover.fill(m, s, r.err)
 	m.Flags = &a.flags
 	if r.err != nil {
 		a.flags = valid | done

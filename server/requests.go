@@ -8,6 +8,8 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/store"
 )
 
 // This file is how requests begin and end. Every response is queued here, under the connection's
@@ -67,6 +69,7 @@ func (c *conn) begin() (i int32, ok bool) {
 	i = c.requests.acquire(call.Tag, hasTag, call.Verb)
 	c.requests.all[i].hasRev = c.srv.verbs.find(call.Verb).Revision
 	c.requests.all[i].who = c.who
+	c.requests.all[i].wantsStamp = call.All(proto.HasStamp) && (c.level >= access.Read || call.Verb == proto.Request_ACCESS)
 	return i, true
 }
 
@@ -186,6 +189,10 @@ type request struct {
 	next    int32              // in its tag's chain, or in the free list
 	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
 	watch   *sight.Changes     // what its stream follows; nil: nothing
+
+	wantsStamp bool           // its responses carry a stamp
+	recorded   bool           // its response is the result of all attempts of its write
+	key        store.WriteKey // of a write with an id
 
 	// For the audit log.
 	who      *rights.Login // its sender

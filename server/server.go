@@ -107,6 +107,9 @@ type Config struct {
 	// nil: the node is never sick.
 	Sick *atomic.Bool
 
+	// TakesIDs says that Node heeds Proposal.ID. Otherwise clients get no stamps, and repeat no write.
+	TakesIDs bool
+
 	// Pollers read the connections, which are spread over them evenly. Their after function must do
 	// what Node.Hurry does. None: each connection has a goroutine that reads it.
 	Pollers []*proto.Poller

@@ -166,16 +166,21 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 	if err != nil {
 		return err
 	}
+	id, err := c.writeID()
+	if err != nil {
+		return err
+	}
 
 	c.mu.Lock()
 	c.requests.setMutation(i, mutation)
-	c.requests.all[i].need = need
+	c.requests.all[i].need, c.requests.all[i].key = need, id.Key
 	c.mu.Unlock()
 	c.proposals = append(c.proposals, Proposal{
 		Mutation: mutation,
 		Tag:      uint64(i),
 		To:       c,
 		Guarded:  rights.NewGuardedWrite(c.who),
+		ID:       id,
 	})
 	return nil
 }
@@ -190,12 +195,16 @@ func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, t
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := int32(tag)
+	s := &c.requests.all[i]
+	result := api.WriteResult{Rev: seqn, Err: err, Need: s.need}
+	result.Settle(c.cfg.Store, s.key, s.mutation)
+	seqn, err, s.need, s.recorded = result.Rev, result.Err, result.Need, result.Recorded
+
 	if err != nil && isRefusal(err) {
-		s := &c.requests.all[i]
 		err = &refusal{writeError(s.verb, err), audit.RefusedPath(s.mutation, err), audit.IsDryRun(s.mutation, err)}
 	} else if err != nil {
-		err = writeError(c.requests.all[i].verb, err)
-	} else if c.requests.all[i].delayed {
+		err = writeError(s.verb, err)
+	} else if s.delayed {
 		c.delayCheckinLocked(i)
 		return false
 	}

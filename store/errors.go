@@ -57,9 +57,11 @@ var (
 	ErrQuota         = errors.New("over quota")      // see QuotaError
 	ErrTxnSteps      = errors.New("a transaction has 1 to 512 steps")
 	ErrTxnNames      = errors.New("a transaction's paths have 4096 names at most")
-	ErrBadStep       = errors.New("bad step")     // an invalid step of a transaction
-	ErrBadSnapshot   = errors.New("bad snapshot") // the files cannot form a tree
-	ErrBadConfig     = errors.New("bad config")   // a value in Config is out of range
+	ErrBadStep       = errors.New("bad step")       // an invalid step of a transaction
+	ErrBadSnapshot   = errors.New("bad snapshot")   // the files cannot form a tree
+	ErrBadConfig     = errors.New("bad config")     // a value in Config is out of range
+	ErrRepeated      = errors.New("repeated write") // an earlier attempt was applied: see Store.Outcome
+	ErrStaleStamp    = errors.New("stale stamp")    // the store cannot know whether one was
 	ErrClosed        = errors.New("watch closed")
 )
 

@@ -31,7 +31,7 @@ func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, er
 	}
 
 	w.dropHistory(rev)
-	st := &state{w.tree, w.hist, applied, rev}
+	st := &state{w.tree, w.hist, applied, rev, noOutcomes(&w.tree, applied)}
 	next.readQuotas(st)
 	next.now.Store(st)
 	return next, nil

@@ -28,7 +28,7 @@ import (
 //   - quota.go, fileGrowths: how much it adds
 //   - reference_test.go, model_test.go, fuzz_test.go: the reference model, random mutations, and
 //     first inputs
-//   - peer/result_codes.go: a code for each new error
+//   - result_codes.go: a code for each new error
 //   - peer/clients.go: its cost. Limits on open writes count the bytes of mutations. So applying
 //     one must cost no more than its size, in time and memory, or the difference must be charged
 //     there.
@@ -36,8 +36,9 @@ import (
 // Format is the highest format that this release knows. Format 0 is that of mutations without a
 // number. Format 1 has names with more characters, larger values, and more kinds of steps. Format 2
 // has more checks before a transaction: see EncodeCheckedTxn. In a tree with format 2, users can
-// have groups: see package rights. Format 3 has no new mutations: see RenewalsFormat.
-const Format = 3
+// have groups: see package rights. Format 3 has no new mutations: see RenewalsFormat. Format 4 has
+// ids: see IDsFormat.
+const Format = 4
 
 // FormatOf returns the format that a mutation needs.
 func FormatOf(mutation []byte) int {
@@ -56,9 +57,10 @@ func appendFormat(b []byte, format int) []byte {
 	return binary.AppendUvarint(append(b, formNumbered), uint64(format))
 }
 
-// cutFormat returns the format that a mutation needs, and the mutation without its number. ok is
-// false if the number is invalid.
+// cutFormat returns the format that a mutation needs, and the mutation without its id and number.
+// ok is false if the number is invalid.
 func cutFormat(mutation []byte) (format int, plain []byte, ok bool) {
+	mutation = withoutID(mutation)
 	if len(mutation) == 0 || mutation[0] != formNumbered {
 		return 0, mutation, true
 	}

@@ -17,6 +17,7 @@ const (
 	formTxn                 // for each step: the length of the rest of the step, a revision, a record
 	// the format that the tree must have as a uvarint, then a mutation of one of the last two forms
 	formNumbered
+	formIdentified // a WriteID, then a mutation of another form
 )
 
 // EncodeSet returns the mutation that sets path to value if the file's revision is at most rev. If
@@ -77,7 +78,7 @@ func decodeMutation(b []byte) (d decoded) {
 	switch {
 	case !ok || format > Format || len(plain) == 0:
 		d.err = ErrBadMutation
-	case len(b) == 1 && b[0] == formNop:
+	case format == 0 && len(plain) == 1 && plain[0] == formNop:
 	case plain[0] == formOne:
 		d.op, d.err = decodeStep(plain[1:], format, kindDel)
 	case plain[0] == formTxn:

@@ -204,7 +204,7 @@ func (r *Replayer) Store(applied, rev int64, gaps ...Gap) (*Store, error) {
 
 	s := &Store{cfg: w.cfg, ids: w.ids}
 	s.maxBytes.Store(w.cfg.MaxBytes)
-	st := &state{w.tree, w.hist, applied, rev}
+	st := &state{w.tree, w.hist, applied, rev, noOutcomes(&w.tree, applied)}
 	s.readQuotas(st)
 	s.now.Store(st)
 	r.err = fmt.Errorf("%w: the replay has ended", ErrBadSnapshot)

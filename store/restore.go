@@ -105,7 +105,7 @@ func (s *Store) loadFiles(at, applied, rev int64, files iter.Seq[File]) error {
 		return err
 	}
 
-	st := &state{t, emptyHistory(at, rev), applied, rev} // all revisions above rev are nops
+	st := &state{t, emptyHistory(at, rev), applied, rev, noOutcomes(&t, applied)} // all revisions above rev are nops
 	s.readQuotas(st)
 	s.now.Store(st)
 	return nil

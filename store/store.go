@@ -66,6 +66,8 @@ type state struct {
 	hist    history
 	applied int64
 	rev     int64 // the highest seqn up to applied that has a mutation
+
+	outcomes outcomes
 }
 
 // New returns an empty store at revision 0. Error: ErrBadConfig.
@@ -101,10 +103,11 @@ type Entry struct {
 // After that watches and waiters are notified.
 //
 // Apply appends the result of each entry to results: nil, or an error that is one of
-// ErrRevMismatch, ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation.
+// ErrRevMismatch, ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation, and with an
+// id ErrRepeated or ErrStaleStamp.
 func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
-	w := writer{tree: old.tree.beginEdit(), hist: old.hist, ids: s.ids, cfg: s.cfg}
+	w := writer{tree: old.tree.beginEdit(), hist: old.hist, outcomes: old.outcomes, ids: s.ids, cfg: s.cfg}
 	for _, e := range entries {
 		s.batch.ops = append(s.batch.ops, decodeMutation(e.Mutation))
 	}
@@ -116,7 +119,11 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 			panic(fmt.Sprintf("store: entry %d of a batch in (%d, %d]", e.Seqn, applied, to))
 		}
 		applied, rev = e.Seqn, e.Seqn
-		results = append(results, w.applyMutation(e.Seqn, s.batch.ops[i]))
+		if hasID(e.Mutation) {
+			results = append(results, w.applyOnce(e.Seqn, decodeID(e.Mutation), s.batch.ops[i]))
+		} else {
+			results = append(results, w.applyMutation(e.Seqn, s.batch.ops[i]))
+		}
 	}
 
 	s.batch.reset()
@@ -127,7 +134,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	w.headroom = s.hold.headroomFor(&old.hist, &w.hist)
 	w.trimHistory(old.hist.next)
 	w.hist.renewals.trim(s.cfg, old.hist.renewals.next())
-	st := &state{tree: w.tree, hist: w.hist, applied: to, rev: rev}
+	st := &state{tree: w.tree, hist: w.hist, applied: to, rev: rev, outcomes: w.outcomes}
 	if st.tree.quotas.stale {
 		s.readQuotas(st)
 	}

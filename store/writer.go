@@ -10,6 +10,7 @@ import (
 type writer struct {
 	tree     tree
 	hist     history
+	outcomes outcomes
 	ids      *pathIDs
 	cfg      Config
 	headroom headroom // of the history, beyond the limits in cfg

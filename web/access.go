@@ -55,6 +55,7 @@ func (rq *request) route() error {
 	if err := rq.authenticate(); err != nil {
 		return err
 	}
+	rq.setFailoverHeaders(h)
 	if forced != "" {
 		h.Set(forcedHeader, forced)
 	}

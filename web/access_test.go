@@ -251,6 +251,7 @@ var asked = []struct {
 	{"GET /v1/cluster", "GET", "cluster", "", access.Read},
 	{"GET /v1/clients", "GET", "clients", "", access.Write},
 	{"GET /v1/stats", "GET", "stats", "", access.Read},
+	{"GET /v1/stamp", "GET", "stamp", "", access.Read},
 	{"GET /v1/health", "GET", "health", "", access.Read},
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},
 	{"GET /v1/openapi.json", "GET", "openapi.json", "", access.Read},

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // Other programs implement Node, so that interface cannot get more methods. This file decides what
@@ -42,6 +43,12 @@ func canCommitAs(node Node, who *rights.Login) bool {
 // gatheringNode is a node that can let a write wait for others.
 type gatheringNode interface {
 	CommitGathered(ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration) (int64, error)
+}
+
+// failoverNode is a node that takes writes with ids. Clients of other nodes get no stamps.
+type failoverNode interface {
+	CommitOnce(ctx context.Context, who *rights.Login, mutation []byte, id store.WriteID) (rev int64, err error)
+	Spread() time.Duration
 }
 
 // commitAs commits a mutation for a client for which canCommitAs is true.

@@ -45,6 +45,7 @@ func (s *Server) addRoutes() {
 		{"PUT /v1/files/{path...}", proto.Request_SET, (*request).writeFile},
 		{"DELETE /v1/files/{path...}", proto.Request_DEL, (*request).writeFile},
 		{"POST /v1/txn", proto.Request_TXN, (*request).serveTxn},
+		{"GET /v1/stamp", proto.Request_REV, withoutQuery((*request).serveStamp)},
 		{"GET /v1/walk", proto.Request_WALK, (*request).serveWalk},
 		{"GET /v1/watch", proto.Request_WATCH, (*request).serveWatch},
 		{"POST /v1/watches", proto.Request_WATCH, withoutQuery((*request).serveWatches)},

@@ -31,7 +31,8 @@ type step struct {
 
 // serveTxn serves a transaction.
 func (rq *request) serveTxn() error {
-	q := rq.parseQuery("durable")
+	q := rq.parseQuery("durable", "id", "stamp")
+	rq.parseWriteID(q)
 	toDisk := q.flag("durable")
 	if q.err != nil {
 		return q.err

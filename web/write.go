@@ -27,7 +27,8 @@ type written struct {
 // writeFile serves PUT of a file, whose body is the new value, and DELETE of a file, or with the
 // parameter recurse of a directory. Like the verb DEL, a DELETE succeeds if there is none.
 func (rq *request) writeFile() error {
-	path, q := rq.parseFileOrParameter("durable", "session", "ttl", "recurse")
+	path, q := rq.parseFileOrParameter("durable", "session", "ttl", "recurse", "id", "stamp")
+	rq.parseWriteID(q)
 	toDisk, session, lifetime, recurse := q.flag("durable"), q.values.Get("session"), q.lifetime("ttl"),
 		q.flag("recurse")
 	if session != "" {
@@ -121,6 +122,9 @@ func (rq *request) refuseFile(path string) error {
 	if _, rev := rq.visible(v).Stat(path); rev <= 0 {
 		return nil
 	}
+	if _, isRepeated := rq.cfg.Store.Outcome(rq.id.Key); isRepeated { // the file is newer than the deletion
+		return nil
+	}
 	_, err := rq.durable.AwaitView(rq.ctx, v, path, began)
 	return cmp.Or(err, store.ErrNotDir)
 }
@@ -185,11 +189,14 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	}
 
 	began := time.Now()
-	rev, err = commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
+	result := api.WriteResult{Need: need}
+	result.Rev, result.Err = rq.commitMutation(mutation)
+	result.Settle(rq.cfg.Store, rq.id.Key, mutation)
+	rev, err = result.Rev, result.Err
 	if err != nil && api.IsRefusal(err) {
 		rq.refusedPath = audit.RefusedPath(mutation, err)
 	}
-	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err, time.Now()); waits {
+	if wait, waits := api.BeginDiskWait(rq.durable, result.Need, rev, err, time.Now()); waits {
 		err = rq.awaitDurable(&wait)
 	}
 	wasProposed := rev > 0 || errors.Is(err, api.ErrOutcomeUnknown) || rq.ctx.Err() != nil
@@ -197,7 +204,10 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		rq.cfg.Counts.Writes.Add(time.Since(began), 1)
 	}
 	if err != nil && rq.ctx.Err() != nil {
-		err = api.ErrOutcomeUnknown
+		return rev, api.ErrOutcomeUnknown
+	}
+	if result.Recorded {
+		rq.w.Header().Set(recordedHeader, "1")
 	}
 	return rev, err
 }

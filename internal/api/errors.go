@@ -26,7 +26,10 @@ var (
 	ErrNoQuorum = errors.New(proto.DetailNoQuorum)
 )
 
-const detailNotProposed = "no quorum in time, so nothing was written"
+const (
+	detailNotProposed = "no quorum in time, so nothing was written"
+	detailStaleStamp  = "the stamp is missing, too old or of another cluster, so this attempt wrote nothing"
+)
 
 // ErrNoSession is the error for a request that needs a session which does not exist.
 var ErrNoSession = errors.New("there is no such session: it has ended, or never began")
@@ -49,7 +52,7 @@ const ownText = "<the text of the error>"
 // problems has one row for each error of the store, of a node and of the rights. Without a detail,
 // the code says enough. An error without a row has the code OTHER, its own text, and status 400.
 //
-// An error that arises when the store applies a write also needs a number in peer/result_codes.go,
+// An error that arises when the store applies a write also needs a number in store/result_codes.go,
 // to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
 // client/errors.go and web/static/openapi.json. An error that clients have to tell from others with
 // its code needs a reason in proto/reasons.go. Errors that only TCP has are in server/errors.go,
@@ -78,6 +81,7 @@ var problems = []struct {
 	{store.ErrTxnSteps, proto.Response_OTHER, "", store.ErrTxnSteps.Error(), http.StatusBadRequest},
 	{ErrOutcomeUnknown, proto.Response_OTHER, proto.ReasonOutcomeUnknown, proto.DetailOutcomeUnknown,
 		http.StatusGatewayTimeout},
+	{store.ErrStaleStamp, proto.Response_OTHER, proto.ReasonStaleStamp, detailStaleStamp, http.StatusConflict},
 	{ErrNoQuorum, proto.Response_OTHER, proto.ReasonNoQuorum, proto.DetailNoQuorum, http.StatusServiceUnavailable},
 	{durable.ErrNoState, proto.Response_OTHER, proto.ReasonNoQuorum, proto.DetailNoQuorum,
 		http.StatusServiceUnavailable},

@@ -117,6 +117,14 @@ func (w *GuardedWrite) Guard() ([]byte, error) {
 	return mutation, w.Result(err)
 }
 
+// Checks returns how many checks precede the client's steps in the latest mutation of Guard or Again.
+func (w *GuardedWrite) Checks() uint16 {
+	if w == nil {
+		return 0
+	}
+	return uint16(w.checks)
+}
+
 // Again decides again, by the tree v, about a write with this result, if the rules of its user had
 // changed. It returns the mutation to propose, or the error of Decide. Both are nil if the result
 // stands.

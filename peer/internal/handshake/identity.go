@@ -167,7 +167,7 @@ type versions struct {
 // The versions that this release speaks. The comment of the package says how to raise them.
 const (
 	oldestVersion = 3
-	NewestVersion = VersionRenewals
+	NewestVersion = VersionIDs
 )
 
 // versions returns the versions that this node accepts. While recovery is on, all nodes have to
@@ -224,8 +224,11 @@ const VersionGroups = 9
 // VersionRenewals is the first version whose nodes know format 3: see store.RenewalsFormat.
 const VersionRenewals = 10
 
+// VersionIDs is the first version whose nodes know format 4: see store.IDsFormat.
+const VersionIDs = 11
+
 // firstKnowing has, for each format of mutations, the first version whose nodes know it.
-var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups, VersionRenewals}
+var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups, VersionRenewals, VersionIDs}
 
 // KnownFormat returns the highest format of mutations that the nodes with a version of the peer
 // protocol know.

@@ -295,8 +295,11 @@ func (k *Keeper) IsGuarded(mutation []byte) bool {
 
 // ChangeMembers carries out a mutation for which IsGuarded is true. It adds a journal group if that
 // is necessary, and waits until the journals have it on disk. It returns the revision of the
-// mutation. Errors of the store are those of the mutation itself.
-func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, error) {
+// mutation. Errors of the store are those of the mutation itself. write is Node.WriteChecked for
+// the mutation with its checks, and adds the id of the client's write.
+func (k *Keeper) ChangeMembers(
+	ctx context.Context, mutation []byte, write func(context.Context, []byte) (int64, error),
+) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, groupsWait, errGroupsWait)
 	defer cancel()
 	var late *GroupsError
@@ -307,7 +310,7 @@ func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, err
 		}
 		guarded, _, err := GuardWrite(c.View, mutation)
 		if err == nil {
-			rev, err := k.Node.WriteChecked(ctx, guarded)
+			rev, err := write(ctx, guarded)
 			if err = ownError(err, mutation); !errors.Is(err, errChanged) {
 				return rev, err
 			}

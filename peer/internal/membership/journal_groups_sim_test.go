@@ -293,7 +293,7 @@ func (n *keeperNode) CatchUp(context.Context) error {
 // Write applies a mutation as peer.node does.
 func (n *keeperNode) Write(ctx context.Context, mutation []byte) (int64, error) {
 	if n.k.IsGuarded(mutation) {
-		return n.k.ChangeMembers(ctx, mutation)
+		return n.k.ChangeMembers(ctx, mutation, n.k.Node.WriteChecked)
 	}
 	return n.WriteChecked(ctx, mutation)
 }

@@ -105,6 +105,7 @@ type fetch struct {
 	bytes      int64      // of all frames so far
 	complete   bool       // all files or changes have come
 	digest     uint32     // of the sender's tree, once all changes have come
+	outcomes   []byte     // of the latest writes, as far as they have come
 	onComplete func()     // called when all files have come
 	failed     error      // why the files ended too soon
 }
@@ -225,6 +226,11 @@ func (in *fetch) receiveChunk(old wire.Chunk, keep bool) (c wire.Chunk, err erro
 		in.delta.lag = lagOf(time.Since(in.begun), c.Learned.Sent)
 		return c, in.delta.add(c.Learned, in.size)
 	}
+	if len(c.Outcomes) > 0 && !in.complete {
+		if in.outcomes = append(in.outcomes, c.Outcomes...); len(in.outcomes) > store.MaxOutcomesLen {
+			return c, fmt.Errorf("%w: too many outcomes of writes", ErrMalformed)
+		}
+	}
 	in.size += int64(len(b))
 	return c, nil
 }
@@ -341,6 +347,9 @@ func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 	}
 
 	st, err := in.buildTree(build)
+	if err == nil {
+		err = st.RestoreOutcomes(in.outcomes) // the entries would have other effects without them
+	}
 	if err != nil {
 		in.conn.Close() // ends receiveDeltas
 	}

@@ -38,7 +38,7 @@ func SendOffered(conn *proto.Conn, st *store.Store, base *proto.Base, copies *Co
 	nothing := func(after int64) (*proto.Learned, error) {
 		return &proto.Learned{Applied: after, Configs: encodeConfigs(configs)}, nil
 	}
-	m := Moment{View: st.View(), Configs: configs}
+	m := Moment{View: st.View(), Configs: configs, Offered: true}
 	m.StartFrom(st, base)
 	return Send(conn, handshake.VersionRecovery, m, nothing, copies)
 }

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"errors"
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -71,6 +72,7 @@ type Moment struct {
 	// the lowest revision that the members can agree on; 0: they have agreed on a change already
 	FirstCommit int64
 	Urgent      func() bool // reports whether the copy matters more than the speed of clients; nil: it does
+	Offered     bool        // the receiver founds a new cluster with it, and so needs no outcomes of writes
 
 	missed   *missed // nil: all files are sent; see StartFrom
 	whyWhole string
@@ -131,6 +133,11 @@ func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *C
 	if err != nil {
 		return err
 	}
+	if !m.Offered {
+		if err := s.sendOutcomes(m.View); err != nil {
+			return err
+		}
+	}
 	if err := s.sendChunk(&proto.SnapshotChunk{Done: true, Digest: digest}); err != nil {
 		return err
 	}
@@ -184,6 +191,20 @@ func (s *send) sendTree(m Moment) (digest uint32, err error) {
 		}
 	}
 	return digestOf(m.View, s.sendDeltaIfDue)
+}
+
+// sendOutcomes sends the outcomes of the latest writes in chunks, and between them the entries that
+// were learned.
+func (s *send) sendOutcomes(v store.View) error {
+	for part := range slices.Chunk(v.EncodeOutcomes(), chunkBytes) {
+		if err := s.sendChunk(&proto.SnapshotChunk{Outcomes: part}); err != nil {
+			return err
+		}
+		if err := s.sendDeltaIfDue(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sendFiles sends the tree in chunks, and between them the entries that were learned.

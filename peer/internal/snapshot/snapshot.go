@@ -6,6 +6,7 @@
 // is complete. So the log that nodes keep need not cover the time that a copy takes.
 //
 // A receiver that has an earlier state of the tree gets only the changes since then (changes.go).
+// The outcomes of the latest writes follow in both cases: see store/outcomes.go.
 package snapshot
 
 import (

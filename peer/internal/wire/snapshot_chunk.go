@@ -15,6 +15,8 @@ type Chunk struct {
 	Learned *proto.Learned
 	Done    bool
 	Digest  uint32
+
+	Outcomes []byte
 }
 
 // DecodeChunk decodes a chunk, and puts its files and changes into the memory of those in old. They
@@ -50,6 +52,8 @@ func DecodeChunk(b []byte, old Chunk) (c Chunk, err error) {
 			c.Changes = append(c.Changes, change)
 		case 12:
 			c.Digest = uint32(r.Varint())
+		case 13:
+			c.Outcomes = r.Bytes()
 		}
 	}
 	return c, r.Err()

@@ -1,4 +1,4 @@
-package peer
+package store
 
 import (
 	"go/ast"
@@ -7,14 +7,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
-
-	"github.com/ha/doozer/store"
 )
 
 // carriedErrors are the errors of the store that have a code of their own.
 var carriedErrors = map[string]error{
-	"ErrRevMismatch": store.ErrRevMismatch, "ErrIsDir": store.ErrIsDir, "ErrNotDir": store.ErrNotDir,
-	"ErrBadPath": store.ErrBadPath, "ErrBadMutation": store.ErrBadMutation,
+	"ErrRevMismatch": ErrRevMismatch, "ErrIsDir": ErrIsDir, "ErrNotDir": ErrNotDir,
+	"ErrBadPath": ErrBadPath, "ErrBadMutation": ErrBadMutation,
+	"ErrRepeated": ErrRepeated, "ErrStaleStamp": ErrStaleStamp,
 }
 
 // otherErrors are the errors of the store that need no code. Nodes check the size and the steps of
@@ -26,23 +25,26 @@ var otherErrors = map[string]bool{
 }
 
 func TestCodes(t *testing.T) {
-	assert.Equal(t, nil, errorOf(codeOf(nil)))
+	for code, err := range map[int32]error{5: ErrRevMismatch, 6: ErrBadPath, 20: ErrNotDir, 21: ErrIsDir, 127: ErrBadMutation} {
+		assert.Equal(t, code, ResultCode(err)) // as released nodes send it
+	}
+	assert.Equal(t, nil, ResultOf(ResultCode(nil)))
 	for _, err := range carriedErrors {
-		assert.Equal(t, err, errorOf(codeOf(err)))
+		assert.Equal(t, err, ResultOf(ResultCode(err)))
 		for _, step := range []int{0, 1, 127} {
-			got := errorOf(codeOf(&store.StepError{Step: step, Err: err}))
-			assert.Equal(t, &store.StepError{Step: step, Err: err}, got)
+			got := ResultOf(ResultCode(&StepError{Step: step, Err: err}))
+			assert.Equal(t, &StepError{Step: step, Err: err}, got)
 		}
 	}
 	for _, code := range []int32{-1, -1 << 31, 1<<31 - 1} {
-		assert.T(t, errorOf(code) != nil)
+		assert.T(t, ResultOf(code) != nil)
 	}
 }
 
 // TestEachStoreErrorHasACode fails for a new error of the store. Without a code, clients would get
 // "bad mutation" instead.
 func TestEachStoreErrorHasACode(t *testing.T) {
-	f, err := parser.ParseFile(token.NewFileSet(), "../store/errors.go", nil, parser.SkipObjectResolution)
+	f, err := parser.ParseFile(token.NewFileSet(), "errors.go", nil, parser.SkipObjectResolution)
 	assert.Equal(t, nil, err)
 	found := 0
 	for _, decl := range f.Decls {
@@ -54,7 +56,7 @@ func TestEachStoreErrorHasACode(t *testing.T) {
 			for _, name := range spec.(*ast.ValueSpec).Names {
 				found++
 				if carriedErrors[name.Name] == nil && !otherErrors[name.Name] {
-					t.Errorf("store.%s is new. If a mutation can cause it, add it to plainCode, plainError and carriedErrors; otherwise to otherErrors",
+					t.Errorf("%s is new. If a mutation can cause it, add it to codedErrors and carriedErrors; otherwise to otherErrors",
 						name)
 				}
 			}

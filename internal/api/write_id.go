@@ -1,0 +1,65 @@
+package api
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/store"
+)
+
+// This file is how a node answers a write that its client may send several times. The rules by which
+// such a write happens once are in store/outcomes.go.
+
+// The lengths of an id in a request. A shorter one could be that of another write by chance.
+const (
+	minIDLen = 16
+	maxIDLen = 64
+)
+
+// NewWriteID returns the id of a client's write. The key includes the user, so no user can suppress
+// the writes of another one, or learn their results.
+func NewWriteID(who *rights.Login, id, stamp []byte) (store.WriteID, error) {
+	if len(id) < minIDLen || len(id) > maxIDLen {
+		return store.WriteID{}, fmt.Errorf("the id of a write has %d to %d bytes, not %d", minIDLen, maxIDLen, len(id))
+	}
+	var room [2 * maxIDLen]byte
+	sum := sha256.Sum256(append(append(append(room[:0], who.Name()...), '/'), id...)) // no name has a slash
+	return store.WriteID{Key: store.WriteKey(sum[:]), Stamp: store.DecodeStamp(stamp)}, nil
+}
+
+// WriteResult is how an attempt of a write has ended.
+type WriteResult struct {
+	Rev      int64
+	Err      error
+	Need     durable.Need
+	Recorded bool // it is the result of all attempts
+}
+
+// Settle replaces the error of an attempt by the outcome of its write, if the store has one. So a
+// write that has happened is not refused later, for example by a quota that it has filled itself.
+// mutation is the write without the node's checks. A write without an id keeps its result.
+func (r *WriteResult) Settle(st *store.Store, key store.WriteKey, mutation []byte) {
+	if key == (store.WriteKey{}) {
+		return
+	}
+	if r.Err == nil {
+		r.Recorded = true
+		return
+	}
+
+	switch first, ok := st.Outcome(key); {
+	case ok:
+		// The need of the applied attempt followed from a tree that this attempt has not seen.
+		*r = WriteResult{Rev: first.Rev, Err: first.Err, Need: durable.OnDisk, Recorded: true}
+		if !store.IsTxn(mutation) {
+			r.Err = WithoutStep(r.Err)
+		}
+	case errors.Is(r.Err, store.ErrRepeated): // the table has forgotten it since
+		r.Rev, r.Err = 0, ErrOutcomeUnknown
+	case errors.Is(r.Err, store.ErrStaleStamp):
+		r.Rev = 0
+	}
+}

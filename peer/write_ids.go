@@ -1,0 +1,55 @@
+package peer
+
+import (
+	"crypto/rand"
+	"errors"
+
+	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/store"
+)
+
+// Consensus gives a forwarded write to another member when its target fails, but only a write with
+// an id. So a node that forwards writes adds an id to those that have none.
+
+// openID is the id of a write that consensus has.
+type openID struct {
+	store.WriteID
+	byNode bool // the client has sent none
+}
+
+// newNodeID returns an id for a forwarded write, or none if the tree's format is too low.
+func newNodeID(v store.View) (id openID) {
+	if id.Stamp, id.byNode = v.Stamp(); id.byNode {
+		rand.Read(id.Key[:])
+	}
+	return id
+}
+
+// clientID returns the id that the client has sent, if any.
+func (id *openID) clientID() store.WriteID {
+	if id.byNode {
+		return store.WriteID{}
+	}
+	return id.WriteID
+}
+
+// resultOf returns the result of a write that consensus has finished. If consensus has sent it
+// again, an error is only that of the last copy, and the table of outcomes decides.
+func (id *openID) resultOf(st *store.Store, d *consensus.Done) (rev int64, err error) {
+	err = errorOfDone(d)
+	if err == nil || !d.Resent {
+		if id.byNode && errors.Is(err, store.ErrStaleStamp) {
+			return 0, api.ErrReadonly
+		}
+		return d.Seqn, err
+	}
+
+	if !id.byNode {
+		return 0, api.ErrOutcomeUnknown // api.WriteResult.Settle asks the table
+	}
+	if first, ok := st.Outcome(id.Key); ok {
+		return first.Rev, first.Err
+	}
+	return 0, api.ErrOutcomeUnknown
+}

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"errors"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// writeID returns the id of the current request, a write, if it has one.
+func (c *conn) writeID() (store.WriteID, error) {
+	switch {
+	case !c.call.All(proto.HasID):
+		return store.WriteID{}, nil
+	case !c.cfg.TakesIDs:
+		return store.WriteID{}, store.ErrStaleStamp
+	}
+	return api.NewWriteID(c.who, c.call.ID, c.call.Stamp)
+}
+
+// failoverFields is the part of a scratch that tells a client what it needs to repeat its requests at
+// another node.
+type failoverFields struct {
+	srv      *Server
+	stamp    [store.StampLen]byte
+	spreadMs int32
+	recorded bool
+}
+
+// fill sets these fields in the response to the request s, which has ended with err.
+func (f *failoverFields) fill(m *proto.Response, s *request, err error) {
+	m.Stamp, m.SpreadMs, m.Recorded = nil, nil, nil
+	if f.recorded = s.recorded; f.recorded {
+		m.Recorded = &f.recorded
+	}
+	if !s.wantsStamp || errors.Is(err, errNoAccess) {
+		return
+	}
+
+	if stamp, ok := f.srv.cfg.Store.View().Stamp(); ok && f.srv.cfg.TakesIDs {
+		m.Stamp = stamp.Append(f.stamp[:0])
+	}
+	if f.spreadMs = int32(f.srv.Spread().Milliseconds()); f.spreadMs > 0 {
+		m.SpreadMs = &f.spreadMs
+	}
+}

@@ -1,0 +1,162 @@
+package store
+
+import (
+	"errors"
+	"slices"
+	"sync"
+)
+
+// A client that gets no answer sends its write again, with the same WriteID. The store keeps the
+// outcomes of the latest such writes in a table, and applies a mutation with an id by these rules:
+//
+//  1. If the table has its key, it changes nothing: ErrRepeated.
+//  2. Otherwise, if its stamp is stale, it changes nothing: ErrStaleStamp.
+//  3. Otherwise it is applied and recorded, also if it fails or changes nothing.
+//
+// The table has each outcome above its floor. A stamp is fresh if it is of this cluster, and
+//
+//	floor <= stamp.Rev < the revision of the attempt
+//
+// All attempts have the same stamp, so the table would have an earlier one that was applied.
+//
+// The table decides what a mutation does, so all nodes need the same one: see outcomes_copy.go.
+// Journals lack it. A cluster that begins from them has a new id, so all earlier stamps are stale.
+
+// MaxOutcomes is how many outcomes the table keeps. It is a part of IDsFormat.
+const MaxOutcomes = 1 << 18
+
+// outcomesPerChunk is the step in which the table takes and frees memory.
+const outcomesPerChunk = 256
+
+// Outcome is the result of the attempt of a write that was applied.
+type Outcome struct {
+	Rev int64
+	Err error // as from ResultOf; its step counts from WriteID.FirstStep
+}
+
+// outcome is a row of the table.
+type outcome struct {
+	key  WriteKey
+	rev  int64
+	code int32 // see ResultCode
+}
+
+// outcomes is the table. It is a value, as tree is: the writer only adds rows beyond those of the
+// published states. The zero value is empty.
+type outcomes struct {
+	chunks      []*[outcomesPerChunk]outcome // the first one has the row first
+	first, next int64                        // the numbers of the oldest row, and of the next one
+	floor       int64
+	index       *outcomeIndex // nil until the first row
+}
+
+// outcomeIndex finds the rows of the writer's table, which may be ahead of a reader's.
+type outcomeIndex struct {
+	mu   sync.Mutex
+	rows map[WriteKey]uint32 // the low bits of their numbers
+}
+
+// noOutcomes returns the table of a tree that was built from files, and so knows no outcome up to
+// the revision applied. Below IDsFormat there is none to know, and nodes copy no table.
+func noOutcomes(t *tree, applied int64) outcomes {
+	if t.format < IDsFormat {
+		return outcomes{}
+	}
+	return outcomes{floor: applied}
+}
+
+func (t *outcomes) row(n int64) *outcome {
+	return &t.chunks[n/outcomesPerChunk-t.first/outcomesPerChunk][n%outcomesPerChunk]
+}
+
+// find returns the row with a key, or nil. A reader can miss a row that the writer is dropping.
+func (t *outcomes) find(key WriteKey) *outcome {
+	if t.index == nil {
+		return nil
+	}
+	t.index.mu.Lock()
+	low, ok := t.index.rows[key]
+	t.index.mu.Unlock()
+	if n := t.first + int64(low-uint32(t.first)); ok && n < t.next {
+		return t.row(n)
+	}
+	return nil
+}
+
+// add adds a row with a new key. A full table drops its oldest row.
+func (t *outcomes) add(o outcome) {
+	if t.index == nil {
+		t.index = &outcomeIndex{rows: make(map[WriteKey]uint32)}
+	}
+	t.index.mu.Lock()
+	defer t.index.mu.Unlock()
+
+	if t.next-t.first == MaxOutcomes {
+		oldest := t.row(t.first)
+		delete(t.index.rows, oldest.key)
+		t.floor = oldest.rev
+		if t.first++; t.first%outcomesPerChunk == 0 {
+			t.chunks = slices.Clone(t.chunks[1:])
+		}
+	}
+
+	if t.next%outcomesPerChunk == 0 {
+		t.chunks = append(t.chunks, new([outcomesPerChunk]outcome))
+	}
+	*t.row(t.next) = o
+	t.index.rows[o.key] = uint32(t.next)
+	t.next++
+}
+
+// checkID returns the error of rule 1 or 2 for an attempt at a revision, or nil.
+func (t *outcomes) checkID(id *WriteID, cluster uint64, rev int64) error {
+	switch {
+	case t.find(id.Key) != nil:
+		return ErrRepeated
+	case id.Stamp.Cluster != cluster, id.Stamp.Rev < t.floor, id.Stamp.Rev >= rev:
+		return ErrStaleStamp
+	}
+	return nil
+}
+
+// applyOnce is applyMutation for a mutation with an id.
+func (w *writer) applyOnce(seqn int64, id WriteID, d decoded) error {
+	if w.tree.format < IDsFormat {
+		return w.applyMutation(seqn, decoded{err: ErrBadMutation}) // as older nodes do
+	}
+	if err := w.outcomes.checkID(&id, w.tree.clusterHash(), seqn); err != nil {
+		return err
+	}
+
+	err := w.applyMutation(seqn, d)
+	result := err
+	if at, ok := errors.AsType[*StepError](err); ok {
+		if at.Step < int(id.FirstStep) || id.EndStep > 0 && at.Step >= int(id.EndStep) {
+			return err
+		}
+		result = &StepError{at.Step - int(id.FirstStep), at.Err}
+	}
+	w.outcomes.add(outcome{id.Key, seqn, ResultCode(result)})
+	return err
+}
+
+// CheckID returns ErrRepeated or ErrStaleStamp if a write with this id need not be proposed. A stamp
+// above the applied revision passes, since other nodes may be ahead.
+func (s *Store) CheckID(id *WriteID) error {
+	v := s.View()
+	now, ok := v.Stamp()
+	if !ok {
+		return ErrStaleStamp
+	}
+	return v.st.outcomes.checkID(id, now.Cluster, MaxRev)
+}
+
+// Outcome returns the outcome of a write. ok is false if no attempt was applied here so far, or if
+// the table has forgotten the write.
+func (s *Store) Outcome(key WriteKey) (o Outcome, ok bool) {
+	row := s.now.Load().outcomes.find(key)
+	if row == nil {
+		return Outcome{}, false
+	}
+	return Outcome{row.rev, ResultOf(row.code)}, true
+}

@@ -1,0 +1,80 @@
+package web
+
+import (
+	"encoding/hex"
+	"net/http"
+	"strconv"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/store"
+)
+
+// A write with the parameters id and stamp can be sent again, and happens once. They are no headers,
+// because a proxy may drop those, and an older node would ignore them.
+
+// The headers of answers.
+const (
+	stampHeader    = "Doozer-Stamp"    // for writes that begin later
+	recordedHeader = "Doozer-Recorded" // this is the result of all attempts of the write
+	spreadHeader   = "Doozer-Spread"   // the milliseconds over which clients spread their moves
+)
+
+// freshStamp returns the stamp for writes that begin from now on, or "" if ids are not in use.
+func (s *Server) freshStamp() string {
+	stamp, ok := s.cfg.Store.View().Stamp()
+	if _, takesIDs := s.cfg.Node.(failoverNode); !ok || !takesIDs {
+		return ""
+	}
+	var room [store.StampLen]byte
+	return hex.EncodeToString(stamp.Append(room[:0]))
+}
+
+// setFailoverHeaders tells a client what it needs to repeat its requests at another node.
+func (s *Server) setFailoverHeaders(h http.Header) {
+	if stamp := s.freshStamp(); stamp != "" {
+		h.Set(stampHeader, stamp)
+	}
+	if node, ok := s.cfg.Node.(failoverNode); ok {
+		if spread := node.Spread(); spread > 0 {
+			h.Set(spreadHeader, strconv.FormatInt(spread.Milliseconds(), 10))
+		}
+	}
+}
+
+// serveStamp answers with a stamp. It needs no quorum.
+func (rq *request) serveStamp() error {
+	return rq.send(struct {
+		Stamp string `json:"stamp,omitempty"`
+	}{rq.freshStamp()})
+}
+
+// parseWriteID reads the parameters id and stamp. Errors go to q.
+func (rq *request) parseWriteID(q *query) {
+	id, text := q.values.Get("id"), q.values.Get("stamp")
+	stamp, err := hex.DecodeString(text)
+	switch {
+	case id == "" && text == "":
+	case id == "":
+		q.fail("the parameter stamp needs an id")
+	case err != nil || text != "" && len(stamp) != store.StampLen:
+		q.fail("the parameter stamp is no value of the header %s", stampHeader)
+	default:
+		if rq.id, err = api.NewWriteID(rq.who, []byte(id), stamp); err != nil {
+			q.fail("%v", err)
+		}
+	}
+}
+
+// commitMutation commits the request's write, with its id if it has one.
+func (rq *request) commitMutation(mutation []byte) (rev int64, err error) {
+	if rq.id.IsZero() {
+		return commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
+	}
+	node, ok := rq.cfg.Node.(failoverNode)
+	if !ok {
+		return 0, store.ErrStaleStamp
+	}
+	rev, err = node.CommitOnce(rq.ctx, rq.who, mutation, rq.id)
+	rq.setFailoverHeaders(rq.w.Header()) // the write may have taken long
+	return rev, err
+}

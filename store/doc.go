@@ -15,8 +15,7 @@
 // One goroutine calls Apply and Replace. It builds the next state next to the current one, and
 // publishes it with one atomic store. All other functions can be called from any goroutine. Reads
 // take no lock, except for the positions that long listings remember (listingCache), which the
-// writer never touches, and for the index of the outcomes.
-// A View always shows the same state, whatever is written or trimmed
+// writer never touches. A View always shows the same state, whatever is written or trimmed
 // meanwhile. The garbage collector frees what only that View needed.
 //
 // # A history across restarts
@@ -52,7 +51,7 @@
 //     becomes persistent, its link is deleted too; when a session is deleted, a note remains until
 //     its files are gone.
 //   - renewals.go, watch_renewals.go: renewals of sessions, which stay out of the history.
-//   - write_id.go, outcomes.go, outcomes_copy.go: how a write that is sent again happens once.
+//   - write_id.go, outcomes*.go: how a write that is sent again happens once.
 //   - quota.go: how much is stored, and whether there is room for a mutation. The store only
 //     reports this: it applies everything in the log.
 //   - view.go, living.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"slices"
-	"sync"
 )
 
 // A client that gets no answer sends its write again, with the same WriteID. The store keeps the
@@ -47,13 +46,7 @@ type outcomes struct {
 	chunks      []*[outcomesPerChunk]outcome // the first one has the row first
 	first, next int64                        // the numbers of the oldest row, and of the next one
 	floor       int64
-	index       *outcomeIndex // nil until the first row
-}
-
-// outcomeIndex finds the rows of the writer's table, which may be ahead of a reader's.
-type outcomeIndex struct {
-	mu   sync.Mutex
-	rows map[WriteKey]uint32 // the low bits of their numbers
+	index       outcomeIndex
 }
 
 // noOutcomes returns the table of a tree that was built from files, and so knows no outcome up to
@@ -69,42 +62,23 @@ func (t *outcomes) row(n int64) *outcome {
 	return &t.chunks[n/outcomesPerChunk-t.first/outcomesPerChunk][n%outcomesPerChunk]
 }
 
-// find returns the row with a key, or nil. A reader can miss a row that the writer is dropping.
-func (t *outcomes) find(key WriteKey) *outcome {
-	if t.index == nil {
-		return nil
-	}
-	t.index.mu.Lock()
-	low, ok := t.index.rows[key]
-	t.index.mu.Unlock()
-	if n := t.first + int64(low-uint32(t.first)); ok && n < t.next {
-		return t.row(n)
-	}
-	return nil
-}
-
 // add adds a row with a new key. A full table drops its oldest row.
 func (t *outcomes) add(o outcome) {
-	if t.index == nil {
-		t.index = &outcomeIndex{rows: make(map[WriteKey]uint32)}
-	}
-	t.index.mu.Lock()
-	defer t.index.mu.Unlock()
-
 	if t.next-t.first == MaxOutcomes {
-		oldest := t.row(t.first)
-		delete(t.index.rows, oldest.key)
-		t.floor = oldest.rev
+		t.floor = t.row(t.first).rev
 		if t.first++; t.first%outcomesPerChunk == 0 {
 			t.chunks = slices.Clone(t.chunks[1:])
 		}
 	}
 
+	if t.next-t.first == int64(len(t.index.older)) {
+		t.growIndex()
+	}
 	if t.next%outcomesPerChunk == 0 {
 		t.chunks = append(t.chunks, new([outcomesPerChunk]outcome))
 	}
 	*t.row(t.next) = o
-	t.index.rows[o.key] = uint32(t.next)
+	t.index.add(o.key, t.next)
 	t.next++
 }
 

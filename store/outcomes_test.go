@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"runtime"
 	"strconv"
 	"testing"
 
@@ -168,7 +169,12 @@ func TestFullTableForgetsOldestAndCopiesExactly(t *testing.T) {
 	assert.Equal(t, nil, errors.Join(s.Apply(entries[10:], entries[len(entries)-1].Seqn, nil)...))
 	assert.Equal(t, earlyTable, early.EncodeOutcomes())
 	assert.T(t, early.st.outcomes.find(s.newID(MaxOutcomes).Key) == nil)
-	assert.Equal(t, MaxOutcomes, len(s.View().st.outcomes.index.rows))
+	assert.Equal(t, MaxOutcomes, len(s.View().st.outcomes.index.older))
+	for i, e := range entries {
+		if first, ok := s.Outcome(decodeID(e.Mutation).Key); ok != (i >= dropped) || ok && first.Rev != e.Seqn {
+			t.Fatalf("write %d at %d has the outcome %v, %v", i, e.Seqn, first, ok)
+		}
+	}
 	assert.Equal(t, MaxOutcomes/outcomesPerChunk+1, len(s.View().st.outcomes.chunks))
 
 	other := s.copyOfFiles()
@@ -200,4 +206,29 @@ func TestInvalidTableIsRefused(t *testing.T) {
 	} {
 		assert.T(t, errors.Is(s.copyOfFiles().RestoreOutcomes([]byte(table)), ErrBadSnapshot), name)
 	}
+}
+
+// BenchmarkFullOutcomes adds rows to a full table, and reports its memory.
+func BenchmarkFullOutcomes(b *testing.B) {
+	var table outcomes
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	addRow := func() {
+		var key WriteKey
+		binary.BigEndian.PutUint64(key[:], uint64(table.next))
+		if table.find(key) == nil {
+			table.add(outcome{key: key, rev: table.next + 1})
+		}
+	}
+	for range 20 * MaxOutcomes {
+		addRow()
+	}
+	for b.Loop() {
+		addRow()
+	}
+	runtime.GC()
+	runtime.ReadMemStats(&after)
+	b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/1e6, "MB")
+	runtime.KeepAlive(&table)
 }

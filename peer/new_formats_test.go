@@ -86,6 +86,7 @@ func TestOldNodesAreNamed(t *testing.T) {
 			"1":        "too old",
 			"2":        "too old",
 			"3":        "too old",
+			"4":        "too old",
 			"5":        "the members write",
 			"0 next 1": "the members write",
 			"":         "the members write",

@@ -52,8 +52,10 @@ func (r *WriteResult) Settle(st *store.Store, key store.WriteKey, mutation []byt
 
 	switch first, ok := st.Outcome(key); {
 	case ok:
-		// The need of the applied attempt followed from a tree that this attempt has not seen.
-		*r = WriteResult{Rev: first.Rev, Err: first.Err, Need: durable.OnDisk, Recorded: true}
+		if first.Rev != r.Rev { // its need followed from a tree that this attempt has not seen
+			r.Need = durable.OnDisk
+		}
+		r.Rev, r.Err, r.Recorded = first.Rev, first.Err, true
 		if !store.IsTxn(mutation) {
 			r.Err = WithoutStep(r.Err)
 		}

@@ -44,6 +44,7 @@ type link struct {
 	saved      int64  // what the journal next to this node has on disk, if the other node does not know that yet; or 0
 	awaits     int64  // until then the other node receives such news at once
 	askClockAt int64  // when to ask the other node for its clock
+	crowd      crowd
 }
 
 // newLink returns the link to the node at addr that has sent a hello.
@@ -123,6 +124,9 @@ func (k *link) takeFrames() error {
 		}
 		if news.Awaits {
 			k.node.inbox.addLinkEvent(k, (*loop).noteAwaits)
+		}
+		if news.Clients > 0 {
+			k.takeCrowd(news.Clients - 1)
 		}
 		if news.Clocks != (wire.Clocks{}) {
 			k.takeClocks(news.Clocks)

@@ -246,7 +246,7 @@ func (in *instance) serve(ctx context.Context) error {
 		n.onceServing(n.compareTrees), n.onceServing(n.recordUnconfirmed),
 		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses),
 		n.onceServing(n.refreshSuperseder), n.removePermit, n.onceServing(in.recordGivenUp),
-		n.followSyncs, n.remoteErrors.Run, in.tlsErrors.Run} {
+		n.followSyncs, n.onceServing(in.balanceClients), n.remoteErrors.Run, in.tlsErrors.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
 

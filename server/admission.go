@@ -53,6 +53,9 @@ func (s *Server) admit(c *conn) error {
 	defer s.mu.Unlock()
 	err := s.limits.AdmitClient(c, remote, remote.IsLoopback() || remote == local)
 	c.admitted = err == nil
+	if c.admitted {
+		s.limits.Balancer.Add(&c.scratch.balanced)
+	}
 	return err
 }
 
@@ -61,6 +64,7 @@ func (s *Server) removeClientLocked(c *conn) {
 	s.removePending(c)
 	if c.admitted {
 		s.limits.ReleaseClient(hostAddr(c.pc.RemoteAddr()))
+		s.limits.Balancer.Remove(&c.scratch.balanced)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/balance"
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/served"
 	"github.com/ha/doozer/proto"
@@ -53,6 +54,7 @@ func failed(err error) *reply { return &reply{err: err} }
 type scratch struct {
 	store    *store.Store // knows how old its history is
 	nodeSick *atomic.Bool // Config.Sick
+	balanced balance.Client
 	msg      proto.Response
 	failover failoverFields
 	tag      int32
@@ -80,6 +82,9 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	a.sick = a.nodeSick != nil && a.nodeSick.Load()
 	if a.sick {
 		m.Sick = &a.sick
+	}
+	if m.Crowded = nil; a.balanced.TakeHint() {
+		m.Crowded = new(true)
 	}
 	if s.hasTag {
 		a.tag = s.tag

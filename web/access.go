@@ -63,6 +63,7 @@ func (rq *request) route() error {
 	if err := rq.admit(); err != nil { // only now: a stranger gets none
 		return err
 	}
+	rq.setCrowdedHeader(h)
 	admitted := rq.r.WithContext(context.WithValue(rq.ctx, admittedKey{}, rq))
 	admitted.URL = asOneName(*admitted.URL)
 	rq.mux.ServeHTTP(rq.w, admitted)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/balance"
 	"github.com/ha/doozer/internal/load"
 )
 
@@ -57,6 +58,9 @@ type conn struct {
 	set     *connSet
 	nc      net.Conn
 	counted load.Meter // see meter
+
+	balanced      balance.Client // see request.balanced
+	joinsBalancer sync.Once
 
 	mu        sync.Mutex // held while the connection is dismissed
 	state     http.ConnState
@@ -154,6 +158,7 @@ func (s *connSet) remove(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limits.RemovePending(api.HTTP, s.all[nc])
+	s.all[nc].leaveBalancer()
 	if s.load != nil {
 		s.load.Remove(s.all[nc].meter())
 	}

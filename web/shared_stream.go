@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/balance"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -24,6 +25,7 @@ type sharedStream struct {
 	*Server
 	who     *rights.Login
 	meter   *load.Meter
+	client  *balance.Client
 	period  time.Duration // between two beats
 	watches []*sharedWatch
 
@@ -104,7 +106,7 @@ func (st *sharedStream) sendBeat() error {
 		}
 	}
 	st.out.borrow()
-	st.out.buf = st.appendSickComment(st.out.buf)
+	st.out.buf = appendCrowdedComment(st.appendSickComment(st.out.buf), st.client)
 	st.out.addPosition(watchPosition{rev: shown})
 	st.addPositions()
 	return st.out.flush()

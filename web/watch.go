@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ha/doozer/internal/balance"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -50,6 +51,7 @@ func (rq *request) serveWatch() error {
 		return rq.acceptWatch(check)
 	}
 	w := &watchStream{Server: rq.Server, changes: changes, sent: spec.after, period: beatPeriod(rq.conns.count())}
+	w.client = rq.balanced()
 	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !glob.MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
 	return rq.serveDetached(w.run, release)
@@ -144,6 +146,7 @@ type watchStream struct {
 	changes *sight.Changes // those that the client may see
 	sent    watchPosition  // position after the last change that the client has
 	out     frames
+	client  *balance.Client
 
 	period time.Duration // between two beats
 	beatAt time.Time     // when the next beat is due; the first one is due at once
@@ -293,7 +296,7 @@ func (w *watchStream) SendAway() {
 // reports no event for it, but remembers the id.
 func (w *watchStream) addBeat() {
 	w.out.borrow()
-	w.out.buf = w.appendSickComment(w.out.buf)
+	w.out.buf = appendCrowdedComment(w.appendSickComment(w.out.buf), w.client)
 	w.out.buf = append(w.sent.appendTo(append(w.out.buf, ": up to here\nid: "...)), "\n\n"...)
 }
 

@@ -30,6 +30,7 @@ func (rq *request) serveWatches() error {
 	}
 
 	st := &sharedStream{
+		client: rq.balanced(),
 		Server: rq.Server, who: rq.who, meter: connOf(rq.r).meter(),
 		period: beatPeriod(rq.conns.count()), wake: make(chan struct{}, 1),
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/balance"
 	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 )
@@ -81,7 +82,8 @@ type LimitsConfig struct {
 //
 // The methods may be called from any goroutine.
 type Limits struct {
-	HandOver HandOver // of the watches over HTTP
+	HandOver HandOver         // of the watches over HTTP
+	Balancer balance.Balancer // of the clients of both ports
 
 	most LimitsConfig
 

@@ -34,11 +34,12 @@ type Frame struct {
 	size int // in bytes, encoded
 }
 
-// News is what a frame says about journals and clocks.
+// News is what a frame says about journals, clients and clocks.
 type News struct {
-	Saved  int64 // the journal next to the sender has the tree on disk up to this revision; 0: no news
-	Awaits bool  // clients of the sender wait for such news
-	Clocks Clocks
+	Saved   int64 // the journal next to the sender has the tree on disk up to this revision; 0: no news
+	Awaits  bool  // clients of the sender wait for such news
+	Clients int64 // the number of the sender's clients, plus 1; 0: no news
+	Clocks  Clocks
 }
 
 // Clocks is a question for the clocks of a node, or its answer: see proto.Frame.
@@ -58,6 +59,9 @@ func (f *Frame) AddNews(n News) {
 	}
 	if n.Awaits {
 		f.size += 2
+	}
+	if n.Clients != 0 {
+		f.size += 1 + uvarintSize(uint64(n.Clients))
 	}
 	if n.Clocks != (Clocks{}) {
 		for _, v := range f.news.Clocks.values() {
@@ -97,6 +101,7 @@ func (f *Frame) MarshalToSizedBufferVT(b []byte) (int, error) {
 			w.writeNumber(firstClockField+byte(i), *v)
 		}
 	}
+	w.writeNumber(4, f.news.Clients)
 	if f.news.Awaits {
 		w.writeNumber(3, 1)
 	}
@@ -208,6 +213,8 @@ func DecodeFrame(b []byte, msgs []consensus.Message) (_ []consensus.Message, new
 			news.Saved = int64(r.Varint())
 		case 3:
 			news.Awaits = r.Varint() != 0
+		case 4:
+			news.Clients = int64(r.Varint())
 		case firstClockField, firstClockField + 1, firstClockField + 2, firstClockField + 3:
 			*news.Clocks.values()[r.Number-firstClockField] = int64(r.Varint())
 		}

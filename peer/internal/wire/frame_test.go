@@ -67,6 +67,8 @@ func TestNews(t *testing.T) {
 		{Saved: 128, Awaits: true},
 		{Saved: 1 << 55},
 		{Awaits: true},
+		{Clients: 1},
+		{Saved: 1, Awaits: true, Clients: 10_001},
 		{Clocks: Clocks{Asks: 1}},
 		{Saved: 5, Clocks: Clocks{Answers: 300, Wall: -1, Time: 1 << 60}},
 	} {
@@ -74,7 +76,7 @@ func TestNews(t *testing.T) {
 			f, _ := NextFrame(msgs)
 			f.AddNews(news)
 			frame := toProto(msgs)
-			frame.Saved, frame.Awaits = news.Saved, news.Awaits
+			frame.Saved, frame.Awaits, frame.Clients = news.Saved, news.Awaits, news.Clients
 			frame.Asks, frame.Answers = news.Clocks.Asks, news.Clocks.Answers
 			frame.Clock, frame.Time = news.Clocks.Wall, news.Clocks.Time
 			exp, err := frame.MarshalVT()

@@ -1,0 +1,111 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// quietRounds is how long a client counts after its latest answer. Idle clients get answers to
+	// their pings, or heartbeats. A program that has moved may leave unused connections behind.
+	quietRounds = int(20 * time.Second / Round)
+
+	// A new client is not asked for firstPause rounds: it may have just moved, or be about to end.
+	// The pause doubles with each hint, since a client that stays probably cannot move.
+	firstPause = int(30 * time.Second / Round)
+	maxPause   = int(time.Hour / Round)
+)
+
+// The states of a Client.
+const (
+	answered int32 = iota // since the latest count
+	quiet
+	asked // its next answer has the hint
+)
+
+// Client is the part of a connection that a Balancer uses. The zero value is never asked.
+type Client struct {
+	state atomic.Int32
+
+	// In rounds, under the mutex of the Balancer.
+	answeredAt, dueAt, pause int
+}
+
+// TakeHint reports whether an answer has to ask the client to move. Call it for each answer, from
+// any goroutine. A nil Client is never asked.
+func (c *Client) TakeHint() bool {
+	return c != nil && c.state.Load() != answered && c.state.Swap(answered) == asked
+}
+
+// Balancer has the clients of one node. The zero value is ready for use by any goroutine.
+type Balancer struct {
+	mu      sync.Mutex
+	clients map[*Client]struct{} // the node's limits on connections bound it
+	round   int
+	count   int // at the beginning of the round
+	trend   trend
+}
+
+// Add adds a client that has shown its secret. Remove has to follow.
+func (b *Balancer) Add(c *Client) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.clients == nil {
+		b.clients = make(map[*Client]struct{})
+	}
+	b.clients[c] = struct{}{}
+	c.dueAt, c.pause = b.round+firstPause, firstPause
+}
+
+// Remove removes a client if the Balancer has it.
+func (b *Balancer) Remove(c *Client) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.clients, c)
+}
+
+// BeginRound returns the number of clients, for the other members. AskClients has to follow.
+func (b *Balancer) BeginRound() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.round, b.count = b.round+1, 0
+	for c := range b.clients {
+		if c.state.CompareAndSwap(answered, quiet) {
+			c.answeredAt = b.round
+		}
+		if b.isActive(c) {
+			b.count++
+		}
+	}
+	return b.count
+}
+
+func (b *Balancer) isActive(c *Client) bool { return b.round-c.answeredAt < quietRounds }
+
+// AskClients gives the hint to some clients if the node has far more than its share. Otherwise it
+// withdraws the hints that no answer has carried yet. Clients take turns, so those that ignore the
+// hint keep it from no other one.
+func (b *Balancer) AskClients(others []Member) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var ask int
+	b.trend, ask = decide(b.trend, b.count, others)
+
+	var due []*Client
+	for c := range b.clients {
+		if ask == 0 || !b.isActive(c) {
+			c.state.CompareAndSwap(asked, quiet)
+		} else if c.dueAt <= b.round {
+			due = append(due, c)
+		}
+	}
+	slices.SortFunc(due, func(c, d *Client) int { return cmp.Compare(c.dueAt, d.dueAt) })
+	for _, c := range due[:min(ask, len(due))] {
+		c.pause = min(2*c.pause, maxPause)
+		c.dueAt = b.round + c.pause
+		c.state.Store(asked)
+	}
+}

@@ -1,0 +1,66 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"time"
+
+	"github.com/ha/doozer/internal/balance"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/peer/internal/wire"
+)
+
+// crowd is what a link has shown for package balance.
+type crowd struct {
+	clients  int   // of the other node
+	toldAt   int64 // 0: never
+	quickest int64 // the least of its usual round trips, since load is no distance; 0: unknown
+}
+
+// balanceClients runs the rounds of package balance until ctx ends. They visit each client, so
+// they run outside the loop.
+func (in *instance) balanceClients(ctx context.Context) {
+	balancer, others := &in.server.Limits().Balancer, make(chan []balance.Member, 1)
+	for wait.Sleep(ctx, balance.Round) {
+		own := balancer.BeginRound()
+		in.node.inbox.call(func(l *loop) { others <- l.exchangeCrowds(own) })
+		select {
+		case members := <-others:
+			balancer.AskClients(members)
+		case <-ctx.Done():
+		}
+	}
+}
+
+// exchangeCrowds sends this node's number of clients to the other members, and returns theirs. A
+// node that clients should avoid takes no part, and neither does a follower.
+func (l *loop) exchangeCrowds(own int) (others []balance.Member) {
+	info := l.machine.Info()
+	if !info.Member || l.sick.Load() || l.life.reached(phaseLeaving) {
+		return nil
+	}
+	for _, m := range info.Members {
+		k := l.linkTo(m.ID)
+		if k == nil {
+			continue
+		}
+		k.sendNews(l.now, wire.News{Clients: int64(own) + 1})
+		if k.crowd.toldAt == 0 || m.Answer == 0 {
+			continue
+		}
+		k.crowd.quickest = min(cmp.Or(k.crowd.quickest, m.Answer), m.Answer)
+		others = append(others, balance.Member{
+			ID: m.ID, Clients: k.crowd.clients, Age: time.Duration(l.now - k.crowd.toldAt),
+			RoundTrip: time.Duration(k.crowd.quickest), IsHealthy: !m.Suspect && !l.machine.IsWeak(m.ID),
+		})
+	}
+	return others
+}
+
+// takeCrowd notes the other node's number of clients. The reader of the link calls it.
+func (k *link) takeCrowd(clients int64) {
+	k.node.inbox.addLinkEvent(k, func(l *loop, k *link) {
+		k.crowd.clients, k.crowd.toldAt = int(min(clients, math.MaxInt32)), l.now
+	})
+}

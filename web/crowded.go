@@ -1,0 +1,45 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/ha/doozer/internal/balance"
+)
+
+// crowdedHeader asks one client to move, because this node has far more than its share.
+const crowdedHeader = "Doozer-Crowded"
+
+// balanced returns the request's connection as a client of the balancer. It returns nil for a
+// monitor, and for a connection of another server.
+func (rq *request) balanced() *balance.Client {
+	c := connOf(rq.r)
+	if c == nil || !strings.HasPrefix(rq.r.URL.Path, "/v1/") {
+		return nil
+	}
+	c.joinsBalancer.Do(func() { c.set.limits.Balancer.Add(&c.balanced) })
+	return &c.balanced
+}
+
+// leaveBalancer removes a closed connection from the balancer. A late request cannot add it again.
+func (c *conn) leaveBalancer() {
+	if c != nil {
+		c.joinsBalancer.Do(func() {})
+		c.set.limits.Balancer.Remove(&c.balanced)
+	}
+}
+
+// setCrowdedHeader sets crowdedHeader if the node asks the request's sender to move.
+func (rq *request) setCrowdedHeader(h http.Header) {
+	if rq.balanced().TakeHint() {
+		h.Set(crowdedHeader, "1")
+	}
+}
+
+// appendCrowdedComment is setCrowdedHeader for an open stream.
+func appendCrowdedComment(b []byte, c *balance.Client) []byte {
+	if c.TakeHint() {
+		return append(b, ": crowded\n"...)
+	}
+	return b
+}

@@ -125,9 +125,14 @@ func (c etcdClient) get(ctx context.Context, path string) ([]byte, error) {
 func (c etcdClient) watch(ctx context.Context, dir string) (func() ([][]byte, error), error) {
 	changes := c.Watch(ctx, dir+"/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	created := <-changes // also if the context ends
+	var rev int64
 	return func() (values [][]byte, err error) {
 		r, open := <-changes
 		for _, e := range r.Events {
+			if e.Kv.ModRevision <= rev { // it would count as a write that happened twice
+				return nil, fmt.Errorf("%w: a watch has received revision %d after %d", errWrong, e.Kv.ModRevision, rev)
+			}
+			rev = e.Kv.ModRevision
 			values = append(values, e.Kv.Value)
 		}
 		if !open || r.Canceled {

@@ -34,9 +34,10 @@ const (
 
 // The tables that the page summarizes.
 const (
-	secureSection  = "secure"
-	sickSection    = "sick"
-	regionsSection = "regions"
+	secureSection   = "secure"
+	failoverSection = "failover"
+	sickSection     = "sick"
+	regionsSection  = "regions"
 )
 
 const secureTitle = "three nodes, on disk, with TLS and a user"
@@ -60,6 +61,7 @@ func (b *bench) plan() []section {
 			{row: someReadsRow, column: 2, to: 3, least: 1},
 			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
 		}},
+		{failoverSection, []string{onsetPart, rebalancePart}, true, "", b.measureFailover, nil},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
 		{"slow", nil, true, secureTitle, b.measureSlowFollowers(shipped), []goal{{row: slowShareRow, least: 0.85}}},
@@ -155,8 +157,9 @@ func (b *bench) selectSections() (sections []selection, err error) {
 	if b.out != "" && len(b.systems)+len(b.faults) > 0 {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -systems and -faults", b.out)
 	}
-	if b.out != "" && !b.sick.isDefault() {
-		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -span and -alone", b.out)
+	if b.out != "" && !b.sick.isPublishable() {
+		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -alone and a -span below %v",
+			b.out, sickWarm)
 	}
 	if b.oldClients != "" && (b.out != "" || !slices.Equal(b.only, only{clientsTable})) {
 		return nil, fmt.Errorf("-old-clients needs -only %s, and only prints: omit -o", clientsTable)

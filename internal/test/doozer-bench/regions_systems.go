@@ -130,14 +130,14 @@ func (spreadEtcd) prepareNode(t *topology, site int, dir string) ([]string, erro
 }
 
 func (spreadEtcd) dialSite(_ context.Context, w *wan, site int) (siteClient, error) {
-	return dialEtcdFrom(w, site, addrAt(site, etcdPort))
+	return dialEtcdFrom(w, site, []string{addrAt(site, etcdPort)})
 }
 
 // dialEtcdFrom returns a client at a site, which connects in the background.
-func dialEtcdFrom(w *wan, site int, addrs ...string) (etcdClient, error) {
+func dialEtcdFrom(w *wan, site int, addrs []string, options ...grpc.DialOption) (etcdClient, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: addrs, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{
+		DialOptions: append([]grpc.DialOption{
 			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 				return w.dial(ctx, site, addr)
 			}),
@@ -145,7 +145,7 @@ func dialEtcdFrom(w *wan, site int, addrs ...string) (etcdClient, error) {
 				Backoff:           backoff.Config{BaseDelay: tryAgainAfter, MaxDelay: tryAgainAfter, Multiplier: 1},
 				MinConnectTimeout: tryTime,
 			}),
-		},
+		}, options...),
 	})
 	return etcdClient{c}, err
 }

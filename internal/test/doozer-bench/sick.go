@@ -35,6 +35,7 @@ type sickOptions struct {
 	members  int
 	span     time.Duration
 	alone    bool
+	together bool
 }
 
 func (o *sickOptions) addFlags(flags *flag.FlagSet) {
@@ -46,11 +47,25 @@ func (o *sickOptions) addFlags(flags *flag.FlagSet) {
 		strings.Join(names, ", "), func(list string) error { return o.ailments.addNames(list, names) })
 	flags.IntVar(&o.members, "members", 0, "how many members the table sick has (default 3)")
 	flags.DurationVar(&o.span, "span", 0, "how long the table sick measures an ailment (default 30s)")
-	flags.BoolVar(&o.alone, "alone", false, "measure the table sick without etcd")
+	flags.BoolVar(&o.alone, "alone", false, "measure the tables sick and failover without etcd")
+	flags.BoolVar(&o.together, "together", false,
+		"run the lightly loaded clusters of an ailment at the same time: quicker, but they share the processors")
 }
 
-func (o sickOptions) isDefault() bool {
-	return len(o.ailments) == 0 && o.members == 0 && o.span == 0 && !o.alone
+// isPublishable reports whether the table has the rows, columns and warm-up that the page describes.
+func (o sickOptions) isPublishable() bool {
+	return len(o.ailments) == 0 && o.members == 0 && o.measuredSpan() >= sickWarm && !o.alone
+}
+
+func (o sickOptions) measuredSpan() time.Duration { return cmp.Or(o.span, 30*time.Second) }
+
+// describeMethod returns the table's method.
+func (o sickOptions) describeMethod() string {
+	text := fmt.Sprint(" of ", o.measuredSpan())
+	if o.together {
+		text += "; under the light load, the clusters of a row ran at the same time"
+	}
+	return text
 }
 
 func (o sickOptions) selects(a ailment) bool {
@@ -80,7 +95,7 @@ func (b *bench) sickColumns(members int) []sickColumn {
 // planSickRound returns the runs of a round, by ailment and column, and in stages. Those of one
 // stage run at the same time. A cluster that can answer in a few milliseconds runs alone, since a
 // wait for a processor would count. Clusters whose clients all wait for the ailment run in pairs,
-// unless their load is heavy.
+// unless their load is heavy. With -together, a row with a light load is one stage.
 func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages [][]*sickRun) {
 	var waiting []*sickRun
 	for _, a := range ailments {
@@ -92,9 +107,12 @@ func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages []
 			}
 			r := b.newSickRun(column.system, members, column.sickSite)
 			r.ailment, row = a, append(row, r)
-			if !a.hasHeavyLoad() && (column.title == sickLeader || a.slowsAllClients()) {
+			switch isLight := !a.hasHeavyLoad(); {
+			case isLight && b.sick.together && i > 0:
+				stages[len(stages)-1] = append(stages[len(stages)-1], r)
+			case isLight && !b.sick.together && (column.title == sickLeader || a.slowsAllClients()):
 				waiting = append(waiting, r)
-			} else {
+			default:
 				stages = append(stages, []*sickRun{r})
 			}
 		}
@@ -106,12 +124,13 @@ func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages []
 
 // measureSickMember measures each selected ailment on new clusters.
 func (b *bench) measureSickMember(ctx context.Context, t *table) error {
-	members, span := cmp.Or(b.sick.members, 3), cmp.Or(b.sick.span, 30*time.Second)
+	members, span := cmp.Or(b.sick.members, 3), b.sick.measuredSpan()
 	if members < 3 || members > 7 || span < time.Second {
 		return errors.New("-members has to be 3 to 7, and -span at least 1s")
 	}
 	figures := newSickTable(b.sickColumns(members))
 	t.counted, t.parts = true, []*table{figures.pinned, figures.programs, figures.losses}
+	t.method = b.sick.describeMethod()
 	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return !b.sick.selects(a) })
 
 	for round := range b.rounds {

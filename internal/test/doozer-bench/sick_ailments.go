@@ -40,6 +40,8 @@ const (
 
 func (a ailment) hasHeavyLoad() bool { return a.name == deadMember || a.name == narrowLink }
 
+func (a ailment) killsMember() bool { return a.name == deadMember || a.name == killedMember }
+
 func (a ailment) hasSickMember() bool { return a.name != noAilment && a.name != congestion }
 
 func (a ailment) slowsAllClients() bool {

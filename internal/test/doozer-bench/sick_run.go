@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -16,6 +18,8 @@ import (
 const (
 	sickPrograms = 18
 	sickRate     = 60.0 // writes a second by each group of clients, and as many reads
+
+	sickWarm = 10 * time.Second // see warmUpFor
 
 	heavyRate  = 400 // further writes a second at one healthy member, for the ailments with a heavy load
 	heavyBytes = 1000
@@ -28,6 +32,9 @@ type sickRun struct {
 	ailment  ailment
 	members  int
 	sickSite int
+
+	cluster     *testcluster.Cluster // nil for etcd
+	etcdOptions []grpc.DialOption    // of its programs
 
 	// dialProgram connects a client that knows all members, and opens its session.
 	dialProgram  func(context.Context) (c libraryClient, lost <-chan struct{}, err error)
@@ -42,15 +49,17 @@ func (r *sickRun) programsSite() int { return r.members }
 
 // measureAilment starts the cluster, measures it for a span, and removes it.
 func (r *sickRun) measureAilment(ctx context.Context, span time.Duration) error {
+	return r.runOnCluster(ctx, func(ctx context.Context) error { return r.applyLoad(ctx, r.ailment, span) })
+}
+
+// runOnCluster starts the cluster, runs a load, and removes the cluster.
+func (r *sickRun) runOnCluster(ctx context.Context, load func(context.Context) error) error {
 	r.part = r.ailment.name
 	start := r.startEtcd
 	if d, isDoozer := r.system.(spreadDoozer); isDoozer {
 		start = func(ctx context.Context) error { return r.startDoozer(ctx, d.build) }
 	}
-	return r.runInSites(ctx, []regionPhase{
-		{"start", start},
-		{"load", func(ctx context.Context) error { return r.applyLoad(ctx, r.ailment, span) }},
-	})
+	return r.runInSites(ctx, []regionPhase{{"start", start}, {"load", load}})
 }
 
 // startDoozer starts the cluster of the manual, whose clients are a restricted user.
@@ -72,6 +81,7 @@ func (r *sickRun) startDoozer(ctx context.Context, b build) error {
 	if err != nil {
 		return err
 	}
+	r.cluster = cluster
 	cluster.HTTPClient().CloseIdleConnections()
 	for site, m := range cluster.Machines {
 		r.nodes[site] = m.Process
@@ -123,7 +133,7 @@ func (r *sickRun) startEtcd(ctx context.Context) error {
 	}
 
 	r.dialProgram = func(ctx context.Context) (libraryClient, <-chan struct{}, error) {
-		c, err := dialEtcdFrom(r.wan, r.programsSite(), strings.Split(members.allAddrs("", etcdPort), ",")...)
+		c, err := dialEtcdFrom(r.wan, r.programsSite(), strings.Split(members.allAddrs("", etcdPort), ","), r.etcdOptions...)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -167,13 +177,13 @@ func (r *sickRun) applyLoad(ctx context.Context, a ailment, span time.Duration) 
 	if err := pauseFor(ctx, regionWarm); err != nil {
 		return err
 	}
-	if before := r.countAtSickSite(programs); before > 0 {
+	if before := countAtSite(programs, r.sickSite); before > 0 {
 		defer time.AfterFunc(warmUpFor(span), func() {
 			r.bench.printProgress("%s, %v: the member had %d programs, and has %d after %v",
-				a.name, r.system, before, r.countAtSickSite(programs), warmUpFor(span))
+				a.name, r.system, before, countAtSite(programs, r.sickSite), warmUpFor(span))
 		}).Stop()
 	}
-	err := r.runWhileSick(ctx, a, span, streams)
+	err := r.runWhileSick(ctx, a, warmUpFor(span), span, streams)
 	for _, lost := range sessions {
 		select {
 		case <-lost:
@@ -194,12 +204,12 @@ func (r *sickRun) heavyWrites() stream {
 }
 
 // warmUpFor returns the time from the onset of an ailment until latency counts.
-func warmUpFor(span time.Duration) time.Duration { return span / 3 }
+func warmUpFor(span time.Duration) time.Duration { return min(span, sickWarm) }
 
-// countAtSickSite counts Doozer's clients at the sick member. Those of etcd use all members in turn.
-func (r *sickRun) countAtSickSite(programs []libraryClient) (count int) {
+// countAtSite counts Doozer's clients at a member. Those of etcd use all members in turn.
+func countAtSite(programs []libraryClient, site int) (count int) {
 	for _, p := range programs {
-		if c, isDoozer := p.(doozerClient); isDoozer && strings.HasPrefix(c.Addr(), hostOf(r.sickSite)+":") {
+		if c, isDoozer := p.(doozerClient); isDoozer && strings.HasPrefix(c.Addr(), hostOf(site)+":") {
 			count++
 		}
 	}
@@ -207,15 +217,15 @@ func (r *sickRun) countAtSickSite(programs []libraryClient) (count int) {
 }
 
 // runWhileSick runs streams during an ailment.
-func (r *sickRun) runWhileSick(ctx context.Context, a ailment, span time.Duration, streams []stream) error {
+func (r *sickRun) runWhileSick(ctx context.Context, a ailment, warm, span time.Duration, streams []stream) error {
 	running := newGroup(ctx)
 	sick, cure := context.WithCancel(running.ctx)
 	running.start(func(context.Context) error { return a.cause(sick, r) })
-	err := r.runStreams(running.ctx, warmUpFor(span), span, streams)
+	err := r.runStreams(running.ctx, warm, span, streams)
 	cure()
 	err = errors.Join(err, running.wait())
 	for site, node := range r.nodes[:r.members] {
-		if wasKilled := a.name == deadMember && site == r.sickSite; !node.Alive() && !wasKilled {
+		if wasKilled := a.killsMember() && site == r.sickSite; !node.Alive() && !wasKilled {
 			err = errors.Join(err, fmt.Errorf("%s has ended: %s", node.Name, node.Stderr.Tail()))
 		}
 	}
@@ -226,14 +236,17 @@ func (r *sickRun) runWhileSick(ctx context.Context, a ailment, span time.Duratio
 func appendStreams(streams []stream, c libraryClient, group string, rate float64) []stream {
 	own := 1 + len(streams)
 	write := func(ctx context.Context) error { return c.set(ctx, filePath(own), fileValue(own)) }
-	read := func(ctx context.Context) error {
-		value, err := c.get(ctx, filePath(0))
-		if err == nil && !bytes.Equal(value, fileValue(0)) {
-			err = fmt.Errorf("%w: file 0 has value %q", errWrong, value)
-		}
-		return err
-	}
+	read := func(ctx context.Context) error { return readFirstFile(ctx, c) }
 	return append(streams,
 		stream{row: sickRow(group, writes), rate: rate, request: write},
 		stream{row: sickRow(group, reads), rate: rate, request: read})
+}
+
+// readFirstFile reads the file that never changes, and checks its value.
+func readFirstFile(ctx context.Context, c libraryClient) error {
+	value, err := c.get(ctx, filePath(0))
+	if err == nil && !bytes.Equal(value, fileValue(0)) {
+		err = fmt.Errorf("%w: file 0 has value %q", errWrong, value)
+	}
+	return err
 }

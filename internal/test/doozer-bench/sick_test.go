@@ -19,6 +19,16 @@ func findAilment(name string) ailment {
 	return all[slices.IndexFunc(all, func(a ailment) bool { return a.name == name })]
 }
 
+// disturbedLinks returns the links on which a packet is lost or late.
+func disturbedLinks(r *sickRun) string {
+	hit := slices.DeleteFunc(strings.Fields("01 02 03 10 12 13 20 21 23 30 31 32"), func(link string) (arrived bool) {
+		r.accept(int(link[0]-'0'), packetTo(int(link[1]-'0'), 0), time.Now())
+		r.deliverDue(time.Now().Add(ms), func(int, []byte) { arrived = true })
+		return arrived
+	})
+	return strings.Join(hit, " ")
+}
+
 // Site 2 is sick, and site 3 has the programs. "23" is the link from the first to the second.
 func TestAilmentsHitTheirLinks(t *testing.T) {
 	for name, want := range map[string]string{
@@ -30,14 +40,10 @@ func TestAilmentsHitTheirLinks(t *testing.T) {
 			ctx, cure := context.WithCancel(t.Context())
 			go func() { result <- findAilment(name).cause(ctx, r) }()
 			synctest.Wait()
-			hit := slices.DeleteFunc(strings.Fields("01 02 03 10 12 13 20 21 23 30 31 32"), func(link string) (arrived bool) {
-				r.accept(int(link[0]-'0'), packetTo(int(link[1]-'0'), 0), time.Now())
-				r.deliverDue(time.Now().Add(ms), func(int, []byte) { arrived = true })
-				return arrived
-			})
+			hit := disturbedLinks(r)
 			cure()
 			assert.Equal(t, nil, <-result)
-			assert.Equal(t, want, strings.Join(hit, " "), name)
+			assert.Equal(t, want, hit, name)
 			require.ErrorIs(t, findAilment(name).cause(ctx, r), errNoFault)
 		})
 	}
@@ -81,6 +87,16 @@ func TestSickStagesAreFair(t *testing.T) {
 	const want = "healthy 111, throttled 111, stalls 112, loss-2 112, loss-10 112, flaps 112, " +
 		"dead 111, narrow 111, congested 222"
 	assert.Equal(t, want, strings.Join(got, ", "))
+}
+
+// A shorter measurement may be published, and the line below the table says how it was made.
+func TestShortSickTableNamesItsMethod(t *testing.T) {
+	b := &bench{sick: sickOptions{span: 10 * time.Second, together: true}}
+	cells, stages := b.planSickRound([]ailment{findAilment("flaps"), findAilment(narrowLink)}, 3)
+	assert.T(t, len(stages) == 4 && slices.Equal(cells[0], stages[0]))
+	assert.T(t, b.sick.isPublishable() && !sickOptions{span: 9 * time.Second}.isPublishable())
+	page, _, _ := publishInCopy(t, sickSection, &table{columns: []string{"a"}, counted: true, method: b.sick.describeMethod()})
+	require.Contains(t, page, "3 rounds of 10s; under the light load, the clusters of a row ran at the same time. Doozer")
 }
 
 // A narrow link carries its capacity to the member, from all sites together, and drops the excess.

@@ -23,6 +23,7 @@ type table struct {
 	spread  bool     // the cells also show the least and the greatest value
 	counted bool     // a round is a number of operations, and not a time
 	once    bool     // there is one round, whatever -rounds says
+	method  string   // follows the number of rounds in the last line
 	note    string   // stands below the table
 	parts   []*table // if there are any, they stand in place of this table
 }
@@ -183,7 +184,7 @@ func (b *bench) publishTable(name string, t *table) error {
 			b.withSnapshots, b.sustained)
 	}
 
-	text := fmt.Sprintf("%s\nTable `%s`. %s. %s\n", t, name, rounds, b.describeSetting())
+	text := fmt.Sprintf("%s\nTable `%s`. %s. %s\n", t, name, rounds+t.method, b.describeSetting())
 	b.printResult("%s\n%s", text, t.checkGoals())
 	if b.out == "" {
 		return nil

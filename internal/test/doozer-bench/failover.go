@@ -1,0 +1,216 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// The section "failover" measures what programs notice from the moment at which a member fails, and
+// whether they spread again after a rolling restart. Its clusters are those of "sick".
+// failover_run.go has the load, and failover_scripts.go the programs in Python and TypeScript.
+
+// The parts that -only selects.
+const (
+	onsetPart     = "onset"
+	rebalancePart = "rebalance"
+)
+
+const (
+	failoverMembers = 3
+
+	frozenTime = 10 * time.Second
+	cutTime    = 12 * time.Second // so etcd's keepalive has its effect
+	onsetSpan  = 16 * time.Second // includes the writes that the member delivers when it returns
+
+	rebalanceClients = 48
+	rebalanceTime    = 5 * time.Minute
+)
+
+// The titles of the table's parts, of etcd's columns, and the row of the second part.
+const (
+	onsetTitle     = "18 programs, from the onset"
+	rebalanceTitle = "five minutes after a rolling restart"
+	failedFollower = "etcd, a follower"
+	failedLeader   = "etcd, the leader"
+	fewestRow      = "the fewest of 48 clients at a node"
+)
+
+const killedMember = "killed"
+
+// failures returns the ways in which a member fails. All but the first end within onsetSpan.
+func failures() []ailment {
+	cutOff := func(matches func(sickPacket) bool) cause {
+		return losePackets(func(p sickPacket) bool { return p.sinceOnset < cutTime && matches(p) })
+	}
+	return []ailment{
+		{killedMember, "is killed", nil, killMember},
+		{"frozen", "is frozen for 10 s", nil, freezeMember},
+		{"dropped", "drops off the network", nil, cutOff(func(sickPacket) bool { return true })},
+		{"deaf", "receives nothing", nil, cutOff(func(p sickPacket) bool { return p.isInbound })},
+		{"isolated", "is cut off from the other members only", nil,
+			cutOff(func(p sickPacket) bool { return p.otherSite < failoverMembers })},
+	}
+}
+
+// freezeMember stops the member and its journal once.
+func freezeMember(ctx context.Context, r *sickRun) error {
+	r.nodes[r.sickSite].SignalGroup(syscall.SIGSTOP)
+	defer r.nodes[r.sickSite].SignalGroup(syscall.SIGCONT)
+	return pauseFor(ctx, frozenTime)
+}
+
+func (a ailment) slowestCallRow() string { return "the slowest call, ms: " + a.name }
+
+func (a ailment) failedCallsRow() string { return "most failed calls: " + a.name }
+
+func (a ailment) twiceRow() string { return "most writes that happened twice: " + a.name }
+
+func languageColumn(system, language string) string { return system + ", " + language }
+
+// measureFailover runs both parts at the same time, since the clusters of the second one are idle.
+func (b *bench) measureFailover(ctx context.Context, t *table) error {
+	t.counted = true
+	running := newGroup(ctx)
+	for _, s := range []section{
+		{name: onsetPart, title: onsetTitle, measure: b.measureOnsets},
+		{name: rebalancePart, title: rebalanceTitle, measure: b.measureRebalance},
+	} {
+		if b.only.selects(s.name) {
+			part := &table{columns: []string{s.title}}
+			t.parts = append(t.parts, part)
+			running.start(func(ctx context.Context) error { return s.measure(ctx, part) })
+		}
+	}
+	return running.wait()
+}
+
+// measureOnsets measures each failure on new clusters.
+func (b *bench) measureOnsets(ctx context.Context, t *table) error {
+	dir, err := os.MkdirTemp(b.temp, "doozer-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	scripts, err := scriptCommands(ctx, b.clients, dir, callsInPython, callsInTypeScript)
+	if err != nil {
+		return err
+	}
+
+	t.goals = onsetGoals()
+	for round := range b.rounds {
+		runs, stages := b.planOnsetRound(scripts)
+		for _, stage := range stages {
+			running := newGroup(ctx)
+			for _, r := range stage {
+				running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.measureOnset) })
+			}
+			if err := running.wait(); err != nil {
+				return err
+			}
+		}
+		for _, r := range runs {
+			r.addCalls(t)
+		}
+		b.printProgress("%s, after round %d of %d:\n\n%s", failoverSection, round+1, b.rounds, t)
+	}
+	return nil
+}
+
+// planOnsetRound returns the runs of a round in the order of the table, and in stages. Doozer has
+// programs in three languages, and runs alone. etcd has only those in Go, so up to four of its
+// clusters run at once. They come first, while the idle clusters restart.
+func (b *bench) planOnsetRound(scripts map[string][]string) (runs []*onsetRun, stages [][]*onsetRun) {
+	var etcd []*onsetRun
+	for _, a := range failures() {
+		for _, column := range b.sickColumns(failoverMembers) {
+			r := &onsetRun{sickRun: b.newSickRun(column.system, failoverMembers, column.sickSite)}
+			r.ailment, r.calls, runs = a, make(map[string][]call), append(runs, r)
+			if _, isDoozer := r.system.(spreadDoozer); isDoozer {
+				r.scripts, stages = scripts, append(stages, []*onsetRun{r})
+			} else {
+				r.etcdOptions, etcd = etcdKeepalive(), append(etcd, r)
+			}
+		}
+	}
+	slices.Reverse(etcd) // the kills, after which etcd can be quick, get the last and smallest stage
+	return runs, append(slices.Collect(slices.Chunk(etcd, 4)), stages...)
+}
+
+// onsetGoals returns the goals for the first columns, which are those of clientLanguages.
+func onsetGoals() (goals []goal) {
+	for _, a := range failures() {
+		for i, millis := range []float64{400, 600, 600} {
+			goals = append(goals, goal{row: a.slowestCallRow(), column: 1 + i, most: millis},
+				goal{row: a.failedCallsRow(), column: 1 + i}, goal{row: a.twiceRow(), column: 1 + i})
+		}
+	}
+	return goals
+}
+
+// measureRebalance runs all rounds at the same time. etcd has no column, because its client
+// connects to all members.
+func (b *bench) measureRebalance(ctx context.Context, t *table) error {
+	builds := rival(b, []build{b.build}, []build{b.build, b.old})
+	fewest, running := make([]int, b.rounds*len(builds)), newGroup(ctx)
+	for i := range fewest {
+		r := b.newSickRun(spreadDoozer{builds[i%len(builds)]}, failoverMembers, 0)
+		r.ailment.name = rebalancePart
+		running.start(func(ctx context.Context) error {
+			return r.runOnCluster(ctx, func(ctx context.Context) (err error) {
+				fewest[i], err = r.countFewestAfterRoll(ctx)
+				return err
+			})
+		})
+	}
+	if err := running.wait(); err != nil {
+		return err
+	}
+
+	for _, build := range builds {
+		t.columns = append(t.columns, build.name)
+	}
+	for i, count := range fewest {
+		t.add(fewestRow, 1+i%len(builds), float64(count))
+	}
+	t.goals = []goal{{row: fewestRow, least: 8}}
+	return nil
+}
+
+// countFewestAfterRoll restarts each member under programs that only keep a session. It returns the
+// fewest programs at a member, rebalanceTime later.
+func (r *sickRun) countFewestAfterRoll(ctx context.Context) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, rebalanceTime+3*triesTime)
+	defer cancel()
+	var programs []libraryClient
+	for range rebalanceClients {
+		c, _, err := r.dialProgram(ctx)
+		if err != nil {
+			return 0, err
+		}
+		defer c.Close()
+		programs = append(programs, c)
+	}
+	countAll := func() (counts []int) {
+		for site := range r.members {
+			counts = append(counts, countAtSite(programs, site))
+		}
+		return counts
+	}
+
+	for site, m := range r.cluster.Machines {
+		err := r.cluster.Restart(ctx, site)
+		if r.nodes[site] = m.Process; err != nil {
+			return 0, fmt.Errorf("restart the member at site %d: %w", site, err)
+		}
+	}
+	r.cluster.HTTPClient().CloseIdleConnections()
+	before := countAll()
+	err := pauseFor(ctx, rebalanceTime)
+	after := countAll()
+	r.bench.printProgress("%s, %v: the members had %v programs, and have %v", rebalancePart, r.system, before, after)
+	return slices.Min(after), err
+}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// The scripts get the folder of the library, a client file, a directory to write in, a file to read,
+// the number of programs, and each one's writes a second. A program is a client with the default
+// settings, a writer and a reader. The scripts print a line when all are connected. After SIGTERM
+// they wait for the open calls, and print all calls as JSON.
+const (
+	callsInPython = `
+import itertools, json, random, signal, sys, threading, time
+folder, file, top, first, programs, rate = sys.argv[1:]
+sys.path.insert(0, folder)
+import doozer
+
+def keep_calling(db, name):
+    for count in itertools.count():
+        if ends.wait(random.expovariate(float(rate))):
+            return
+        begun, value, error = time.perf_counter(), name and f"{name}-{count}", ""
+        try:
+            db.set(f"{top}/{name}", value) if name else db.get(first)
+        except Exception as failure:
+            error = repr(failure)
+        calls.append(dict(ended=time.time() * 1e3, millis=(time.perf_counter() - begun) * 1e3, value=value, error=error))
+
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+calls, threads, ends = [], [], threading.Event()
+for program in range(int(programs)):
+    db = doozer.Client.from_file(file)
+    db.get(first)
+    threads += [threading.Thread(target=keep_calling, args=(db, name)) for name in (f"Python-{program}", "")]
+for thread in threads:
+    thread.start()
+print("connected", flush=True)
+signal.sigwait([signal.SIGTERM])
+ends.set()
+for thread in threads:
+    thread.join()
+print(json.dumps(calls))
+`
+	callsInTypeScript = `
+import { setTimeout as sleep } from "node:timers/promises";
+const [folder, file, top, first, programs, rate] = process.argv.slice(1);
+const { Client } = await import(folder + "/index.js");
+
+async function keepCalling(db, name) {
+  for (let count = 0; ; count++) {
+    await sleep((-Math.log(1 - Math.random()) / rate) * 1e3);
+    if (ends) return;
+    const [begun, value] = [performance.now(), name && name + "-" + count];
+    const error = await (name ? db.set(top + "/" + name, value) : db.get(first)).then(() => "", String);
+    calls.push({ ended: Date.now(), millis: performance.now() - begun, value, error });
+  }
+}
+
+let ends = false;
+process.on("SIGTERM", () => (ends = true));
+const [calls, dbs] = [[], []];
+while (dbs.length < programs) {
+  dbs.push(await Client.fromFile(file));
+  await dbs.at(-1).get(first);
+}
+console.log("connected");
+await Promise.all(dbs.flatMap((db, program) => [keepCalling(db, "TypeScript-" + program), keepCalling(db, "")]));
+process.stdout.write(JSON.stringify(calls), () => process.exit());
+`
+)
+
+// startScripts returns the scripts by language, when all their programs are connected. The caller
+// has to kill them, also after an error.
+func (r *onsetRun) startScripts(ctx context.Context) (map[string]*testcluster.Process, error) {
+	scripts := make(map[string]*testcluster.Process)
+	for language, command := range r.scripts {
+		p, err := r.startAt(r.programsSite(), append(slices.Clone(command), r.cluster.User.File, callsDir, filePath(0),
+			fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms))...)
+		if err != nil {
+			return scripts, err
+		}
+		scripts[language] = p
+	}
+	for _, p := range scripts {
+		if err := p.Await(ctx, "its programs connect", func() bool { return p.Stdout.String() != "" }); err != nil {
+			return scripts, err
+		}
+	}
+	return scripts, nil
+}
+
+// endScripts ends the scripts, and records their calls.
+func (r *onsetRun) endScripts(ctx context.Context, scripts map[string]*testcluster.Process) error {
+	for _, p := range scripts {
+		p.Signal(syscall.SIGTERM)
+	}
+	for language, p := range scripts {
+		if err := p.Await(ctx, "its calls end", func() bool { return !p.Alive() }); err != nil {
+			return err
+		}
+		var calls []call
+		_, printed, _ := strings.Cut(p.Stdout.String(), "\n")
+		if err := json.Unmarshal([]byte(printed), &calls); err != nil {
+			return fmt.Errorf("the calls of %s: %w: %s", p.Name, err, p.Stderr.Tail())
+		}
+		r.calls[language] = calls
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+)
+
+func planTestOnsets() (runs []*onsetRun, stages [][]*onsetRun) {
+	return (&bench{build: build{name: doozerColumn}, progress: io.Discard}).planOnsetRound(nil)
+}
+
+func TestFailuresHitTheirLinksAndEnd(t *testing.T) {
+	want := map[string]string{"dropped": "02 12 20 21 23 32", "deaf": "02 12 32", "isolated": "02 12 20 21"}
+	for _, a := range failures()[2:] {
+		synctest.Test(t, func(t *testing.T) {
+			r, result := new(bench).newSickRun(spreadEtcd{}, 3, 2), make(chan error, 1)
+			ctx, cure := context.WithCancel(t.Context())
+			go func() { result <- a.cause(ctx, r) }()
+			synctest.Wait()
+			assert.Equal(t, want[a.name], disturbedLinks(r), a.name)
+			time.Sleep(cutTime)
+			assert.Equal(t, "", disturbedLinks(r), a.name)
+			cure()
+			assert.Equal(t, nil, <-result)
+		})
+	}
+}
+
+func TestOnsetCountsCallsAndRepeatedWrites(t *testing.T) {
+	runs, stages := planTestOnsets()
+	assert.Equal(t, len(runs), len(slices.Concat(stages...)))
+	r, figures := runs[0], &table{columns: []string{onsetTitle}, goals: onsetGoals()}
+	r.onset = time.UnixMilli(1000)
+	r.calls["Go"] = []call{{999, 900, "a", ""}, {1001, 5, "b", ""}, {2000, 500, "c", "outcome unknown"}}
+	r.calls["Python"] = []call{{2000, 500, "", ""}}
+	assert.Equal(t, nil, r.countWrites(func() ([][]byte, error) { return bytes.Fields([]byte("b a b end")), nil }))
+	assert.Equal(t, nil, r.checkWrites())
+
+	r.addCalls(figures)
+	for _, row := range []string{"ms: killed | 500 | 500 |", "calls: killed | 1 | 0 |", "twice: killed | 1 | 0 |"} {
+		require.Contains(t, figures.String(), row)
+	}
+	figures.columns = append(figures.columns, "TypeScript")
+	assert.Equal(t, 3, strings.Count(figures.checkGoals(), "goal MISSED"))
+	assert.Equal(t, 3, strings.Count(figures.checkGoals(), "goal met"))
+
+	delete(r.happened, "a")
+	require.ErrorIs(t, r.checkWrites(), errWrong)
+}

@@ -56,7 +56,16 @@ type login struct{ secret, inPlaceOf string }
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
 	cl.msg.Value = []byte(secret)
+	next := &login{secret, inPlaceOf}
+	changesUser := next.user() != c.login.Load().user()
+	if changesUser {
+		c.countUserChange(1)
+	}
 	r := c.roundTripOnce(ctx, cl)
+	if changesUser && (r.err == nil || isAnswer(r.err) || !r.sent) {
+		defer c.countUserChange(-1)
+	}
+
 	refused, ok := r.err.(*Error)
 	if ok && refused.Is(ErrPermission) {
 		wrong := *refused
@@ -67,7 +76,7 @@ func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) erro
 		return r.err
 	}
 
-	c.login.Store(&login{secret, inPlaceOf})
+	c.login.Store(next)
 	if c.file.isSourceOf(inPlaceOf) {
 		c.file.accepted.Store(&secret)
 	}

@@ -17,17 +17,17 @@ import (
 type call struct {
 	request
 	reply reply
-	done  chan struct{} // cap 1: receives a value when reply is set
+	done  chan bool // cap 2: receives true when reply is set, and before that false if the call is late
 }
 
 // takeReply implements sink.
 func (cl *call) takeReply(r reply) {
 	cl.reply = r
-	cl.done <- struct{}{}
+	cl.done <- true
 }
 
 func newCall(verb proto.Request_Verb) *call {
-	cl := &call{done: make(chan struct{}, 1)}
+	cl := &call{done: make(chan bool, 2)}
 	cl.setVerb(verb)
 	return cl
 }
@@ -87,13 +87,14 @@ func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 // until there is an answer or no other node may be asked.
 func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 	began := time.Now()
+	cl.hedges = !c.conns.cfg.Pinned
 	cn := c.conns.current.Load()
-	for from, refusals := c.conns.clusterOf(&cl.request, cn), 0; ; {
+	for from, refusals, stale := c.conns.clusterOf(&cl.request, cn), 0, 0; ; {
 		if err := cl.checkCluster(from, cn.cluster); err != nil {
 			return reply{err: err}
 		}
-		r := cn.roundTrip(ctx, cl)
-		if r.err == nil {
+		var r reply
+		if r, cn = c.conns.askNode(ctx, cn, cl); r.err == nil {
 			if cl.verb == proto.Request_GET || cl.verb == proto.Request_SET { // their answers have no path
 				cn.cluster.noteFile(cl.path, r.rev)
 			}
@@ -107,6 +108,12 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 				c.conns.suggestMove(cn) // the node may have lost its majority
 			}
 			return r
+		case retryWithNewStamp:
+			if cl.withoutID {
+				return r
+			}
+			stale++
+			cl.withoutID = stale >= maxStaleStamps
 		case retryOnNextConn:
 			cn, err = c.conns.nextConn(ctx, cn, cl.verb)
 		case retryOnOtherNode:
@@ -179,19 +186,26 @@ const vainWaitTimeout = reconnect.FirstStay * 5 / 4
 // Lost connections do not count.
 const maxRefusals = 3
 
+// maxStaleStamps is the number of stale stamps after which a write goes without an id. On a very slow
+// link to a busy cluster, each stamp is stale when it arrives.
+const maxStaleStamps = 2
+
 // nextStep is what to do after an answer or a failure.
 type nextStep int
 
 const (
-	returnReply      nextStep = iota // return it to the caller
-	retryOnNextConn                  // send the request again on the next connection
-	retryOnOtherNode                 // the node refused, but another one may accept the request
+	returnReply       nextStep = iota // return it to the caller
+	retryOnNextConn                   // send the request again on the next connection
+	retryWithNewStamp                 // begin the write again, with the stamp of the refusal
+	retryOnOtherNode                  // the node refused, but another one may accept the request
 )
 
 // nextStep returns what to do after an answer. A request that is not repeatable is sent again only
 // if the first attempt certainly had no effect.
 func (r *reply) nextStep(repeatable bool) nextStep {
 	switch {
+	case errors.Is(r.err, errStaleStamp):
+		return retryWithNewStamp
 	case isAny(r.err, ErrReadonly, ErrFull), repeatable && isAny(r.err, ErrNoQuorum, ErrTooLate):
 		return retryOnOtherNode
 	case errors.Is(r.err, ErrLost) && (repeatable || !r.sent):
@@ -224,17 +238,31 @@ func (c *conn) roundTrip(ctx context.Context, cl *call) reply {
 }
 
 func (c *conn) roundTripOnce(ctx context.Context, cl *call) reply {
-	tag, err := c.sendRequest(ctx, &cl.request, cl, false)
-	if err != nil {
+	if _, err := c.sendRequest(ctx, &cl.request, cl, false); err != nil {
 		return reply{err: err}
 	}
-	select {
-	case <-cl.done:
-	case <-ctx.Done():
-		if c.cancelRequest(tag, cl) {
-			return reply{err: ctx.Err(), sent: true}
+	return c.awaitReply(ctx, cl)
+}
+
+// errLate interrupts the wait for the first attempt of a call that hedges. The attempt stays open.
+var errLate = errors.New("the call is late")
+
+// awaitReply waits for the answer to a call that was sent.
+func (c *conn) awaitReply(ctx context.Context, cl *call) reply {
+	for answered := false; !answered; {
+		select {
+		case answered = <-cl.done:
+			if !answered && !cl.isRepeat {
+				return reply{err: errLate}
+			}
+		case <-ctx.Done():
+			if c.cancelRequest(cl.tag, cl) {
+				cl.takeReply(reply{err: ctx.Err(), sent: true})
+			}
+			for !answered { // if the answer arrived before the cancellation, it counts
+				answered = <-cl.done
+			}
 		}
-		<-cl.done // the answer arrived before the cancellation
 	}
 	if cl.reply.err == nil || errors.Is(cl.reply.err, ErrPermission) { // other refusals can repeat without limit
 		wait.NextStep(ctx)

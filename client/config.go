@@ -30,7 +30,8 @@ type Files = secure.Files
 // default.
 type Config struct {
 	// Pinned makes the client use one node and one connection only. When the connection is lost,
-	// all calls and watches return ErrLost. Tools use it to talk to a particular node.
+	// all calls and watches return ErrLost, and no write is sent again. Tools use it to talk to a
+	// particular node.
 	Pinned bool
 
 	// Secret is presented to each node with ACCESS, unless the URI has one (sk): a secret of the
@@ -49,7 +50,10 @@ type Config struct {
 	// the node sends or accepts counts as progress, so slow transfers are not interrupted. At a node
 	// with many clients, which may only be busy, the limit is up to twice as long.
 	//
-	// Default: 1 s, but for a Pinned client no check. Negative: no check.
+	// A call asks a second node after 0.15 s at the earliest. A Keepalive above 1 s extends that
+	// time in proportion.
+	//
+	// Default: 1 s, but for a Pinned client no check. Negative: no check, and no call is late.
 	Keepalive time.Duration
 
 	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first

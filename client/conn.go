@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
@@ -41,7 +43,10 @@ type openRequest struct {
 	past      bool // the node's journal may have to answer it
 	noRepeat  bool // the request must not be sent to another node
 	stays     bool // see request.stays
-	valueSize int  // bytes of its values
+	answered  bool // the stream has had an answer
+	kind      callKind
+	valueSize int            // bytes of its values
+	sent      reconnect.Time // by conn.age, unless it is never late
 }
 
 // conn is a connection to a node. Requests have tags, so answers can arrive in any order. One
@@ -52,7 +57,8 @@ type conn struct {
 	id      string          // the node's id, once known
 	cluster *cluster        // the node's cluster; changed with mu held
 	ended   chan struct{}   // closed when err is set
-	wake    chan<- struct{} // gets a token when err, heard or sick changes; may be nil
+	wake    chan<- struct{} // gets a token when err, heard, sick, late or crowded changes; may be nil
+	opened  time.Time
 	wg      sync.WaitGroup
 
 	file  *followedFile         // of the client
@@ -61,13 +67,15 @@ type conn struct {
 	wrongUpTo int64 // see Client.JournalWrongUpTo
 	discards  int64 // see Client.JournalDiscards
 
-	hint        atomic.Pointer[reconnect.Hint] // the node's latest one, until the linkLoop takes it
-	heard       atomic.Bool                    // an answer has arrived since suspend
-	sick        atomic.Bool                    // the latest answer said that the node is sick
-	cutOff      atomic.Bool                    // the node did not reach a majority when it was asked last
-	quorumAsked atomic.Bool                    // a quorumCheck is open
-	progressDue atomic.Bool                    // the next renewal takes a progressQuery along
-	renewed     atomic.Bool                    // the node has renewed a session since the last tick
+	hint        atomic.Int64 // see noteHint
+	late        atomic.Bool  // some calls are late
+	crowded     atomic.Bool  // the node has asked the client to move, and the linkLoop does not know yet
+	heard       atomic.Bool  // an answer has arrived since suspend
+	sick        atomic.Bool  // the latest answer said that the node is sick
+	cutOff      atomic.Bool  // the node did not reach a majority when it was asked last
+	quorumAsked atomic.Bool  // a quorumCheck is open
+	progressDue atomic.Bool  // the next renewal takes a progressQuery along
+	renewed     atomic.Bool  // the node has renewed a session since the last tick
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
@@ -82,6 +90,8 @@ type conn struct {
 	room          chan struct{}         // closed when more output may be queued; nil if no sender waits for that
 	progressAsked bool                  // a PROGRESS request is open, or the node does not support it
 	err           error                 // why the connection ended; nil while it lives
+	calls         lateCalls
+	stamper       stamper
 }
 
 // newConn returns a conn that uses nc, a connection to addr.
@@ -89,11 +99,13 @@ func newConn(nc net.Conn, addr string, wake chan<- struct{}) *conn {
 	c := &conn{
 		addr:     addr,
 		wake:     wake,
+		opened:   time.Now(),
 		cluster:  new(cluster),
 		frames:   proto.NewConn(nc, proto.ConnConfig{Mark: maxWaiting, MaxFrame: maxAnswer}),
 		ended:    make(chan struct{}),
 		requests: make(map[int32]openRequest),
 	}
+	rand.Read(c.stamper.lastID[:])
 	c.wg.Go(func() { c.end(lostError(c.readAnswers())) })
 	return c
 }
@@ -151,8 +163,10 @@ func (c *conn) problem() error {
 func (c *conn) bytesInTransit() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return min(c.valueBytes, proto.LargestValue)
+	return c.bytesInTransitLocked()
 }
+
+func (c *conn) bytesInTransitLocked() int { return min(c.valueBytes, proto.LargestValue) }
 
 // sendRequest gives the request a tag and sends it. The answers go to s. After an error nothing was
 // sent, and s gets no answer.
@@ -160,13 +174,20 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	if err := q.checkSize(); err != nil {
-		return 0, err
+	needsID := q.prepareID()
+	if !needsID { // otherwise it fits
+		if err := q.checkSize(); err != nil {
+			return 0, err
+		}
 	}
 
 	c.mu.Lock()
 	for {
-		if err := c.sendError(); err != nil {
+		err := c.sendError()
+		if err == nil && needsID {
+			err = c.stampWrite(q)
+		}
+		if err != nil {
 			c.mu.Unlock()
 			return 0, err
 		}
@@ -174,15 +195,7 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 		q.tag = c.nextTag()
 		// A renewal is small, and must not compete with large values for room.
 		if c.frames.TryQueue(&q.msg) || q.idempotent && c.frames.Queue(&q.msg) == nil {
-			c.addRequest(q.tag, openRequest{
-				sink:      s,
-				isStream:  many,
-				follows:   q.info.Does == verbs.Follows,
-				past:      q.msg.GetPast() || q.msg.Time != nil,
-				noRepeat:  !q.repeatable(),
-				stays:     q.stays,
-				valueSize: q.valueSize(),
-			})
+			c.addRequest(q, s, many)
 			c.unlockAndFlush()
 			return q.tag, nil
 		}
@@ -248,13 +261,29 @@ func (c *conn) wakeSenders() {
 	}
 }
 
-// addRequest adds p to the open requests. mu is held.
-func (c *conn) addRequest(tag int32, p openRequest) {
-	c.requests[tag] = p
+// addRequest adds q to the open requests. mu is held.
+func (c *conn) addRequest(q *request, s sink, many bool) {
+	p := openRequest{
+		sink:      s,
+		isStream:  many,
+		follows:   q.info.Does == verbs.Follows,
+		past:      q.readsJournal(),
+		noRepeat:  !q.repeatable(),
+		stays:     q.stays,
+		valueSize: q.valueSize(),
+	}
 	c.valueBytes += p.valueSize
 	if p.isStream {
 		c.streams++
 	}
+	if kind := q.kind(c.cluster.seen.Load()); kind != neverLate {
+		q.sent = c.age()
+		if c.calls.least > 0 {
+			p.kind, p.sent = kind, q.sent
+			c.beginTiming(kind, q.sent)
+		}
+	}
+	c.requests[q.tag] = p
 }
 
 // removeRequest removes p from the open requests. mu is held.
@@ -263,6 +292,10 @@ func (c *conn) removeRequest(tag int32, p openRequest) {
 	c.valueBytes -= p.valueSize
 	if p.isStream {
 		c.streams--
+	}
+	if p.kind != neverLate {
+		c.calls.backlogs[p.kind].Remove()
+		c.reviseLateness()
 	}
 }
 
@@ -323,17 +356,18 @@ func (c *conn) readAnswers() error {
 		if err := c.frames.Read(); err != nil {
 			return err
 		}
+		now := c.age()
 		for frame, ok := c.frames.Next(); ok; frame, ok = c.frames.Next() {
 			if err := a.Decode(frame); err != nil {
 				return fmt.Errorf("not a response: %w", err)
 			}
-			c.deliverAnswer(&a)
+			c.deliverAnswer(&a, now)
 		}
 	}
 }
 
 // deliverAnswer passes an answer to its request. Answers to cancelled requests are dropped.
-func (c *conn) deliverAnswer(a *proto.Answer) {
+func (c *conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 	c.mu.Lock()
 	cluster := c.cluster
 	cluster.noteRev(a.Rev)
@@ -345,9 +379,18 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 		c.sick.Store(a.Sick)
 		notify(c.wake)
 	}
+	if a.Crowded {
+		c.crowded.Store(true)
+		notify(c.wake)
+	}
+	c.noteStamp(a)
+
 	p, ok := c.requests[a.Tag]
 	if ok && (!p.isStream || a.Failed || a.Flags&int32(proto.Response_DONE) != 0) {
 		c.removeRequest(a.Tag, p)
+	}
+	if p.kind != neverLate {
+		c.timeAnswer(a.Tag, p, now)
 	}
 
 	drained := c.isDrained()
@@ -390,7 +433,15 @@ func (c *conn) isDrained() bool {
 func (c *conn) drain(keepReads bool) {
 	c.mu.Lock()
 	c.draining, c.keepsReads = true, keepReads
-	moved := c.takeRequests(func(p openRequest) bool { return p.follows || !p.noRepeat && !keepReads })
+	c.mu.Unlock()
+	c.moveRequests(func(p openRequest) bool { return p.follows || !p.noRepeat && !keepReads })
+	c.checkLateness()
+}
+
+// moveRequests sends requests of a replaced connection to the current one. mu is held for matches.
+func (c *conn) moveRequests(matches func(openRequest) bool) {
+	c.mu.Lock()
+	moved := c.takeRequests(matches)
 	if !c.isDrained() {
 		c.unlockAndFlush()
 	} else {
@@ -439,7 +490,7 @@ func (c *conn) queueRequest(q *request, s sink) {
 	}
 	q.tag = c.nextTag()
 	if s != nil {
-		c.addRequest(q.tag, openRequest{sink: s})
+		c.addRequest(q, s, false)
 	}
 	// An error means that the connection ended, which readAnswers handles.
 	_ = c.frames.Queue(&q.msg)

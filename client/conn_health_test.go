@@ -152,7 +152,7 @@ func TestRenewalsReplaceChecks(t *testing.T) {
 		renewFor := func(d time.Duration) (checks, queries int) {
 			checks, queries = w.got("a:1", proto.Request_REV), w.got("a:1", proto.Request_PROGRESS)
 			for range d / renewAfter(proto.DefaultLease) {
-				assert.Equal(t, nil, s.renew(t.Context(), c.conns.current.Load().askRenewal))
+				assert.Equal(t, nil, s.renewOn(t.Context(), c.conns.current.Load()))
 				asked := w.got("a:1", proto.Request_PROGRESS)
 				time.Sleep(renewAfter(proto.DefaultLease))
 				alone += w.got("a:1", proto.Request_PROGRESS) - asked

@@ -47,6 +47,7 @@ type link struct {
 	conn  *conn    // nil while a handshake owns it
 	about clusterFacts
 	sick  bool // as the machine knows it
+	late  bool // the same
 }
 
 func newLinkLoop(cm *connManager) *linkLoop {
@@ -133,8 +134,8 @@ func (lp *linkLoop) step(e reconnect.Event) {
 		lp.apply(addrs)
 	}
 	if cn := lp.current.Load(); cn != nil {
-		if hint := cn.hint.Swap(nil); hint != nil {
-			lp.apply(*hint)
+		if hint, ok := cn.takeHint(); ok {
+			lp.apply(hint)
 		}
 	}
 	lp.apply(e)
@@ -174,6 +175,8 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 			lp.connectLink(a.Link, a.Addr)
 		case reconnect.Handshake:
 			lp.beginHandshake(lp.findLink(a.Link), a.Limit)
+		case reconnect.Repeat:
+			lp.repeatLateCalls(lp.findLink(a.Link))
 		case reconnect.Use:
 			lp.useLink(a)
 		case reconnect.Drop:
@@ -183,7 +186,7 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 		case reconnect.Resume:
 			lp.resumeCurrent()
 		case reconnect.Ping:
-			lp.findLink(a.Link).conn.postRequest(&localCall(proto.Request_REV).request, nil)
+			lp.findLink(a.Link).conn.postRequest(&localCall(proto.Request_REV).askForStamp().request, nil)
 		case reconnect.CheckQuorum:
 			lp.checkQuorum(lp.current.Load())
 		case reconnect.AskProgress:
@@ -237,6 +240,49 @@ func (lp *linkLoop) readSignals() {
 	if callWaits {
 		lp.step(reconnect.CallWaits{})
 	}
+	lp.reportLoad()
+}
+
+// reportLoad tells the machine of late calls at the current node, and of its request to move.
+func (lp *linkLoop) reportLoad() {
+	l := lp.linkOf(lp.current.Load())
+	if l == nil {
+		return
+	}
+	if l.conn.late.Load() != l.late {
+		l.late = !l.late
+		lp.step(reconnect.Lateness{Link: l.id, Late: l.late})
+	}
+	if l.conn.crowded.Swap(false) {
+		lp.step(reconnect.NodeCrowded{})
+	}
+}
+
+// repeatLateCalls makes the late calls ask the node of a link too. If they cannot, that node's proof
+// of its quorum counts as the first answer.
+func (lp *linkLoop) repeatLateCalls(l *link) {
+	if cur := lp.current.Load(); !cur.cluster.isOther(l.conn.cluster) && l.conn.knowsSecret(*lp.dialer.secret.Load()) {
+		lp.setSecond(l.conn)
+		if onlyStreams := cur.wakeLateCalls(); !onlyStreams {
+			return
+		}
+	}
+	lp.running.Go(func() { lp.postResult(l, func() { lp.noteOvertaking(l.conn) }) })
+}
+
+// noteOvertaking tells the machine that a second connection has answered first.
+func (lp *linkLoop) noteOvertaking(cn *conn) {
+	if l := lp.linkOf(cn); l != nil {
+		lp.step(reconnect.Overtook{Link: l.id})
+	}
+}
+
+// linkOf returns the link of a connection, or nil.
+func (lp *linkLoop) linkOf(cn *conn) *link {
+	if i := slices.IndexFunc(lp.links, func(l *link) bool { return l.conn == cn }); cn != nil && i >= 0 {
+		return lp.links[i]
+	}
+	return nil
 }
 
 // reportSickness tells the machine if the node of a link has become sick, or has recovered.
@@ -306,6 +352,9 @@ func (lp *linkLoop) endHandshake(l *link, cn *conn, about clusterFacts, err erro
 	notify(lp.wake) // the connection may have ended meanwhile
 	switch {
 	case err == nil:
+		if lp.cfg.Keepalive > 0 && !lp.cfg.Pinned {
+			cn.timeCalls(reconnect.LateAfter(lp.cfg.Keepalive), about.latency)
+		}
 		lp.step(reconnect.Admitted{Link: l.id, Node: cn.id, Foreign: !lp.isOurs(cn)})
 	case errors.Is(err, ErrReadonly):
 		lp.failures[l.addr] = err
@@ -351,6 +400,8 @@ func (lp *linkLoop) useLink(use reconnect.Use) {
 		lp.cfg.Log.Info(clientlog.Connected, "addr", l.addr, "node", l.conn.id)
 		old.drain(use.KeepReads)
 	}
+	lp.second.Store(nil)
+	notify(lp.wake) // for what the connection has noted as an attempt
 }
 
 // findLink returns a link that has not been dropped.
@@ -365,6 +416,7 @@ func (lp *linkLoop) dropLink(l *link, why error) {
 		lp.running.Go(func() { nc.Close() })
 	}
 	if l.conn != nil {
+		lp.second.CompareAndSwap(l.conn, nil)
 		l.conn.end(why)
 		lp.running.Go(l.conn.wg.Wait)
 	}

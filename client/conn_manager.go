@@ -35,6 +35,7 @@ type connManager struct {
 	running sync.WaitGroup
 
 	current atomic.Pointer[conn]    // the latest connection, even if it has ended; not nil after start
+	second  atomic.Pointer[conn]    // where late calls are repeated, or nil: see reconnect.Repeat
 	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
 
 	inbox     chan func(*linkLoop) // see post
@@ -47,7 +48,7 @@ type connManager struct {
 
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
-	changed     chan struct{} // closed and replaced when current or err changes
+	changed     chan struct{} // closed and replaced when current, second or err changes
 	lastFailure error         // of the latest round of attempts; matches ErrUnreachable
 	pendingMove *move         // the move that calls wait for, or nil
 }
@@ -113,8 +114,21 @@ func (cm *connManager) startBackground(f func()) bool {
 func (cm *connManager) setError(err error) {
 	cm.err = err
 	cm.endMoveLocked(cm.pendingMove, 0)
+	cm.announceChange()
+}
+
+// announceChange wakes the calls that wait for a change. mu is held.
+func (cm *connManager) announceChange() {
 	close(cm.changed)
 	cm.changed = make(chan struct{})
+}
+
+// setSecond offers late calls a second connection.
+func (cm *connManager) setSecond(cn *conn) {
+	cm.mu.Lock()
+	defer cm.mu.Unlock()
+	cm.second.Store(cn)
+	cm.announceChange()
 }
 
 // endCalls makes calls fail because no other connection will come.

@@ -20,7 +20,7 @@ func waitForAddr(t *testing.T, c *Client, addr string) {
 }
 
 // The client leaves a silent node within the promised time. Reads continue at another node, and
-// writes have an unknown outcome.
+// writes without a stamp have an unknown outcome.
 func TestSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -35,14 +35,15 @@ func TestSilentNode(t *testing.T) {
 		wg.Go(func() {
 			_, _, err := c.Get(t.Context(), "/a")
 			assert.Equal(t, nil, err)
-			took := time.Since(begun)
-			assert.T(t, took <= maxSilent*DefaultKeepalive+firstJitter && took > 2*DefaultKeepalive, took)
+			assert.Equal(t, lateAfter, time.Since(begun))
 		})
 
 		wg.Go(func() {
 			_, err := c.Set(t.Context(), "/a", Clobber, nil)
 			assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 			assert.T(t, errors.Is(err, ErrLost), err)
+			took := time.Since(begun)
+			assert.T(t, took <= maxSilent*DefaultKeepalive && took > 2*DefaultKeepalive, took)
 		})
 
 		wg.Wait()

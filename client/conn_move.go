@@ -97,6 +97,18 @@ func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why e
 // suggestMove is moveAway without waiting.
 func (cm *connManager) suggestMove(from *conn) { cm.requestMove(from, new(move)) }
 
+// moveToSecond moves to a connection that has answered a late call first. It waits for that, so
+// that the caller's next call does not go to the old node.
+func (cm *connManager) moveToSecond(ctx context.Context, second *conn) {
+	moved := make(chan struct{})
+	if cm.post(ctx, func(lp *linkLoop) { lp.noteOvertaking(second); close(moved) }) {
+		select {
+		case <-moved:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // moveFromLeavingNode leaves a node that has deleted its registration. It will stop soon, and
 // serves its clients until they have moved.
 func (cm *connManager) moveFromLeavingNode(id string) {

@@ -26,7 +26,7 @@ type progressQuery struct {
 func (c *conn) askProgress() {
 	c.progressDue.Store(false)
 	if p := c.newProgressQuery(); p != nil {
-		c.postRequest(&newCall(proto.Request_PROGRESS).request, p)
+		c.postRequest(&newCall(proto.Request_PROGRESS).askForStamp().request, p)
 	}
 }
 
@@ -69,7 +69,7 @@ func (p *progressQuery) takeReply(r reply) {
 		return
 	}
 
-	c.hint.Store(&reconnect.Hint{Spread: time.Duration(r.len) * time.Millisecond})
+	c.noteHint(r.len)
 	busy := make(map[int32]bool)
 	for b := r.value; len(b) > 0; {
 		tag, n := binary.Uvarint(b)
@@ -85,6 +85,15 @@ func (p *progressQuery) takeReply(r reply) {
 			f.skipTo(r.rev)
 		}
 	}
+}
+
+// noteHint keeps the node's hint about its crowd for the linkLoop. It adds 1, so that 0 is none.
+func (c *conn) noteHint(spreadMs int32) { c.hint.Store(int64(spreadMs) + 1) }
+
+// takeHint returns the node's latest hint, once.
+func (c *conn) takeHint() (hint reconnect.Hint, ok bool) {
+	noted := c.hint.Swap(0)
+	return reconnect.Hint{Spread: time.Duration(noted-1) * time.Millisecond}, noted != 0
 }
 
 func (cl *call) skipTo(rev int64) { cl.setRev(max(cl.rev, rev+1)) }

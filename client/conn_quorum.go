@@ -53,7 +53,7 @@ type quorumCheck struct {
 // checkQuorum sends a quorumCheck, unless one is open.
 func (cm *connManager) checkQuorum(cn *conn) {
 	if !cn.quorumAsked.Swap(true) {
-		cn.postRequest(&newCall(proto.Request_REV).request, quorumCheck{cm, cn})
+		cn.postRequest(&newCall(proto.Request_REV).askForStamp().request, quorumCheck{cm, cn})
 	}
 }
 

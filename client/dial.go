@@ -95,6 +95,8 @@ type dialer struct {
 type clusterFacts struct {
 	name  string            // "" if it could not be read
 	nodes map[string]string // the addresses of its nodes, by id; nil if they are known already
+
+	latency time.Duration // of one of these answers
 }
 
 // dialOne makes a whole attempt, outside of a search.
@@ -243,7 +245,9 @@ func (d *dialer) askAboutCluster(ctx context.Context, cn *conn) (about clusterFa
 		})
 	}
 
+	asked := time.Now()
 	r := cn.readLocal(ctx, ctl.Name)
+	about.latency = time.Since(asked)
 	asking.Wait()
 	switch {
 	case r.err == nil:
@@ -320,7 +324,7 @@ func (d *dialer) checkAdmitted(ctx context.Context, cn *conn) error {
 // wrapError adds the address of the node to an error.
 func (c *conn) wrapError(err error) error { return fmt.Errorf("%s: %w", c.addr, err) }
 
-// readLocal reads a file from the node's own copy.
+// readLocal reads a file from the node's own copy. So each handshake also gets a stamp.
 func (c *conn) readLocal(ctx context.Context, path string) reply {
-	return c.roundTrip(ctx, localGet(path))
+	return c.roundTrip(ctx, localGet(path).askForStamp())
 }

@@ -50,9 +50,14 @@
 //
 // # Unknown outcomes
 //
-// A write is never sent twice. If the connection is lost, or the context ends, before the answer
-// arrives, the error is [ErrOutcomeUnknown]: the write happened, did not happen, or will still
-// happen. [Client.Settle] finds out for a compare-and-set, and [Client.SettleCommit] for a
+// A write happens at most once. If its answer is lost or late, the client sends it again, and the
+// cluster recognizes it by its id. The client does that until the context's deadline, or for 10 s
+// without one. So the failure of a node fails no write.
+//
+// If that time or the context ends first, the error is [ErrOutcomeUnknown]: the write happened, did
+// not happen, or will still happen. A lost answer also causes that error if the cluster has
+// recovered meanwhile, has forgotten the id, or has a format below 4, and for a Pinned client or a
+// Checkin. [Client.Settle] finds out for a compare-and-set, and [Client.SettleCommit] for a
 // transaction:
 //
 //	newRev, err := c.Set(ctx, path, rev, value)
@@ -68,7 +73,11 @@
 //
 // The client uses a near node, and a random one of those that are equally near. While its node is
 // far, it looks for a nearer one at least every 30 s. It leaves a node that the members call sick,
-// if a healthy one is about as near. doc/design.md has the rules.
+// or that has too many clients, if a healthy one is about as near. doc/design.md has the rules.
+//
+// A call is late after 0.15 s without an answer, or four times the recent latency. The client then
+// repeats it at one more node, and moves there if that node answers first. Large values get more
+// time, and so does a node with a hundred clients or more. Calls that wait for a change are never late.
 //
 // When the connection closes, the client connects to another node within 25 ms. If the node had
 // many clients, they spread that over a longer time: 1 s for 1,000 clients with TLS, less without,
@@ -82,14 +91,12 @@
 // Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).
 // The node may only be busy, so the client returns to that connection if it answers before another
 // node does. For the same reason the client waits up to 30 s for each answer of a handshake, and
-// tries further nodes meanwhile. It also leaves a node that has lost the majority of its cluster, or
-// whose renewals are late. This is how calls and watches notice it:
+// tries further nodes meanwhile. It also leaves a node that has lost the majority of its cluster.
+// This is how calls and watches notice it:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
 //     is answered or its context ends.
-//   - A write (Set, Del, Commit, SetEphemeral, Checkin for a new session) fails with
-//     [ErrOutcomeUnknown] if it may have been sent. If it certainly was not, or if the node refused
-//     it with [ErrReadonly], it goes to the next node.
+//   - A write (Set, Del, Commit, SetEphemeral) takes longer too: see "Unknown outcomes".
 //   - A watch continues where it was. Every change arrives once and in order. See [Client.Watch]
 //     for the exceptions.
 //
@@ -210,6 +217,7 @@ package client
 //
 //   - client.go, config.go, errors.go: the client, its settings and its errors.
 //   - verbs.go, request.go, call.go: one request, from the method to the answer, with its retries.
+//   - call_attempts.go, conn_late.go, conn_stamp.go: a call that is late, or has lost its answer.
 //   - conn.go, stream.go: one connection, and streamed answers.
 //   - conn_manager.go, conn_links.go, conn_move.go: failover, which internal/reconnect decides.
 //   - uri.go, name_service.go, nodes.go, dial*.go: addresses, and hedged dials.

@@ -178,7 +178,7 @@ func TestClientDelaysMoveToNearNode(t *testing.T) {
 		w.do("b:1", ignoreVerb(proto.Request_WALK))
 		ctx, endList := context.WithCancel(t.Context())
 		go func() {
-			for range c.Walk(ctx, "/**") {
+			for range c.Walk(ctx, "/**", At(1)) { // a future revision, so the list is not late
 			}
 		}()
 		time.Sleep(time.Second)

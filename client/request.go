@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
@@ -25,6 +26,12 @@ type request struct {
 	stays      bool     // it stays open on a silent or replaced connection, where it can still count
 	from       *cluster // the cluster that its revisions are from; nil: the current one
 	shown      int64    // of a watch: the latest revision whose files or changes the caller has seen
+
+	hedges    bool // it may go to a second node while it is open, if its kind allows that
+	isRepeat  bool // it is such a further attempt
+	withoutID bool // it is a write that gets no id
+	write     writeID
+	sent      reconnect.Time // by conn.age, if it is stamped or can be late
 }
 
 // setVerb makes q a new request for verb, without arguments.
@@ -32,6 +39,7 @@ func (q *request) setVerb(verb proto.Request_Verb) {
 	q.msg.Reset()
 	q.verb, q.info, q.path, q.from, q.idempotent = verb, verbs.Protocol().Info(verb), "", nil, false
 	q.msg.Tag, q.msg.Verb, q.shown, q.stays = &q.tag, &q.verb, 0, false
+	q.hedges, q.withoutID = false, false
 }
 
 func (q *request) setPath(path string) {
@@ -55,6 +63,9 @@ func (q *request) setOffset(offset int32) {
 // table of verbs decides, except for the renewal of a session.
 func (q *request) repeatable() bool { return q.info.Repeatable || q.idempotent }
 
+// readsJournal reports whether the node's journal may have to answer the request.
+func (q *request) readsJournal() bool { return q.msg.GetPast() || q.msg.Time != nil }
+
 // valueSize returns the total length of the request's values.
 func (q *request) valueSize() int {
 	n := len(q.msg.Value)
@@ -64,12 +75,30 @@ func (q *request) valueSize() int {
 	return n
 }
 
+// fitsFrame reports whether a frame has room for the request, and up to stampRoom more bytes.
+func (q *request) fitsFrame(more int) bool {
+	return len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.LargestValue ||
+		q.msg.SizeVT()+more <= proto.MaxFrame
+}
+
+// prepareID removes the id of an earlier, refused write. It reports whether the request needs one.
+func (q *request) prepareID() bool {
+	if q.isRepeat || q.repeatable() {
+		return q.isStamped()
+	}
+	q.msg.Id, q.msg.Stamp = nil, nil
+	switch q.verb {
+	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
+		return q.hedges && !q.withoutID && q.fitsFrame(stampRoom)
+	}
+	return false
+}
+
 // checkSize returns an error for a request that is too large for a frame. A node would close the
 // connection for it.
 func (q *request) checkSize() error {
 	switch {
-	case len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.LargestValue,
-		q.msg.SizeVT() <= proto.MaxFrame:
+	case q.fitsFrame(0):
 		return nil
 	case len(q.path) > len(q.msg.Value):
 		return ErrBadPath
@@ -128,6 +157,7 @@ type reply struct {
 	previous *File  // of an event, if the request asked for it: the file before the change
 	err      error  // *Error if the node refused; otherwise the call or its connection ended
 	sent     bool   // the request was given to the connection, so the node may have received it
+	recorded bool   // it is the result that the cluster keeps for the id of the write
 }
 
 // newReply copies the answer, because its memory is used again.
@@ -144,6 +174,7 @@ func newReply(a *proto.Answer) reply {
 		lifetime: a.Lifetime,
 		timeLeft: a.TimeLeft,
 		sent:     true,
+		recorded: a.Recorded,
 	}
 	if len(a.Origin) > 0 { // one allocation has both
 		n := len(a.Value)

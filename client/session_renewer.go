@@ -122,7 +122,7 @@ func (r *renewer) sendRenewal(cn *conn) {
 // runSender carries out a renewal, and then further ones until the session ends.
 func (r *renewer) runSender(first *renewal) {
 	for o := first; o != nil; o = <-r.next {
-		o.err = r.renew(o.ctx, o.conn.askRenewal)
+		o.err = r.renewOn(o.ctx, o.conn)
 		select {
 		case r.results <- o:
 		case <-o.ctx.Done():
@@ -166,14 +166,21 @@ func (r *renewer) endLateness() {
 	r.isLate = false
 }
 
-// askRenewal is the askFunc of a renewal on this connection.
-func (c *conn) askRenewal(ctx context.Context, cl *call) reply {
+// renewOn is renew on a connection.
+func (s *Session) renewOn(ctx context.Context, c *conn) error {
+	return s.renew(ctx, func(ctx context.Context, cl *call) reply { return s.askRenewal(ctx, c, cl) })
+}
+
+// askRenewal sends a request of a renewal. The renewal is late as any call is, unless
+// the session has nothing to lose yet: an idle fleet must not dial because its cluster is slow.
+func (s *Session) askRenewal(ctx context.Context, c *conn, cl *call) reply {
 	if err := cl.checkCluster(c.cluster, c.cluster); err != nil {
 		return reply{err: err}
 	}
 	cl.stays = cl.verb == proto.Request_TXN
 	c.queueDueProgress()
-	r := c.roundTrip(ctx, cl)
+	cl.hedges = !s.survivesDoubt()
+	r, _ := s.client.conns.askNode(ctx, c, cl.askForStamp())
 	if r.err != nil {
 		c.frames.Flush() // the query may be queued alone
 	} else if cl.stays {

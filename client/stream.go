@@ -180,6 +180,7 @@ func (s *stream) sendOn(cn *conn) error {
 	sub := &subscription{stream: s, conn: cn, login: cn.login.Load()}
 	s.mu.Lock()
 	s.cursor.fillRequest(&s.req)
+	s.req.hedges = s.latest == nil // only once, or a read that is slow at each node would never end
 	s.latest = sub
 	if s.state != streamEnded {
 		s.state = streamOpen

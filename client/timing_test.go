@@ -11,6 +11,8 @@ const (
 	slowest    = 256 << 10
 
 	answerTimeout    = 5 * time.Second
+	lateAfter        = 150 * time.Millisecond
+	resendFor        = 10 * time.Second
 	attemptLimit     = 30 * time.Second
 	drainLimit       = 10 * time.Second
 	dialStagger      = 250 * time.Millisecond

@@ -13,7 +13,7 @@
 //  2. Work that a node may have begun is not begun again. There is at most one attempt for each
 //     address. An attempt that TCP has accepted runs until it wins, the search ends, or
 //     [AttemptLimit] passes. A node that cannot serve yet is asked again on the same connection. A
-//     late renewal stays open, and prompts another one at another node.
+//     late call stays open, and is repeated at another node.
 //  3. A search widens slowly. A refusal leads to the next node at once, and silence after a delay.
 //     Failed rounds back off. The node's hint about its crowd scales the delays, in paceFor.
 //  4. One search serves every [Reason]. A reason only sets how urgent the search is, and which
@@ -32,6 +32,8 @@
 //	survey.go     the choice of the next address, by near_rule.go
 //	addresses.go  the known addresses, and their order
 //	health.go     the regular checks of a connection
+//	late.go       when a call is late, and asks another node
+//	crowded.go    when the client leaves a node with too many clients
 //	sick.go       when the client leaves a sick node
 //	renewal.go    when a session is renewed
 //	testdata      a scenario for each condition, with its rule: see TestScenarios

@@ -86,7 +86,19 @@ type (
 	// NodeLeaves says that the current node is about to stop.
 	NodeLeaves struct{}
 
-	// RenewalLate asks for another node for a renewal. A session repeats it while it is late.
+	// NodeCrowded says that the current node has too many clients, and asks this one to move.
+	NodeCrowded struct{}
+
+	// Lateness says that a link has begun or ceased to have late calls: see [Backlog].
+	Lateness struct {
+		Link LinkID
+		Late bool
+	}
+
+	// Overtook says that the link of Repeat has answered a late call first.
+	Overtook struct{ Link LinkID }
+
+	// RenewalLate says that a renewal can wait no longer. A session repeats it until the answer.
 	RenewalLate struct {
 		// Within limits each delay of the search, if the session has a lock or its life to lose.
 		// Otherwise it is 0.
@@ -115,6 +127,9 @@ type (
 		Link  LinkID
 		Limit time.Duration
 	}
+
+	// Repeat sends the late calls on a second link too, until its Use or Drop.
+	Repeat struct{ Link LinkID }
 
 	// Use makes a link the current one. The one before ends after its open writes and renewals.
 	Use struct {
@@ -169,6 +184,7 @@ type (
 
 func (Connect) isAction()     {}
 func (Handshake) isAction()   {}
+func (Repeat) isAction()      {}
 func (Use) isAction()         {}
 func (Drop) isAction()        {}
 func (Suspend) isAction()     {}

@@ -33,7 +33,7 @@ func (e Tick) applyTo(m *Machine) {
 	}
 
 	tick := max(m.cfg.Keepalive/TicksPerKeepalive, 1)
-	transfer := int(time.Duration(e.ValueBytes) * time.Second / SlowestRate / tick)
+	transfer := int(transferTime(e.ValueBytes) / tick)
 	switch {
 	case h.suspended:
 	case !h.pinged && h.silent >= m.pace.ticksUntilPing():

@@ -39,6 +39,7 @@ const (
 	connected                // it waits for the end of its survey
 	handshaking              // the node has not let the client in yet
 	proving                  // the node has not shown its quorum yet
+	racing                   // the node has not answered a late call yet: see Repeat
 	parked                   // the node does not fit now; the next round asks it again
 	inUse                    // it is the current link
 	draining                 // it was replaced, and waits for its last answers
@@ -70,7 +71,7 @@ func (l *link) isAttempt() bool { return l.phase < inUse }
 func (l *link) isBusy() bool { return l.phase < parked }
 
 // awaitsNode reports whether a node has accepted the attempt, and owes an answer.
-func (l *link) awaitsNode() bool { return l.phase == handshaking || l.phase == proving }
+func (l *link) awaitsNode() bool { return l.phase >= handshaking && l.isBusy() }
 
 // isAboutAsNear reports whether the link is at most NearMargin longer than another one.
 func (l *link) isAboutAsNear(other *link) bool { return l.distance <= other.distance+NearMargin }
@@ -111,14 +112,17 @@ type Machine struct {
 	sickSearchAt Time // when a client at a sick node looks for a healthy one
 	sickMoves    moveHistory
 
-	refusals, lateness limiter // of the searches for these two reasons
+	lateSearchAt Time // when a client with late calls asks another node
+	crowding     crowding
+
+	refusals, lateCalls, lateRenewals limiter // of the searches for these reasons
 }
 
 // New returns a machine in the state Starting. Its first event has to be [Addresses].
 func New(cfg Config, random *rand.Rand) *Machine {
 	m := &Machine{
 		cfg: cfg, random: random, state: Starting, current: &link{phase: ended},
-		giveUpAt: Never, stayAt: Never, measureAt: Never, sickSearchAt: Never,
+		giveUpAt: Never, stayAt: Never, measureAt: Never, sickSearchAt: Never, lateSearchAt: Never,
 	}
 	m.search.reasons = Start
 	return m
@@ -136,6 +140,7 @@ func (m *Machine) Step(now Time, e Event) []Action {
 	m.now, m.actions = now, m.actions[:0]
 	e.applyTo(m)
 	m.runTimers()
+	m.endRace()
 	for m.search.reasons != 0 && m.stepSearch() {
 	}
 	m.updateState()
@@ -147,7 +152,7 @@ func (m *Machine) Deadline() Time {
 	if m.state == Closed {
 		return Never
 	}
-	at := min(m.measureAt, m.sickSearchAt)
+	at := min(m.measureAt, m.sickSearchAt, m.lateSearchAt)
 	if m.state.Serves() {
 		at = min(at, m.stayAt)
 	} else if m.state != Failing {
@@ -199,6 +204,9 @@ func (m *Machine) runTimers() {
 	if m.now >= m.sickSearchAt {
 		m.beginSickSearch()
 	}
+	if m.now >= m.lateSearchAt {
+		m.beginLateSearch()
+	}
 }
 
 func (Timer) applyTo(*Machine) {}
@@ -207,8 +215,9 @@ func (e Addresses) applyTo(m *Machine) { m.book.replaceAddrs(e) }
 
 func (e Hint) applyTo(m *Machine) {
 	// The hint of a node shrinks while its crowd leaves, although that crowd now queues at the others.
-	crowdLeaves := m.search.reason() >= Late || m.current.sick
-	if !crowdLeaves || e.Spread > m.pace.spread {
+	crowdLeaves := m.search.reason() >= LateRenewal || m.current.sick
+	crowdArrives := m.now-m.current.since < StableAfter // the node does not count its queue
+	if !crowdLeaves && !crowdArrives || e.Spread > m.pace.spread {
 		m.pace = paceFor(e.Spread)
 	}
 }
@@ -248,6 +257,9 @@ func (e Proved) applyTo(m *Machine) {
 	case !m.fitsReason(l):
 		m.dropLink(l)
 	case l.sick && m.search.reason() == Start: // it stays parked, as the second choice
+	case e.Quorum && m.search.reason() == LateCall:
+		m.setPhase(l, racing)
+		m.emit(Repeat{l.id})
 	case e.Quorum && !l.admitted.Foreign:
 		m.useLink(l)
 	}
@@ -361,24 +373,6 @@ func (NodeLeaves) applyTo(m *Machine) {
 	}
 }
 
-func (e RenewalLate) applyTo(m *Machine) {
-	if m.cfg.Pinned || e.Within == 0 && m.now < m.lateness.notBefore {
-		return
-	}
-	s := &m.search
-	if e.Within > 0 {
-		s.within, s.urgentUntil = e.Within, m.now+2*e.Within
-		s.at = min(s.at, m.now+e.Within)
-		s.earliest = min(s.earliest, s.at)
-	}
-	if s.reasons&Late == 0 && !s.reason().blocksCalls() {
-		pause, spread := m.pace.delaysWhenLate(e.Left)
-		m.addReason(Late, m.limitDelay(pause), spread)
-	}
-}
-
-func (RenewalDone) applyTo(m *Machine) { m.removeReasons(Late) }
-
 // useLink ends the search with a winner.
 func (m *Machine) useLink(winner *link) {
 	why := m.search.reason()
@@ -389,9 +383,12 @@ func (m *Machine) useLink(winner *link) {
 	if why == Sick {
 		m.noteSickMove(winner)
 	}
+	if why == Crowded {
+		m.crowding.noteMove(m.now)
+	}
 	m.setPhase(winner, inUse)
 	for _, l := range m.links {
-		abandoned := l == m.current && why != Far
+		abandoned := l == m.current && why > Crowded
 		outrun := l.isBusy() && m.now-l.since >= Stagger
 		if abandoned || outrun {
 			m.book.noteFailure(m.now, l)
@@ -399,9 +396,9 @@ func (m *Machine) useLink(winner *link) {
 	}
 
 	m.setPhase(m.current, draining) // without effect if it has ended, and so has left m.links
-	m.current.lingers = (why == Late || why == Sick) && m.cfg.Keepalive > 0
+	m.current.lingers = why&(Crowded|Sick|LateCall|LateRenewal) != 0 && m.cfg.Keepalive > 0
 	m.emit(Use{winner.id, why, m.current.lingers})
-	m.current, m.giveUpAt, m.stayAt, m.measures = winner, Never, Never, 0
+	m.current, m.giveUpAt, m.stayAt, m.lateSearchAt, m.measures = winner, Never, Never, Never, 0
 	m.removeReasons(m.search.reasons)
 	m.planMeasure()
 	m.planSickSearch()

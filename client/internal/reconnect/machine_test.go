@@ -24,6 +24,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 			NotReady{l.id}, Ended{l.id}, Heard{l.id}, Hint{time.Duration(r.IntN(2)) * time.Second},
 			Measured{Distance: 10 * NearMargin}, CallRefused{}, CallWaits{}, NodeLeaves{},
 			RenewalLate{Within: time.Duration(r.IntN(2)) * Stagger}, RenewalDone{},
+			Lateness{m.current.id, true}, Lateness{l.id, rarely()}, Overtook{l.id}, NodeCrowded{},
 		}
 	}
 	return events[r.IntN(len(events))]
@@ -78,6 +79,7 @@ func TestAnyOrderOfEvents(t *testing.T) {
 				step(Connected{Link: l.id})
 				step(Admitted{Link: l.id, Node: l.addr})
 				step(Proved{Link: l.id, Quorum: true})
+				step(Overtook{l.id})
 			}
 		}
 	}

@@ -48,6 +48,10 @@ type fleet struct {
 	moves    int           // of all clients
 	computed int           // handshakes, by all nodes
 	patience time.Duration // if not 0, a planted bug: clients give a handshake up after it
+
+	neverLate    bool // calls ask no second node, as in the clients up to 1.4.0
+	ignoresHints bool // a planted bug
+	longestCall  time.Duration
 }
 
 func (f *fleet) after(d time.Duration, do func()) {
@@ -102,13 +106,15 @@ func newFleet(t *testing.T, size int, apart time.Duration) *fleet {
 // clients that have left.
 type modelNode struct {
 	*fleet
-	name    string
-	refuses bool          // new connections
-	stopped bool          // its kernel still accepts them
-	waits   bool          // for its cluster, after a start
-	sick    bool          // it marks its answers
-	latency time.Duration // that load adds to each answer
-	clients int
+	name       string
+	refuses    bool          // new connections
+	stopped    bool          // its kernel still accepts them
+	waits      bool          // for its cluster, after a start
+	sick       bool          // it marks its answers
+	latency    time.Duration // that load adds to each answer
+	overloaded bool          // answers also wait for the queue of handshakes
+	cutOff     bool          // it answers no call
+	clients    int
 
 	queue   []*modelLink
 	working bool
@@ -142,7 +148,17 @@ func (n *modelNode) kill() {
 	}
 }
 
+func (n *modelNode) delay() time.Duration {
+	if n.overloaded {
+		return n.latency + time.Duration(len(n.queue))*handshakeCost
+	}
+	return n.latency
+}
+
 func (n *modelNode) hint() time.Duration {
+	if n.ignoresHints {
+		return 0
+	}
 	return min(time.Duration(n.clients/100)*100*time.Millisecond, MaxSpread)
 }
 
@@ -175,6 +191,11 @@ type modelLink struct {
 
 	progressDue bool
 	renewal     Time // when the open one was sent, or 0
+
+	calls   []*modelCall
+	backlog Backlog
+	checkAt Time
+	late    bool
 }
 
 func (l *modelLink) distance() time.Duration {
@@ -185,7 +206,7 @@ func (l *modelLink) distance() time.Duration {
 }
 
 func (l *modelLink) ask(then func()) {
-	l.node.after(l.distance()+l.node.latency, func() {
+	l.node.after(l.distance()+l.node.delay(), func() {
 		l.node.whenRunning(func() {
 			if l.closed {
 				return
@@ -220,6 +241,7 @@ type modelClient struct {
 	home             *modelNode // the node in its region
 	links            map[LinkID]*modelLink
 	current          *modelLink
+	call             *modelCall // the open one of keepCalling
 	timerAt, renewAt Time
 	renewed          Time // 0: the session has not begun
 	begun            int  // handshakes
@@ -253,7 +275,7 @@ func (c *modelClient) carryOut(action Action) {
 	switch a := action.(type) {
 	case Connect:
 		n := c.nodes[a.Addr[0]-'a']
-		c.links[a.Link] = &modelLink{client: c, node: n, id: a.Link}
+		c.links[a.Link] = &modelLink{client: c, node: n, id: a.Link, checkAt: Never}
 		distance := c.links[a.Link].distance()
 		c.after(distance, func() {
 			if n.refuses {
@@ -264,6 +286,8 @@ func (c *modelClient) carryOut(action Action) {
 		})
 	case Handshake:
 		c.beginHandshake(c.links[a.Link], a.Limit)
+	case Repeat:
+		c.current.repeatCalls(c.links[a.Link])
 	case Use:
 		if a.Why != Start {
 			c.moves++
@@ -288,6 +312,7 @@ func (c *modelClient) carryOut(action Action) {
 			c.askProgress(c.current)
 		}
 	case Enter:
+		c.after(0, c.resumeCall)
 		if a.To == Ready && c.renewed > 0 {
 			c.wakeAt(&c.renewAt, c.now, c.renew)
 		}

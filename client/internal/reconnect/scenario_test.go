@@ -168,6 +168,8 @@ func (p *player) parseEvent(verb string) Event {
 		return CallWaits{}
 	case "leaves":
 		return NodeLeaves{}
+	case "crowded":
+		return NodeCrowded{}
 	case "late":
 		return RenewalLate{Within: p.takeTime("within=", 0), Left: p.takeTime("left=", 0)}
 	case "renewed":
@@ -195,6 +197,10 @@ func (p *player) parseLinkEvent(verb, name string) Event {
 		return Ended{id}
 	case "sick", "healthy":
 		return Sickness{id, verb == "sick"}
+	case "late-call", "answered":
+		return Lateness{id, verb == "late-call"}
+	case "overtook":
+		return Overtook{id}
 	case "heard":
 		return Heard{id}
 	case "tick":
@@ -240,6 +246,8 @@ func (p *player) describeAction(action Action) string {
 		return p.names[a.Link] + textIf(a.KeepReads, " keep-reads")
 	case Suspend:
 		return p.names[a.Link] + " " + a.Silence.String()
+	case Repeat:
+		return p.names[a.Link]
 	case Ping:
 		return p.names[a.Link]
 	case AskProgress:

@@ -7,25 +7,29 @@ import (
 )
 
 // Reason is why a client searches for a node. Of several reasons, the last one in this list counts.
-type Reason uint8
+type Reason uint16
 
 // The reasons. A node has to have quorum and belong to the client's cluster. The last three reasons
 // take another one if they find none.
 //
-//	         begins                       rounds                fits
-//	Far      by backoff, up to MaxStay    one                   a nearer, healthy node
-//	Sick     within the spread            one, then by backoff  a healthy node, about as near
-//	Refused  at once, or not at all       one                   another node, with the history
-//	Late     within the spread            until RenewalDone     a node without an open renewal
-//	Leaving  within the spread            one                   another node
-//	Silent   within it, or at a call      until Heard           any node
-//	Lost     in a third, or at a call     any number            any node
-//	Start    at once                      one, unless Patient   any node, a sick one last
+//	             begins                       rounds                fits
+//	Far          by backoff, up to MaxStay    one                   a nearer, healthy node
+//	Crowded      in the spread, or never      one                   a healthy node, about as near
+//	Sick         within the spread            one, then by backoff  the same
+//	LateCall     after the spread             one, then by backoff  another node that answers first
+//	Refused      at once, or not at all       one                   another node, with the history
+//	LateRenewal  within the spread            until RenewalDone     a node without an open renewal
+//	Leaving      within the spread            one                   another node
+//	Silent       within it, or at a call      until Heard           any node
+//	Lost         in a third, or at a call     any number            any node
+//	Start        at once                      one, unless Patient   any node, a sick one last
 const (
 	Far Reason = 1 << iota
+	Crowded
 	Sick
+	LateCall
 	Refused
-	Late
+	LateRenewal
 	Leaving
 	Silent
 	Lost
@@ -39,9 +43,13 @@ func (r Reason) String() string {
 		return "another node is nearer"
 	case Sick:
 		return "the node is sick"
+	case Crowded:
+		return "the node has too many clients"
+	case LateCall:
+		return "another node has answered a late call first"
 	case Refused:
 		return "the node has refused a call"
-	case Late:
+	case LateRenewal:
 		return "a renewal is late"
 	case Leaving:
 		return "the node is about to stop"
@@ -86,7 +94,7 @@ type search struct {
 }
 
 // reason returns the reason that counts, or 0.
-func (s *search) reason() Reason { return Reason(uint(1) << bits.Len8(uint8(s.reasons)) >> 1) }
+func (s *search) reason() Reason { return Reason(uint(1) << bits.Len16(uint16(s.reasons)) >> 1) }
 
 func (s *search) noteTried(addr string) { s.tried = append(s.tried, addr) }
 
@@ -119,10 +127,9 @@ func (m *Machine) addReason(why Reason, pause, spread time.Duration) {
 // removeReasons removes a set of reasons. The search ends with the last one.
 func (m *Machine) removeReasons(gone Reason) {
 	s := &m.search
-	if s.reasons&gone&(Late|Silent|Lost) != 0 {
+	if s.reasons&gone&(LateRenewal|Silent|Lost) != 0 {
 		// The node now works off the renewals of a crowd, so late ones are no sign of a fault.
-		pause := m.pace.pauseAfterTrouble(m.lateness.countSearch(m.now))
-		m.lateness.pauseFor(m.now, m.jitter(pause))
+		m.pauseSearches(&m.lateRenewals)
 	}
 	if s.reasons &^= gone; s.reasons == 0 {
 		*s = search{}
@@ -165,10 +172,13 @@ func (m *Machine) awaitsLatest() bool {
 
 // nextAddrs returns the addresses among which the next survey chooses.
 func (m *Machine) nextAddrs() []string {
+	if m.asksSecondNode() {
+		return nil
+	}
 	s, why := &m.search, m.search.reason()
 	isTaken := func(addr string) bool {
 		return m.firstLink(func(l *link) bool {
-			return l.addr == addr && (l.isBusy() || why == Late && l.phase == draining && m.now-l.since < DrainLimit)
+			return l.addr == addr && (l.isBusy() || why == LateRenewal && l.phase == draining && m.now-l.since < DrainLimit)
 		}) != nil
 	}
 	isFree := func(addr string) bool { return !slices.Contains(s.tried, addr) && !isTaken(addr) }
@@ -189,7 +199,7 @@ func (m *Machine) mayRedial() bool {
 	switch m.search.reason() {
 	case Lost:
 		return true
-	case Late, Silent:
+	case LateRenewal, Silent:
 		return m.firstLink((*link).awaitsNode) == nil || m.now-m.search.begun >= AttemptLimit
 	}
 	return false
@@ -217,7 +227,7 @@ func (m *Machine) isNearEnough(l *link) bool {
 	switch m.search.reason() {
 	case Far:
 		return l.addr != m.current.addr && !m.current.isAboutAsNear(l)
-	case Sick:
+	case Crowded, Sick:
 		return l.isAboutAsNear(m.current)
 	}
 	return true
@@ -232,10 +242,10 @@ func (m *Machine) fitsReason(l *link) bool {
 	case l.admitted.Foreign:
 		return false
 	case node == m.current.admitted.Node:
-		return why == Late
+		return why == LateRenewal
 	case why == Far && l.proved.InLongRead:
 		return false
-	case why == Far, why == Sick:
+	case why <= Sick:
 		return m.isNearEnough(l) && m.book.isRegistered(node) && !l.sick
 	}
 	return why != Refused || !l.proved.NoHistory
@@ -272,7 +282,7 @@ func (l *link) isBetterSpare(other *link) bool {
 func (m *Machine) endRound() {
 	s, why := &m.search, m.search.reason()
 	s.stage, s.at = exhausted, Never
-	repeats := s.reasons&(Late|Silent|Lost) != 0 || why == Start && m.cfg.Patient
+	repeats := s.reasons&(LateRenewal|Silent|Lost) != 0 || why == Start && m.cfg.Patient
 	isOpen := m.firstLink((*link).isBusy) != nil || why == Start && !repeats && m.book.More
 	if spare, _ := m.bestSpare(); spare != nil {
 		if !isOpen {

@@ -40,7 +40,7 @@ func (m *Machine) beginSickSearch() {
 
 // noteSickMove slows down the next move for the reason Sick.
 func (m *Machine) noteSickMove(to *link) {
-	m.sickMoves = moveHistory{count: m.sickMoves.countRecent(m.now) + 1, latest: m.now}
+	m.sickMoves.add(m.now)
 	to.sickSearches.pauseFor(m.now, MaxStay)
 }
 
@@ -66,7 +66,9 @@ type moveHistory struct {
 	latest Time
 }
 
-func (h moveHistory) countRecent(now Time) int {
+func (h *moveHistory) add(now Time) { h.count, h.latest = h.countRecent(now)+1, now }
+
+func (h *moveHistory) countRecent(now Time) int {
 	if now-h.latest >= sickMemory {
 		return 0
 	}

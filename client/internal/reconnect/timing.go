@@ -38,6 +38,18 @@ const (
 	maxSickDelay     = 8 * time.Minute  // limits that spread, and the pause between searches that fail
 	sickMemory       = 20 * time.Minute // without a move, until the next one counts as the first
 
+	// Moves from a crowded node. Both pauses double.
+	crowdedRest     = 20 * time.Second // after a move
+	crowdedStay     = time.Minute      // after a search that has found no node
+	maxCrowdedPause = time.Hour
+
+	// Late calls.
+	lateFactor    = 4                       // times the recent latency, until a call is late: see Backlog
+	minLateSpread = 2400 * time.Millisecond // of the searches of a crowd
+
+	// ResendFor is how long a write without a deadline is sent again.
+	ResendFor = 10 * time.Second
+
 	// NearMargin is how much farther than the nearest node an equally near one may be. It is above
 	// the round trip between zones, and below that between regions.
 	NearMargin = 6 * time.Millisecond
@@ -69,6 +81,13 @@ const (
 	// allowed silence, because neither end shows progress while a request is in the network.
 	SlowestRate = 256 << 10
 )
+
+// transferTime is the longest time that values may take to a node.
+func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / SlowestRate }
+
+// LateAfter is the least time after which a call is late: 0.15 s, which is more than a cluster needs
+// to go on without a member. A Keepalive above the default extends it.
+func LateAfter(keepalive time.Duration) time.Duration { return max(keepalive, time.Second) / 20 * 3 }
 
 // RenewAfter is the age at which a session is renewed.
 func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
@@ -157,6 +176,15 @@ func (p pace) spreadOfSickness(moves int) time.Duration {
 	return p.spreadOfLeaving() + Backoff(moves, secondSickSpread, maxSickDelay)
 }
 
+// delaysOfLateCall returns the fixed and the random delay of a search for a late call. A crowd is
+// late together when its node is busy, so only a small part of it may search before the answer.
+func (p pace) delaysOfLateCall() (pause, spread time.Duration) {
+	if !p.isCrowded() {
+		return 0, 0
+	}
+	return p.spread, max(8*p.spread, minLateSpread)
+}
+
 // delaysWhenLate returns the fixed and the random delay of a search for a late renewal, since a busy
 // node may still answer. left is the rest of the lease.
 func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
@@ -167,7 +195,7 @@ func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
 	return whole / 3, whole * 2 / 3
 }
 
-// pauseAfterTrouble is how long a late renewal begins no search, after so many searches in a row.
+// pauseAfterTrouble is how long lateness begins no search, after so many searches in a row.
 func (p pace) pauseAfterTrouble(searches int) time.Duration {
 	return Backoff(searches, Stagger+p.patience, MaxStay)
 }

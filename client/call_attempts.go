@@ -1,0 +1,227 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client/internal/reconnect"
+)
+
+// verdict is what the end of one attempt says about its call.
+type verdict int
+
+const (
+	settled   verdict = iota // it is the result of the call
+	noEffect                 // this attempt has done nothing, but another one may
+	inDoubt                  // the write may have happened, or may still happen
+	forgotten                // as noEffect, and no further attempt can find out more
+)
+
+// verdict judges the end of an attempt, of a stamped write or else of a repeatable request. A node
+// checks rights and quotas before it looks for a write's id, so only a recorded refusal settles one.
+func (r *reply) verdict(stamped bool) verdict {
+	switch {
+	case r.err == nil, r.recorded, errors.Is(r.err, ErrNotDurable):
+		return settled
+	case !stamped && r.nextStep(true) == returnReply && !isUnknown(r.err):
+		return settled
+	case !stamped:
+		return noEffect
+	case isUnknown(r.err), r.sent && (!isAnswer(r.err) || errors.Is(r.err, ErrLost)):
+		return inDoubt
+	case errors.Is(r.err, errStaleStamp):
+		return forgotten
+	}
+	return noEffect
+}
+
+// askNode sends a call to a node. If the call is late, or is a stamped write that loses its answer,
+// it asks further nodes. It returns the reply, and the connection that was current for it. Unless
+// that reply leaves the outcome unknown, no other attempt can have an effect of its own.
+func (cm *connManager) askNode(ctx context.Context, cn *conn, cl *call) (reply, *conn) {
+	sentWith := cn.login.Load()
+	r := cn.roundTrip(ctx, cl)
+	if r.err == nil || r.err != errLate && r.verdict(cl.isStamped()) != inDoubt {
+		return r, cn
+	}
+	last := cm.continueCall(ctx, cn, cl, r, sentWith)
+	last.current.cluster.noteRev(last.rev) // a second connection does not share the cluster yet
+	return last.reply, last.current
+}
+
+// continueCall is askNode after a first attempt that is late, or in doubt.
+func (cm *connManager) continueCall(ctx context.Context, cn *conn, cl *call, r reply, sentWith *login) attempt {
+	a := &attempts{conns: cm, call: cl, first: cn, ended: make(chan attempt)}
+	a.ctx, a.cancel = context.WithCancel(ctx)
+	defer a.cancelOpen()
+	a.begin(cn, cn, func() reply {
+		for r.err == errLate {
+			r = cn.awaitReply(a.ctx, cl)
+		}
+		if errors.Is(r.err, ErrPermission) && cn.logInAgain(a.ctx, sentWith) { // as in roundTrip
+			return cn.roundTripOnce(a.ctx, cl.newRepeat())
+		}
+		return r
+	})
+	return a.awaitResult()
+}
+
+// attempt is the end of one attempt of a call.
+type attempt struct {
+	reply
+	conn    *conn // that it was sent on
+	current *conn // the client's connection at that time
+}
+
+// attempts carries a call on after its first attempt was late or lost. Each connection has at most
+// one open attempt. Few calls get here, so each attempt has a goroutine.
+type attempts struct {
+	conns  *connManager
+	call   *call
+	first  *conn
+	ctx    context.Context
+	cancel context.CancelFunc
+	ended  chan attempt
+
+	open     []*conn // they owe an answer
+	resting  []*conn // they have failed, and are asked again after pause
+	pause    <-chan time.Time
+	recheck  <-chan time.Time // the open attempts may be late by then
+	failures int
+	doubt    error // why the write may have happened; nil: only the open attempts can have an effect
+	stopped  bool  // no further attempt begins
+}
+
+// awaitResult makes attempts until one settles the call, all have had no effect, or time is up.
+func (a *attempts) awaitResult() attempt {
+	var limit <-chan time.Time
+	if _, has := a.ctx.Deadline(); !has && a.call.isStamped() {
+		limit = time.After(a.call.sent + reconnect.ResendFor - a.first.age())
+	}
+	for expired := false; ; {
+		current, changed, failure := a.conns.latestConn()
+		if a.doubt != nil && (expired || len(a.open) == 0 && (a.stopped || failure != nil)) {
+			return a.unknown(failure)
+		}
+		a.askFurther(current)
+
+		select {
+		case last := <-a.ended:
+			if a.noteEnd(last) {
+				return last
+			}
+		case <-changed:
+		case <-a.recheck:
+		case <-a.pause:
+			a.resting = nil
+		case <-limit: // without a doubt the call goes on waiting, as for a slow disk
+			expired, a.stopped = true, true
+		case <-a.ctx.Done():
+			return a.unknown(nil)
+		}
+	}
+}
+
+// askFurther begins the attempts that are missing at the current node, and at the second one.
+func (a *attempts) askFurther(current *conn) {
+	if a.call.checkCluster(a.first.cluster, current.cluster) != nil {
+		a.stopped = true
+	}
+	if a.stopped {
+		return
+	}
+	if second := a.conns.second.Load(); second != nil {
+		a.repeatOn(second, current)
+	}
+	switch {
+	case a.call.stays: // a session sends a newer renewal there
+	case current.problem() != nil:
+		a.conns.noteWaitingCall()
+	default:
+		a.repeatOn(current, current)
+	}
+}
+
+// repeatOn begins an attempt on a connection, if all open ones are late. A slow transfer must not
+// follow each move of the client, because it would delay the renewals there too.
+func (a *attempts) repeatOn(cn, current *conn) {
+	switch {
+	case slices.Contains(a.open, cn), slices.Contains(a.resting, cn):
+	case slices.ContainsFunc(a.open, (*conn).isOnTime):
+		a.recheck = time.After(reconnect.FirstBackoff)
+	default:
+		again := a.call.newRepeat()
+		a.begin(cn, current, func() reply { return cn.roundTrip(a.ctx, again) })
+	}
+}
+
+// begin runs an attempt in the background. ask must return when a.ctx ends.
+func (a *attempts) begin(cn, current *conn, ask func() reply) {
+	a.open = append(a.open, cn)
+	go func() { a.ended <- attempt{ask(), cn, current} }()
+}
+
+// noteEnd notes the end of an attempt, and reports whether that is the end of all.
+func (a *attempts) noteEnd(last attempt) bool {
+	a.open = slices.DeleteFunc(a.open, func(cn *conn) bool { return cn == last.conn })
+	switch last.verdict(a.call.isStamped()) {
+	case settled:
+		if last.conn != last.current && (last.err == nil || isAnswer(last.err)) {
+			a.conns.moveToSecond(a.ctx, last.conn)
+		}
+		return true
+	case inDoubt:
+		a.doubt = cmp.Or(a.doubt, last.err)
+	case forgotten:
+		a.stopped = true
+	}
+	if a.doubt == nil && len(a.open) == 0 {
+		return true
+	}
+
+	if a.call.isStamped() && !a.stopped && (isAnswer(last.err) || last.err == errCannotResend) {
+		a.conns.suggestMove(last.conn)
+	}
+	a.failures++
+	a.resting, a.pause = append(a.resting, last.conn), time.After(backoff(a.failures, retryPause))
+	return false
+}
+
+// unknown returns the end of a call without a result. Its error matches no later refusal, which
+// would say that nothing was written. failure is why the client has no connection, or nil.
+func (a *attempts) unknown(failure error) attempt {
+	end := a.ctx.Err()
+	if failure == ErrClosed {
+		end = failure
+	}
+	err := cmp.Or(a.doubt, end)
+	if end != nil && !errors.Is(err, end) {
+		err = fmt.Errorf("%w: %w", err, end)
+	}
+	if a.call.isStamped() && !isUnknown(err) {
+		err = unknownOutcome(err)
+	}
+	return attempt{reply{err: err, sent: true}, a.first, a.first}
+}
+
+// cancelOpen ends the open attempts. Afterwards none uses the call, or the caller's values.
+func (a *attempts) cancelOpen() {
+	a.cancel()
+	for range a.open {
+		<-a.ended
+	}
+}
+
+// newRepeat returns a further attempt of a call.
+func (cl *call) newRepeat() *call {
+	again := newCall(cl.verb)
+	encoded, _ := cl.msg.MarshalVT() // neither fails for a message that was sent
+	_ = again.msg.UnmarshalVT(encoded)
+	again.msg.Tag, again.path, again.write.user = &again.tag, cl.path, cl.write.user
+	again.idempotent, again.stays, again.hedges, again.isRepeat = cl.idempotent, cl.stays, true, true
+	return again
+}

@@ -1,0 +1,174 @@
+package client
+
+import (
+	"time"
+
+	"github.com/ha/doozer/client/internal/reconnect"
+	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/proto"
+)
+
+// callKind says what a node needs for an answer. Each kind has its own latency, and its answers say
+// nothing about the others: a node without quorum still reads its own copy.
+type callKind uint8
+
+const (
+	neverLate callKind = iota // it waits on purpose, is about one node, or must not be repeated
+	localRead
+	quorumRead
+	quorumWrite
+	callKinds
+)
+
+// kind returns the kind of a request. seen is the highest revision that the client knows.
+func (q *request) kind(seen int64) callKind {
+	switch {
+	case !q.hedges:
+		return neverLate
+	case q.isStamped(), q.verb == proto.Request_NOP, q.verb == proto.Request_TXN && q.idempotent:
+		return quorumWrite
+	case q.info.Does != verbs.Reads, q.readsJournal(), q.msg.Durable != nil, q.msg.GetRev() > seen:
+		return neverLate
+	case q.msg.Local != nil, q.msg.Rev != nil:
+		return localRead
+	}
+	return quorumRead
+}
+
+// lateCalls finds the late calls of a connection, whose mu guards it. One timer serves all calls.
+// It runs while any is open, and answers do not reset it.
+type lateCalls struct {
+	least    time.Duration // see reconnect.LateAfter; 0: no call is late
+	backlogs [callKinds]reconnect.Backlog
+	timer    *time.Timer
+	timerSet bool
+
+	frame, received uint64 // at the last check: see notePartialAnswer
+}
+
+// lateAt returns when the calls of a kind are late.
+func (l *lateCalls) lateAt(kind callKind) reconnect.Time { return l.backlogs[kind].LateAt(l.least) }
+
+// firstLateAt returns when any call is late.
+func (l *lateCalls) firstLateAt() reconnect.Time {
+	return min(l.lateAt(localRead), l.lateAt(quorumRead), l.lateAt(quorumWrite))
+}
+
+// age is the clock of the connection's calls.
+func (c *conn) age() reconnect.Time { return time.Since(c.opened) }
+
+// timeCalls makes calls late from now on. roundTrip is the first estimate of their latency.
+func (c *conn) timeCalls(least, roundTrip time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls.least = least
+	for kind := range c.calls.backlogs {
+		c.calls.backlogs[kind].NoteLatency(roundTrip)
+	}
+}
+
+// beginTiming notes a request that can be late. mu is held.
+func (c *conn) beginTiming(kind callKind, now reconnect.Time) {
+	l := &c.calls
+	l.backlogs[kind].Add(now, c.bytesInTransitLocked())
+	if l.timer == nil {
+		l.timer = time.AfterFunc(l.least, c.checkLateness)
+	} else if !l.timerSet {
+		l.timer.Reset(l.least)
+	}
+	l.timerSet = true
+}
+
+// timeAnswer notes an answer to a request that can be late. mu is held.
+func (c *conn) timeAnswer(tag int32, p openRequest, now reconnect.Time) {
+	backlog := &c.calls.backlogs[p.kind]
+	backlog.NoteProgress(now, c.bytesInTransitLocked())
+	c.reviseLateness()
+	if p.answered {
+		return
+	}
+	backlog.NoteLatency(now - p.sent)
+	if p.isStream && c.requests[tag].sink != nil {
+		p.answered = true
+		c.requests[tag] = p
+	}
+}
+
+// notePartialAnswer gives all calls more time while they wait behind an answer that is arriving. If
+// the same one was arriving at the last check, the link is slow, and may pause. mu is held.
+func (c *conn) notePartialAnswer(now reconnect.Time) {
+	l, frame, received := &c.calls, c.frames.Owed(), c.frames.Received()
+	if frame != 0 && received != l.received {
+		bytes := c.bytesInTransitLocked()
+		if frame == l.frame {
+			bytes = proto.LargestValue
+		}
+		for kind := range l.backlogs {
+			l.backlogs[kind].NoteProgress(now, bytes)
+		}
+	}
+	l.frame, l.received = frame, received
+}
+
+// isOnTime reports whether no call is late.
+func (c *conn) isOnTime() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.age() < c.calls.firstLateAt()
+}
+
+// reviseLateness tells the linkLoop if no call is late any longer. mu is held.
+func (c *conn) reviseLateness() {
+	if c.late.Load() && c.age() < c.calls.firstLateAt() {
+		c.late.Store(false)
+		notify(c.wake)
+	}
+}
+
+// checkLateness tells the linkLoop of late calls, and sets the timer. On a replaced connection it
+// sends them to the current one.
+func (c *conn) checkLateness() {
+	c.mu.Lock()
+	l, now := &c.calls, c.age()
+	if l.timerSet = c.err == nil && l.firstLateAt() != reconnect.Never; !l.timerSet {
+		c.mu.Unlock()
+		return
+	}
+
+	c.notePartialAnswer(now)
+	pause := l.least // no later call is late before that
+	for kind := range callKinds {
+		if left := l.lateAt(kind) - now; left > 0 {
+			pause = min(pause, left)
+		}
+	}
+	l.timer.Reset(pause)
+	isLate, replaced := now >= l.firstLateAt(), c.draining
+	if c.late.Swap(isLate) != isLate {
+		notify(c.wake)
+	}
+	c.mu.Unlock()
+
+	if isLate && replaced {
+		c.wakeLateCalls()
+		c.moveRequests(func(p openRequest) bool { return p.isStream && now >= l.lateAt(p.kind) })
+	}
+}
+
+// wakeLateCalls makes the late calls ask other nodes too. It reports whether only streams are late,
+// which cannot be open at two nodes.
+func (c *conn) wakeLateCalls() (onlyStreams bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.age()
+	onlyStreams = now >= c.calls.firstLateAt()
+	for _, p := range c.requests {
+		if cl, ok := p.sink.(*call); ok && now >= c.calls.lateAt(p.kind) {
+			onlyStreams = false
+			if len(cl.done) == 0 { // the other place is for the answer
+				cl.done <- false
+			}
+		}
+	}
+	return onlyStreams
+}

@@ -1,0 +1,136 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto"
+)
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func TestLateCallMovesClientAndWatches(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *Client) error{
+		"write":      func(ctx context.Context, c *Client) error { return c.Del(ctx, "/x", Clobber) },
+		"nop":        func(ctx context.Context, c *Client) error { return c.Nop(ctx) },
+		"read":       func(ctx context.Context, c *Client) error { return errorOf(c.Rev(ctx)) },
+		"local read": func(ctx context.Context, c *Client) error { return errorOf(c.Rev(ctx, Local())) },
+		"list": func(ctx context.Context, c *Client) (err error) {
+			for _, err = range c.Walk(ctx, "/**", At(writtenRev)) {
+			}
+			return err
+		},
+	} {
+		inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+			assert.Equal(t, nil, errorOf(w.set()))
+			go w.c.Wait(t.Context(), "/x", 1)
+			time.Sleep(lateAfter / 2)
+			w.freeze()
+			begun := time.Now()
+			err := call(t.Context(), w.c)
+			assert.Equal(t, []any{nil, lateAfter, w.other}, []any{err, time.Since(begun), w.at()}, name)
+			assert.Equal(t, 1, w.got(w.other, proto.Request_WAIT), name)
+		})
+	}
+}
+
+// A node that is cut off from the other members still answers some reads.
+func TestAnsweredReadsDoNotHideLateWrite(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.onSet(w.own, unanswered)
+		go func() {
+			for errorOf(w.c.Rev(t.Context())) == nil && sleep(t.Context(), 7*time.Millisecond) {
+			}
+		}()
+		took, err := w.set()
+		assert.Equal(t, []any{nil, lateAfter}, []any{err, took.Round(time.Millisecond)})
+	})
+}
+
+// A call that was not late at the move asks the new node when it is.
+func TestYoungCallFollowsMove(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.freeze()
+		go w.c.Rev(t.Context())
+		time.Sleep(lateAfter / 2)
+		took, err := w.set()
+		assert.Equal(t, []any{nil, lateAfter}, []any{err, took.Round(time.Millisecond)})
+	})
+}
+
+func TestWaitingCallsAreNeverLate(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.freeze()
+		go w.c.Wait(t.Context(), "/x", 1)
+		go w.c.Get(t.Context(), "/x", At(1000))
+		go w.c.LastChange(t.Context(), "/x")
+		go w.c.Checkin(t.Context(), "s", Clobber)
+		go w.c.Status(t.Context())
+		time.Sleep(2 * time.Second)
+		assert.Equal(t, 0, w.got(w.other, proto.Request_SELF))
+	})
+}
+
+func TestWhatGivesCallsMoreTime(t *testing.T) {
+	const latency = 100 * time.Millisecond
+	for _, c := range []struct {
+		keepalive, earlier time.Duration
+		size               int
+		want               time.Duration
+	}{
+		{size: slowest, want: time.Second + lateAfter},
+		{keepalive: 10 * DefaultKeepalive, want: 10 * lateAfter},
+		{earlier: latency, want: 2 * latency},
+	} {
+		inStampWorld(t, Config{Keepalive: c.keepalive}, func(t *testing.T, w *stampWorld) {
+			w.answerFirstAfter(c.earlier+1, written)
+			assert.Equal(t, nil, errorOf(w.set()))
+			begun := time.Now()
+			_, err := w.c.Set(t.Context(), "/x", Clobber, make([]byte, c.size))
+			assert.Equal(t, []any{nil, c.want}, []any{err, time.Since(begun).Round(time.Millisecond)})
+		})
+	}
+}
+
+// The hint comes with each stamp, so a client needs no watch for it.
+func TestHintDelaysLateCall(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.onSet(w.own, func(q *proto.Request) *proto.Response {
+			r := written(q)
+			r.SpreadMs = new(int32(300))
+			return r
+		}, unanswered)
+		assert.Equal(t, nil, errorOf(w.set()))
+		took, err := w.set()
+		assert.T(t, err == nil && took >= lateAfter+300*time.Millisecond, err, took)
+	})
+}
+
+func TestRenewalIsLateAsAnyCall(t *testing.T) {
+	for _, persistent := range []bool{false, true} {
+		inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+			w.freeze()
+			renewal := newCall(proto.Request_TXN)
+			renewal.idempotent = true
+			go (&Session{client: w.c, persistent: persistent}).askRenewal(t.Context(), w.c.conns.current.Load(), renewal)
+			time.Sleep(lateAfter)
+			assert.Equal(t, persistent, w.at() == w.own)
+		})
+	}
+}
+
+func TestClientLeavesCrowdedNodeOnce(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		for _, addr := range []string{w.own, w.other} {
+			w.onSet(addr, func(q *proto.Request) *proto.Response {
+				r := written(q)
+				r.Crowded = new(true)
+				return r
+			})
+			assert.Equal(t, []any{nil, w.other}, []any{errorOf(w.set()), w.at()})
+		}
+	})
+}

@@ -1,0 +1,28 @@
+package reconnect
+
+// A node with far more than its share of the clients asks a few of them to move. Such a client makes
+// one search, for a node that would also do in place of a sick one. Then it ignores the request for
+// a time: a short one after a move, since the next node may be full too, and a long one otherwise.
+
+// crowding limits the searches for the reason Crowded.
+type crowding struct {
+	notBefore Time
+	searches  int // since the latest move
+	moves     moveHistory
+}
+
+func (NodeCrowded) applyTo(m *Machine) {
+	c := &m.crowding
+	if !m.choosesNode() || m.search.reasons != 0 || m.now < c.notBefore {
+		return
+	}
+	c.searches++
+	c.notBefore = m.now + Backoff(c.searches, crowdedStay, maxCrowdedPause)
+	m.addReason(Crowded, 0, m.pace.spread)
+}
+
+// noteMove replaces the pause of a failed search with that of a move.
+func (c *crowding) noteMove(now Time) {
+	c.moves.add(now)
+	c.searches, c.notBefore = 0, now+Backoff(c.moves.count, crowdedRest, maxCrowdedPause)
+}

@@ -1,0 +1,125 @@
+package reconnect
+
+import "time"
+
+// A late call asks another node. The client connects to one more node, and repeats the call there.
+// If that node answers first, the client moves. Otherwise it stays. The pause before the next such
+// search doubles, since an overload or a slow network looks the same at first.
+//
+// A renewal is such a call, if its session has a lock or its life to lose. The lease of any session
+// limits the patience: from HedgeAfter on, the search has the reason LateRenewal, which tries all
+// nodes, and takes the first one with quorum.
+
+// Backlog decides when the open calls of one kind are late on a connection. An answer to any of them
+// gives all more time, because a node that works off a queue has not failed.
+type Backlog struct {
+	open    int
+	since   Time          // when the wait for the next answer began, plus the time for values
+	latency time.Duration // of recent calls
+}
+
+// Add notes a call. valueBytes may be on their way to the node, with its own.
+func (b *Backlog) Add(now Time, valueBytes int) {
+	if b.open++; b.open == 1 {
+		b.NoteProgress(now, valueBytes)
+	}
+}
+
+// Remove notes the end of a call, with an answer or without.
+func (b *Backlog) Remove() { b.open-- }
+
+// NoteProgress notes an answer, or a part of one.
+func (b *Backlog) NoteProgress(now Time, valueBytes int) { b.since = now + transferTime(valueBytes) }
+
+// NoteLatency notes how long a call took. The estimate rises quickly, so that the second call on a
+// slow network is not late.
+func (b *Backlog) NoteLatency(took time.Duration) {
+	if took > b.latency {
+		b.latency += (took - b.latency) / 2
+	} else {
+		b.latency -= (b.latency - took) / 8
+	}
+}
+
+// LateAt returns when the calls are late, or Never if there are none. least is from [LateAfter].
+func (b *Backlog) LateAt(least time.Duration) Time {
+	if b.open == 0 {
+		return Never
+	}
+	return b.since + max(least, lateFactor*b.latency)
+}
+
+func (e Lateness) applyTo(m *Machine) {
+	if e.Link != m.current.id || m.cfg.Pinned {
+		return
+	}
+	if e.Late {
+		m.planLateSearch()
+	} else {
+		m.lateSearchAt = Never
+		m.removeReasons(LateCall)
+	}
+}
+
+// planLateSearch sets when the client asks another node, unless its own one answers before.
+func (m *Machine) planLateSearch() {
+	pause, spread := m.pace.delaysOfLateCall()
+	m.lateSearchAt = max(m.now+pause, m.lateCalls.notBefore) + m.upTo(spread)
+}
+
+// beginLateSearch begins a search, unless a more urgent one runs, or a node is being asked. It also
+// plans the next one.
+func (m *Machine) beginLateSearch() {
+	if m.search.reason() > LateCall || m.asksSecondNode() {
+		m.lateSearchAt = m.now + Stagger + m.pace.patience
+		return
+	}
+	m.pauseSearches(&m.lateCalls)
+	m.planLateSearch()
+	m.addReason(LateCall, 0, 0)
+}
+
+// pauseSearches counts a search, and doubles the pause before the next one.
+func (m *Machine) pauseSearches(l *limiter) {
+	l.pauseFor(m.now, m.jitter(m.pace.pauseAfterTrouble(l.countSearch(m.now))))
+}
+
+// asksSecondNode reports whether a search for late calls has its one node.
+func (m *Machine) asksSecondNode() bool {
+	return m.search.reason() == LateCall && m.firstLink((*link).awaitsNode) != nil
+}
+
+func (e Overtook) applyTo(m *Machine) {
+	if l := m.findLink(e.Link); l != nil && l.phase == racing {
+		m.useLink(l)
+	}
+}
+
+// endRace offers a racing link to a search whose reason has changed.
+func (m *Machine) endRace() {
+	if m.search.reason() == LateCall {
+		return
+	}
+	if l := m.firstLink(func(l *link) bool { return l.phase == racing }); l != nil {
+		m.setPhase(l, proving)
+		l.proved.applyTo(m)
+	}
+}
+
+func (e RenewalLate) applyTo(m *Machine) {
+	if m.cfg.Pinned || e.Within == 0 && m.now < m.lateRenewals.notBefore {
+		return
+	}
+	s := &m.search
+	if e.Within > 0 {
+		s.within, s.urgentUntil = e.Within, m.now+2*e.Within
+		s.at = min(s.at, m.now+e.Within)
+		s.earliest = min(s.earliest, s.at)
+	}
+	if s.reasons&LateRenewal == 0 && !s.reason().blocksCalls() {
+		pause, spread := m.pace.delaysWhenLate(e.Left)
+		m.addReason(LateRenewal, m.limitDelay(pause), spread)
+	}
+}
+
+func (RenewalDone) applyTo(m *Machine) { m.removeReasons(LateRenewal) }

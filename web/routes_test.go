@@ -276,20 +276,27 @@ func TestDocumentDescribesAllRoutes(t *testing.T) {
 		Paths map[string]map[string]json.RawMessage
 	}
 	assert.Equal(t, nil, json.Unmarshal(text, &document))
-	var want []string
 
+	var described []string
 	for path, item := range document.Paths {
 		for _, method := range []string{"get", "put", "post", "delete", "head", "patch", "options", "trace"} {
 			if _, ok := item[method]; ok {
-				want = append(want, strings.ToUpper(method)+" "+strings.ReplaceAll(path, "{path}", "{path...}"))
+				described = append(described, strings.ToUpper(method)+" "+strings.ReplaceAll(path, "{path}", "{path...}"))
 			}
 		}
 	}
 
 	s, url := start(t, Config{Store: newWriter(t, store.Config{}).Store})
-	got := patterns(s)
-	slices.Sort(got)
-	slices.Sort(want)
-	assert.Equal(t, want, got)
+	served := patterns(s)
+	for _, route := range served {
+		if !slices.Contains(described, route) {
+			t.Errorf(`the route %s is not described: add it to "paths" in web/static/openapi.json`, route)
+		}
+	}
+	for _, route := range described {
+		if !slices.Contains(served, route) {
+			t.Errorf("the route %s is not served: register it, or remove it from web/static/openapi.json", route)
+		}
+	}
 	assert.T(t, strings.HasPrefix(call(t, "GET", url+"/v1/openapi.json", "").body, "{\n  \"openapi\": \"3.1.0\""))
 }

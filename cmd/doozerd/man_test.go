@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"flag"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -50,18 +49,23 @@ func TestHelpNamesAliases(t *testing.T) {
 
 // Each flag is explained once, among those that it belongs to.
 func TestEachFlagHasItsTopic(t *testing.T) {
-	var there, explained []string
+	const table = "NodeTopics in cmd/internal/settings/node.go"
 	fs := new(options).flagSet()
-	fs.VisitAll(func(f *flag.Flag) {
-		if settings.MainName(f) == f.Name {
-			there = append(there, f.Name)
-		}
-	})
-	for _, t := range settings.NodeTopics() {
-		for _, r := range t.Rows {
-			explained = append(explained, r.Name)
+	hasRow := map[string]bool{}
+	for _, topic := range settings.NodeTopics() {
+		for _, row := range topic.Rows {
+			if f := fs.Lookup(row.Name); f == nil || settings.MainName(f) != row.Name {
+				t.Errorf("the row %s has no flag: add one to cmd/doozerd/flags.go, or remove it from %s", row.Name, table)
+			}
+			if hasRow[row.Name] {
+				t.Errorf("the flag -%s has two rows: remove one from %s", row.Name, table)
+			}
+			hasRow[row.Name] = true
 		}
 	}
-	slices.Sort(explained)
-	assert.Equal(t, there, explained)
+	fs.VisitAll(func(f *flag.Flag) {
+		if !hasRow[settings.MainName(f)] {
+			t.Errorf("the flag -%s has no row: add {Name: %[1]q} to %s, and run make man", f.Name, table)
+		}
+	})
 }

@@ -2,7 +2,9 @@ package health
 
 import (
 	"io/fs"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,13 +13,57 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// Each fault leads to a heading of the manual, and the page about scripts has the name of its cause.
-func TestEachCauseHasSteps(t *testing.T) {
-	read := func(page string) string {
-		text, err := fs.ReadFile(doc.Pages, page)
+// declaredCauses reads the causes from the source, so there is no second list to forget.
+func declaredCauses(t *testing.T) (causes []Cause) {
+	entries, err := os.ReadDir(".")
+	assert.Equal(t, nil, err)
+	literal := regexp.MustCompile(`= Cause\{(?:"([^"]+)", (runbook \+ )?"([^"]*)"\})?.*`)
+	for _, file := range entries {
+		if !strings.HasSuffix(file.Name(), ".go") || strings.HasSuffix(file.Name(), "_test.go") {
+			continue
+		}
+		source, err := os.ReadFile(file.Name())
 		assert.Equal(t, nil, err)
-		return string(text)
+		for _, m := range literal.FindAllStringSubmatch(string(source), -1) {
+			switch name, inRunbook, section := m[1], m[2] != "", m[3]; {
+			case name == "":
+				t.Errorf(`%s: write %q as = Cause{"name", runbook + "heading"}`, file.Name(), m[0])
+			case inRunbook:
+				causes = append(causes, Cause{name, runbook + section})
+			default:
+				causes = append(causes, Cause{name, section})
+			}
+		}
 	}
+	return causes
+}
+
+// Each cause leads to a heading of the manual, and the page about scripts has its name.
+func TestEachCauseHasSteps(t *testing.T) {
+	forScripts, err := fs.ReadFile(doc.Pages, "operations.md")
+	assert.Equal(t, nil, err)
+	for _, cause := range declaredCauses(t) {
+		if cause == causeNone {
+			continue
+		}
+		page, anchor, _ := strings.Cut(cause.Section(), "#")
+		heading := regexp.MustCompile("(?im)^#+ " + strings.ReplaceAll(anchor, "-", "[ -]") + "$")
+		switch text, err := fs.ReadFile(doc.Pages, page); {
+		case err != nil:
+			t.Errorf("the cause %s names no page of the manual: correct %q in causes.go", cause.Name, cause.Section())
+		case !heading.Match(text):
+			t.Errorf("the cause %s has no steps: add the section %q to doc/%s",
+				cause.Name, strings.ReplaceAll(anchor, "-", " "), page)
+		}
+		if !strings.Contains(string(forScripts), "`"+cause.Name+"`") {
+			t.Errorf("add the cause `%s` to the list in doc/operations.md#checks-for-scripts", cause.Name)
+		}
+	}
+}
+
+// Each fault names the steps of a declared cause, and a cluster that is well names none.
+func TestFindingsNameTheirSteps(t *testing.T) {
+	declared := declaredCauses(t)
 	for _, s := range situations {
 		f := healthy(s.members)
 		s.change(&f)
@@ -26,11 +72,8 @@ func TestEachCauseHasSteps(t *testing.T) {
 				assert.Equal(t, "", found.Steps())
 				continue
 			}
-			page, heading, _ := strings.Cut(found.Section(), "#")
-			words := regexp.MustCompile("(?im)^#+ " + strings.ReplaceAll(heading, "-", "[ -]") + "$")
-			assert.T(t, words.MatchString(read(page)), found.Section())
-			assert.Equal(t, "doozer help doc/"+page+"#"+heading, found.Steps())
-			assert.T(t, strings.Contains(read("operations.md"), "`"+found.Name+"`"), "operations.md lacks", found.Name)
+			assert.Tf(t, slices.Contains(declared, found.Cause), "declare the cause %q in causes.go", found.Name)
+			assert.Equal(t, "doozer help doc/"+found.Section(), found.Steps())
 		}
 	}
 }

@@ -43,7 +43,7 @@ WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|T
 
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
-PARTS      := lint unit e2e browser sim kubernetes
+PARTS      := lint unit e2e browser sim kubernetes mutants
 REST_PARTS := api race modules robustness e2e packages unit browser kubernetes darwin shortchaos mutants sim
 ALL_PARTS  := lint race e2e packages unit modules browser sim kubernetes mutants robustness shortchaos darwin api
 
@@ -184,9 +184,9 @@ vuln:
 	$(GO) run $(VULN) ./...
 	$(GO) -C $(ETCD) run $(VULN) ./...
 
-# Check that the simulator finds planted bugs.
+# Check that the simulator finds planted bugs. With SHORT, only check that they still fit the code.
 mutants:
-	$(GO) $(TEST) ./consensus/sim/mutants ./internal/test/nodesim/mutants
+	$(GO) $(TEST) $(SHORT) ./consensus/sim/mutants ./internal/test/nodesim/mutants
 
 # Test doozer-etcd with Patroni and PostgreSQL, and with the storage tests of Kubernetes. This needs RECIPE_TOOLS, and takes
 # half an hour.

@@ -31,6 +31,16 @@ func TestNoVerb(t *testing.T) {
 	assert.T(t, strings.Contains(errs.String(), "\n    run -d DIR"), errs.String())
 }
 
+func TestSubcommandOfOtherToolGetsHint(t *testing.T) {
+	p := new(env).program(t.Context())
+	for guess, here := range p.Others {
+		assert.T(t, p.LookupVerb(here) != nil, here)
+		var out, errs bytes.Buffer
+		assert.Equal(t, exitUsage, run(t.Context(), []string{guess, "out.snap"}, nil, &out, &errs), guess)
+		assert.T(t, strings.Contains(errs.String(), "is it "+here+"?"), errs.String())
+	}
+}
+
 func TestManPage(t *testing.T) {
 	page, err := os.ReadFile("../../doc/man/doozer-backup.1")
 	assert.Equal(t, nil, err)

@@ -29,8 +29,12 @@ func (e *env) program(ctx context.Context) *cli.Program {
 		},
 		Flags:  cli.NewFlags(),
 		Topics: helpTopics(),
-		Out:    e.out,
-		Errs:   e.errs,
+		Others: map[string]string{
+			"save": "snapshot", "backup": "snapshot", "create": "snapshot", "dump": "export",
+			"inspect": "verify", "check": "verify", "ls": "list", "snapshots": "list", "cat": "show", "get": "show",
+		},
+		Out:  e.out,
+		Errs: e.errs,
 
 		SwitchValues: true,
 	}

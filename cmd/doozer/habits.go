@@ -106,8 +106,14 @@ func habitTable() []toolHabits {
 			},
 			{typed: "kv export <path> | export <path> | dump <path>", advice: "doozer export <path> -"},
 			{typed: "kv import ...", advice: "doozer import <export> /"},
+			{typed: "services register ... | services deregister ...", advice: "doozer help register"},
 			{typed: "catalog services | services", advice: "doozer ls /services"},
-			{typed: "operator raft list-peers | nodes", advice: "doozer members"},
+			{typed: "operator raft list-peers | catalog nodes | nodes", advice: "doozer members"},
+		}},
+		{"kubectl", []habit{
+			{typed: "describe <path>", advice: "doozer stat -o json <path>"},
+			{typed: "apply ...", advice: "doozer help import", note: "import writes a directory, and put one file"},
+			{typed: "auth can-i ...", advice: "doozer help can"},
 		}},
 		{"zkCli", []habit{
 			{typed: "create <path> <value>", advice: "doozer add <path>", note: "add reads the value from standard input"},
@@ -167,6 +173,7 @@ func habitTable() []toolHabits {
 			},
 			{typed: "tail -f <path> | tail <path>", advice: "doozer watch <path>"},
 			{typed: "history <path> | blame <path> | versions <path>", advice: "doozer log <path>"},
+			{typed: "log -n=<count> <path> | log --max-count=<count> <path>", advice: "doozer log -limit <count> <path>"},
 			{typed: "diff <path>", advice: "doozer undo -dry-run <path>", note: "a dry run shows the last change, reversed"},
 			{typed: "revert <path> | restore <path> | rollback <path>", advice: "doozer undo <path>"},
 		}},

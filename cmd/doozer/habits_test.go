@@ -75,7 +75,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 			fill := strings.NewReplacer("<path>", path, "<prefix>", top+"/", "<glob>", top+"/*", "<to>", top+"/b",
 				"<rev>", fmt.Sprint(rev), "<time>", "600", "<value>", "v", "<text>", "v", "<name>", "a", "<user>", "ann",
 				"<file>", "tree.snap", "<export>", "kv.json", "<login>", "ann:secret", anyCommand, "true",
-				"<address>", admin.Addr(), "<client-file>", os.Getenv("DOOZER_CLIENT_FILE")).Replace
+				"<count>", "3", "<address>", admin.Addr(), "<client-file>", os.Getenv("DOOZER_CLIENT_FILE")).Replace
 
 			want, wantStatus := (&guess{advice: fill(h.advice)}).command(), cli.ExitUsage
 			if h.after != nil {
@@ -131,6 +131,9 @@ func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
 		"KEYS user:*":                             "doozer find '/user:*'",
 		"member list -w table":                    "doozer members",
 		"get /d --prefix --limit 5":               "doozer walk '<prefix>**'",
+		"services register -name=web -port=80":    "doozer help register",
+		"apply -f settings.json":                  "doozer help import",
+		"log -n 3 /d/a":                           "doozer log -limit 3 /d/a",
 		"history":                                 "doozer log <path>",
 		"get /a;b":                                "",
 		"get -r 5":                                "",

@@ -114,3 +114,21 @@ const aboutSettings = `Each flag can also be set in the environment, or in the f
 - SIGHUP reloads the file, and logs which settings need a restart. Without
   -config, SIGHUP stops the node.
 `
+
+// hintForWord returns the advice for an unexpected argument, which may be a subcommand of another
+// server.
+func hintForWord(word string) string {
+	switch word {
+	case "status", "health", "info":
+		return "doozer status shows the state of the cluster"
+	case "members", "member":
+		return "doozer members lists the members"
+	case "validate", "check", "configtest":
+		return "doozerd -check -config <file> checks the settings"
+	case "start", "run", "serve", "server", "agent":
+		return "a node needs no subcommand, as in doozerd -data-dir <directory>"
+	case "snapshot", "backup", "restore":
+		return "doozer-backup help lists the commands for backups"
+	}
+	return "doozerd -h lists all flags"
+}

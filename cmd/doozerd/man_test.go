@@ -69,3 +69,15 @@ func TestEachFlagHasItsTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestSubcommandOfOtherServerGetsHint(t *testing.T) {
+	for line, hint := range map[string]string{
+		"status":                "(doozer status ",
+		"validate doozerd.conf": "(doozerd -check -config <file> ",
+		"frobnicate":            "(doozerd -h ",
+	} {
+		var errs bytes.Buffer
+		assert.Equal(t, 2, run(t.Context(), strings.Fields(line), nil, &errs), line)
+		assert.T(t, strings.Contains(errs.String(), hint), errs.String())
+	}
+}

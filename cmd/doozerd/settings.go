@@ -40,7 +40,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		return nil, fmt.Errorf("%w (doozerd -h lists all flags)", settings.ExplainFlag(err))
 	}
 	if fs.NArg() > 0 {
-		return nil, fmt.Errorf("unexpected argument %q (doozerd -h lists all flags)", redact.Address(fs.Arg(0)))
+		return nil, fmt.Errorf("unexpected argument %q (%s)", redact.Address(fs.Arg(0)), hintForWord(fs.Arg(0)))
 	}
 	asked.mode, _ = chooseMode(fs) // buildOptions reports a conflict
 	if asked.mode.ignoresSettings() {

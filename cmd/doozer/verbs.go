@@ -56,11 +56,13 @@ func (inv *invocation) program() *cli.Program {
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
-		Manual: doc.Pages,
-		Moved:  doc.Moved(),
 		Others: otherVerbs(),
 		Out:    inv.out,
 		Errs:   inv.errs,
+
+		Manual:  doc.Pages,
+		Outside: doc.Outside(),
+		Moved:   doc.Moved(),
 	}
 	inv.globalFlags(p.Flags)
 	return p

@@ -38,6 +38,14 @@ func TestNumberIsTheSameEverywhere(t *testing.T) {
 	}
 }
 
+// The copy of the changelog leaves out what is unreleased, so only a release has to renew it.
+func TestHelpHasChangelogOfReleases(t *testing.T) {
+	releases := regexp.MustCompile(`(?ms)^## \d.*`)
+	if releases.FindString(readText(t, "doc/changelog.txt")) != releases.FindString(readText(t, "CHANGELOG.md")) {
+		t.Error("doc/changelog.txt differs from the releases in CHANGELOG.md: run make version")
+	}
+}
+
 // archivedFiles returns the files that archives have next to the programs.
 func archivedFiles(t *testing.T) map[string]bool {
 	t.Helper()

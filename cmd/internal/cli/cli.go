@@ -28,10 +28,12 @@ type Program struct {
 	Hint   string            // about flags, after their list
 	Topics []Topic           // more parts of the help and the manual page
 	Others map[string]string // names of verbs in other programs, with the names here
-	Manual fs.FS             // the pages that the help prints; may be nil
-	Moved  map[string]string // for each former page of Manual, its section as "page.md#anchor"
 	Out    *bufio.Writer
 	Errs   io.Writer
+
+	Manual  fs.FS             // the pages of the folder doc, which the help prints and searches; may be nil
+	Outside map[string]string // the texts of further pages, by their paths in the repository
+	Moved   map[string]string // for each former page of Manual, its section as "page.md#anchor"
 
 	SwitchValues bool // flags without a value can have one, as in -force=false
 }
@@ -94,11 +96,11 @@ func (p *Program) Run(args []string) error {
 		return UsageError("")
 	}
 
-	v, err := p.findVerb(l.words[0])
-	if err == nil {
-		err = l.setFlags(v)
+	v := p.LookupVerb(l.words[0])
+	if v == nil {
+		return p.suggestSearch(l.words[0])
 	}
-	if err != nil {
+	if err := l.setFlags(v); err != nil {
 		return err
 	}
 

@@ -62,9 +62,8 @@ func (l *line) completeWord(word string) ([]Item, Completion, error) {
 	v := new(Verb)
 	flags := []*flag.FlagSet{l.p.Flags}
 	if len(l.words) > 0 {
-		var err error
-		if v, err = l.p.findVerb(l.words[0]); err != nil {
-			return nil, Files, err
+		if v = l.p.LookupVerb(l.words[0]); v == nil {
+			return nil, Files, l.p.unknownVerb(l.words[0])
 		}
 		flags = append(flags, v.Flags)
 	}

@@ -9,13 +9,18 @@ import (
 )
 
 func (p *Program) helpVerb() *Verb {
-	return &Verb{
+	v := &Verb{
 		Name: "help", Args: "[subcommand]", Max: 1, Flags: new(flag.FlagSet),
 		Brief: "list the subcommands, or explain one",
 		Help: wrapText("Without an argument, lists all subcommands. It also explains these topics: "+
 			strings.Join(p.topicNames(), ", ")+".", screen) +
 			"\n\n    $ " + p.Name + " help " + p.Groups[0].Verbs[0].Name + "\n",
-		Run: func(args, _ []string) error { return p.Help(p.Out, args) },
+		Run: func(args, _ []string) error {
+			if len(args) > 1 {
+				return p.printMatches(p.Out, strings.Join(args, " "))
+			}
+			return p.Help(p.Out, args)
+		},
 		Complete: func(args []string, _ string) ([]string, Completion) {
 			if len(args) > 0 {
 				return nil, Words
@@ -23,9 +28,17 @@ func (p *Program) helpVerb() *Verb {
 			return append(p.topicNames(), p.verbNames()...), Words
 		},
 	}
+	if p.Manual != nil {
+		v.Args, v.Max, v.Brief = "[words]", -1, "list the subcommands, explain one, or search the manual"
+		v.Help += "\n" + wrapText("For other words, lists the subcommands, pages and sections that contain all of them. "+
+			"The exit status is then 64, as for any unknown subcommand.", screen) +
+			"\n\n    $ " + p.Name + " help rotate secret\n"
+	}
+	return v
 }
 
-// Help explains the verb, topic or page that words begin with, or else the program.
+// Help explains the verb, topic or page that words begin with, or searches for that word. Without
+// words it explains the program.
 func (p *Program) Help(out io.Writer, words []string) error {
 	if len(words) > 0 && p.Manual != nil {
 		page := pageAddress.FindStringSubmatch(words[0])
@@ -49,9 +62,9 @@ func (p *Program) Help(out io.Writer, words []string) error {
 				return err
 			}
 		}
-		v, err := p.findVerb(words[0])
-		if err != nil {
-			return err
+		v := p.LookupVerb(words[0])
+		if v == nil {
+			return p.printMatches(out, words[0])
 		}
 		text = fmt.Sprintf("%s %s: %s\n\n%s", p.Name, v.usage(), v.Brief, v.Help)
 		own, common := p.flagsOf(v)
@@ -112,6 +125,9 @@ func (p *Program) overviewText() string {
 	}
 	fmt.Fprintf(&b,
 		"\n\"%s help <name>\" explains a subcommand, or a topic:\n%s.\n", p.Name, strings.Join(p.topicNames(), ", "))
+	if p.Manual != nil {
+		fmt.Fprintf(&b, "\"%s help <words>\" searches these and the manual.\n", p.Name)
+	}
 	return b.String()
 }
 

@@ -59,8 +59,8 @@ func (l *line) commandIsNext() bool {
 	if l.pending != "" || len(l.words) == 0 {
 		return false
 	}
-	v, err := l.p.findVerb(l.words[0])
-	return err == nil && v.Runs && len(l.words) > v.Min
+	v := l.p.LookupVerb(l.words[0])
+	return v != nil && v.Runs && len(l.words) > v.Min
 }
 
 // valueIsNext reports whether the next argument is the value of a file, which no error may repeat.
@@ -129,14 +129,13 @@ func (l *line) lacksValue() bool {
 	if !l.hasSwitch("h") && !l.hasSwitch("v") || len(l.words) < 2 || !strings.HasPrefix(l.words[1], "/") {
 		return false
 	}
-	v, err := l.p.findVerb(l.words[0])
-	return err == nil && len(l.words)-1 < v.Min
+	v := l.p.LookupVerb(l.words[0])
+	return v != nil && len(l.words)-1 < v.Min
 }
 
 // verbUsage returns the form of the command line for its verb, which has to exist.
 func (l *line) verbUsage() string {
-	v, _ := l.p.findVerb(l.words[0])
-	return v.usage()
+	return l.p.LookupVerb(l.words[0]).usage()
 }
 
 // setFlags gives the flags their values. A flag that the verb does not have is an error. So is an
@@ -177,27 +176,27 @@ func (p *Program) LookupVerb(name string) *Verb {
 	return nil
 }
 
-// findVerb finds a verb. Its error names verbs that may have been meant.
-func (p *Program) findVerb(name string) (*Verb, error) {
-	var near []string
-	for _, v := range p.allVerbs() {
-		switch {
-		case v.Name == name:
-			return v, nil
-		case len(name) > 2 && v.Name != manName &&
-			(strings.HasPrefix(v.Name, name) || levenshtein.ComputeDistance(name, v.Name) <= 2):
-			near = append(near, v.Name)
-		}
+// unknownVerb returns the error for a name that no verb has.
+func (p *Program) unknownVerb(name string) HintedError {
+	hint := p.Name + " help lists them"
+	if question := p.guessVerbs(name); question != "" {
+		hint = question + "See " + p.Name + " help"
 	}
+	return HintedError{Usagef("there is no subcommand %s", name), hint}
+}
 
+// guessVerbs returns a question with the verbs that a name may have meant, or "".
+func (p *Program) guessVerbs(name string) string {
+	near := slices.DeleteFunc(p.verbNames(), func(verb string) bool {
+		return len(name) <= 2 || (!strings.HasPrefix(verb, name) && levenshtein.ComputeDistance(name, verb) > 2)
+	})
 	if here := p.Others[name]; here != "" {
 		near = []string{here}
 	}
-	hint := p.Name + " help lists them"
-	if len(near) > 0 {
-		hint = "is it " + strings.Join(near, ", or ") + "? See " + p.Name + " help"
+	if len(near) == 0 {
+		return ""
 	}
-	return nil, HintedError{Usagef("there is no subcommand %s", name), hint}
+	return "is it " + strings.Join(near, ", or ") + "? "
 }
 
 // IsFlag reports whether an argument has the form of a flag.

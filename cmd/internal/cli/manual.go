@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -25,22 +27,40 @@ var (
 	hiddenComment = regexp.MustCompile(`(?m)^<!--.*-->\n| <!--.*?-->`)
 )
 
-// listPages prints the name and the title of each page of the manual.
-func (p *Program) listPages(out io.Writer) error {
-	var pages []Item
-	err := fs.WalkDir(p.Manual, ".", func(name string, entry fs.DirEntry, err error) error {
+// page is a page of the manual, with its path from the repository's root.
+type page struct{ path, text string }
+
+// readPages returns all pages that have not moved.
+func (p *Program) readPages() (pages []page, err error) {
+	err = fs.WalkDir(p.Manual, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || p.Moved[name] != "" {
 			return err
 		}
 		text, err := fs.ReadFile(p.Manual, name)
-		pages = append(pages, Item{Name: "doc/" + name, Text: titleOf(string(text))})
+		pages = append(pages, page{"doc/" + name, string(text)})
 		return err
 	})
 	if err != nil {
+		return nil, fmt.Errorf("reading the manual: %w", err)
+	}
+	for _, path := range slices.Sorted(maps.Keys(p.Outside)) {
+		pages = append(pages, page{path, p.Outside[path]})
+	}
+	return pages, nil
+}
+
+// listPages prints the name and the title of each page of the manual.
+func (p *Program) listPages(out io.Writer) error {
+	pages, err := p.readPages()
+	if err != nil {
 		return err
 	}
+	var items []Item
+	for _, page := range pages {
+		items = append(items, Item{Name: page.path, Text: titleOf(page.text)})
+	}
 	_, err = fmt.Fprintf(out, "\"%s help <page>\" prints a page of the manual, and <page>#<heading> a section.\n\n%s",
-		p.Name, formatColumns(pages))
+		p.Name, formatColumns(items))
 	return err
 }
 
@@ -50,20 +70,29 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 	if place, hasMoved := p.Moved[name]; hasMoved {
 		name, anchor, _ = strings.Cut(place, "#")
 	}
-	page, err := fs.ReadFile(p.Manual, name)
+	pages, err := p.readPages()
 	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(pages, func(page page) bool { return strings.TrimPrefix(page.path, "doc/") == name })
+	if i < 0 {
 		return Usagef("the manual has no page %.80q (%s help %s lists them)", name, p.Name, manualTopic)
 	}
-	text := renamedHeading.ReplaceAllString(string(page), "$1")
-	text = hiddenComment.ReplaceAllString(text, "")
+
+	text := visibleText(pages[i].text)
 	if anchor != "" {
-		text = sectionOf(text, currentAnchor(string(page), anchor))
+		text = sectionOf(text, currentAnchor(pages[i].text, anchor))
 	}
 	if text == "" {
-		return Usagef("the page has no section %.80q (%s help doc/%s prints all)", anchor, p.Name, name)
+		return Usagef("the page has no section %.80q (%s help %s prints all)", anchor, p.Name, pages[i].path)
 	}
-	_, err = io.WriteString(out, text)
+	_, err = io.WriteString(out, alignTables(text))
 	return err
+}
+
+// visibleText returns a page without the former anchors and the comments, which a browser hides too.
+func visibleText(page string) string {
+	return hiddenComment.ReplaceAllString(renamedHeading.ReplaceAllString(page, "$1"), "")
 }
 
 // titleOf returns the first heading of a page.
@@ -77,26 +106,51 @@ func titleOf(page string) string {
 	return ""
 }
 
-// sectionOf returns the section of a page that an anchor names, with its subsections, or "".
-func sectionOf(page, anchor string) string {
-	var section strings.Builder
-	level, inCode := 0, false
+// section is the text from a heading to the next one of any level.
+type section struct {
+	level         int
+	title, anchor string
+	text          string // with the heading
+}
+
+// splitSections returns the sections of a page. A repeated anchor gets a number, as on GitHub.
+func splitSections(page string) (sections []section) {
+	inCode, uses := false, map[string]int{}
 	for line := range strings.Lines(page) {
-		heading := headingLine.FindStringSubmatch(line)
-		switch {
-		case strings.HasPrefix(line, "```"):
+		if strings.HasPrefix(line, "```") {
 			inCode = !inCode
-		case heading == nil || inCode:
-		case len(heading[1]) <= level:
-			return section.String()
-		case level == 0 && anchorOf(heading[2]) == anchor:
-			level = len(heading[1])
 		}
-		if level > 0 {
-			section.WriteString(line)
+		if heading := headingLine.FindStringSubmatch(line); heading != nil && !inCode {
+			anchor := anchorOf(heading[2])
+			uses[anchor]++
+			if uses[anchor] > 1 {
+				anchor = fmt.Sprintf("%s-%d", anchor, uses[anchor]-1)
+			}
+			sections = append(sections, section{level: len(heading[1]), title: heading[2], anchor: anchor})
+		}
+		if len(sections) > 0 {
+			sections[len(sections)-1].text += line
 		}
 	}
-	return section.String()
+	return sections
+}
+
+// sectionOf returns the section of a page that an anchor names, with its subsections, or "".
+func sectionOf(page, anchor string) string {
+	var text strings.Builder
+	level := 0
+	for _, s := range splitSections(page) {
+		if s.level <= level {
+			break
+		}
+		if s.anchor == anchor {
+			level = s.level
+		}
+		if level > 0 {
+			text.WriteString(s.text)
+		}
+	}
+	return text.String()
 }
 
 // currentAnchor translates the former anchor of a renamed heading, and returns any other unchanged.

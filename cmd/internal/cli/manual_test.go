@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -18,4 +19,21 @@ func TestSectionOf(t *testing.T) {
 	} {
 		assert.Equal(t, want, sectionOf(page, anchor), anchor)
 	}
+}
+
+func TestAlignTables(t *testing.T) {
+	long := strings.Repeat("x", maxCell+1)
+	assert.Equal(t, `| no table |
+| a      | time | c |
+| ------ | ---: | --- |
+| x \| y | 1 µs | text |
+|        | 2    |  |
+| `+long+` | 3 | z |
+`, alignTables(`| no table |
+| a | time | c |
+|---|---:|---|
+| x \| y | 1 µs | text |
+| | 2 | |
+| `+long+` | 3 | z |
+`))
 }

@@ -1,0 +1,208 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// A search shows its best matches, about one screen of them.
+const (
+	shownVerbs    = 5
+	shownSections = 10
+)
+
+// The weights of a match. Each occurrence in a text counts 1, up to maxOccurrences, so that a long
+// text does not outrank one that is about the word.
+const (
+	nameWeight     = 20
+	titleWeight    = 10
+	maxOccurrences = 8
+)
+
+// markdownLink matches a link, and captures its text.
+var markdownLink = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
+
+// query has the words of a search, each as searchable returns it.
+type query []string
+
+func parseQuery(text string) (q query) {
+	for word := range strings.FieldsSeq(text) {
+		if word = searchable(word); word != " " {
+			q = append(q, word)
+		}
+	}
+	return q
+}
+
+// searchable returns the words of a text in lower case, without punctuation, each after a space.
+func searchable(text string) string {
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), isSeparator), " ")
+}
+
+// countWord counts the words of a searchable text that begin with word. A very short one has to
+// match as a whole, so that "CA" does not find "can".
+func countWord(text, word string) int {
+	const minPrefix = 3
+	if len(strings.TrimSpace(word)) < minPrefix {
+		return strings.Count(text+" ", word+" ")
+	}
+	return strings.Count(text, word)
+}
+
+// score rates an entry of the help. It returns 0 if the entry lacks one of the words.
+func (q query) score(name, title, text string) (total int) {
+	name, title, text = searchable(name), searchable(title), searchable(text)
+	rate := func(word string) int {
+		return nameWeight*min(countWord(name, word), 1) + titleWeight*min(countWord(title, word), 1) +
+			min(countWord(text, word), maxOccurrences)
+	}
+	for _, word := range q {
+		points := rate(word)
+		if points == 0 {
+			return 0
+		}
+		total += points
+	}
+
+	phrase := strings.Join(q, "")
+	if len(q) > 1 {
+		total += len(q) * rate(phrase)
+	}
+	if title == phrase {
+		total += titleWeight
+	}
+	return total
+}
+
+// excerpt returns a part of text that fits next to a name. It is around the first match, if any.
+func (q query) excerpt(text string) string {
+	const wordsBefore, omitted = 2, "..."
+	words := strings.Fields(text)
+	first := slices.IndexFunc(words, func(word string) bool { return countWord(searchable(word), q[0]) > 0 })
+	if first > wordsBefore {
+		words = append([]string{omitted}, words[first-wordsBefore:]...)
+	}
+	line, _, isCut := strings.Cut(wrapText(strings.Join(words, " "), screen-maxColumn-len(" "+omitted)), "\n")
+	if isCut {
+		return line + " " + omitted
+	}
+	return line
+}
+
+// match is a result of a search. Its name is an argument for the help.
+type match struct {
+	Item
+	score int
+}
+
+// searchVerbs returns the verbs and topics that match.
+func (p *Program) searchVerbs(q query) (found []match) {
+	add := func(name, brief, text string) {
+		if score := q.score(name, brief, text); score > 0 && name != "" {
+			found = append(found, match{Item{name, brief}, score})
+		}
+	}
+	for _, g := range p.Groups {
+		for _, v := range g.Verbs {
+			add(v.Name, v.Brief, v.Help+formatColumns(FlagItems(v.Flags)))
+		}
+	}
+	for _, t := range p.allTopics() {
+		add(t.Name, t.Title, t.String())
+	}
+	return found
+}
+
+// searchManual returns the pages and sections that match.
+func (p *Program) searchManual(q query) (found []match, err error) {
+	pages, err := p.readPages()
+	if err != nil {
+		return nil, err
+	}
+	markup := strings.NewReplacer("`", "", "**", "", "|", " ", "---:", "", "---", "")
+	for _, page := range pages {
+		if page.path == "doc/commands/"+p.Name+".md" { // it repeats the verbs and topics
+			continue
+		}
+		for _, s := range splitSections(visibleText(page.text)) {
+			address, name := page.path+"#"+s.anchor, ""
+			if s.level == 1 {
+				address, name = page.path, strings.TrimSuffix(strings.TrimPrefix(page.path, "doc/"), ".md")
+			}
+			_, body, _ := strings.Cut(s.text, "\n")
+			body = markup.Replace(markdownLink.ReplaceAllString(body, "$1"))
+
+			// With the page's path, "python lock" finds the locks in the page about Python.
+			if score := q.score(name, s.title, page.path+" "+body); score > 0 {
+				found = append(found, match{Item{address, cmp.Or(q.excerpt(body), s.title)}, score})
+			}
+		}
+	}
+	return found, nil
+}
+
+// formatMatches lists the best matches below a title, or returns "" if there are none.
+func formatMatches(title string, found []match, limit int) string {
+	if len(found) == 0 {
+		return ""
+	}
+	slices.SortStableFunc(found, func(a, b match) int { return cmp.Compare(b.score, a.score) })
+	if len(found) > limit {
+		title += fmt.Sprintf(" (%d of %d; more words narrow the search)", limit, len(found))
+		found = found[:limit]
+	}
+	var items []Item
+	for _, m := range found {
+		items = append(items, m.Item)
+	}
+	return title + ":\n" + formatColumns(items) + "\n"
+}
+
+// search returns the list of what the help and the manual have about some words, or "". A program
+// without a manual has no search.
+func (p *Program) search(words string) (string, error) {
+	if p.Manual == nil {
+		return "", nil
+	}
+	q := parseQuery(words)
+	sections, err := p.searchManual(q)
+	if err != nil {
+		return "", err
+	}
+	return formatMatches("Subcommands and topics", p.searchVerbs(q), shownVerbs) +
+		formatMatches("Manual", sections, shownSections), nil
+}
+
+// printMatches answers a request for help on words that are no verb. It returns a usage error even
+// if it has found something, because scripts ask the help whether a verb exists.
+func (p *Program) printMatches(out io.Writer, words string) error {
+	list, err := p.search(words)
+	if err != nil {
+		return err
+	}
+	if _, err := io.WriteString(out, list); err != nil {
+		return err
+	}
+	unknown := p.unknownVerb(words)
+	if list != "" && p.Others[words] == "" {
+		unknown.Hint = p.Name + " help <name> prints a match"
+	}
+	return unknown
+}
+
+// suggestSearch returns the error for a command with an unknown verb. It only names the search,
+// since an error is one line, and a script would take a list on standard output for the result.
+func (p *Program) suggestSearch(name string) error {
+	unknown := p.unknownVerb(name)
+	isPlainWord := searchable(name) == " "+name // safe to paste into a shell
+	if list, err := p.search(name); err == nil && list != "" && isPlainWord {
+		unknown.Hint = p.guessVerbs(name) + p.Name + " help " + name + " searches the manual"
+	}
+	return unknown
+}

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"errors"
+	"flag"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/bmizerany/assert"
+)
+
+func programWithManual() *Program {
+	hold := &Verb{Name: "hold", Brief: "take a lock", Flags: new(flag.FlagSet)}
+	hold.Flags.String("max-wait", "", "give up")
+	return &Program{
+		Name: "prog", Flags: NewFlags(), Groups: []Group{{Verbs: []*Verb{hold}}},
+		Manual: fstest.MapFS{
+			"guide.md": {Data: []byte("# Guide\n## Time\nA [clock](target.md). <!-- promise: hidden -->\n" +
+				"## Leases\nA lock has one.\n## Locking\nHow.\n")},
+			"locks.md":         {Data: []byte("# Locks\n")},
+			"old.md":           {Data: []byte("# Locks\n")},
+			"commands/prog.md": {Data: []byte("# prog\ntake a lock\n")},
+		},
+		Moved:   map[string]string{"old.md": "locks.md#locks"},
+		Outside: map[string]string{"NEWS.md": "# News\n## Fixes\nA crash.\n## Fixes\nA leak.\n"},
+	}
+}
+
+func TestHelpSearches(t *testing.T) {
+	p := programWithManual()
+	for words, want := range map[string]string{
+		"LOCK":        "hold doc/locks.md doc/guide.md#locking doc/guide.md#leases",
+		"lease lock":  "doc/guide.md#leases",
+		"guide clock": "doc/guide.md#time",
+		"max_wait":    "hold",
+		"leak":        "NEWS.md#fixes-1",
+		"lock leak":   "",
+		"lo":          "",
+		"up":          "hold",
+		"target":      "",
+		"hidden":      "",
+		"(*":          "",
+		"":            "",
+	} {
+		var out strings.Builder
+		err := p.Help(&out, []string{words})
+		assert.T(t, errors.As(err, new(UsageError)), words, err)
+
+		var names []string
+		for _, m := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(out.String(), -1) {
+			names = append(names, m[1])
+			assert.Equal(t, nil, p.Help(new(strings.Builder), m[1:]), m[1])
+		}
+		assert.Equal(t, want, strings.Join(names, " "), words)
+	}
+}
+
+func TestHelpPrintsSecondSectionWithSameTitle(t *testing.T) {
+	var out strings.Builder
+	assert.Equal(t, nil, programWithManual().Help(&out, []string{"../NEWS.md#fixes-1"}))
+	assert.Equal(t, "## Fixes\nA leak.\n", out.String())
+}
+
+func TestExactTitleOutranksMentions(t *testing.T) {
+	q := parseQuery("tls")
+	assert.T(t, q.score("", "TLS", "") > q.score("", "Speed with TLS", strings.Repeat("TLS ", 100)))
+}
+
+func TestSearchSaysWhatItOmits(t *testing.T) {
+	found := []match{{Item{"a", "worse"}, 1}, {Item{"b", "better"}, 2}}
+	assert.Equal(t, "All (1 of 2; more words narrow the search):\n  b  better\n\n", formatMatches("All", found, 1))
+}
+
+func TestExcerptShowsTheMatch(t *testing.T) {
+	filler := strings.Repeat("something ", 20)
+	assert.Equal(t, "... something something (TLS) something something ...",
+		parseQuery("tls").excerpt(filler+"(TLS) "+filler))
+}

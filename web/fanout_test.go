@@ -181,7 +181,7 @@ func TestWatchesWaitForDisksTogether(t *testing.T) {
 			assert.Equal(t, nil, err)
 			ctx, cancel := context.WithCancel(t.Context())
 			said[i], leave[i] = make(chan string, 99), cancel
-			w := watchStream{period: quickestBeat, Server: s, changes: sight.NewChanges(watch, g, nil), sent: watchPosition{rev: saved}}
+			w := watchStream{period: usualBeat, Server: s, changes: sight.NewChanges(watch, g, nil), sent: watchPosition{rev: saved}}
 			go w.run(ctx, frames{write: func(p []byte) error { said[i] <- string(p); return nil }})
 			synctest.Wait()
 		}
@@ -194,7 +194,7 @@ func TestWatchesWaitForDisksTogether(t *testing.T) {
 		assert.Equal(t, int64(1), waits.Load())
 
 		beat := fmt.Sprintf(": up to here\nid: %d\n\n", saved)
-		time.Sleep(quickestBeat)
+		time.Sleep(usualBeat)
 		assert.Equal(t, []string{beat, beat, beat}, []string{heard(0), heard(1), heard(2)})
 		leave[0]()
 		leave[1]()

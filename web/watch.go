@@ -37,6 +37,10 @@ func (rq *request) serveWatch() error {
 	if err != nil {
 		return err
 	}
+	period, err := rq.readBeatPeriod()
+	if err != nil {
+		return err
+	}
 	changes, release, err := rq.openWatch(rq.ctx, rq.who, spec)
 	if err != nil {
 		return err
@@ -50,7 +54,7 @@ func (rq *request) serveWatch() error {
 		release()
 		return rq.acceptWatch(check)
 	}
-	w := &watchStream{Server: rq.Server, changes: changes, sent: spec.after, period: beatPeriod(rq.conns.count())}
+	w := &watchStream{Server: rq.Server, changes: changes, sent: spec.after, period: period}
 	w.client = rq.balanced()
 	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !glob.MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
@@ -91,16 +95,33 @@ func (rq *request) isDirectory(glob store.Glob) bool {
 	return rev == store.Dir
 }
 
-// beatHeader has the milliseconds between two beats of a watch.
+// beatHeader has the milliseconds between two beats of a watch. In a request it is a wish.
 const beatHeader = "Doozer-Beat-Ms"
 
-// quickestBeat is the time between two beats at a node with few connections.
-const quickestBeat = 3 * time.Second
+// The time between two beats at a node with few connections: by default, and the least on request.
+// Older clients read the revision whenever two beats are equal, so the default spans several pulses.
+const (
+	usualBeat    = 3 * time.Second
+	quickestBeat = time.Second
+)
 
 // beatPeriod returns the time between two beats of a new watch. Only they show a client that its
 // node hangs or is cut off. But with many connections they would be most of the node's work.
-func beatPeriod(conns int) time.Duration {
-	return min(max(time.Duration(conns)*10*time.Millisecond, quickestBeat), beatEvery)
+func beatPeriod(conns int, wish time.Duration) time.Duration {
+	return min(max(time.Duration(conns)*10*time.Millisecond, wish, quickestBeat), beatEvery)
+}
+
+// readBeatPeriod returns the beatPeriod for the request.
+func (rq *request) readBeatPeriod() (time.Duration, error) {
+	wish := usualBeat
+	if text := rq.r.Header.Get(beatHeader); text != "" {
+		millis, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return 0, badRequest("%s is %.40q, which is no number of milliseconds", beatHeader, text)
+		}
+		wish = time.Duration(millis) * time.Millisecond
+	}
+	return beatPeriod(rq.conns.count(), wish), nil
 }
 
 // watchStart returns the position after which a watch begins.
@@ -233,15 +254,19 @@ func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition, in
 
 // AwaitShown implements sight.Receiver. Meanwhile it shows that the stream is alive.
 func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
-	for waited := false; !w.durable.IsShown(ev.Path, ev.Seqn); waited = true {
+	var beatAt time.Time
+	for !w.durable.IsShown(ev.Path, ev.Seqn) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if waited {
-			w.addBeat()
-		}
-		if err := w.Flush(); err != nil {
-			return err
+		if now := time.Now(); !now.Before(beatAt) {
+			if !beatAt.IsZero() {
+				w.addBeat()
+			}
+			beatAt = now.Add(min(w.period, usualBeat) - quickestBeat/2) // the nearest end of a wait
+			if err := w.Flush(); err != nil {
+				return err
+			}
 		}
 		w.diskWaits.await(ctx, w.durable, ev)
 	}

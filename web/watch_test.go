@@ -90,7 +90,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		assert.Equal(t, nil, err)
 		var said []string
 		f := watchStream{
-			period:  quickestBeat,
+			period:  usualBeat,
 			Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
 			changes: sight.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
@@ -105,7 +105,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		for range 100 {
 			w.set("/busy", "")
 		}
-		time.Sleep(quickestBeat)
+		time.Sleep(usualBeat)
 		synctest.Wait()
 		assert.Equal(t, ": up to here\nid: 100\n\n", said[len(said)-1])
 	})
@@ -127,7 +127,7 @@ func TestWatchTooLate(t *testing.T) {
 	assert.Equal(t, nil, err)
 	var said []string
 	f := watchStream{
-		period:  quickestBeat,
+		period:  usualBeat,
 		Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
 		changes: sight.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
@@ -190,8 +190,12 @@ func TestWatchAfterAnotherCluster(t *testing.T) {
 func TestWatchNamesItsBeat(t *testing.T) {
 	_, url := loneNode(t, store.Config{})
 	assert.Equal(t, "3000", get(t, url+"/v1/watch?glob=/a").Header.Get(beatHeader))
-	assert.Equal(t, 5*time.Second, beatPeriod(500))
-	assert.Equal(t, 10*time.Second, beatPeriod(50_000))
+	for wish, want := range map[string]string{"1": "1000", "2000": "2000", "60000": "10000"} {
+		assert.Equal(t, want, get(t, url+"/v1/watch?glob=/a", beatHeader, wish).Header.Get(beatHeader))
+	}
+	assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/watch?glob=/a", beatHeader, "1s").StatusCode)
+	assert.Equal(t, 5*time.Second, beatPeriod(500, quickestBeat))
+	assert.Equal(t, 10*time.Second, beatPeriod(50_000, usualBeat))
 }
 
 // A power cut can drop the latest pulses. A client that has only its last id still resumes then.

@@ -25,6 +25,10 @@ func (rq *request) serveWatches() error {
 	if err != nil {
 		return err
 	}
+	period, err := rq.readBeatPeriod()
+	if err != nil {
+		return err
+	}
 	if err := rq.limits.HandOver.Check(); err != nil {
 		return err
 	}
@@ -32,7 +36,7 @@ func (rq *request) serveWatches() error {
 	st := &sharedStream{
 		client: rq.balanced(),
 		Server: rq.Server, who: rq.who, meter: connOf(rq.r).meter(),
-		period: beatPeriod(rq.conns.count()), wake: make(chan struct{}, 1),
+		period: period, wake: make(chan struct{}, 1),
 	}
 	for i, spec := range specs {
 		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after})

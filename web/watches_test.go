@@ -166,7 +166,7 @@ func TestBadListsOfWatches(t *testing.T) {
 
 // runShared runs a stream in virtual time. heard returns what it has sent since the last call.
 func runShared(t *testing.T, s *Server, after int64, globs ...string) (heard func() string) {
-	st := &sharedStream{Server: s, meter: new(load.Meter), period: quickestBeat, wake: make(chan struct{}, 1)}
+	st := &sharedStream{Server: s, meter: new(load.Meter), period: usualBeat, wake: make(chan struct{}, 1)}
 	for i, glob := range globs {
 		spec := watchSpec{glob: store.MustCompileGlob(glob), after: watchPosition{rev: after}}
 		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after})
@@ -195,7 +195,7 @@ func TestSharedWatchWaitsForDisks(t *testing.T) {
 		s := &Server{cfg: Config{Store: n.Store}, limits: ownLimits(2), durable: n.disk}
 		heard := runShared(t, s, saved, "/a", "/b")
 		assert.T(t, !strings.Contains(heard(), "watch: 0"))
-		time.Sleep(quickestBeat)
+		time.Sleep(usualBeat)
 		assert.Equal(t, fmt.Sprintf("id: %d\n\nwatch: 1\nid: %d\n\n", rev-1, rev), heard())
 		s.limits.HandOver.Run(t.Context(), 0)
 		assert.T(t, !strings.Contains(heard(), "leave"))

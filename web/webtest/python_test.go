@@ -196,6 +196,13 @@ func TestPythonConnections(t *testing.T) {
 	})
 }
 
+func TestPythonLateCalls(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"late.py")...)
+	})
+}
+
 func TestPythonAsUser(t *testing.T) {
 	t.Parallel()
 	inBothPythonClients(t, func(t *testing.T, runner []string) {

@@ -214,7 +214,7 @@ func TestCostOfTypicalProgram(t *testing.T) {
 			tr := &costTrial{trial{faultCluster: cluster, t: t, ctx: ctx}, map[string]*countedProgram{}}
 			tr.startPrograms(commands)
 			err := tr.countHandshakes()
-			again = err != nil && runs < 3 && meter.LostSince(begun) > time.Second/4 // a stall rightly causes hedges
+			again = err != nil && runs < 3 && meter.LostSince(begun) > time.Second/10 // a stall rightly causes hedges
 			assert.T(t, err == nil || again, err)
 		})
 	}

@@ -29,6 +29,9 @@ class Node(http.server.BaseHTTPRequestHandler):
     over = threading.Event()
 
     def answer(self) -> None:
+        if self.path == "/v1/stamp":
+            self.send_error(404)
+            return
         self.requests.append((self.requestline.split()[1], self.headers["Authorization"]))
         self.rfile.read(int(self.headers["Content-Length"] or 0))
         Node.seen = self.headers["Doozer-Seen"]

@@ -50,6 +50,12 @@ def calls_of(file: str, folder: str, copy: str, timeout: str) -> dict[str, Calla
     def register(**options: Any) -> None:
         own["server"] = db.register(folder, "server", "me", **options)
 
+    def set_value() -> str:
+        with contextlib.suppress(doozer.OutcomeUnknown):
+            db.set(path, "mine")
+            return "written"
+        return "unknown"
+
     def await_mirror() -> str:
         until(lambda: own["mirror"][path].text != "old")
         return own["mirror"][path].text
@@ -64,6 +70,7 @@ def calls_of(file: str, folder: str, copy: str, timeout: str) -> dict[str, Calla
 
     return {
         "get": lambda: db.get(path).text,
+        "set": set_value,
         "poll-get": lambda: poll(lambda: db.get(path), lambda: db.inner.get(path)).text,
         "watch": lambda: own.update(watch=db.watch(path, db.get(path).rev + 1).__enter__()),
         "next-change": lambda: next(own["watch"]).value.decode(),

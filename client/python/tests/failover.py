@@ -67,12 +67,11 @@ def check_hung_node(urls: str) -> None:
         begin_at_first(db)
         with db.session(lease=4) as session:
             expect(session.alive, "the session was made in time")
-        db.timeout = 1
-        begin_at_first(db)
-        raises(doozer.OutcomeUnknown, db.set, "/f/c", "four")
-        expect(db.nodes.choice.first != 0, "the next request begins with another node")
         db.timeout = 60
-        expect(db.get("/f/c").text == "three")
+        begin_at_first(db)
+        rev = db.set("/f/c", "three")
+        expect(db.nodes.choice.first != 0, "the next request begins with another node")
+        expect(db.get("/f/c").rev == rev)
 
 
 def check_registration(db: doozer.Client) -> None:
@@ -192,14 +191,7 @@ def answer_twice(listener: socket.socket) -> None:
 def write_on(db: doozer.Client, count: int) -> None:
     """Write so many numbers, each once, although a node may break off."""
     for number in range(count):
-        while True:
-            try:
-                db.set(f"/n/{number}", str(number), rev=0)
-            except doozer.OutcomeUnknown:
-                continue
-            except doozer.Mismatch:
-                pass  # the attempt before had succeeded
-            break
+        db.set(f"/n/{number}", str(number), rev=0)
 
 
 def main() -> None:

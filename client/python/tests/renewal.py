@@ -73,6 +73,19 @@ def check_one_for_each_node() -> None:
         assert sent[3].node == sent[1].node == session.client.nodes.choice.first
 
 
+def check_early_hedge() -> None:
+    """A hedge by the rule for late calls postpones no renewal, also if it stays open."""
+    session, sent = hold_renewals()
+    session.client.nodes.choice.lateness.note_latency(True, LEASE / 400)
+    with session:
+        advance(0.34, sent, 1)
+        advance(0.02, sent, 2)
+        before, sent[0].told = session._renewed, {}
+        until(lambda: session._renewed > before)
+        advance(0.32, sent, 3)
+        assert sent[2].node == sent[0].node
+
+
 def check_only_address() -> None:
     """A hedge takes no idle connection, and its answer frees the place of the late renewal."""
     (session, sent), closed = hold_renewals(1), []
@@ -132,7 +145,7 @@ def check_shorter_lease() -> None:
         assert session.state == "in doubt"
 
 
-def check_silent_watch() -> None:
+def check_silent_watch(beat: int, expected: list[float]) -> None:
     """A silent stream stays open until the cluster answers elsewhere."""
 
     async def silence() -> None:
@@ -144,20 +157,21 @@ def check_silent_watch() -> None:
     db, waits = doozer.Client(URLS), []
     db._nodes.ask = outage
     watch = _watch.BaseWatch(db, "/a", None)
-    watch._stream, watch._waits = SimpleNamespace(node=0, beat=3, allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
+    watch._stream, watch._waits = SimpleNamespace(node=0, beat=beat, allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
     for turn in range(5):
         assert watch._stream is not None
         if turn == 3:
             db._nodes.served_at = time.monotonic()
         _threads.run_blocking(watch._advance())
-    assert watch._stream is None and waits == [5, 2, 2, 2, 2], waits
+    assert watch._stream is None and waits == expected, waits
 
 
 ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
-for check in (check_rule, check_one_for_each_node, check_only_address, check_crowd, check_shorter_lease):
+for check in (check_rule, check_one_for_each_node, check_early_hedge, check_only_address, check_crowd, check_shorter_lease):
     check()
 if "ON_LOOP" not in globals():
-    check_silent_watch()
+    check_silent_watch(3, [5, 2, 2, 2, 2])
+    check_silent_watch(1, [3, 2, 2, 2, 0.25])
     check_wake()
 print("all is well")

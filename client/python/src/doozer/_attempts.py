@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from typing import Callable
 
 from ._runtime import Connection, Flag, Runtime
 
@@ -46,6 +47,8 @@ class Attempts:
         self.backoff = backoff  # None: each request has pauses of its own
         self.in_background = False  # they continue a watch that has begun
         self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
+        self.needs_new_connection = False
+        self.is_needed: Callable[[], bool] = lambda: True  # otherwise nothing more is sent, but the connection is kept
         self.abandoned = Flag(runtime)  # nothing more is sent
         self.connection: Connection | None = None  # that of the attempt which waits for its answer
         self.unanswered = 0  # attempts whose outcome is unknown: a node may still carry them out

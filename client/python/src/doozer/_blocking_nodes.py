@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ._attempts import Attempts
-from ._nodes import Answer, Nodes, Query
+from ._nodes import Nodes
+from ._request import Answer, Query
 from ._stream import Stream
 from ._threads import Threads, run_blocking
 

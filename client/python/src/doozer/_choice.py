@@ -9,11 +9,14 @@ from math import inf
 from typing import Callable
 
 from ._crowd import Crowd
+from ._lateness import Lateness
 from ._runtime import Runtime, Work
+from ._stream import Stream
 from ._survey import survey, try_to_spawn
-from ._timeouts import AVOID_TIME, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
+from ._timeouts import AVOID_TIME, CROWDED_PAUSE, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
+from ._weak import WeakBag
 
-LOOK_JOB = "doozer-look"  # the name of the thread or task of such a look
+LOOK_JOB = "doozer-look"  # the name of the thread or task of a look for a better node, or of a hedge
 POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
 
 Question = Callable[[int, float], Work[bool]]  # to a node, within so many seconds
@@ -35,7 +38,12 @@ class Choice:
         self._sick: set[int] = set()  # by their latest answers
         self._flees = False  # the next look is planned because the first node is sick
         self._flights, self._fled_at = 0, -inf  # the recent moves from sick nodes, and the time of the last one
-        self.crowd = Crowd()
+        self._crowded: int | None = None  # the node that the client has left at its request
+        self._asked, self._stays_until = 0, -inf  # how many such requests it has lately followed, and until when it ignores them
+        self._overtaken: dict[int, float] = {}  # when a hedge has last won against each node
+        self.vacate: Callable[[int], None] = lambda _: None  # closes the idle connections to a node
+        self.streams: WeakBag[Stream] = WeakBag()  # those that reopen when they are stopped
+        self.crowd, self.lateness = Crowd(), Lateness()
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
@@ -57,6 +65,11 @@ class Choice:
         ring, first = self._ring, self.first
         at = ring.index(first) if first in ring else 0  # the first one may have been replaced
         return ring[at:] + ring[:at]
+
+    def order_of_hedges(self) -> list[int]:
+        """Return all nodes, with those last that are sick or have lately failed."""
+        now = time.monotonic()
+        return sorted(self.order(), key=lambda node: node != self.first and (self.is_sick(node) or now - self._failed.get(node, -inf) < AVOID_TIME))
 
     def replace_nodes(self, nodes: set[int]) -> None:
         """Choose among these nodes from now on."""
@@ -88,7 +101,7 @@ class Choice:
     def begin_with(self, node: int) -> None:
         """Let requests begin with a node."""
         if node != self.first and node in self._ring:
-            self.first, self._flees = node, False
+            self.first, self._flees, self._crowded = node, False, None
             self._plan_look(FIRST_LOOK)
 
     def note_failure(self, node: int) -> None:
@@ -98,6 +111,30 @@ class Choice:
             self.begin_with((self.order() * 2)[1])
             if now >= self._calm_until:
                 self._is_due, self._calm_until = True, now + SURVEY_TIME
+
+    def note_overtaken(self, late: int, winner: int) -> None:
+        """Move the requests and streams of a node to another one, which has answered a late call first."""
+        if late == winner:
+            return
+        self._failed[late] = self._overtaken[late] = time.monotonic()
+        if self.first == late:
+            self.begin_with(winner)
+        for stream in self.streams.members():
+            if stream.node == late and not stream.is_stopped:
+                stream.stop()
+
+    def has_left(self, node: int, since: float) -> bool:
+        """Return whether a late call has moved the client away from a node since some time."""
+        return node != self.first and self._overtaken.get(node, -inf) >= since
+
+    def note_crowded(self, node: int) -> None:
+        """Search once in the background, because a node has far more than its share of the clients."""
+        now, (after_move, after_failure, most) = time.monotonic(), CROWDED_PAUSE
+        if now < self._stays_until or len(self._ring) == 1:
+            return
+        self._asked = 0 if now >= self._stays_until + most else min(self._asked + 1, 10)
+        self._stays_until = now + min(after_failure * 2**self._asked, most)
+        try_to_spawn(self._runtime, self._make_room(node, min(after_move * 2**self._asked, most)), LOOK_JOB)
 
     def note_answer(self, node: int, took: float) -> None:
         """Note the seconds of a probe at the pace of some answer. Load only adds time, so one quick answer outweighs all late probes."""
@@ -132,13 +169,13 @@ class Choice:
         is_near = (self.first == self._winner and self.first in self._near) or self._quickest[self.first] <= self._margin
         if (self._flees or not is_near) and time.monotonic() >= self._look_at and len(self._ring) > 1:
             self._plan_look(min(2 * self._look_pause, LAST_LOOK))
-            try_to_spawn(self._runtime, self._flee() if self._flees else self._look(), LOOK_JOB)
+            try_to_spawn(self._runtime, self._flee(lambda: self._flees) if self._flees else self._look(), LOOK_JOB)
 
     def should_leave(self, node: int) -> bool:
         """Return whether a stream should leave a working node for the first one."""
         if self.is_sick(self.first):
             return False
-        return self.is_sick(node) or (self.first == self._winner and self._is_nearer(self.first, node))
+        return self.is_sick(node) or node == self._crowded or (self.first == self._winner and self._is_nearer(self.first, node))
 
     def _is_nearer(self, node: int, other: int) -> bool:
         return self._quickest[node] + self._margin < self._quickest[other]
@@ -152,16 +189,24 @@ class Choice:
         elif winner is not None and self._is_nearer(winner, first):
             await self._move_if_healthy(first, winner)
 
-    async def _flee(self) -> None:
-        """Move from a sick node to a healthy one that is about as near. Only such a one gets a handshake."""
-        sick, *others = self.order()
-        await self._measure([sick])
-        while self.first == sick and self._flees and (winner := await self._measure(others)) is not None:
-            if self._is_nearer(sick, winner):
+    async def _flee(self, is_due: Callable[[], bool]) -> None:
+        """Move to a healthy node that is about as near, while that is due. Only such a one gets a handshake."""
+        old, *others = self.order()
+        await self._measure([old])
+        while self.first == old and is_due() and (winner := await self._measure(others)) is not None:
+            if self._is_nearer(old, winner):
                 return
             if self._confirm is None or await self._confirm(winner, SURVEY_TIME + self.crowd.extra_time):
-                await self._move_if_healthy(sick, winner)
+                await self._move_if_healthy(old, winner)
             others.remove(winner)
+
+    async def _make_room(self, crowded: int, pause_after_move: float) -> None:
+        await self._runtime.sleep(random.uniform(0, self.crowd.spread))
+        if crowded == self.first:  # otherwise only a stream is there
+            await self._flee(lambda: True)
+        if crowded != self.first:
+            self._crowded, self._stays_until = crowded, time.monotonic() + pause_after_move
+            self.vacate(crowded)
 
     async def _measure(self, nodes: list[int]) -> int | None:
         """Return a near one of some nodes, and note its distance."""

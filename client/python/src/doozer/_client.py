@@ -12,7 +12,8 @@ from typing import Any, NamedTuple
 
 from ._errors import DoozerError, NotFound, error_of
 from ._inbox import Budget
-from ._nodes import Answer, Nodes, Query, file_url
+from ._nodes import Nodes
+from ._request import Answer, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing

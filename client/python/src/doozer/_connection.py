@@ -7,11 +7,16 @@ import contextlib
 import os
 import socket
 import ssl
-from typing import Callable
+import time
+from typing import Any, Callable, TypeVar
 
 from ._forks import note_inherited, stop_inherited_job
 from ._lookup import Lookup
-from ._runtime import Connection
+from ._runtime import Alarm, Connection, T, slices
+
+A = TypeVar("A")
+
+CONNECT_POLL = 0.01  # seconds between two looks at a late connect
 
 
 def tls_name(host: str) -> str:
@@ -24,9 +29,9 @@ class BlockingConnection(Connection):
 
     _socket: socket.socket
 
-    def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> None:
+    def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm) -> None:
         """Connect within so many seconds for each step."""
-        super().__init__(timeout)
+        super().__init__(timeout, alarm)
         self._process = os.getpid()
         self._timeout = -1.0  # of the socket. Setting it is a system call, which lets other threads run
         self._is_shared = False  # greenlets of a forked process would use the socket
@@ -50,8 +55,7 @@ class BlockingConnection(Connection):
             self._is_shared = not isinstance(self._socket, _socket.socket)  # that of gevent wraps the system's
             note_inherited(self)
             try:
-                self._socket.settimeout(seconds)
-                self._socket.connect(address)
+                self._connect_to(address, seconds)
                 self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 return
             except OSError as why:
@@ -63,6 +67,24 @@ class BlockingConnection(Connection):
             finally:
                 stop_inherited_job()
         raise lookup.error_after(failures)
+
+    def _connect_to(self, address: Any, timeout: float) -> None:
+        """After a timeout the system continues to connect, but connect cannot wait for that again."""
+        parts = slices(timeout, lambda silence: min(self.alarm(silence), CONNECT_POLL) if silence else self.alarm(0))
+        self._socket.settimeout(next(parts))
+        with contextlib.suppress(socket.timeout):
+            self._socket.connect(address)
+            return
+        stop_inherited_job()
+        for seconds in parts:
+            time.sleep(seconds)
+            stop_inherited_job()
+            if code := self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(code, os.strerror(code))
+            with contextlib.suppress(OSError):
+                self._socket.getpeername()
+                return
+        raise socket.timeout("timed out")
 
     def end_waits_in_child(self) -> None:
         """Point the descriptor at a socket on which all calls fail. Closing it would involve the selector, which is still the parent's."""
@@ -76,29 +98,32 @@ class BlockingConnection(Connection):
             self._socket.settimeout(timeout)
             self._timeout = timeout
 
-    async def secure(self, timeout: float) -> None:
-        if isinstance(self._socket, ssl.SSLSocket):
-            self._set_timeout(timeout)
+    def _wait_for(self, call: Callable[[A], T], argument: A, timeout: float) -> T:
+        """Return the result of a call of the socket, which can be repeated after a timeout."""
+        text = ""
+        for seconds in slices(timeout, self.alarm):
+            self._set_timeout(seconds)
             try:
-                self._socket.do_handshake()
+                return call(argument)
+            except socket.timeout as why:
+                if why.errno is not None:  # the system has ended the connection
+                    raise
+                text = str(why)
             finally:
                 stop_inherited_job()
+        raise socket.timeout(text)
+
+    async def secure(self, timeout: float) -> None:
+        if isinstance(self._socket, ssl.SSLSocket):
+            self._wait_for(type(self._socket).do_handshake, self._socket, timeout)
 
     async def send(self, data: bytes) -> None:
         rest = memoryview(data)
         while rest:
-            self._set_timeout(self.limit())
-            try:
-                rest = rest[self._socket.send(rest) :]
-            finally:
-                stop_inherited_job()
+            rest = rest[self._wait_for(self._socket.send, rest, self.limit()) :]
 
     async def receive(self) -> bytes:
-        self._set_timeout(self.limit())
-        try:
-            return bytes(self._buffer[: self._socket.recv_into(self._buffer)])
-        finally:
-            stop_inherited_job()
+        return bytes(self._buffer[: self._wait_for(self._socket.recv_into, self._buffer, self.limit())])
 
     def stop(self) -> None:
         """End the calls of other threads. The connections of a parent process are left alone."""

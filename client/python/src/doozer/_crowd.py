@@ -13,7 +13,17 @@ class Crowd:
 
     def __init__(self) -> None:
         self.hint = 0.0  # from the latest patience_ms
+        self._spread = 0.0  # from the latest Doozer-Spread
         self.doubters: dict[object, int] = {}  # the renewers whose sessions are in doubt, each with its process
+
+    def note_spread(self, told: str) -> None:
+        """Note the milliseconds in the header Doozer-Spread, which is empty at a node with few clients."""
+        self._spread = int(told) / 1000 if told.isdecimal() else 0
+
+    @property
+    def spread(self) -> float:
+        """The time over which the clients spread their searches for another node."""
+        return max(self._spread, self.hint)
 
     @property
     def extra_time(self) -> float:

@@ -59,6 +59,7 @@ class SessionLost(DoozerError):
 
 _BY_STATUS = {401: Denied, 403: Denied, 404: NotFound, 410: TooLate, 412: Mismatch, 423: Locked, 503: Unavailable, 504: OutcomeUnknown}
 
+FINAL = {"PERMISSION_DENIED": 403, "RECOVERED": 410, "RIGHTS_CHANGED": 410}  # the reasons that all nodes give, with their status
 OUTAGES = (Unavailable, OutcomeUnknown)  # a read that fails so can succeed later
 
 

@@ -15,7 +15,7 @@ from ._attempts import Backoff
 from ._client import BaseClient, File
 from ._errors import OUTAGES, Denied, DoozerError, NotFound, Rejected, TooLate, Unavailable, error_of
 from ._forks import stop_inherited_job
-from ._nodes import check_path
+from ._request import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
 from ._stream import Change

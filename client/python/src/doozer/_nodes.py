@@ -3,68 +3,42 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import http.client
 import itertools
 import json
 import os
-import re
 import socket
 import ssl
 import threading
 import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
-from typing import Any, Callable, NamedTuple, TypeVar, Union
-from urllib.parse import quote, urlencode, urlsplit
+from typing import Callable, NamedTuple, TypeVar
+from urllib.parse import urlsplit
 
 from ._attempts import Attempts, Backoff
 from ._choice import Choice
 from ._client_file import ClientFile, Content
-from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable, error_of
-from ._failover import Failover, Failure
+from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
+from ._failover import Failover, Failure, StaleStamp
 from ._http import Response, exchange
 from ._lookup import Lookup
-from ._pool import Lane, Pool
-from ._runtime import Connection, Flag, Runtime, Work
+from ._pool import Pool
+from ._race import Race
+from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
+from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
+from ._stamps import MAX_STALE, STAMP, Stamps
 from ._stream import NoAnswer, Stream
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_OVERTIME, MAX_WAIT, NEAR, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
-Query = Mapping[str, Union[str, int, None]]
 T = TypeVar("T")
+Reader = Callable[[Response, int], Work[T]]  # makes the result of a successful answer and its node
 
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
-WATCHES = "/v1/watches"
-CHECK = "Doozer-Check"  # with this header, only older nodes answer a watch with a stream
 
 _FORCED = "Doozer-Forced"  # requests repeat the greatest value of this header, so that a superseded cluster refuses them
-_TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
-_ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
-_TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
-_KEYS = {  # the key that a node's JSON has for these requests
-    "rev": re.compile("[A-Z]+ /v1/(files|txn|walk)"),
-    "lease_ms": re.compile("(POST|PUT) /v1/sessions"),
-    "held": re.compile("POST /v1/(locks|elections)/"),
-    "leader": re.compile("GET /v1/elections/"),
-}
-
-
-class Answer:
-    """An answer of a node, with its body."""
-
-    def __init__(self, status: int, headers: http.client.HTTPMessage, body: bytes) -> None:
-        self.status = status
-        self.headers = headers
-        self.body = body
-
-    @property
-    def rev(self) -> int | None:
-        """The revision of a file, or None if this is something else. Proxies that compress change the tag around it."""
-        found = _TAG.fullmatch(self.headers.get("ETag", ""))
-        return int(found[1]) if found else None
-
-    def json(self) -> Any:
-        return json.loads(self.body)
 
 
 class Node(NamedTuple):
@@ -74,42 +48,6 @@ class Node(NamedTuple):
     host: str
     port: int
     tls: ssl.SSLContext | None
-
-
-class Request(NamedTuple):
-    """A request to any node."""
-
-    method: str
-    path: str
-    query: Query
-    headers: Mapping[str, str]
-    body: bytes | None
-    timeout: float  # in seconds, for all attempts together
-    repeatable: bool
-    is_stream: bool = False
-    node: int | None = None  # the only one that gets the request: once, and with all the time
-    secret: str | None = None  # of this attempt
-
-    @property
-    def keeps_connection(self) -> bool:
-        """Whether the answer is expected to occupy its connection for good."""
-        return self.is_stream and CHECK not in self.headers
-
-    def lane_in(self, pool: Pool) -> Lane:
-        """Return the lane in which the request takes its turn."""
-        if self.keeps_connection or self.query.get("wait"):
-            return pool.waits
-        return pool.renewals if self.method == "PUT" and self.path.startswith("/v1/sessions/") else pool.requests
-
-    @property
-    def patience(self) -> float:
-        """How many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
-        if not self.repeatable or self.node is not None:
-            return self.timeout
-        if wait := float(self.query.get("wait") or 0):
-            return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
-        wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0
-        return wait + max(1.0, (self.timeout - wait) / 3)
 
 
 class Nodes:
@@ -132,6 +70,7 @@ class Nodes:
         self._updating = threading.Lock()
         self._forced = {""}  # the values of _FORCED; a set, so that threads need no lock
         self._runtime = runtime
+        self._stamps = Stamps()
         self.addresses = sorted({node.url for node in self._nodes})
         self.user = "" if secret is None else user_of(secret_in(secret))
         if any(node.tls for node in self._nodes):  # handshakes are costly, so only the nearest node gets one
@@ -140,6 +79,7 @@ class Nodes:
         else:
             self._trips = 2  # TCP, and the request
             self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, self._is_healthy, 2 * NEAR)
+        self.choice.vacate = lambda index: self._pool_of(index).clear()
         self.crowd = self.choice.crowd
         self.served_at = float("-inf")  # when a request last had a result
 
@@ -214,34 +154,36 @@ class Nodes:
             self._pools[index] = Pool()
         return self._pools[index]
 
-    async def _connect(self, index: int, request: Request, timeout: float, extra_time: float) -> Connection:
+    async def _connect(self, index: int, request: Request, timeout: float, extra_time: float, alarm: Alarm) -> Connection:
         """Return an idle connection to a node, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
         pool = self._pool_of(index)
         try:
             connection, is_fresh = pool.take(request.keeps_connection)
             if connection is not None and not is_fresh and not request.repeatable:
+                connection.alarm = alarm
                 answer = await self._ping(index, connection, "/livez", timeout)
                 connection = connection if answer.frees_connection else None
-            connection = connection or await self._dial(index, timeout, timeout + extra_time if request.node is None else request.timeout)
+            connection = connection or await self._dial(index, timeout, timeout + extra_time if request.node is None else request.timeout, alarm)
         except OSError:
             pool.note_dial(has_failed=True)
             raise
         pool.note_dial(has_failed=False)
         return connection
 
-    async def _dial(self, index: int, timeout: float, handshake_time: float) -> Connection:
+    async def _dial(self, index: int, timeout: float, handshake_time: float, alarm: Alarm = no_alarm) -> Connection:
         """Continue the handshake of an earlier request, or else open a connection."""
         node, pool = self._nodes[index], self._pool_of(index)
         while True:
             earlier = pool.take_unfinished()
-            connection = earlier or await self._runtime.connect(node.host, node.port, node.tls, timeout)
+            connection = earlier or await self._runtime.connect(node.host, node.port, node.tls, timeout, alarm)
+            connection.alarm = alarm
             try:
                 await connection.secure(handshake_time)
                 if earlier is None or connection.is_quiet():
                     return connection
             except BaseException as why:
                 # An only address may be a load balancer, where the next connection reaches another node.
-                if isinstance(why, (socket.timeout, CancelledError)) and len(self.choice.order()) > 1:
+                if isinstance(why, (socket.timeout, CancelledError, Overtaken)) and len(self.choice.order()) > 1:
                     pool.keep_unfinished(connection)
                     raise
                 if earlier is None or not isinstance(why, OSError):
@@ -335,7 +277,9 @@ class Nodes:
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
 
-        return await self._send(Request("GET" if body is None else "POST", path, query, headers, body, timeout, True, is_stream=True), begin, attempts)
+        headers = {**headers, "Doozer-Beat-Ms": str(round(1000 * QUICK_BEAT))}
+        request = Request("GET" if body is None else "POST", path, query, headers, body, timeout, True, is_stream=True)
+        return await self._send_in_rounds(request, begin, attempts, Failover(request, time.monotonic() + timeout))
 
     async def ask(
         self,
@@ -351,37 +295,52 @@ class Nodes:
     ) -> Answer:
         """Send a request to one node after the other until one answers, for timeout seconds at most. Return the complete answer.
 
-        A request that is not repeatable is sent only once: a node that breaks off may have done it. With node, there is one attempt, at that node.
+        A request that is not repeatable is sent again only with an id: a node that breaks off may have done it. With node, there is one
+        attempt, at that node.
         """
-
-        async def read(answer: Response, _: int) -> Answer:
-            whole, kind = Answer(answer.status, answer.headers, await answer.read()), answer.headers.get_content_type()
-            if kind == "application/json":
-                try:
-                    told = whole.json()
-                except ValueError as why:
-                    raise NoAnswer(f"invalid JSON: {why}") from why
-                for key, requests in _KEYS.items():
-                    if requests.match(f"{method} {path}") and not (isinstance(told, dict) and key in told):
-                        raise NoAnswer(f'JSON without "{key}", which no node sends')
-            elif whole.rev is None and path.startswith("/v1/"):
-                raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
-            return whole
-
         request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, node=node)
-        return await self._send(request, read, attempts or Attempts(self._runtime))
-
-    async def _send(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts) -> T:
-        """Send a request to one node after the other, and return what read makes of the first successful answer and its node."""
-        failover = Failover(request.method, request.repeatable, 1, time.monotonic() + request.timeout)
-        if request.node is not None:
-            outcome = await self._attempt_with_file(request.node, request, read, attempts, failover)
+        attempts, failover = attempts or Attempts(self._runtime), Failover(request, time.monotonic() + timeout)
+        if node is not None:
+            outcome = await self._attempt_with_file(request, request.read_answer, failover, node, attempts, no_alarm)
             if isinstance(outcome, Failure):
                 raise outcome.error
             return outcome
-        return await self._send_in_rounds(request, read, attempts, failover)
 
-    async def _send_in_rounds(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T:
+        if request.takes_id:
+            if self._stamps.is_due():
+                failover.end = await self._fetch_stamp(timeout)
+            for _ in range(MAX_STALE):
+                write = self._stamps.add_id(request)
+                failover = Failover(write, failover.end, failover)
+                with contextlib.suppress(StaleStamp):
+                    return await self._send_in_rounds(write, write.read_answer, attempts, failover)
+            failover = Failover(request, failover.end, failover)
+        return await self._send_in_rounds(request, request.read_answer, attempts, failover)
+
+    async def _fetch_stamp(self, timeout: float) -> float:
+        """Ask for a stamp, unless another request brings one first. Return when timeout seconds are over, without the time in queues."""
+
+        async def read(answer: Response, _: int) -> bool:
+            body = await answer.read(MAX_REFUSAL)
+            with contextlib.suppress(ValueError, KeyError, TypeError):
+                self._stamps.note(str(json.loads(body)["stamp"]))  # a proxy may have removed the header
+            return True
+
+        request, attempts = Request("GET", STAMP_PATH, {}, {}, None, timeout, True), Attempts(self._runtime)
+        attempts.is_needed, failover = self._stamps.is_due, Failover(request, time.monotonic() + timeout)
+        try:
+            await self._send_in_rounds(request, read, attempts, failover)
+        except OutcomeUnknown as why:
+            raise Unavailable(why.detail) from why
+        except (Unavailable, Denied):
+            if self._stamps.is_due():
+                raise
+        except DoozerError:  # an older node, or a proxy that forbids the route
+            if self._stamps.is_due():
+                self._stamps.note("")
+        return failover.end
+
+    async def _send_in_rounds(self, request: Request, read: Reader[T], attempts: Attempts, failover: Failover) -> T:
         """Try all nodes until the time is over. The rounds begin again when the client file changes."""
         self._prefetch_names()
         content, order = self._content, self.choice.order()
@@ -389,6 +348,8 @@ class Nodes:
         backoff = attempts.backoff or Backoff.of_requests()
         for attempt in itertools.count():
             rounds, turn = divmod(attempt, count)
+            if not attempts.is_needed():
+                break
             if request.is_stream and attempts.in_background:
                 await self._yield_to_renewals(attempts, failover.end - request.timeout / 2)
             if rounds == 0:
@@ -407,29 +368,39 @@ class Nodes:
             index = order[turn]
             if index in failover.too_late or rounds and not self._pool_of(index).allow_retry():
                 continue
-            outcome = await self._attempt_with_file(index, request, read, attempts, failover)
+            outcomes = await self._race(index, request, read, attempts, failover)
+            node, outcome = outcomes[0]
             if not isinstance(outcome, Failure):
                 if attempt:
-                    self.choice.begin_with(index)
+                    self.choice.begin_with(node)
                 return outcome
-            failover.note(index, outcome, time.monotonic())
+            failover.note([(node, failure) for node, failure in outcomes if isinstance(failure, Failure)], time.monotonic())
         raise failover.error_after(rounds)
 
     async def _yield_to_renewals(self, attempts: Attempts, end: float) -> None:
         while self.crowd.holds_watches and time.monotonic() < end and not attempts.abandoned.is_set:
             await attempts.abandoned.wait(REDIAL_PAUSE)
 
-    async def _attempt_with_file(
-        self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover
-    ) -> T | Failure:
+    async def _race(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover) -> list[tuple[int, T | Failure]]:
+        """Make an attempt, with hedges if it is late. Race.run describes the result."""
+
+        def attempt(node: int, own: Attempts, alarm: Alarm) -> Work[T | Failure]:
+            return self._attempt_with_file(request, read, failover, node, own, alarm)
+
+        if request.can_be_hedged and not (request.is_stream and attempts.in_background):
+            race: Race[T] = Race(self._runtime, self.choice, request, failover, attempt, index)
+            return await race.run(attempts)
+        return [(index, await attempt(index, attempts, no_alarm))]
+
+    async def _attempt_with_file(self, request: Request, read: Reader[T], failover: Failover, index: int, attempts: Attempts, alarm: Alarm) -> T | Failure:
         """Make an attempt, and read the client file if it fails. A denied request has had no effect, so a newer secret repeats it."""
         sent = self._secret
-        outcome = await self._attempt(index, request._replace(secret=sent), read, attempts, failover)
+        outcome = await self._attempt(index, request._replace(secret=sent), read, attempts, failover, alarm)
         if not (isinstance(outcome, Failure) and isinstance(outcome.error, (Denied, *OUTAGES))):
             return outcome
         self._update_nodes()
         for secret in self.other_secrets(sent) if isinstance(outcome.error, Denied) else []:
-            again = await self._attempt(index, request._replace(secret=secret), read, attempts, failover)
+            again = await self._attempt(index, request._replace(secret=secret), read, attempts, failover, alarm)
             status = again.error.status if isinstance(again, Failure) else 200
             if status != 401:
                 if 0 < status < 500:  # the node has checked it
@@ -437,7 +408,7 @@ class Nodes:
                 return again
         return outcome
 
-    async def _attempt(self, index: int, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts, failover: Failover) -> T | Failure:
+    async def _attempt(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover, alarm: Alarm) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
         url, pool = self._nodes[index].url, self._pool_of(index)
         lane, ticket, turn = request.lane_in(pool), Flag(self._runtime), Flag(self._runtime)
@@ -451,14 +422,21 @@ class Nodes:
             failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
+            if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
+                return Failure("not sent", Unavailable(f"{url}: another node has answered sooner"))
+            if attempts.needs_new_connection:
+                pool.clear()
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
-            connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
+            connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
+            if not attempts.is_needed():
+                await pool.keep(connection)
+                return Failure("not sent", Unavailable("the request was given up"))
             slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
-            connection.silence, connection.end = request.patience + slowness, failover.end
+            connection.silence, connection.end, connection.alarm = request.patience + slowness, failover.end, alarm
             outcome = await self._exchange(index, connection, request, read, attempts)
             if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
                 lane.served_at = time.monotonic()
-            elif outcome.kind == "refused":
+            elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
             return outcome
         except CancelledError:
@@ -476,7 +454,7 @@ class Nodes:
             pool.turns.leave(turn)
 
     async def _exchange(
-        self, index: int, connection: Connection, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts
+        self, index: int, connection: Connection, request: Request, read: Reader[T], attempts: Attempts
     ) -> T | Failure:
         """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
         url, pool = self._nodes[index].url, self._pool_of(index)
@@ -492,15 +470,20 @@ class Nodes:
                 return Failure("not sent", Unavailable("the request was given up"))
             attempts.unanswered += 1
             sent = time.monotonic()
-            answer = await exchange(connection, request.method, _target(request.path, request.query), headers, request.body)
+            answer = await exchange(connection, request.method, target_of(request.path, request.query), headers, request.body)
             pool.answered_at = time.monotonic()
-            self._note_forced(answer.headers.get(_FORCED, ""))
-            self.note_sickness(index, answer.headers.get("Doozer-Sick"))
+            told = {name.title(): value for name, value in answer.headers.raw_items()}  # each lookup in the message would scan it
+            self._note_headers(index, request, answer.status, told)
+            if answer.status < 500 and not request.query.get("wait"):
+                self.choice.lateness.note_latency(request.method != "GET" and not request.is_stream, pool.answered_at - sent)
             if answer.status // 100 != 2:
-                error = _error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
+                error = error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
-                return Failure.of_answer(error)
+                if request.has_id and (error.reason == "STALE_STAMP" or (error.status == 400 and STAMP not in told)):  # older nodes refuse ids
+                    self._stamps.note(told.get(STAMP, ""))
+                    return Failure("stale", error)
+                return Failure.of_answer(error, "Doozer-Recorded" in told)
             result = await read(answer, index)
             self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
             self.served_at = time.monotonic()
@@ -508,12 +491,22 @@ class Nodes:
             attempts.unanswered -= 1
             return result
         finally:
-            attempts.connection = None
+            attempts.connection, connection.alarm = None, no_alarm
             # After abandonment, another thread may be about to stop the connection.
             if is_free and not is_streaming and not attempts.abandoned.is_set:
                 await pool.keep(connection)
             elif not is_streaming:
                 connection.close()
+
+    def _note_headers(self, index: int, request: Request, status: int, told: Mapping[str, str]) -> None:
+        """Note what an answer says about its node and the cluster."""
+        self._note_forced(told.get(_FORCED, ""))
+        self.note_sickness(index, told.get("Doozer-Sick"))
+        if STAMP in told or (status // 100 == 2 and request.path.startswith("/v1/")):
+            self._stamps.note(told.get(STAMP, ""))
+            self.crowd.note_spread(told.get("Doozer-Spread", ""))
+        if "Doozer-Crowded" in told:
+            self.choice.note_crowded(index)
 
 
 def _node(url: str, tls: ssl.SSLContext | None) -> Node:
@@ -532,58 +525,3 @@ def _node(url: str, tls: ssl.SSLContext | None) -> Node:
     if port is not None:
         place += f":{port}"
     return Node(f"{parts.scheme}://{place}", host, port or (443 if secure else 80), tls if secure else None)
-
-
-def _error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
-    """Return the error that a node has sent. Any other answer is an outage, and raises NoAnswer if a node may have got the request."""
-    is_for_now = answer.status in (408, 429) or (answer.status >= 500 and answer.status != 501)
-    forbids_sharing = path == WATCHES and not is_for_now  # a proxy may allow only GET, or only the routes that it knows
-    if answer.status // 100 == 3 and not forbids_sharing:
-        place = urlsplit(answer.headers.get("Location", ""))
-        shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
-        return Unavailable(f"{url} redirects to {shown}: give the client the address of the nodes there")
-    try:
-        told = json.loads(body)
-        if _ERROR_NAME.fullmatch(told["error"]):
-            error = error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
-            if isinstance(error, Denied):
-                error.cluster = answer.headers.get("Doozer-Cluster", "")
-            return error
-    except (ValueError, KeyError, TypeError):
-        pass  # not from a node
-
-    text = " ".join(body[:200].decode("utf-8", "replace").split())
-    detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
-    if forbids_sharing:
-        return DoozerError(detail, "OTHER", answer.status)
-    if answer.status >= 500:
-        raise NoAnswer(detail)
-    if path.startswith("/v1/") and answer.status not in _TOO_LARGE:  # elsewhere, nodes send errors as text
-        return Unavailable(detail)
-    return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
-
-
-def file_url(prefix: str, path: str) -> str:
-    """Return the path of a URL for a file or directory, or raise an error if no file can have this path."""
-    check_path(path)
-    return prefix + path
-
-
-def check_path(path: str) -> None:
-    """Raise an error unless a path is text that begins with a slash."""
-    if not isinstance(path, str):
-        raise TypeError(f"a path is str, not {type(path).__name__}")
-    if not path.startswith("/"):
-        raise error_of(400, "BAD_PATH", f"{path!r} does not begin with a slash, as in {'/' + path!r}")
-
-
-def _target(path: str, query: Query) -> str:
-    """Return the target of a request, without the parameters that are None.
-
-    Proxies and fetch resolve the names "." and ".." in a URL, which are ordinary names in Doozer. So there must be no slash next to them.
-    """
-    given = {name: value for name, value in query.items() if value is not None}
-    names = quote(path).split("/")
-    if "." in names or ".." in names:
-        names = ["", names[1], "%2F".join(names[2:])]
-    return "/".join(names) + ("?" + urlencode(given) if given else "")

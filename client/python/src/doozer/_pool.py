@@ -9,7 +9,7 @@ import time
 from collections import deque
 from math import inf
 
-from ._runtime import Connection, Flag
+from ._runtime import Connection, Flag, no_alarm
 from ._timeouts import LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
 
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
@@ -100,6 +100,7 @@ class Pool:
 
     def keep_unfinished(self, connection: Connection) -> None:
         """Keep a late handshake for the next request. A new one would cost the node more work, and begin at the end of its queue."""
+        connection.alarm = no_alarm
         self._unfinished.append(connection)
         with contextlib.suppress(IndexError):  # other threads have taken the rest
             while len(self._unfinished) > 1:
@@ -107,6 +108,7 @@ class Pool:
 
     async def keep(self, connection: Connection) -> None:
         """Keep a connection whose answer is complete. This never waits."""
+        connection.alarm = no_alarm
         await connection.park()
         now = time.monotonic()
         self._idle.append((now, connection))

@@ -15,7 +15,7 @@ from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
 from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
 from ._health import HealthCheck, Monitor
-from ._nodes import check_path
+from ._request import check_path
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
 from ._timeouts import RECONNECT_PAUSE

@@ -14,7 +14,7 @@ from ._errors import DoozerError
 from ._nodes import Nodes
 from ._runtime import Flag, Job, Runtime, Signal
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, LONGEST_ATTEMPT, QUEUE_TIME
+from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONGEST_ATTEMPT, QUEUE_TIME
 
 BALANCED = 3  # open renewals at an only address, which may be a load balancer
 
@@ -63,7 +63,8 @@ class Renewable(Protocol):
 class _Renewal:
     """A renewal at one node. Its job writes only the state."""
 
-    def __init__(self, node: int, attempts: Attempts) -> None:
+    def __init__(self, node: int, attempts: Attempts, is_early: bool) -> None:
+        self.is_early = is_early  # a hedge that the lease has not demanded. It postpones no other renewal
         self.node, self.attempts, self.begun = node, attempts, now()
         self.state: Literal["open", "answered", "failed"] = "open"
         self.job: Job | None = None
@@ -110,7 +111,9 @@ class Renewer:
             if ended.state == "failed":
                 self._failed.add(ended.node)
                 continue
-            if self._choice.first in (*overtaken, *self._failed):
+            if self._choice.first in overtaken and not self._nodes.crowd.spread:
+                self._choice.note_overtaken(self._choice.first, ended.node)
+            elif self._choice.first in (*overtaken, *self._failed):  # in a crowd, the streams leave the handshakes to renewals
                 self._choice.begin_with(ended.node)
             self._failed.clear()
             self._backoff.reset()
@@ -134,13 +137,16 @@ class Renewer:
         session = self._session
         with session._turn:
             in_doubt, renewed, lease, at = session.state != "alive", session._renewed, session._lease, now()
-        open_for = [at - renewal.begun for renewal in self._open if renewal.begun > renewed]
+        open_for = [at - renewal.begun for renewal in self._open if renewal.begun > renewed and not renewal.is_early]
         if in_doubt:
             self._doubters[self] = os.getpid()
         else:
             self._doubters.pop(self, None)
         delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
+        is_early = step.action == "wait"
+        if is_early and len(open_for) == 1 and not self._open[-1].is_early and at >= self._resume:
+            step = self._hedge_as_call(open_for[0], step.wait)
         if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up
             return step.wait
         if at < self._resume:
@@ -153,7 +159,7 @@ class Renewer:
             return 0
         if step.action == "hedge" and self._is_balanced:
             self._nodes.close_idle()  # they may lead to the same dead machine
-        renewal = _Renewal(node, Attempts(session._runtime))
+        renewal = _Renewal(node, Attempts(session._runtime), is_early)
         if step.action == "send":
             renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)
@@ -162,6 +168,17 @@ class Renewer:
         if renewal.job is None:
             await self._send(renewal, lease / 4)  # no hedge is possible meanwhile
         return 0
+
+    def _hedge_as_call(self, silence: float, wait: float) -> RenewalStep:
+        """Among few clients, a renewal is late as soon as any other call. wait is the time until its lease demands a step."""
+        if self._is_balanced or self._nodes.crowd.spread or self._find_free_node() is None:
+            return RenewalStep("wait", wait)
+        lateness, at = self._choice.lateness, time.monotonic()
+        left = lateness.limit(is_write=True) - silence
+        if left > 0 or not lateness.begin_search(silence, at):
+            return RenewalStep("wait", min(wait, left if left > 0 else LEAST_LATE))
+        lateness.end_search(at)  # the lease times any further hedges
+        return RenewalStep("hedge")
 
     def _find_free_node(self) -> int | None:
         """Return the first node that has no open renewal, and has not failed in this round."""

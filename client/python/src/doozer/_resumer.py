@@ -12,7 +12,7 @@ from ._errors import DoozerError, Unavailable
 from ._nodes import Nodes
 from ._runtime import Runtime
 from ._stream import Event, Stream
-from ._timeouts import BEAT_MARGIN
+from ._timeouts import BEAT_MARGIN, QUICK_MARGIN, STANDSTILL, USUAL_BEAT
 
 
 class Resumer:
@@ -30,7 +30,7 @@ class Resumer:
         self._is_alone = False  # a request has had a result since then, so it is not the cluster that is silent
         self._is_new = True  # the stream has sent nothing yet
         self._beat = ""  # the id of the latest beat, unless a change has followed it
-        self._beat_since = 0.0  # when that id was new
+        self._beat_since = 0.0  # when that id was new, or last known to be the latest
 
     def _note_problem(self, problem: DoozerError) -> None:
         self.problem = problem
@@ -43,11 +43,17 @@ class Resumer:
     def _adopt(self, stream: Stream) -> Stream:
         self._is_new, self._opened = True, time.monotonic()
         self._stream = stream
+        self._nodes.choice.streams.add(stream)
         return stream
+
+    def _is_among_few(self, stream: Stream) -> bool:
+        return stream.beat < USUAL_BEAT and not self._nodes.crowd.spread
 
     async def _receive(self, stream: Stream, limit: float = inf) -> Event | None:
         """Return the next event, or None if the stream has ended, is suspected, or was silent for limit seconds."""
         silence = BEAT_MARGIN + (stream.beat if self._suspected is None else 0)
+        if self._is_alone and self._is_among_few(stream):
+            silence = QUICK_MARGIN
         stream.allow_silence(min(silence, limit))
         try:
             event = None if self._attempts.abandoned.is_set else await stream.next_event()
@@ -70,24 +76,30 @@ class Resumer:
         self._backoff.reset()
 
     async def _note_beat(self, stream: Stream, beat: Event) -> None:
-        """Leave a node that has no new revision for a whole beat if the cluster has: it is cut off from the others."""
+        """Leave a node that has no new revision for some time if the cluster has: it is cut off from the others."""
         self._nodes.note_sickness(stream.node, beat.get("sick"))
+        if "crowded" in beat:
+            self._nodes.choice.note_crowded(stream.node)
         is_new, self._is_new = self._is_new, False
         now, position = time.monotonic(), beat.get("id", self._beat)
         if position != self._beat:
             self.problem, self._beat, self._beat_since = None, position, now
             return
-        is_early = is_new and now - self._beat_since < stream.beat
-        if position and not is_early and await self._read_rev() > int(position.partition(".")[0]):
-            self._leave_node("the node is behind the others")
-        else:
-            self.problem = None
+        patience = STANDSTILL if stream.beat < USUAL_BEAT else stream.beat if is_new else 0
+        if position and now - self._beat_since >= patience:
+            if await self._read_rev() > int(position.partition(".")[0]):
+                self._leave_node("the node is behind the others")
+                return
+            self._beat_since = now
+        self.problem = None
 
     async def _suspect(self, stream: Stream) -> None:
         """Leave a silent stream only when the cluster answers elsewhere. If all nodes are paused, it continues without a handshake."""
         nodes = self._nodes
         if self._is_alone:
             self._leave_node("the node is silent")
+            if self._is_among_few(stream):
+                self._resume = 0.0
             return
         if self._suspected is None:
             self._suspected = time.monotonic()

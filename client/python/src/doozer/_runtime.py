@@ -10,7 +10,7 @@ import socket
 import ssl
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterator
 from math import inf
 from types import TracebackType
 from typing import Any, Callable, Protocol, TypeVar
@@ -20,11 +20,35 @@ from ._timeouts import MAX_WAIT
 T = TypeVar("T")
 Work = Coroutine[Any, Any, T]
 
+# A wait for a node calls its alarm with the seconds of silence so far, beginning with 0. The alarm returns the seconds until its next
+# call, or raises Overtaken.
+Alarm = Callable[[float], float]
+
+
+class Overtaken(Exception):
+    """Another node has answered the request."""
+
+
+def no_alarm(_: float) -> float:
+    """The Alarm that never interrupts a wait."""
+    return inf
+
+
+def slices(timeout: float, alarm: Alarm) -> Iterator[float]:
+    """Divide a wait of timeout seconds at the calls of an alarm. There is at least one part."""
+    begun, silence = time.monotonic(), 0.0
+    while (part := alarm(silence)) < timeout - silence:
+        yield part
+        if (silence := time.monotonic() - begun) >= timeout:
+            return
+    yield timeout - silence
+
 
 class Connection(ABC):
     """A connection for one request at a time. All of its calls end in time."""
 
-    def __init__(self, silence: float) -> None:
+    def __init__(self, silence: float, alarm: Alarm) -> None:
+        self.alarm = alarm  # of all waits
         self.silence = silence  # seconds after which a call fails if the other side does nothing
         self.end = inf  # when all calls fail
         self.dialed_at = time.monotonic()
@@ -127,7 +151,7 @@ class Runtime(Protocol):
     async def sleep(self, seconds: float) -> None:
         """Let other work run for some time."""
 
-    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
+    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
         """Connect within timeout seconds for each step. Connection.secure has to follow."""
 
     async def offload(self, call: Callable[[], T]) -> T:

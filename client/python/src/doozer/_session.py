@@ -17,12 +17,13 @@ from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
 from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
 from ._lock_guard import LockGuard
-from ._nodes import Query, file_url
-from ._renewal import Renewer, now as _now
+from ._renewal import Renewer
+from ._renewal import now as _now
+from ._request import Query, file_url
 from ._runtime import Flag, Job
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
-from ._values import ANY, MISSING, Value, encode, wait_limit, value_in
+from ._values import ANY, MISSING, Value, encode, value_in, wait_limit
 
 log = logging.getLogger(__package__)
 

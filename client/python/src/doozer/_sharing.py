@@ -13,7 +13,8 @@ from typing import Any
 
 from ._attempts import Backoff
 from ._errors import OUTAGES, DoozerError
-from ._nodes import WATCHES, Nodes
+from ._nodes import Nodes
+from ._request import WATCHES
 from ._resumer import Resumer
 from ._runtime import Job, Runtime
 from ._stream import Event, Stream

@@ -6,8 +6,7 @@ import json
 from collections import deque
 from typing import Any, Callable, NamedTuple
 
-from ._errors import DoozerError, error_of
-from ._failover import FINAL
+from ._errors import FINAL, DoozerError, error_of
 from ._http import Response
 from ._timeouts import BEAT
 from ._values import value_in
@@ -89,6 +88,8 @@ class Stream:
                 event = {}
             elif value.startswith(" sick "):
                 event["sick"] = value.removeprefix(" sick ")
+            elif value == " crowded":
+                event["crowded"] = ""
         self._event = event
 
     def stop(self) -> None:

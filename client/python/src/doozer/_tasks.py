@@ -15,11 +15,12 @@ import threading
 import time
 from collections import deque
 from collections.abc import AsyncGenerator
+from functools import partial
 from typing import Any, Callable, cast
 
 from ._connection import tls_name
 from ._lookup import Address, Lookup
-from ._runtime import Bell, Connection, Job, Runtime, Signal, T, Work
+from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
 
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
 HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
@@ -115,12 +116,20 @@ class _Task:
         await _outlast(self._task)
 
 
-async def _within(timeout: float, work: Work[object]) -> None:
+async def _attend(wait: Callable[[float], Work[bool]], timeout: float, alarm: Alarm) -> bool:
+    """Return whether a wait succeeds within timeout seconds."""
+    for seconds in slices(timeout, alarm):
+        if await wait(seconds):
+            return True
+    return False
+
+
+async def _within(timeout: float, work: Work[object], alarm: Alarm = no_alarm) -> None:
     """Do work, or raise socket.timeout. In any case the work has ended afterwards."""
     task = asyncio.ensure_future(work)
     job = _Task(task)
     try:
-        in_time = await job.join(timeout)
+        in_time = await _attend(job.join, timeout, alarm)
     finally:
         await job.stop()
     if not in_time:
@@ -131,8 +140,8 @@ async def _within(timeout: float, work: Work[object]) -> None:
 class _Channel(Connection, asyncio.Protocol):
     """A connection in the event loop."""
 
-    def __init__(self, silence: float) -> None:
-        super().__init__(silence)
+    def __init__(self, silence: float, alarm: Alarm) -> None:
+        super().__init__(silence, alarm)
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
         self._changed = _Signal()
@@ -150,7 +159,7 @@ class _Channel(Connection, asyncio.Protocol):
         raw = self._socket = socket.socket(address[0], socket.SOCK_STREAM)
         try:
             raw.setblocking(False)
-            await _within(timeout, self._loop.sock_connect(raw, address[1]))
+            await _within(timeout, self._loop.sock_connect(raw, address[1]), self.alarm)
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if is_plain:
                 await _within(self.silence, self._hand_over())
@@ -192,7 +201,7 @@ class _Channel(Connection, asyncio.Protocol):
     async def secure(self, timeout: float) -> None:
         if self._handshake is None:
             return
-        if self._is_in_own_loop() and not await _Task(self._handshake).join(timeout):
+        if self._is_in_own_loop() and not await _attend(_Task(self._handshake).join, timeout, self.alarm):
             raise socket.timeout("the handshake has timed out")
         if not self._is_in_own_loop() or self._handshake.cancelled():
             raise ConnectionAbortedError("the handshake was given up")
@@ -225,11 +234,12 @@ class _Channel(Connection, asyncio.Protocol):
         return 0 if self._transport is None or self._ended else self._transport.get_write_buffer_size()
 
     async def receive(self) -> bytes:
+        wait = partial(self._changed.until, lambda: self._parts or self._ended)
         while True:
             unsent = self._count_unsent()
             self._silent_since = self._silent_since or time.monotonic()
             left = min(self.limit(), self._silent_since + self.silence - time.monotonic())
-            has_news = await self._changed.until(lambda: self._parts or self._ended, left)
+            has_news = await (wait(left) if self.alarm is no_alarm else _attend(wait, left, self.alarm))
             self._silent_since = None
             if has_news:
                 break
@@ -358,11 +368,11 @@ class Tasks(Runtime):
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
+    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
         lookup = await _look_up(host, port, timeout)
         failures: list[OSError] = []
         for address, seconds, is_last in lookup.turns(timeout):
-            channel = _Channel(timeout)
+            channel = _Channel(timeout, alarm)
             try:
                 await channel.open(address, seconds, tls is None)
                 if tls is not None:

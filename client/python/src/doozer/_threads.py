@@ -12,7 +12,7 @@ from typing import Callable
 
 from ._connection import BlockingConnection
 from ._forks import begin_job, note_inherited, stop_inherited_job
-from ._runtime import Bell, Connection, Job, Runtime, Signal, T, Work
+from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm
 from ._survey import try_to_spawn
 
 
@@ -143,8 +143,8 @@ class Threads(Runtime):
         time.sleep(seconds)  # noqa: ASYNC251 this runtime blocks
         stop_inherited_job()
 
-    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
-        return BlockingConnection(host, port, tls, timeout)
+    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
+        return BlockingConnection(host, port, tls, timeout, alarm)
 
     async def offload(self, call: Callable[[], T]) -> T:
         try:

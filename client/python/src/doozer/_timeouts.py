@@ -18,6 +18,14 @@ QUEUE_TIME = 1.0  # seconds that a renewal or a new watch waits for the connecti
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
 LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
 MAX_OVERTIME = 3.0  # seconds that a node may be silent after the end of a long poll
+STAMP_AGE = 30.0  # seconds after which a write asks for a new stamp
+
+# Late calls
+LEAST_LATE = 0.15  # seconds of silence before which no call is late
+HEDGE_PAUSE = 1.0  # seconds up to which the time between the hedges of a call doubles
+SEARCH_PAUSE = 0.5, 30.0  # the least and the most seconds between two searches; the pause doubles
+SEARCH_MEMORY = 10.0  # seconds after the end of that pause, from which it is the least again
+LONG_SILENCE = 3.0  # seconds after which a late call ignores that pause, and a write is hedged at an only address
 
 # The choice of a node
 NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near
@@ -28,6 +36,7 @@ SICK_LOOK = 1.0  # the same after a client at a sick node has found no healthy o
 LAST_LOOK = 30.0  # these pauses double up to this
 SICK_MEMORY = 1200.0  # seconds for which a move from a sick node slows the next one: the moving clients may be the cause
 SICK_STAY = 30.0, 480.0  # the least and the most seconds before such a next move
+CROWDED_PAUSE = 20.0, 60.0, 3600.0  # seconds for which "crowded" is ignored after a move, after a futile search, and at most; they double
 
 # Sessions; the parts of a lease are in _renewal.next_renewal_step
 CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept
@@ -37,6 +46,10 @@ DOUBT = 64.0  # seconds in which a node may still carry out a request whose answ
 
 # Watches
 BEAT = 10.0  # seconds between two beats of a watch, unless its node names a shorter time
+QUICK_BEAT = 1.0  # the time that the client asks for
+USUAL_BEAT = 3.0  # a shorter one shows that the node has few clients
+QUICK_MARGIN = 0.25  # replaces the second BEAT_MARGIN at such a node
+STANDSTILL = 2.5  # seconds of beats without a new revision, after which the client compares that of the cluster
 BEAT_MARGIN = 2.0  # seconds by which a beat may be late, and again after another request was answered
 BATCH_TIME = 0.2  # seconds for which a shared stream stays open before it reopens with new watches
 ALONE_TIME = 1.0  # seconds after which a watch that has begun alone joins the shared stream

@@ -15,7 +15,7 @@ from ._attempts import Backoff
 from ._client import BaseClient
 from ._errors import OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Inbox
-from ._nodes import CHECK
+from ._request import CHECK
 from ._resumer import Resumer
 from ._stream import Change, Event, Stream, change_in, final_error_in
 from ._timeouts import ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME

@@ -1,0 +1,173 @@
+"""Requests, and what their answers mean."""
+
+from __future__ import annotations
+
+import http.client
+import json
+import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple, Union
+from urllib.parse import quote, urlencode, urlsplit
+
+from ._errors import Denied, DoozerError, Unavailable, error_of
+from ._http import Response
+from ._pool import Lane, Pool
+from ._stream import NoAnswer
+from ._timeouts import MAX_OVERTIME, REACH_TIME
+
+Query = Mapping[str, Union[str, int, None]]
+
+SLOW_LINK = 100_000  # bytes a second
+STAMP_PATH = "/v1/stamp"
+WATCHES = "/v1/watches"
+CHECK = "Doozer-Check"  # with this header, only older nodes answer a watch with a stream
+
+_TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
+_ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
+_TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
+_KEYS = {  # the key that a node's JSON has for these requests
+    "rev": re.compile("[A-Z]+ /v1/(files|txn|walk)"),
+    "lease_ms": re.compile("(POST|PUT) /v1/sessions"),
+    "held": re.compile("POST /v1/(locks|elections)/"),
+    "leader": re.compile("GET /v1/elections/"),
+}
+
+
+class Answer:
+    """An answer of a node, with its body."""
+
+    def __init__(self, status: int, headers: http.client.HTTPMessage, body: bytes) -> None:
+        self.status = status
+        self.headers = headers
+        self.body = body
+
+    @property
+    def rev(self) -> int | None:
+        """The revision of a file, or None if this is something else. Proxies that compress change the tag around it."""
+        found = _TAG.fullmatch(self.headers.get("ETag", ""))
+        return int(found[1]) if found else None
+
+    def json(self) -> Any:
+        return json.loads(self.body)
+
+
+class Request(NamedTuple):
+    """A request to any node."""
+
+    method: str
+    path: str
+    query: Query
+    headers: Mapping[str, str]
+    body: bytes | None
+    timeout: float  # in seconds, for all attempts together
+    repeatable: bool
+    is_stream: bool = False
+    node: int | None = None  # the only one that gets the request: once, and with all the time
+    secret: str | None = None  # of this attempt
+    has_id: bool = False  # the client has added one, so the cluster applies this write only once
+
+    @property
+    def keeps_connection(self) -> bool:
+        """Whether the answer is expected to occupy its connection for good."""
+        return self.is_stream and CHECK not in self.headers
+
+    def lane_in(self, pool: Pool) -> Lane:
+        """Return the lane in which the request takes its turn."""
+        if self.keeps_connection or self.query.get("wait"):
+            return pool.waits
+        return pool.renewals if self.method == "PUT" and self.path.startswith("/v1/sessions/") else pool.requests
+
+    @property
+    def patience(self) -> float:
+        """How many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
+        if not self.repeatable or self.node is not None:
+            return self.timeout
+        if wait := float(self.query.get("wait") or 0):
+            return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
+        wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0
+        return wait + max(1.0, (self.timeout - wait) / 3)
+
+    @property
+    def upload_time(self) -> float:
+        """The seconds that the body may need on a slow link, which a hedge would have to share. Some time is left for one."""
+        return min(len(self.body or b"") / SLOW_LINK, 0.7 * self.timeout)
+
+    @property
+    def takes_id(self) -> bool:
+        """Whether this is a write that can have an id, and has none. Sessions, locks and elections have their own rules."""
+        return self.method in ("PUT", "DELETE", "POST") and self.path.startswith(("/v1/files", "/v1/txn")) and "id" not in self.query
+
+    @property
+    def can_be_hedged(self) -> bool:
+        """Whether the answer is due at once, and several nodes may have the request at the same time."""
+        return self.has_id or (self.method == "GET" and not self.query.get("wait"))
+
+    async def read_answer(self, answer: Response, _: int) -> Answer:
+        """Return a successful answer with its body. Raise NoAnswer if no node would send it."""
+        whole, kind = Answer(answer.status, answer.headers, await answer.read()), answer.headers.get_content_type()
+        if kind == "application/json":
+            try:
+                told = whole.json()
+            except ValueError as why:
+                raise NoAnswer(f"invalid JSON: {why}") from why
+            for key, requests in _KEYS.items():
+                if requests.match(f"{self.method} {self.path}") and not (isinstance(told, dict) and key in told):
+                    raise NoAnswer(f'JSON without "{key}", which no node sends')
+        elif whole.rev is None and self.path.startswith("/v1/"):
+            raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
+        return whole
+
+
+def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
+    """Return the error that a node has sent. Any other answer is an outage, and raises NoAnswer if a node may have got the request."""
+    is_for_now = answer.status in (408, 429) or (answer.status >= 500 and answer.status != 501)
+    forbids_route = path in (WATCHES, STAMP_PATH) and not is_for_now  # a proxy may allow only GET, or only the routes that it knows
+    if answer.status // 100 == 3 and not forbids_route:
+        place = urlsplit(answer.headers.get("Location", ""))
+        shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
+        return Unavailable(f"{url} redirects to {shown}: give the client the address of the nodes there")
+    try:
+        told = json.loads(body)
+        if _ERROR_NAME.fullmatch(told["error"]):
+            error = error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
+            if isinstance(error, Denied):
+                error.cluster = answer.headers.get("Doozer-Cluster", "")
+            return error
+    except (ValueError, KeyError, TypeError):
+        pass  # not from a node
+
+    text = " ".join(body[:200].decode("utf-8", "replace").split())
+    detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
+    if forbids_route:
+        return DoozerError(detail, "OTHER", answer.status)
+    if answer.status >= 500:
+        raise NoAnswer(detail)
+    if path.startswith("/v1/") and answer.status not in _TOO_LARGE:  # elsewhere, nodes send errors as text
+        return Unavailable(detail)
+    return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
+
+
+def file_url(prefix: str, path: str) -> str:
+    """Return the path of a URL for a file or directory, or raise an error if no file can have this path."""
+    check_path(path)
+    return prefix + path
+
+
+def check_path(path: str) -> None:
+    """Raise an error unless a path is text that begins with a slash."""
+    if not isinstance(path, str):
+        raise TypeError(f"a path is str, not {type(path).__name__}")
+    if not path.startswith("/"):
+        raise error_of(400, "BAD_PATH", f"{path!r} does not begin with a slash, as in {'/' + path!r}")
+
+
+def target_of(path: str, query: Query) -> str:
+    """Return the target of a request, without the parameters that are None.
+
+    Proxies and fetch resolve the names "." and ".." in a URL, which are ordinary names in Doozer. So there must be no slash next to them.
+    """
+    given = {name: value for name, value in query.items() if value is not None}
+    names = quote(path).split("/")
+    if "." in names or ".." in names:
+        names = ["", names[1], "%2F".join(names[2:])]
+    return "/".join(names) + ("?" + urlencode(given) if given else "")

@@ -1,0 +1,34 @@
+"""Ids and stamps, with which the cluster applies a write once, however often it is sent."""
+
+from __future__ import annotations
+
+import os
+import time
+from math import inf
+
+from ._request import Request
+from ._timeouts import STAMP_AGE
+
+STAMP = "Doozer-Stamp"
+MAX_STALE = 3  # stale stamps of one write, after which it is sent without one
+
+
+class Stamps:
+    """The latest stamp that a client has received."""
+
+    def __init__(self) -> None:
+        self._stamp = ""
+        self._due_at = -inf
+
+    def is_due(self) -> bool:
+        """Return whether a write has to ask for a stamp first."""
+        return time.monotonic() >= self._due_at
+
+    def note(self, stamp: str) -> None:
+        """Note the stamp of an answer. An empty one means that the cluster gives none, until an answer has one."""
+        self._stamp, self._due_at = stamp, time.monotonic() + STAMP_AGE if stamp else inf
+
+    def add_id(self, write: Request) -> Request:
+        """Return a write with a new id, if there is a stamp. The module random would repeat ids in programs that seed it."""
+        stamp = self._stamp
+        return write._replace(query={**write.query, "id": os.urandom(16).hex(), "stamp": stamp}, has_id=True) if stamp else write

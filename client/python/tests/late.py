@@ -1,0 +1,275 @@
+"""Check ids, stamps, hedges and the hint "crowded", against nodes whose answers each check defines."""
+
+from __future__ import annotations
+
+import contextlib
+import http.server
+import json
+import socket
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable
+from urllib.parse import parse_qsl, urlsplit
+
+from first_node import begin_at_first
+from stalls import ignore_stalls, skip
+
+import doozer
+from doozer import _nodes
+from doozer._lateness import Lateness
+
+# An answer has a status, JSON and headers. An event in its place delays OK until it is set.
+OK = 200, {"rev": 7}, {}
+LOST = 0, {}, {}
+STALE = 409, {"error": "OTHER", "reason": "STALE_STAMP"}, {"Doozer-Stamp": "fresh"}
+OLD_NODE = 400, {"error": "OTHER"}, {"Doozer-Stamp": ""}
+DENIED = 403, {"error": "OTHER", "reason": "PERMISSION_DENIED"}, {}
+UNKNOWN = 504, {"error": "OTHER", "reason": "OUTCOME_UNKNOWN"}, {}
+NOT_DURABLE = 504, {"error": "OTHER", "reason": "NOT_DURABLE"}, {"Doozer-Recorded": "1"}
+MISMATCH = 412, {"error": "REV_MISMATCH"}, {"Doozer-Recorded": "1"}
+CHANGE = 'event: set\nid: 8\ndata: {"path": "/a", "rev": 8, "value": ""}\n\n'
+NEVER = threading.Event()
+
+
+class Node(http.server.ThreadingHTTPServer):
+    """A node that takes its answers about the file /a from a list, and then sends OK."""
+
+    request_queue_size = 128
+
+    def __init__(self, *answers: object) -> None:
+        super().__init__(("127.0.0.1", 0), Answer)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.answers, self.headers = list(answers), {"Doozer-Stamp": "first"}
+        self.beat, self.events = 3_600_000, ""  # of a new watch; one that continues gets CHANGE
+        self.paths: list[str] = []
+        self.queries: list[dict] = []  # about /a
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class Answer(http.server.BaseHTTPRequestHandler):
+    """Answers the requests of a connection. They have no bodies."""
+
+    server: Node
+    protocol_version = "HTTP/1.1"
+
+    def handle(self) -> None:
+        with contextlib.suppress(ConnectionError):
+            super().handle()
+
+    def do_GET(self) -> None:
+        node, url, answer = self.server, urlsplit(self.path), OK
+        node.paths.append(url.path)
+        if url.path == "/v1/watch":
+            head = f"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nDoozer-Stamp: first\r\nDoozer-Beat-Ms: {node.beat}\r\n\r\nid: 7\n\n"
+            self.wfile.write((head + (CHANGE if "Last-Event-ID" in self.headers else node.events)).encode())
+            NEVER.wait()
+        if url.path.endswith("/a"):
+            node.queries.append(dict(parse_qsl(url.query)))
+            answer = node.answers.pop(0) if node.answers else OK
+        status, told, headers = answer if isinstance(answer, tuple) else answer.wait() and OK
+        self.close_connection = not status
+        body = json.dumps({**told, "session": "a", "lease_ms": 3_000_000})
+        headers = {**node.headers, **headers, "ETag": '"7"', "Content-Length": len(body)}
+        if status:
+            self.wfile.write("\r\n".join([f"HTTP/1.1 {status}", *(f"{name}: {value}" for name, value in headers.items() if value), "", body]).encode())
+
+    do_DELETE = do_POST = do_PUT = do_GET
+
+
+def until(holds: Callable[[], object]) -> None:
+    """Wait for a condition."""
+    end = time.monotonic() + 60
+    while not holds():
+        assert time.monotonic() < end, "the condition is not met"
+        time.sleep(0.005)
+
+
+def connect(*nodes: Node, late: float = 0.15) -> doozer.Client:
+    """Return a client that asks the nodes in their order. It has a stamp, and no timeout helps it."""
+    db = doozer.Client([node.url for node in nodes], timeout=3600)
+    begin_at_first(db)
+    choice = db.nodes.choice
+    choice._ring, choice._margin = list(range(len(nodes))), 600
+    db.get("/other")
+    choice.lateness.limit = lambda *_, **__: late
+    return db
+
+
+def write(db: doozer.Client) -> object:
+    """Return the revision of a write, or the type of its error."""
+    try:
+        return db.set("/a", "")
+    except doozer.DoozerError as why:
+        return type(why)
+
+
+def check_resends() -> None:
+    """Each row has the answers to a write, its result, and which attempts have the same id."""
+    for answers, result, ids in (
+        ([LOST, UNKNOWN, DENIED, OK], 7, "0000"),
+        ([LOST, MISMATCH], doozer.Mismatch, "00"),
+        ([NOT_DURABLE], doozer.OutcomeUnknown, "0"),
+        ([DENIED], doozer.Denied, "0"),
+        ([STALE, OK], 7, "01"),
+        ([STALE, STALE, STALE, LOST], doozer.OutcomeUnknown, "012-"),
+        ([LOST, STALE], doozer.OutcomeUnknown, "00"),
+        ([OLD_NODE, OK], 7, "0-"),
+        ([LOST, OLD_NODE], doozer.OutcomeUnknown, "00"),
+    ):
+        node = Node(*answers)
+        assert write(connect(node, late=3600)) == result, answers
+        assert "".join(str(node.queries.index(query)) if query else "-" for query in node.queries) == ids, node.queries
+        assert ids != "01" or [query["stamp"] for query in node.queries] == ["first", "fresh"]
+
+
+def check_stamps() -> None:
+    """Only a new or idle client asks for a stamp, and only once if the cluster gives none."""
+    for stamp, count in (("first", 2), ("", 1)):
+        node = Node()
+        node.headers["Doozer-Stamp"], db = stamp, doozer.Client(node.url, timeout=60)
+        for pause in (0, 0, 31):
+            skip(pause)
+            db.set("/a", "")
+        assert node.paths.count("/v1/stamp") == count and all(query.get("stamp", "") == stamp for query in node.queries), node.paths
+
+
+def check_move() -> None:
+    """A late write passes two silent nodes, and the watch follows it."""
+    nodes = Node(NEVER), Node(NEVER), Node()
+    db = connect(*nodes, late=3600)
+    with db.watch("/a") as watch:
+        db.nodes.choice.lateness.limit = lambda *_: 0.15
+        assert write(db) == 7 and db.nodes.choice.first == 2
+        assert next(watch).rev == 8 and "/v1/watch" in nodes[2].paths
+    until(lambda: nodes[0].queries == nodes[2].queries)
+
+
+def check_dropped_packets() -> None:
+    """A connect can be late, too. A listener with a full backlog drops packets."""
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+        db = connect(Node(), Node())
+        db._nodes._nodes[0] = db._nodes._nodes[0]._replace(port=full.getsockname()[1])
+        db._nodes.close_idle()
+        assert write(db) == 7 and db.nodes.choice.has_left(0, 0)
+
+
+def check_first_attempt_counts() -> None:
+    """No refusal of a hedge fails a slow call, or moves the client."""
+    for refusal in (DENIED, STALE):
+        slow, other = threading.Event(), Node(*[refusal] * 100)
+        db = connect(Node(slow), other)
+        result = THREADS.submit(write, db)
+        until(lambda other=other: other.queries)
+        slow.set()
+        assert result.result() == 7 and db.nodes.choice.first == 0
+
+
+def check_one_search() -> None:
+    """While the whole cluster is slow, all calls together ask two more nodes. When one answers, all follow, also from the queue."""
+    slow = threading.Event()
+    first, *others = Node(*[NEVER] * 40), *(Node(slow) for _ in range(4))
+    db = connect(first, *others)
+    results = [THREADS.submit(write, db) for _ in range(40)]
+    until(lambda: len(first.queries) == 32 and others[0].queries and others[1].queries)
+    time.sleep(1)  # for any that should not come
+    assert [len(node.queries) for node in others] == [1, 1, 0, 0]
+    slow.set()
+    assert [result.result() for result in results] == [7] * 40
+
+
+def check_held_back() -> None:
+    """A write without a stamp is never hedged, and one in a crowd only after its delay."""
+    for headers in ({}, {"Doozer-Stamp": "first", "Doozer-Spread": "600000"}):
+        slow = threading.Event()
+        first, other = Node(slow), Node()
+        first.headers = headers
+        result = THREADS.submit(write, connect(first, other))
+        time.sleep(0.5)  # for a hedge that should not come
+        slow.set()
+        assert result.result() == 7 and not other.queries
+
+
+def check_only_address() -> None:
+    """A load balancer gets a write again after a long silence."""
+    node = Node(NEVER)
+    result = THREADS.submit(write, connect(node))
+    until(lambda: node.queries)
+    skip(3)
+    assert result.result() == 7 and node.queries[0] == node.queries[1]
+
+
+def check_renewal() -> None:
+    """A renewal is hedged long before its lease demands that."""
+    db = connect(Node(NEVER), Node())
+    with db.session():
+        skip(1000)
+        until(lambda: db.nodes.choice.has_left(0, 0))
+
+
+def check_crowded() -> None:
+    """A client leaves a crowded node, and the next one only after a pause. It does not go to a far one."""
+    nodes = Node(), Node()
+    db = connect(*nodes, late=3600)
+    choice = db.nodes.choice
+    for node in nodes:
+        node.headers["Doozer-Crowded"] = "1"
+    db.get("/a")
+    until(lambda: choice.should_leave(0))
+    planned = choice._stays_until
+    db.get("/a")
+    assert nodes[1].queries and choice._stays_until == planned and choice._flights == 0
+
+    compared = threading.Event()
+    choice._is_nearer = lambda *_: compared.set() or True
+    skip(20)
+    db.get("/a")
+    until(compared.is_set)
+    assert choice.first == 1 and choice._stays_until >= planned + 120
+
+
+def check_quick_beats() -> None:
+    """Beats can be quicker than pulses, so equal ones cause no read."""
+    node = Node()
+    node.beat, node.events = 1000, "id: 7\n\n" * 3 + CHANGE
+    with connect(node).watch("/a") as watch:
+        assert next(watch).rev == 8 and "/v1/walk" not in node.paths
+
+
+def check_crowded_beat() -> None:
+    """A client that only watches gets the hint with a beat."""
+    node = Node()
+    node.events = ": crowded\nid: 7\n\n" + CHANGE
+    db = connect(node, Node(), late=3600)
+    with db.watch("/a") as watch:
+        assert next(watch).rev == 8
+        until(lambda: db.nodes.choice.should_leave(0))
+
+
+def count_searches(latency: Callable[[int], float]) -> int:
+    """Return the searches of a client that makes one call after the other for an hour."""
+    lateness, now, calls, searches = Lateness(), 0.0, 0, 0
+    lateness.note_latency(True, 0.002)
+    while now < 3600:
+        took, calls = latency(calls), calls + 1
+        now += took
+        if took > lateness.limit(True) and lateness.begin_search(took, now):
+            searches += 1
+            lateness.end_search(now)
+        lateness.note_latency(True, took)
+    return searches
+
+
+def check_no_storm() -> None:
+    """A steady delay soon ends the searches, and frequent outliers cause two a minute."""
+    for took in (0.3, 2, 9):
+        assert 1 <= count_searches(lambda _, took=took: took) <= 8
+    assert 100 <= count_searches(lambda call: 0.02 if call % 20 else 1) <= 126
+
+
+ignore_stalls()
+_nodes.CONNECT_TIMEOUT = 60
+THREADS = ThreadPoolExecutor(40)
+for check in [value for name, value in globals().items() if name.startswith("check_")]:
+    check()
+print("all is well")

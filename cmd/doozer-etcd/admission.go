@@ -8,6 +8,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -41,7 +42,8 @@ type port struct {
 	net.Listener
 	limits *api.Limits
 	load   load.Table
-	byAddr sync.Map // each open *portConn, by its remote address as a string
+	byID   sync.Map // each open *portConn
+	lastID atomic.Int64
 
 	// Calls in progress beyond openCalls, of all connections. Streams and waits for locks can last
 	// as long as watches, so the limit is the same.
@@ -74,16 +76,17 @@ func (p *port) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &portConn{Conn: nc, port: p, from: nc.RemoteAddr().String()}
+	c := &portConn{Conn: nc, port: p, id: strconv.FormatInt(p.lastID.Add(1), 10), from: nc.RemoteAddr().String()}
 	from, _ := netip.ParseAddrPort(c.from) // it is that of TCP
 	c.host = from.Addr().Unmap()
-	p.byAddr.Store(c.from, c)
+	p.byID.Store(c.id, c)
 	p.load.Add(&c.meter, c.from)
 	p.limits.AddPending(api.TCP, c)
 	return c, nil
 }
 
-// senderField is the metadata in which the JSON API passes on the address of its client.
+// senderField is the metadata in which the JSON API passes on the id of its client's connection.
+// That selects the certificate, so an address would not do: two connections can have the same one.
 const senderField = "doozer-sender"
 
 // connOf returns the connection by which a call has arrived, or nil if that has ended.
@@ -97,18 +100,28 @@ func (p *port) connOf(ctx context.Context) *portConn {
 		return addr.conn
 	}
 
-	from := sender.Addr.String()
 	passed := metadata.ValueFromIncomingContext(ctx, senderField)
-	if sender.Addr.Network() == "bufconn" && len(passed) > 0 {
-		from = passed[len(passed)-1] // the client's own headers come first
+	if sender.Addr.Network() != "bufconn" || len(passed) == 0 {
+		return portConnIn(ctx)
 	}
-	return p.connFrom(from)
+	found, _ := p.byID.Load(passed[len(passed)-1]) // the client's own headers come first
+	c, _ := found.(*portConn)
+	return c
 }
 
-// connFrom returns the open connection from an address, or nil.
-func (p *port) connFrom(addr string) *portConn {
-	found, _ := p.byAddr.Load(addr)
-	c, _ := found.(*portConn)
+// portConnOf returns the connection from port.Accept that c wraps.
+func portConnOf(c net.Conn) *portConn { return c.RemoteAddr().(connAddr).conn }
+
+type portConnKey struct{}
+
+// withPortConn returns the context for the HTTP requests of a connection.
+func withPortConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, portConnKey{}, portConnOf(c))
+}
+
+// portConnIn returns the connection of an HTTP request, or nil for another context.
+func portConnIn(ctx context.Context) *portConn {
+	c, _ := ctx.Value(portConnKey{}).(*portConn)
 	return c
 }
 
@@ -116,10 +129,13 @@ func (p *port) connFrom(addr string) *portConn {
 type portConn struct {
 	net.Conn
 	port  *port
+	id    string
 	from  string // host:port
 	host  netip.Addr
 	meter load.Meter
 	calls atomic.Int64 // in progress
+
+	certified certifiedUser // does not change after the TLS handshake
 
 	mu       sync.Mutex // orders admit and Close
 	admitted atomic.Bool
@@ -170,7 +186,7 @@ func (c *portConn) Close() error {
 	}
 	c.closed = true
 	c.port.limits.RemovePending(api.TCP, c)
-	c.port.byAddr.CompareAndDelete(c.from, c)
+	c.port.byID.Delete(c.id)
 	c.port.load.Remove(&c.meter)
 	return c.Conn.Close()
 }

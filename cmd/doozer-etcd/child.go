@@ -48,6 +48,7 @@ var childFlags = []string{
 type parent struct {
 	etcdchild.Settings
 	keys   *secure.Keys // nil: no TLS
+	users  *userCA      // nil: certificates name no users
 	relays relays
 }
 
@@ -114,6 +115,9 @@ func childOptions(s etcdchild.Settings) (*options, error) {
 		return nil, fmt.Errorf("-etcdflags: %w", err)
 	}
 
+	if opt.parent.users, err = openUserCA(s); err != nil {
+		return nil, err
+	}
 	opt.certsOnly = s.Logins && s.CertsLogIn && s.ClientCerts
 	opt.usersOnly = s.Logins && !opt.certsOnly
 	if s.TLS != (secure.Files{}) || s.ClientCerts {
@@ -164,8 +168,8 @@ func (p *parent) clientConfig(log *slog.Logger) client.Config {
 }
 
 // serverTLS returns a function for the settings of TLS, or nil for none. They accept the same
-// clients as the node does.
-func (p *parent) serverTLS() func() *tls.Config {
+// clients as the node does, and those of -etcdca.
+func (p *parent) serverTLS(log *slog.Logger) func() *tls.Config {
 	if p.keys == nil {
 		return nil
 	}
@@ -174,7 +178,16 @@ func (p *parent) serverTLS() func() *tls.Config {
 		cfg.NextProtos = []string{"h2", "http/1.1"}
 		if p.ClientCerts {
 			cfg.ClientAuth = tls.RequireAnyClientCert
-			cfg.VerifyConnection = func(state tls.ConnectionState) error { return p.keys.Client(&state) }
+			cfg.VerifyConnection = func(state tls.ConnectionState) error {
+				if err := p.keys.Client(&state); err != nil {
+					if u := p.users.identify(state.PeerCertificates, log); !u.isVerified {
+						return errors.Join(err, u.problem)
+					}
+				}
+				return nil
+			}
+		} else if p.users != nil {
+			cfg.ClientAuth = tls.RequestClientCert // a client with a foreign one can still log in
 		}
 		return cfg
 	}

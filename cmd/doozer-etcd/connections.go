@@ -86,6 +86,7 @@ const (
 type protocolListener struct {
 	net.Listener
 	tls       func() *tls.Config // nil: no TLS
+	secured   func(*tls.Conn)    // is called after a handshake, before the first request
 	audit     *audit.Log
 	starting  chan struct{}
 	web, grpc connQueue
@@ -101,8 +102,8 @@ type connQueue struct {
 }
 
 // splitProtocols begins to accept connections from l, and owns l.
-func splitProtocols(l net.Listener, cfg func() *tls.Config, log *audit.Log) *protocolListener {
-	p := &protocolListener{Listener: l, tls: cfg, audit: log, starting: make(chan struct{}, maxStarting)}
+func splitProtocols(l net.Listener, cfg func() *tls.Config, secured func(*tls.Conn), log *audit.Log) *protocolListener {
+	p := &protocolListener{Listener: l, tls: cfg, secured: secured, audit: log, starting: make(chan struct{}, maxStarting)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.web, p.grpc = connQueue{p, make(chan net.Conn)}, connQueue{p, make(chan net.Conn)}
 	go p.acceptLoop()
@@ -163,6 +164,7 @@ func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Con
 			awaitEnd(conn)
 			return nil, nil, err
 		}
+		p.secured(secured)
 		conn = secured
 	}
 

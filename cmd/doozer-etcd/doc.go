@@ -5,8 +5,8 @@
 //
 // # Keys
 //
-// Each key is one file in the directory of -dir. The name comes from encodeKey, so names have the
-// order of the keys, and a range of keys is a range of names. Other programs must not write there.
+// Each key is one file in the directory of -dir. The name comes from etcdkey.Encode, so names have
+// the order of the keys, and a range of keys is a range of names. Other programs must not write there.
 //
 // # Revisions
 //
@@ -52,7 +52,7 @@
 // # Reading order
 //
 //   - main.go, server.go, services.go: the start, and etcd's gRPC services.
-//   - key_name.go, keys.go, view.go: keys as files, and reads.
+//   - keys.go, view.go, range_stream.go: keys as files, and reads.
 //   - kv.go, validation.go, proposal.go, evaluation.go: a transaction, from request to answer.
 //   - feed.go, watch*.go: watches.
 //   - lease*.go: leases.

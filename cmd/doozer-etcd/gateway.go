@@ -63,7 +63,11 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 			return status.Convert(bodyError(ctx, err))
 		}),
 		runtime.WithMetadata(func(_ context.Context, r *http.Request) metadata.MD {
-			return metadata.Pairs(senderField, r.RemoteAddr)
+			id := "" // without any value, the client's own header would count
+			if conn := portConnIn(r.Context()); conn != nil {
+				id = conn.id
+			}
+			return metadata.Pairs(senderField, id)
 		}),
 	)
 

@@ -95,6 +95,13 @@ func (b *limitedBody) login() (string, error) {
 		name, _, _ := strings.Cut(credential, ":")
 		return name, nil
 	}
+	if conn := portConnIn(b.call.Context()); conn != nil && conn.certified.isVerified {
+		_, done, err := b.server.logins.useCertificate(b.call.Context(), conn.certified)
+		if err != nil {
+			return "", grpcError(err)
+		}
+		return conn.certified.name, done(nil)
+	}
 	if b.server.opt.usersOnly {
 		return "", rpctypes.ErrGRPCUserEmpty
 	}
@@ -115,7 +122,7 @@ func (b *limitedBody) reserve() error {
 
 // refuse counts and logs a request that exceeds a limit, and ends its call.
 func (b *limitedBody) refuse(why error) {
-	conn := b.server.port.connFrom(b.call.RemoteAddr)
+	conn := portConnIn(b.call.Context())
 	if conn != nil {
 		name, _ := b.login() // why says if there is none
 		user := b.server.knownUser(b.call.Context(), name)

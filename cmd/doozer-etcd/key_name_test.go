@@ -10,21 +10,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/store"
 )
-
-func TestEncodeKey(t *testing.T) {
-	for key, name := range map[string]string{
-		"/registry/pods/default/web-1": ".registry.pods.default.web-1",
-		"/services/web/10.0.0.1:8080":  ".services.web.10.%0.%0.%1:8080",
-		"/service/batman/":             ".service.batman.+",
-		"//":                           "..+",
-		"a b\x00":                      "a,20b,00",
-		"a=[1]`{ü}":                    "a:þDZþB1ZþD_þ0ø7BøC3øBCø7D",
-	} {
-		assert.Equal(t, name, encodeKey(key))
-	}
-}
 
 // TestKeyOrder checks all keys of up to two bytes, and those of three with the bytes that have a
 // name of their own form.
@@ -84,14 +72,14 @@ func randomKeys(r *rand.Rand, n int) []string {
 // checkName checks the name of a key, which must be above the last one, and returns it.
 func checkName(t *testing.T, key, last string) string {
 	t.Helper()
-	name := encodeKey(key)
+	name := etcdkey.Encode(key)
 	if name <= last {
 		t.Fatalf("the name of %q is %q, which is not above %q", key, name, last)
 	}
 	if err := store.CheckPath("/" + name); err != nil {
 		t.Fatalf("%q: %v", key, err)
 	}
-	if back, ok := decodeKey(name); back != key || !ok {
+	if back, ok := etcdkey.Decode(name); back != key || !ok {
 		t.Fatalf("%q has the name %q, which stands for %q, %v", key, name, back, ok)
 	}
 	return name
@@ -108,7 +96,7 @@ func TestKeyOrderOfEtcd(t *testing.T) {
 	names := make([]string, len(keys))
 	puts := make([]clientv3.Op, len(keys))
 	for i, k := range r.Perm(len(keys)) {
-		names[i], puts[i] = encodeKey(keys[k]), clientv3.OpPut(keys[k], "")
+		names[i], puts[i] = etcdkey.Encode(keys[k]), clientv3.OpPut(keys[k], "")
 	}
 	for some := range slices.Chunk(puts, maxOps) {
 		_, err := c.Txn(t.Context()).Then(some...).Commit()
@@ -120,8 +108,8 @@ func TestKeyOrderOfEtcd(t *testing.T) {
 
 	for range 200 {
 		from, to := keys[r.IntN(len(keys))], keys[r.IntN(len(keys))]+"x"
-		first, _ := slices.BinarySearch(names, encodeKey(from))
-		end, _ := slices.BinarySearch(names, encodeKey(to))
+		first, _ := slices.BinarySearch(names, etcdkey.Encode(from))
+		end, _ := slices.BinarySearch(names, etcdkey.Encode(to))
 		want := names[min(first, end):end]
 		if got := namesInRange(t, c, from, to); !slices.Equal(want, got) {
 			t.Fatalf("from %q to %q: %q, want %q", from, to, got, want)
@@ -135,26 +123,7 @@ func namesInRange(t *testing.T, c *clientv3.Client, from, to string) (names []st
 	answer, err := c.Get(t.Context(), from, clientv3.WithRange(to), clientv3.WithKeysOnly())
 	assert.Equal(t, nil, err)
 	for _, kv := range answer.Kvs {
-		names = append(names, encodeKey(string(kv.Key)))
+		names = append(names, etcdkey.Encode(string(kv.Key)))
 	}
 	return names
-}
-
-func TestDecodeKeyRefusesOtherNames(t *testing.T) {
-	for _, name := range []string{
-		"a.", ".+a", "+", "%", ",", ",2", ",2x", ",2D", ",2d", "ø", "ø7", "ø7A", "øG0", "þ", "aþ1", ":þA", "Zþ0", "ü",
-	} {
-		key, ok := decodeKey(name)
-		assert.T(t, !ok, name, key)
-	}
-}
-
-func FuzzDecodeKey(f *testing.F) {
-	f.Add(".registry.10.%0,20:þDø7B.+")
-	f.Add("Zþ")
-	f.Fuzz(func(t *testing.T, name string) {
-		if key, ok := decodeKey(name); ok {
-			assert.Equal(t, name, encodeKey(key))
-		}
-	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/store"
 )
 
@@ -63,12 +64,12 @@ const firstName = ","
 // because a Compact changes no key: the latest change in the directory of the keys stays the same.
 const compactedName = "+compacted/revision"
 
-func (d keyDir) path(key string) string { return string(d) + "/" + encodeKey(key) }
+func (d keyDir) path(key string) string { return string(d) + "/" + etcdkey.Encode(key) }
 
 // fits reports whether a key is short enough for a file. Other keys are missing, and only a put of
 // one is an error.
 func (d keyDir) fits(key string) bool {
-	return len(d)+1+maxExpansion*len(key) <= store.MaxPath || len(d.path(key)) <= store.MaxPath
+	return len(d)+1+etcdkey.MaxExpansion*len(key) <= store.MaxPath || len(d.path(key)) <= store.MaxPath
 }
 
 // isAlwaysEmpty reports whether no key of a range can exist.
@@ -79,7 +80,7 @@ func (d keyDir) isAlwaysEmpty(r keyRange) bool {
 // bound returns the name that limits a range at a key. If that is longer than any file's name, its
 // beginning has the same place among these.
 func (d keyDir) bound(key string) string {
-	name := encodeKey(key)
+	name := etcdkey.Encode(key)
 	for n := store.MaxPath - len(d); n < len(name); n++ {
 		if utf8.RuneStart(name[n]) {
 			return name[:n]
@@ -99,7 +100,7 @@ func (d keyDir) key(path string) (key string, ok bool) {
 	if !ok || name == "" {
 		return "", false
 	}
-	return decodeKey(name)
+	return etcdkey.Decode(name)
 }
 
 // files returns the files of a range of keys.
@@ -112,7 +113,7 @@ func (d keyDir) glob(r keyRange) string {
 	if r.isSingle() {
 		return d.path(r.from)
 	}
-	return string(d) + "/" + encodePrefix(r.commonPrefix()) + "**"
+	return string(d) + "/" + etcdkey.EncodePrefix(r.commonPrefix()) + "**"
 }
 
 // The file of a key has its value. The cluster knows which revision created it, and how often it
@@ -140,6 +141,16 @@ func (d keyDir) keyValue(f *client.File) (kv *mvccpb.KeyValue, ok bool) {
 		Key: []byte(key), Value: f.Value, Lease: leaseIn(f.Fields),
 		CreateRevision: f.Created, ModRevision: f.Rev, Version: f.Writes,
 	}, true
+}
+
+// keyValues returns the keys among some files.
+func (d keyDir) keyValues(files []client.File) (kvs []*mvccpb.KeyValue) {
+	for i := range files {
+		if kv, ok := d.keyValue(&files[i]); ok {
+			kvs = append(kvs, kv)
+		}
+	}
+	return kvs
 }
 
 // addPut adds the steps that write a key. If it has a lease, the transaction must also check the

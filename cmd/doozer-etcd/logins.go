@@ -164,7 +164,7 @@ func (l *logins) use(ctx context.Context, token string) (s *services, done func(
 	if !ok {
 		return nil, nil, rpctypes.ErrGRPCInvalidAuthToken
 	}
-	return l.useCredential(ctx, credential)
+	return l.useCredential(ctx, credential, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
 // useForRenewal is use for the renewal of a lease, which accepts a token of any age. Use extends a
@@ -178,14 +178,15 @@ func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, 
 	if !ok {
 		return nil, nil, rpctypes.ErrGRPCInvalidAuthToken
 	}
-	return l.useCredential(ctx, credential)
+	return l.useCredential(ctx, credential, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
-// useCredential is use for the name and secret from a token.
-func (l *logins) useCredential(ctx context.Context, credential string) (s *services, done func(error) error, err error) {
+// useCredential is use for a name with its secret or voucher. The error is refusal if the cluster
+// does not accept them.
+func (l *logins) useCredential(ctx context.Context, credential string, refusal error) (*services, func(error) error, error) {
 	u, conn, err := l.begin(credential)
 	if errors.Is(err, rpctypes.ErrGRPCAuthFailed) {
-		err = rpctypes.ErrGRPCInvalidAuthToken
+		err = refusal
 	}
 	if err != nil {
 		return nil, nil, err
@@ -193,7 +194,7 @@ func (l *logins) useCredential(ctx context.Context, credential string) (s *servi
 	return conn.services, func(err error) error {
 		defer l.end(u)
 		if status.Code(err) == codes.PermissionDenied && errors.Is(l.verify(ctx, u, conn), rpctypes.ErrGRPCAuthFailed) {
-			return rpctypes.ErrGRPCInvalidAuthToken
+			return refusal
 		}
 		return err
 	}, nil

@@ -24,6 +24,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/store"
@@ -141,7 +142,7 @@ func newFlagSet(name string) *flag.FlagSet {
 
 // addDirFlag adds the flag that says where the keys are.
 func (opt *options) addDirFlag(fs *flag.FlagSet) {
-	fs.StringVar(&opt.dir, "dir", "/etcd",
+	fs.StringVar(&opt.dir, "dir", etcdkey.Dir,
 		"the `directory` in the tree that holds the keys. Each is a separate keyspace")
 }
 

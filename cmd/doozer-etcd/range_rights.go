@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/text/etcdkey"
 )
 
 // The cluster hides the keys that a user may not read. That would leave a watch silent, and let a
@@ -47,5 +48,5 @@ func (d keyDir) tightEnd(r keyRange) string {
 	}
 	lastPrefix := []byte(r.to)
 	lastPrefix[len(lastPrefix)-1]--
-	return min(d.bound(r.to), encodePrefix(string(lastPrefix))+afterAllBytes)
+	return min(d.bound(r.to), etcdkey.EncodePrefix(string(lastPrefix))+etcdkey.AfterAllBytes)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	stdlog "log"
@@ -120,8 +121,12 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
+	var users *userCA
 	if opt.parent != nil {
-		cfg = opt.parent.serverTLS()
+		cfg, users = opt.parent.serverTLS(log), opt.parent.users
+	}
+	noteCertificate := func(c *tls.Conn) {
+		portConnOf(c).certified = users.identify(c.ConnectionState().PeerCertificates, log)
 	}
 
 	port, trail := newPort(l, opt.limits), &audit.Log{Warn: log.Warn}
@@ -132,7 +137,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 		bodies: bodyBudget{limit: fitMemory(bodyMemory)},
 		opt:    opt,
 		log:    log,
-		conns:  splitProtocols(port, cfg, trail),
+		conns:  splitProtocols(port, cfg, noteCertificate, trail),
 		calls:  bufconn.Listen(callBuffer),
 		memory: newFeedMemory(fitMemory(maxFeedBytes)),
 	}
@@ -198,6 +203,7 @@ func (s *server) prepare(ctx context.Context) error {
 	})
 	s.http = &http.Server{
 		Handler:           mux,
+		ConnContext:       withPortConn,
 		ReadHeaderTimeout: startWithin,
 		IdleTimeout:       idleWithin,
 		ErrorLog:          stdlog.New(io.Discard, "", 0),

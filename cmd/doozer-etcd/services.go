@@ -140,8 +140,8 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	if from.conn == nil {
 		return rpctypes.ErrGRPCCanceled
 	}
-	of, done, err := s.servicesFor(ctx, name)
-	var full error
+	of, done, err := s.servicesFor(ctx, name, from.conn.certified)
+	var full, explained error
 	if err == nil {
 		full = from.admit(of)
 		defer from.conn.endCall()
@@ -150,6 +150,9 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 
 	switch {
 	case err != nil:
+		if err = grpcError(err); tokenOf(ctx) == "" {
+			explained = from.conn.certified.explain(err)
+		}
 	case full != nil:
 		err = done(notAdmittedError(ctx, name))
 	case isRequired(ctx) && s.majority.current().Err() != nil:
@@ -157,7 +160,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	default:
 		err = done(grpcError(answer(of, from)))
 	}
-	from.noteError(ctx, from.request, cmp.Or(full, err)) // full names the limit
+	from.noteError(ctx, from.request, cmp.Or(full, explained, err)) // full names the limit
 	if status.Code(err) == codes.Unimplemented && !errors.As(err, new(adviceError)) {
 		err = unimplemented(name)
 	}

@@ -59,7 +59,7 @@ func (s *authServer) AuthEnable(context.Context, *pb.AuthEnableRequest) (*pb.Aut
 
 func (s *authServer) AuthDisable(context.Context, *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
 	return nil, useInstead("to require no logins, start doozer-etcd without -users-only. " +
-		"With doozerd -etcd, start the nodes without secrets, or with -etcdcerts")
+		"With doozerd -etcd, start the nodes without secrets, or accept certificates with -etcdca")
 }
 
 func (s *authServer) UserAdd(_ context.Context, q *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {

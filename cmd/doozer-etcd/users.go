@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/text/etcdkey"
 )
 
 // authServer is etcd's service Auth, for the users of the cluster. Each has a role with its name
@@ -171,7 +172,7 @@ func (d keyDir) permission(r rights.Rule) *authpb.Permission {
 		name += "+" // a slash at the end of a key
 	}
 
-	key, isKey := decodeKey(name)
+	key, isKey := etcdkey.Decode(name)
 	if !ok || !isKey {
 		return nil
 	}
@@ -202,7 +203,7 @@ var withoutUser = []string{
 	grpc_health_v1.Health_Watch_FullMethodName,
 }
 
-// aboutUsers are the calls that show the cluster's users. A certificate is only for keys.
+// aboutUsers are the calls that show the cluster's users. -etcdcerts is only for keys.
 var aboutUsers = []string{
 	pb.Auth_UserList_FullMethodName,
 	pb.Auth_UserGet_FullMethodName,
@@ -211,10 +212,14 @@ var aboutUsers = []string{
 }
 
 // servicesFor returns the services that answer a call: those of its user, or else those with the
-// rights of this program. The caller passes the result of the call to done.
-func (s *server) servicesFor(ctx context.Context, call string) (found *services, done func(error) error, err error) {
+// rights of this program. A token comes before a certificate. The caller passes the result of the
+// call to done.
+func (s *server) servicesFor(ctx context.Context, call string, u certifiedUser,
+) (found *services, done func(error) error, err error) {
 	token := tokenOf(ctx)
 	switch {
+	case token == "" && u.isVerified && !slices.Contains(withoutUser, call):
+		return s.logins.useCertificate(ctx, u)
 	case token == "" && s.opt.certsOnly && slices.Contains(aboutUsers, call):
 		return nil, nil, rpctypes.ErrGRPCPermissionDenied
 	case token == "" && !s.opt.usersOnly, slices.Contains(withoutUser, call):

@@ -228,11 +228,7 @@ func (v *view) read(r keyRange, want part) (kvs []*mvccpb.KeyValue, count int64,
 	}
 
 	v.choose(page.State)
-	for i := range page.Files {
-		if kv, ok := v.dir.keyValue(&page.Files[i]); ok {
-			kvs = append(kvs, kv)
-		}
-	}
+	kvs = v.dir.keyValues(page.Files)
 	return kvs, max(int64(page.Count), int64(len(kvs))), nil
 }
 

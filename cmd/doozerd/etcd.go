@@ -21,6 +21,7 @@ import (
 // etcdOptions are the settings of etcd's port. There is none if addr is empty.
 type etcdOptions struct {
 	addr  string
+	ca    string // the file of the CAs whose certificates name users
 	certs bool   // a client certificate replaces the login
 	flags string // further flags of doozer-etcd
 }
@@ -32,9 +33,13 @@ func (opt *options) placeEtcd() error {
 	case opt.etcd == etcdOptions{}:
 		return nil
 	case opt.etcd.addr == "":
-		return errors.New("-etcdcerts and -etcdflags need -etcd")
+		return errors.New("-etcdca, -etcdcerts and -etcdflags need -etcd")
+	case opt.etcd.ca != "" && opt.tls.CA == "":
+		return errors.New("-etcdca needs TLS: without that, clients present no certificate")
+	case opt.etcd.ca != "" && opt.openWrites:
+		return etcdchild.ErrOpenUserCA
 	case opt.etcd.certs && !opt.peer.ClientKeys:
-		return errors.New("-etcdcerts needs -tlsclients: without that, clients present no certificate")
+		return errors.New("-etcdcerts needs -tlsclients. To admit a program such as kube-apiserver, use -etcdca instead")
 	}
 
 	host, err := hostport.HostOf(opt.etcd.addr)
@@ -83,6 +88,7 @@ func (opt *options) etcdSettings(addr string) etcdchild.Settings {
 		ClientCerts: opt.peer.ClientKeys,
 		Logins:      opt.peer.Secrets.Everybody() < access.Write,
 		CertsLogIn:  opt.etcd.certs,
+		UserCA:      opt.etcd.ca,
 		LogLevel:    opt.level,
 		LogFormat:   opt.logFormat,
 	}
@@ -105,6 +111,9 @@ func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger
 	if _, err := findEtcd(); err != nil {
 		return err
 	}
+	if opt.etcd.ca != "" && opt.secretsFile == "" && !opt.peer.Secrets.Guarded() { // a file may be only for root
+		return etcdchild.ErrOpenUserCA
+	}
 	if err := etcdProgram(noHeapLimit).Check(ctx, opt.etcdSettings(opt.peer.Addr)); err != nil {
 		return fmt.Errorf("-etcd: %w", err)
 	}
@@ -120,8 +129,13 @@ func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger
 	return fmt.Errorf("-etcd: %w", err)
 }
 
-// warnOfOpenEtcd warns if only the address of -listen protects the node, and -etcd has a wider one.
+// warnOfOpenEtcd warns of -etcdcerts. It also warns if only the address of -listen protects the node,
+// and -etcd has a wider one.
 func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
+	if opt.etcd.certs {
+		log.Warn("-etcdcerts gives every certificate from -tlsca all of etcd's keys, also that of a monitor or a browser: " +
+			"use -etcdca, as in doozer help doc/etcd.md#certificates")
+	}
 	isLocal := func(addr string) bool {
 		at, err := net.ResolveTCPAddr("tcp", addr)
 		return err == nil && at.IP.IsLoopback()

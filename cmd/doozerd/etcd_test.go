@@ -17,6 +17,8 @@ func TestWrongEtcdSettings(t *testing.T) {
 	for flags, want := range map[string]string{
 		"-etcdcerts":             "need -etcd",
 		"-etcdflags -durable":    "need -etcd",
+		"-etcdca a":              "need -etcd",
+		"-etcd :2379 -etcdca a":  "-etcdca needs TLS",
 		"-etcd 2379":             "-etcd: ",
 		"-etcd :8046":            "the node itself listens at 127.0.0.1:8046",
 		"-etcd 127.0.0.1:8080":   "the node itself listens at 127.0.0.1:8080",

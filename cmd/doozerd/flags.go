@@ -196,8 +196,11 @@ func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.etcd.addr, "etcd", "",
 		"serve etcd's API at this `address`, as in :2379; the host defaults to that of -listen. It needs "+
 			"doozer-etcd. The node's TLS settings apply, and with secrets clients must log in")
+	fs.StringVar(&opt.etcd.ca, "etcdca", "",
+		"accept client certificates from the CA in this `file` in place of a login, only at etcd's port. "+
+			"The common name is the user")
 	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
-		"with -tlsclients: give every client certificate full access to etcd's keys, without a login")
+		"with -tlsclients: give every client certificate full access to etcd's keys, without a login. Prefer -etcdca")
 	fs.StringVar(&opt.etcd.flags, "etcdflags", "",
 		"space-separated `flags` for doozer-etcd: -advertise, -durable, -max-clients, "+
 			"-max-clients-host, -max-txn-ops, -max-watches and -watch-progress-notify-interval")

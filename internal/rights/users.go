@@ -161,6 +161,8 @@ type Login struct {
 	users *Users
 	name  string
 	with  Secret
+
+	byName bool // it has no secret: see LoginByName
 }
 
 var (
@@ -192,6 +194,17 @@ func (t *Users) Login(name string, plain []byte) (l *Login, ok bool) {
 	return nil, false
 }
 
+// LoginByName returns the login of a client that the caller has authenticated. It outlasts the
+// user's secrets. It is not ok if there is no such user.
+func (t *Users) LoginByName(name string) (l *Login, ok bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.byName[name] == nil || IsGroup(name) {
+		return nil, false
+	}
+	return &Login{users: t, name: name, byName: true}, true
+}
+
 // User returns the present rights of the client: nil for everything, and Nobody once the user, its
 // group or the secret is gone. Call it again for each request and each answer, after the state of
 // the tree was taken that the answer shows: see Users.Change.
@@ -206,6 +219,9 @@ func (l *Login) User() *User {
 	l.users.mu.RLock()
 	defer l.users.mu.RUnlock()
 	if u := l.users.byName[l.name]; u != nil && u.missing == "" {
+		if l.byName {
+			return u
+		}
 		for i := range u.Secrets {
 			if u.Secrets[i].Hash == l.with.Hash { // equal salts follow
 				return u

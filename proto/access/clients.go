@@ -9,8 +9,8 @@ import (
 )
 
 // Identify returns who a client is that presents a secret: one of the cluster's, or the name of a
-// user, a colon, and its secret. The cluster's secrets come first, and the empty one stands for all
-// clients that present none. If the secret is wrong, ok is false.
+// user, a colon, and its secret, or a Voucher. The cluster's secrets come first, and the empty one
+// stands for all clients that present none. If the secret is wrong, ok is false.
 //
 // A line end after a secret does not count. Nodes drop it from their own, and programs such as
 // Prometheus present the same file or Secret of Kubernetes as it is.
@@ -19,7 +19,10 @@ func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Logi
 		return loginAt(level), true
 	}
 	if name, plain, ok := bytes.Cut(secret, []byte(":")); ok {
-		if who, ok = users.Login(string(name), plain); ok {
+		if who, ok = users.Login(string(name), plain); !ok && s.isVoucher(name, plain) {
+			who, ok = users.LoginByName(string(name))
+		}
+		if ok {
 			return who, true
 		}
 	}

@@ -15,6 +15,7 @@ package etcdchild
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -47,10 +48,14 @@ type Settings struct {
 	ClientCerts bool           // clients need a certificate
 	Logins      bool           // clients have to log in
 	CertsLogIn  bool           // with Logins and ClientCerts: the certificate is enough for all keys
+	UserCA      string         `json:",omitzero"` // the file of the CAs whose certificates name users; "": none
 
 	LogLevel  slog.Level
 	LogFormat string
 }
+
+// ErrOpenUserCA is the error for UserCA without Logins.
+var ErrOpenUserCA = errors.New("-etcdca needs DOOZER_RWSECRET, and no -open-writes: otherwise every client has all rights")
 
 // ReadSettings reads the settings from the child's standard input.
 func ReadSettings(stdin io.Reader) (s Settings, err error) {

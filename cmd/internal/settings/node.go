@@ -95,6 +95,7 @@ func NodeTopics() []Topic {
 		}},
 		{"etcd's clients", []Row{
 			{Name: "etcd", Traits: Listens},
+			{Name: "etcdca", Traits: IsPath},
 			{Name: "etcdcerts"},
 			{Name: "etcdflags", Scope: OftenLocal},
 		}},

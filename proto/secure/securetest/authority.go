@@ -51,11 +51,25 @@ func (a *Authority) Client(tb testing.TB) secure.Files {
 	return a.Sign(tb, time.Hour, x509.ExtKeyUsageClientAuth)
 }
 
+// User is the files of a client with a common name.
+func (a *Authority) User(tb testing.TB, name string) secure.Files {
+	tb.Helper()
+	t := template(name, time.Hour)
+	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	f := a.newFiles(tb)
+	a.writePair(tb, f, t)
+	return f
+}
+
+func (a *Authority) newFiles(tb testing.TB) secure.Files {
+	dir := tb.TempDir()
+	return secure.Files{CA: a.file, Cert: filepath.Join(dir, "own.pem"), Key: filepath.Join(dir, "own.key")}
+}
+
 // Sign makes files of a certificate that expires after some time, which may be negative.
 func (a *Authority) Sign(tb testing.TB, expires time.Duration, use x509.ExtKeyUsage, hosts ...string) secure.Files {
 	tb.Helper()
-	dir := tb.TempDir()
-	f := secure.Files{CA: a.file, Cert: filepath.Join(dir, "own.pem"), Key: filepath.Join(dir, "own.key")}
+	f := a.newFiles(tb)
 	a.Replace(tb, f, expires, use, hosts...)
 	return f
 }
@@ -78,7 +92,11 @@ func (a *Authority) Replace(
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
+	a.writePair(tb, f, t)
+}
 
+// writePair writes a new key, and its certificate from a template.
+func (a *Authority) writePair(tb testing.TB, f secure.Files, t *x509.Certificate) {
 	key := newKey(tb)
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -242,6 +243,8 @@ func (c *Cluster) addField(f textfile.Field, flags *flag.FlagSet) error {
 		return fmt.Errorf("%s differs between machines: join sets it in doozerd.conf, where you can change it", name)
 	case row.Scope == settings.OneRun, row.Scope == settings.CommandLine:
 		return fmt.Errorf("%s is for the command line only", name)
+	case name == "etcdca" && f.Value != "" && !filepath.IsAbs(f.Value):
+		return errors.New("etcdca needs the absolute path that the CA's certificate has on each node")
 	case f.Value != "":
 		if err := flags.Parse([]string{"-" + name + "=" + f.Value}); err != nil {
 			return settings.ExplainFlag(err)

@@ -244,6 +244,11 @@ func (c *Cluster) AwaitReady(ctx context.Context, machines ...int) error {
 	return c.awaitAnswers(ctx, machines, "it is ready", "/readyz?verbose", func([]byte) bool { return true })
 }
 
+// AwaitEtcd waits until nodes serve etcd's clients.
+func (c *Cluster) AwaitEtcd(ctx context.Context, machines ...int) error {
+	return c.awaitAnswers(ctx, machines, "its gateway is ready", "/readyz?etcd", func([]byte) bool { return true })
+}
+
 // AwaitWell waits until each node is ready, and reports that the cluster is well.
 func (c *Cluster) AwaitWell(ctx context.Context) error {
 	if err := c.AwaitReady(ctx); err != nil {

@@ -240,6 +240,9 @@ func (m *Machine) Command(program string, args ...string) *exec.Cmd {
 // run runs a subcommand of doozerd on a machine.
 func (c *Cluster) run(ctx context.Context, m *Machine, args ...string) error {
 	cmd := m.host.command(ctx, c.cfg.Doozerd, args...)
+	if i := slices.IndexFunc(m.Env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }); i >= 0 {
+		cmd.Env = append(cmd.Env, m.Env[i]) // join looks for the programs that the node will start
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w: %s", cmd, err, out)
 	}

@@ -1,13 +1,18 @@
-package main
+// Package etcdkey maps the keys of etcd's clients to the names of files. The web UI decodes these
+// names too, in web/static/filter.js.
+package etcdkey
 
 import "strings"
 
+// Dir is the directory of the keys, unless a gateway has another -dir.
+const Dir = "/etcd"
+
 const hexDigits = "0123456789ABCDEF"
 
-// maxExpansion is how many bytes of a name a byte of a key needs at most.
-const maxExpansion = 4
+// MaxExpansion is how many bytes of a name a byte of a key needs at most.
+const MaxExpansion = 4
 
-// encodeKey returns the name of the file for a key of any bytes. It is "" for the empty key, which
+// Encode returns the name of the file for a key of any bytes. It is "" for the empty key, which
 // is no valid name, but can begin a range. The names have the same order as the keys, byte by byte,
 // and plain text stays readable: "/registry/pods/web-1" becomes ".registry.pods.web-1". So a range
 // of keys, as etcd's clients use it, is a range of names in one directory, and "/a" can exist next
@@ -23,7 +28,7 @@ const maxExpansion = 4
 //
 // The order follows from these characters: % and + sort before all characters that can begin the
 // name of the next byte, and þ sorts after them.
-func encodeKey(key string) string {
+func Encode(key string) string {
 	var b strings.Builder
 	b.Grow(len(key) + len(key)/8)
 	for i := range len(key) {
@@ -52,12 +57,12 @@ func encodeKey(key string) string {
 	return b.String()
 }
 
-// encodePrefix returns how the names of all keys with a prefix begin. The name of a slash depends
+// EncodePrefix returns how the names of all keys with a prefix begin. The name of a slash depends
 // on whether it is the last byte of the key.
-func encodePrefix(prefix string) string { return strings.TrimSuffix(encodeKey(prefix+"a"), "a") }
+func EncodePrefix(prefix string) string { return strings.TrimSuffix(Encode(prefix+"a"), "a") }
 
-// afterAllBytes sorts after each character in the name of a key.
-const afterAllBytes = "ÿ"
+// AfterAllBytes sorts after each character in the name of a key.
+const AfterAllBytes = "ÿ"
 
 // isPlainByte reports whether a byte stands for itself.
 func isPlainByte(c byte) bool {
@@ -72,15 +77,15 @@ func plainBelow(c byte) byte {
 	return c
 }
 
-// decodeKey returns the key that a name stands for. ok is false if it stands for none.
-func decodeKey(name string) (key string, ok bool) {
+// Decode returns the key that a name stands for. ok is false if it stands for none.
+func Decode(name string) (key string, ok bool) {
 	b := make([]byte, 0, len(name))
 	for rest := name; rest != ""; {
 		c, n := decodeByte(rest)
 		b, rest = append(b, c), rest[n:]
 	}
 	key = string(b)
-	return key, encodeKey(key) == name
+	return key, Encode(key) == name
 }
 
 // decodeByte returns the first byte of the key, and the length of its part of the name. If the name

@@ -20,6 +20,8 @@ type Search struct {
 	After string
 	Limit int // return at most so many files; 0: all
 
+	MaxBytes int // end the page once its values have so many bytes; 0: no limit
+
 	Count    bool // count all files that Glob, From and To select
 	NoValues bool // return no values
 	NoFiles  bool // return no files
@@ -40,7 +42,7 @@ type State struct {
 type Page struct {
 	State
 	Files []File // in the order of [Client.Walk]
-	More  bool   // the limit has left out some files
+	More  bool   // a limit has left out some files
 	Count int    // of all files, if the search asked for it
 }
 
@@ -64,10 +66,15 @@ func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Pag
 
 func (c *Client) searchOnce(ctx context.Context, search Search, opts []ReadOption) (*Page, error) {
 	cur := &searchCursor{search: search, opts: opts}
+	size := 0
 	for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
 		if err != nil {
 			return nil, err
 		}
+		if search.MaxBytes > 0 && size >= search.MaxBytes { // the cursor may still change its page
+			return &Page{State: cur.page.State, Files: cur.page.Files, More: true, Count: cur.page.Count}, nil
+		}
+		size += len(r.value)
 		cur.page.Files = append(cur.page.Files, newFile(&r))
 	}
 	if !cur.begun {

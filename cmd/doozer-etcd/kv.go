@@ -5,12 +5,9 @@ import (
 	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/client"
 )
@@ -27,11 +24,7 @@ func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResp
 	if err := checkRange(q); err != nil {
 		return nil, err
 	}
-	var opts []client.ReadOption
-	if q.Serializable {
-		opts = append(opts, client.Local())
-	}
-	answer, err := (&evaluation{before: s.latest(ctx, opts...)}).doRange(q)
+	answer, err := (&evaluation{before: s.latest(ctx, readOptionsOf(q)...)}).doRange(q)
 	if err != nil {
 		return nil, err
 	}
@@ -39,32 +32,12 @@ func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResp
 	return answer, nil
 }
 
-// RangeStream returns the answer in parts, because clients refuse messages above 4 MiB. As in etcd,
-// only the last part has the header, the count, and whether there are more keys.
-func (s *kvServer) RangeStream(q *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
-	answer, err := s.Range(stream.Context(), q)
-	if err != nil {
-		return err
+// readOptionsOf returns the options for the first read of a request.
+func readOptionsOf(q *pb.RangeRequest) []client.ReadOption {
+	if q.Serializable {
+		return []client.ReadOption{client.Local()}
 	}
-	for n := keysInPart(answer.Kvs); n < len(answer.Kvs); n = keysInPart(answer.Kvs) {
-		part := &pb.RangeResponse{Kvs: answer.Kvs[:n]}
-		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: part}); err != nil {
-			return err
-		}
-		answer.Kvs = answer.Kvs[n:]
-	}
-	return stream.Send(&pb.RangeStreamResponse{RangeResponse: answer})
-}
-
-// keysInPart returns how many keys fit into maxAnswer. A larger key is a part of its own.
-func keysInPart(kvs []*mvccpb.KeyValue) int {
-	size := 0
-	for i, kv := range kvs {
-		if size += proto.Size(kv); size > maxAnswer && i > 0 {
-			return i
-		}
-	}
-	return len(kvs)
+	return nil
 }
 
 func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"cmp"
+	"math"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozer/client"
+)
+
+// A page ends after pageBytes. The node sends ahead, and the files beyond the end are read again.
+// So the number of keys in a page aims at half of that size.
+const (
+	pageBytes     = 4 << 20
+	firstPageKeys = 32
+	maxPageKeys   = 1000
+)
+
+type rangeStream = grpc.ServerStreamingServer[pb.RangeStreamResponse]
+
+// RangeStream reads a range in pages of one revision, so its memory does not grow with the range.
+// As in etcd, only the last part has the header, the count, and whether there are more keys.
+func (s *kvServer) RangeStream(q *pb.RangeRequest, stream rangeStream) (err error) {
+	if !s.canPage(q) {
+		answer, err := s.Range(stream.Context(), q)
+		if err != nil {
+			return err
+		}
+		return sendInParts(stream, answer)
+	}
+	if err := checkRange(q); err != nil {
+		return err
+	}
+
+	latest := s.latest(stream.Context(), readOptionsOf(q)...)
+	from := latest
+	if q.Revision > 0 {
+		if from, err = latest.past(q.Revision); err != nil {
+			return err
+		}
+	}
+	last, err := from.sendPages(q, stream)
+	if err != nil {
+		return pastError(err)
+	}
+	last.Header = s.header(cmp.Or(latest.is.Changed, latest.is.Rev))
+	return sendInParts(stream, last)
+}
+
+// canPage reports whether a request may find several keys, and takes them as they are stored.
+func (s *kvServer) canPage(q *pb.RangeRequest) bool {
+	r := rangeOf(q.Key, q.RangeEnd)
+	isSmall := q.CountOnly || q.Revision == noChange || r.isSingle() || s.dir.isAlwaysEmpty(r)
+	return !isSmall && !hasLimits(q) && q.SortTarget == pb.RangeRequest_KEY && q.SortOrder != pb.RangeRequest_DESCEND
+}
+
+// sendPages sends all pages of a range except the last one, which it returns with the count.
+func (v *view) sendPages(q *pb.RangeRequest, stream rangeStream) (*pb.RangeResponse, error) {
+	r := rangeOf(q.Key, q.RangeEnd)
+	files := v.dir.files(r)
+	search := client.Search{Glob: v.dir.all(), From: files.From, To: files.To, NoValues: q.KeysOnly, MaxBytes: pageBytes}
+	wanted := cmp.Or(max(q.Limit, 0), math.MaxInt64)
+
+	for found, keys := int64(0), firstPageKeys; ; {
+		search.Limit = int(min(int64(keys), wanted-found))
+		page, err := v.client.Search(v.ctx, search, v.opts...)
+		if err != nil {
+			return nil, err
+		}
+		v.choose(page.State)
+		answer := &pb.RangeResponse{Kvs: v.dir.keyValues(page.Files)}
+		found += int64(len(answer.Kvs))
+
+		switch {
+		case !page.More:
+			answer.Count = found
+			return answer, nil
+		case found == wanted:
+			answer.More = true
+			_, answer.Count, err = v.read(r, part{noKeys: true})
+			return answer, err
+		}
+		search.After, keys = page.Files[len(page.Files)-1].Path, nextPageKeys(page.Files)
+		if err := sendInParts(stream, answer); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// nextPageKeys returns how many keys to ask for after a page that is not empty.
+func nextPageKeys(page []client.File) int {
+	size := 0
+	for i := range page {
+		size += len(page[i].Path) + len(page[i].Value)
+	}
+	return max(1, min(maxPageKeys, pageBytes/2/(size/len(page))))
+}
+
+// sendInParts splits an answer, because clients refuse messages above 4 MiB.
+func sendInParts(stream rangeStream, answer *pb.RangeResponse) error {
+	for n := keysInPart(answer.Kvs); n < len(answer.Kvs); n = keysInPart(answer.Kvs) {
+		part := &pb.RangeResponse{Kvs: answer.Kvs[:n]}
+		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: part}); err != nil {
+			return err
+		}
+		answer.Kvs = answer.Kvs[n:]
+	}
+	return stream.Send(&pb.RangeStreamResponse{RangeResponse: answer})
+}
+
+// keysInPart returns how many keys fit into maxAnswer. A larger key is a part of its own.
+func keysInPart(kvs []*mvccpb.KeyValue) int {
+	size := 0
+	for i, kv := range kvs {
+		if size += proto.Size(kv); size > maxAnswer && i > 0 {
+			return i
+		}
+	}
+	return len(kvs)
+}

@@ -109,9 +109,9 @@ func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destinatio
 
 // reportSettings says which files below /ctl a cluster gets that is restored from a tree.
 func (e *env) reportSettings(t *journal.Tree) {
-	var c ctl.SettingCounts
+	var c cli.RestoredCounts
 	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
-		c.Add(f.Path)
+		c.AddFile(f.Path, f.Value)
 	}
 	for _, line := range cli.RestoredSettings(c) {
 		e.printMessage("%s", line)

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/served"
+	"github.com/ha/doozer/internal/text/etcdkey"
 )
 
 var getVerb = verb{
@@ -39,9 +40,21 @@ func printOneFile(ctx context.Context, inv *invocation, args []string) error {
 		return err
 	}
 	if rev == client.Missing {
-		return fmt.Errorf("get %s: %w", args[0], client.ErrNoEnt)
+		return fmt.Errorf("get %s: %w%s", args[0], client.ErrNoEnt, inv.etcdKeyHint(ctx, args[0]))
 	}
 	return inv.printFile(fmt.Sprint(rev), client.File{Path: args[0], Value: value, Rev: rev})
+}
+
+// etcdKeyHint returns the end of an error about a path that is a key of etcd's clients, or "". It
+// searches, because a node logs the refused read of a hidden file.
+func (inv *invocation) etcdKeyHint(ctx context.Context, key string) string {
+	name := etcdkey.Encode(key)
+	search := client.Search{Glob: etcdkey.Dir + "/*", From: name, To: name + "%", Limit: 1, NoValues: true}
+	page, err := inv.client.Search(ctx, search, client.Local())
+	if err != nil || len(page.Files) == 0 {
+		return ""
+	}
+	return "; etcd's key of that name is the file " + page.Files[0].Path
 }
 
 var statVerb = verb{

@@ -158,7 +158,7 @@ func (d *daemon) endIfUnsaved(ctx context.Context) {
 type restoredTree struct {
 	head        *journal.Head
 	files, size int
-	settings    ctl.SettingCounts
+	settings    cli.RestoredCounts
 }
 
 // count yields the files of a snapshot, and counts them.
@@ -166,7 +166,7 @@ func (r *restoredTree) count(s *journal.SnapshotReader) iter.Seq2[store.File, er
 	r.head = s.Head
 	return func(yield func(store.File, error) bool) {
 		for f, err := range s.Files() {
-			if r.settings.Add(f.Path); !ctl.Contains(f.Path) {
+			if r.settings.AddFile(f.Path, f.Value); !ctl.Contains(f.Path) {
 				r.files, r.size = r.files+1, r.size+len(f.Value)
 			}
 			if !yield(f, err) {

@@ -21,10 +21,31 @@ export function testOf(filter) {
   return filter.startsWith("/") ? (path) => path.startsWith(filter) : (path) => path.includes(filter);
 }
 
-// The same test in any letter case.
+const ETCD_DIR = "/etcd/";
+const ESCAPED_BYTE = /\.[%+]?|[,ø][0-9A-F]{2}|.þ[0-9A-F]/g;
+
+/**
+ * The key of etcd's clients that a file in ETCD_DIR stands for. internal/text/etcdkey defines the names.
+ * @param {string} path
+ */
+export function etcdKeyOf(path) {
+  const escaped = path.slice(ETCD_DIR.length).replace(ESCAPED_BYTE, (part) => {
+    if (part[0] === ".") return part === ".%" ? "." : "/";
+    if (part[1] !== "þ") return `%${part.slice(1)}`;
+    const below = part.charCodeAt(0);
+    return String.fromCharCode(below + ((Number.parseInt(part.slice(2), 16) - below) & 15));
+  });
+  try {
+    return decodeURIComponent(escaped);
+  } catch {
+    return escaped; // the key is not UTF-8
+  }
+}
+
+// The test of testOf in any letter case. A file of etcd's clients also passes by its key.
 export function caselessTestOf(filter) {
   const passes = testOf(filter.normalize("NFC").toUpperCase());
-  return passes && ((path) => passes(path.toUpperCase()));
+  return passes && ((path) => passes(path.toUpperCase()) || (path.startsWith(ETCD_DIR) && passes(etcdKeyOf(path).toUpperCase())));
 }
 
 // The text that a filter looks for in values, or "" if it is a glob from the root. Other wildcards can be part of a value, as

@@ -2,11 +2,13 @@ package webtest
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
@@ -56,5 +58,11 @@ func TestFilterMatchesLikeStore(t *testing.T) {
 	  `+string(data)+`.filter(({ Glob, Path, Want }) => matches(Glob, Path) !== Want).slice(0, 5))`, []any{})
 	b.until(`import("/static/filter.js").then(({ globOf }) => ["", "/", "/a", "/a/*", "*.json", "a?", "db"].map(globOf))`,
 		[]any{"/****", "/**", "/a**", "/a/*", "/***.json", "/**a?", "/**db**"})
+
+	for _, key := range []string{"/service/main/leader", "/a.b/", "a=[1]`{ü} 5%,;^"} {
+		b.until(fmt.Sprintf(`import("/static/filter.js").then(({ etcdKeyOf, caselessTestOf }) =>
+		  [etcdKeyOf(%[1]q), caselessTestOf(%[2]q)(%[1]q), caselessTestOf("/other")(%[1]q)])`,
+			etcdkey.Dir+"/"+etcdkey.Encode(key), key), []any{key, true, false})
+	}
 	b.assertClean(url)
 }

@@ -2,18 +2,41 @@ package cli
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
 )
 
+// RestoredCounts counts the files below /ctl that a restore reports.
+type RestoredCounts struct {
+	ctl.SettingCounts
+	leasedKeys int
+}
+
+// etcdLease matches the name of a session that doozer-etcd has created, for any -dir.
+var etcdLease = regexp.MustCompile(`:[0-9a-f]{16}$`)
+
+// AddFile counts a file of the saved tree.
+func (c *RestoredCounts) AddFile(path string, value []byte) {
+	c.Add(path)
+	if strings.HasPrefix(path, ctl.Links+"/") && etcdLease.Match(value) {
+		c.leasedKeys++
+	}
+}
+
 // RestoredSettings returns the lines that say what a restored cluster has below /ctl, and what not.
-func RestoredSettings(c ctl.SettingCounts) []string {
+func RestoredSettings(c RestoredCounts) []string {
 	also := fmt.Sprintf("also: %s, %s, %s", Plural(c.Users, "user", "users"), Plural(c.Groups, "group", "groups"),
 		Plural(c.Quotas, "quota", "quotas"))
 	if c.HasLease {
 		also += ", " + ctl.Lease
 	}
-	return []string{also, "left out: members, sessions and their locks, the mode of writes"}
+	lines := []string{also, "left out: members, sessions and their locks, the mode of writes"}
+	if c.leasedKeys > 0 {
+		lines = append(lines, "left out: "+Plural(c.leasedKeys, "etcd key with a lease", "etcd keys with leases"))
+	}
+	return lines
 }
 
 // SalvageAdvice follows the error of a restore that has met damage.

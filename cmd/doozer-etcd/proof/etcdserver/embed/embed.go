@@ -3,20 +3,24 @@
 // unchanged against Doozer.
 //
 // It has only the names that these tests use. The programs doozerd and doozer-etcd must be in the
-// PATH.
+// PATH. If the variable PROOF_USER has a secure.Files as JSON, the cluster is that of
+// servers.StartSecure, unless a test brings its own certificates.
 package embed
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.uber.org/zap"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // Config has the settings of a server. Only ListenClientUrls, ClientTLSInfo and
@@ -77,23 +81,45 @@ func StartEtcd(c *Config) (*Etcd, error) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+	at := c.ListenClientUrls[0]
+	var end func()
+	var err error
+	if user := os.Getenv("PROOF_USER"); user != "" && c.ClientTLSInfo.CertFile == "" {
+		end, err = startSecure(ctx, at.Host, user, flags)
+	} else {
+		end, err = startSingle(ctx, at.Host, flags)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Etcd{Server: &Server{url: at.String()}, end: end, errs: make(chan error)}, nil
+}
+
+func startSecure(ctx context.Context, addr, user string, flags []string) (end func(), err error) {
+	var files secure.Files
+	if err := json.Unmarshal([]byte(user), &files); err != nil {
+		return nil, fmt.Errorf("PROOF_USER: %w", err)
+	}
+	return servers.StartSecure(ctx, addr, files, strings.Join(flags, " "))
+}
+
+// startSingle starts an open node without a journal, and a separate gateway.
+func startSingle(ctx context.Context, addr string, flags []string) (end func(), err error) {
 	node, err := servers.StartNode(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	at := c.ListenClientUrls[0]
-	server, err := servers.StartServer(ctx, node.Addr, at.Host, flags...)
+	server, err := servers.StartServer(ctx, node.Addr, addr, flags...)
 	if err != nil {
 		node.Kill()
 		return nil, err
 	}
 
-	end := func() {
+	return func() {
 		server.Kill()
 		node.Kill()
-	}
-	return &Etcd{Server: &Server{url: at.String()}, end: end, errs: make(chan error)}, nil
+	}, nil
 }
 
 // Err returns a channel that is closed when the server has ended.

@@ -3,14 +3,27 @@
 
 // ApiError is an answer with an error: its name in the protocol, such as "REV_MISMATCH", and its detail.
 export class ApiError extends Error {
-  constructor(status, error, detail = "", reason = "") {
+  constructor(status, error, detail = "", reason = "", headers = new Headers()) {
     super(detail ? `${error}: ${detail}` : error);
     this.status = status;
     this.error = error;
     this.detail = detail;
     this.reason = reason;
+    this.stamp = headers.get("Doozer-Stamp") ?? "";
+    this.isRecorded = headers.has("Doozer-Recorded"); // it is the result of all attempts of a write
   }
 }
+
+// Whether this error of a write proves that nothing was written. After a mistake of the node (500), of a proxy (502),
+// or a timeout of either (504), the outcome is unknown.
+export function refused(err) {
+  return err instanceof ApiError && ![500, 502, 504].includes(err.status);
+}
+
+let stamp = "";
+
+// The stamp of the latest successful answer, or "" if the cluster gives none. The banner's requests keep it fresh.
+export const latestStamp = () => stamp;
 
 // The address of something below /v1, which can have a query already, with the parameters that have a value.
 export function urlOf(what, query) {
@@ -20,9 +33,13 @@ export function urlOf(what, query) {
 
 // Sends a request to /v1, and returns the answer if it is successful. Otherwise it throws an ApiError, or the error
 // of fetch if the node does not answer or signal is aborted.
+/** @type {(method: string, what: string, more?: RequestInit & {query?: object}) => Promise<Response>} */
 export async function request(method, what, { query = {}, headers = {}, body, signal } = {}) {
   const answer = await fetch(urlOf(what, query), { method, headers, body, signal });
-  if (answer.ok) return answer;
+  if (answer.ok) {
+    stamp = answer.headers.get("Doozer-Stamp") ?? "";
+    return answer;
+  }
   const said = await answer.text();
   let problem = {};
   try {
@@ -30,7 +47,7 @@ export async function request(method, what, { query = {}, headers = {}, body, si
   } catch {
     problem = { error: answer.statusText || String(answer.status), detail: said.trim() };
   }
-  throw new ApiError(answer.status, problem.error, problem.detail, problem.reason);
+  throw new ApiError(answer.status, problem.error, problem.detail, problem.reason, answer.headers);
 }
 
 export async function getJSON(what, query, signal) {

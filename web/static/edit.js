@@ -1,11 +1,12 @@
 // The editor of one file. It writes by compare-and-set with the revision of the text that it began with. The text
 // stays until it is stored or its author discards it, even if the write fails or the file changes meanwhile.
 
+import { refused } from "./api.js";
 import { button } from "./button.js";
 import { confirmAction } from "./confirm.js";
 import { Conflict } from "./conflict.js";
 import { lines } from "./diff.js";
-import { checkEdit, explain, read, refused, sentence, write } from "./files.js";
+import { checkEdit, explain, read, sentence, write } from "./files.js";
 import { element } from "./line.js";
 import { LineNumbers } from "./line-numbers.js";
 import { difference } from "./shown.js";

@@ -1,7 +1,8 @@
 // Files in the node's store: reading one, and writing it by compare-and-set.
 
-import { ApiError, getJSON, request, revisionOf } from "./api.js";
+import { ApiError, getJSON, refused, request, revisionOf } from "./api.js";
 import { localize } from "./moment.js";
+import { requestWrite } from "./resend.js";
 import { textOf } from "./text.js";
 import { lifetimeOf } from "./timeleft.js";
 
@@ -43,7 +44,7 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
 // time limit, because the browser may have to ask the user for a secret.
 export async function write(path, bytes, rev, signal) {
   const headers = rev ? { "If-Match": `"${rev}"` } : { "If-None-Match": "*" };
-  return revisionOf(await request("PUT", place(path), { headers, body: bytes, signal }));
+  return revisionOf(await requestWrite("PUT", place(path), { headers, body: bytes, signal }));
 }
 
 // Asks the node whether "doozer edit" would question a new value. Returns { warning, line }; or, if it would not, {}
@@ -60,7 +61,7 @@ export async function checkEdit(path, bytes, signal) {
 
 // Deletes the file at a path if its revision is still rev.
 export async function remove(path, rev) {
-  await request("DELETE", place(path), { headers: { "If-Match": `"${rev}"` } });
+  await requestWrite("DELETE", place(path), { headers: { "If-Match": `"${rev}"` } });
 }
 
 // Performs a write, and returns a sentence about its outcome. changed is the sentence for a failed comparison.
@@ -73,12 +74,6 @@ export async function attempt(done, act, changed = "") {
     if (refused(err)) return `${explain(err)} Nothing was written.`;
     return "No answer, so it is not known whether this was done, or will be.";
   }
-}
-
-// Whether this error of a write proves that nothing was written. After a mistake of the node (500), of a proxy (502),
-// or a timeout of either (504), the outcome is unknown.
-export function refused(err) {
-  return err instanceof ApiError && ![500, 502, 504].includes(err.status);
 }
 
 // An error as a sentence for the user.

@@ -1,8 +1,9 @@
 // Bringing files back to what they were, without the document. The node plans that as "doozer undo" does, and the page
 // sends the transactions as ordinary writes.
 
-import { ApiError, getJSON, request } from "./api.js";
+import { ApiError, getJSON } from "./api.js";
 import { explain, read } from "./files.js";
+import { requestWrite } from "./resend.js";
 import { textOf } from "./text.js";
 
 // Refusal is an error whose message is a sentence for the user.
@@ -45,7 +46,7 @@ export async function statesOf(plan, { op, path, rev, base64 }, signal) {
 // Writes the files of one transaction, all or none, and returns its revision.
 export async function commit({ note = "", files }) {
   const headers = { "Content-Type": "application/json", "Doozer-Note": note };
-  const answer = await request("POST", "txn", { headers, body: JSON.stringify({ steps: files.flat() }) });
+  const answer = await requestWrite("POST", "txn", { headers, body: JSON.stringify({ steps: files.flat() }) });
   return (await answer.json()).rev;
 }
 

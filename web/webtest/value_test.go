@@ -55,8 +55,8 @@ func TestPageKnowsUnknownOutcomes(t *testing.T) {
 		`503, "READONLY"`:                         true,
 		`412, "REV_MISMATCH"`:                     true,
 	} {
-		b.until(`Promise.all([import("/static/files.js"), import("/static/api.js")])
-			.then(([{ refused }, { ApiError }]) => refused(new ApiError(`+answer+`)))`, refused)
+		b.until(`import("/static/api.js")
+			.then(({ refused, ApiError }) => refused(new ApiError(`+answer+`)))`, refused)
 	}
 	b.assertClean(url)
 }

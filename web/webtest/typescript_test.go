@@ -47,6 +47,11 @@ func TestTypeScriptConnections(t *testing.T) {
 	runNodeTest(t, "connections.mjs")
 }
 
+func TestTypeScriptResendsAndHedges(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "resend.mjs")
+}
+
 func TestTypeScriptClientAsUser(t *testing.T) {
 	t.Parallel()
 	const adminSecret, userSecret = "secret-of-the-cluster", "secret-of-the-user-web"

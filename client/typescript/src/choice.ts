@@ -1,12 +1,19 @@
 import { inRandomOrder } from "./backoff.js";
+import { Lateness } from "./lateness.js";
 import { survey, type IsReady } from "./survey.js";
-import { within } from "./time.js";
-import { avoidTime, firstLook, lastLook, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
+import { sleepInBackground, within } from "./time.js";
+import { avoidTime, crowdedPause, firstLook, lastLook, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
 
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {
   /** The node with which requests begin. */
   first: number;
+  /** When a late request may ask another node. */
+  readonly lateness = new Lateness();
+  /** The requests that wait. They are called when the client moves, and when a search ends. */
+  readonly listeners = new Set<() => void>();
+  /** The streams that wait for an event. They are called when `hasLeft` changes. */
+  readonly streams = new Set<() => void>();
 
   private ring: number[];
   private winner: number | undefined; // of the latest survey
@@ -22,6 +29,9 @@ export class Choice {
   private choosing: Promise<void> | undefined; // the survey for which requests wait
   private lookPause = firstLook;
   private lookAt = 0;
+  private readonly left = new Map<number, number>(); // when the client has last left each node with its streams
+  private staysUntil = -Infinity; // at a crowded node
+  private stay = 0; // the milliseconds of that pause
 
   /**
    * A node is as near as another one if its probe takes at most `margin` milliseconds longer. If a probe does not show that a node is
@@ -43,6 +53,16 @@ export class Choice {
   order(): number[] {
     const at = this.ring.indexOf(this.first);
     return [...this.ring.slice(at), ...this.ring.slice(0, at)];
+  }
+
+  /** Returns all nodes, with the sick ones and then those that have failed lately at the end. */
+  orderForHedges(): number[] {
+    const rank = (node: number) => (node === this.first ? 0 : this.hasFailedLately(node) ? 2 : Number(this.isSick(node)));
+    return this.order().sort((a, b) => rank(a) - rank(b));
+  }
+
+  private hasFailedLately(node: number): boolean {
+    return performance.now() - (this.failed.get(node) ?? -Infinity) < avoidTime;
   }
 
   /** Chooses among these nodes from now on. */
@@ -68,6 +88,45 @@ export class Choice {
     if (node === this.first) return;
     [this.first, this.flees] = [node, false];
     this.planLook(firstLook);
+    this.notify();
+  }
+
+  /** Calls the listeners. */
+  notify(): void {
+    for (const listener of [...this.listeners]) listener();
+  }
+
+  /** Notes that a node has answered a request whose earlier attempts are still open. The client leaves their nodes. */
+  noteOvertaking(winner: number, earlier: { node: number }[]): void {
+    for (const { node } of earlier) {
+      if (node === winner) continue;
+      this.failed.set(node, performance.now());
+      if (node === this.first) this.beginWith(winner);
+      this.moveStreams(node);
+    }
+  }
+
+  private moveStreams(from: number): void {
+    this.left.set(from, performance.now());
+    for (const follow of [...this.streams]) follow();
+  }
+
+  /** Returns whether a stream that was opened at some time has to follow the client at once. */
+  hasLeft(node: number, opened: number): boolean {
+    return node !== this.first && (this.left.get(node) ?? -Infinity) > opened;
+  }
+
+  /** Moves to an equally near node within `spread` milliseconds, because this one has far more than its share of the clients. */
+  async leaveCrowded(node: number, spread: number): Promise<void> {
+    const calm = performance.now() - this.staysUntil;
+    if (calm < 0 || this.ring.length === 1) return;
+    this.staysUntil = Infinity;
+    await sleepInBackground(Math.random() * spread);
+    if (node === this.first) await this.moveNearby(inRandomOrder(this.order().slice(1)), () => true);
+    const [hasMoved, { moved, stayed, most }] = [node !== this.first, crowdedPause];
+    if (hasMoved) this.moveStreams(node);
+    this.stay = Math.min(Math.max(calm < most ? 2 * this.stay : 0, hasMoved ? moved : stayed), most);
+    this.staysUntil = performance.now() + this.stay;
   }
 
   /** Notes that a node has not answered, or cannot serve requests. The next request does not begin with it. */
@@ -112,7 +171,7 @@ export class Choice {
     const isNear = (this.first === this.winner && this.near.has(this.first)) || this.distanceOf(this.first) <= this.margin;
     if ((isNear && !this.flees) || performance.now() < this.lookAt || this.ring.length === 1) return;
     this.planLook(Math.min(2 * this.lookPause, lastLook));
-    void (this.flees ? this.flee() : this.look());
+    void (this.flees ? this.moveNearby(this.order().slice(1), () => this.flees) : this.look());
   }
 
   /** Returns whether a stream should leave a working node for the first one. */
@@ -154,14 +213,14 @@ export class Choice {
     else if (winner !== undefined && this.isNearer(winner, first)) await this.moveIfHealthy(first, winner);
   }
 
-  /** Moves from a sick node to a healthy one that is about as near. Only such a one gets a handshake. */
-  private async flee(): Promise<void> {
-    const [sick = 0, ...others] = this.order();
-    await this.measure([sick]);
-    while (this.first === sick && this.flees) {
+  /** Moves to a healthy node that is about as near. Only such a one gets a handshake. */
+  private async moveNearby(others: number[], isWanted: () => boolean): Promise<void> {
+    const from = this.first;
+    await this.measure([from]);
+    while (this.first === from && isWanted()) {
       const winner = await this.measure(others);
-      if (winner === undefined || this.isNearer(sick, winner)) return;
-      if (!this.confirm || (await this.confirm(winner))) await this.moveIfHealthy(sick, winner);
+      if (winner === undefined || this.isNearer(from, winner)) return;
+      if (!this.confirm || (await this.confirm(winner))) await this.moveIfHealthy(from, winner);
       others.splice(others.indexOf(winner), 1);
     }
   }
@@ -181,8 +240,7 @@ export class Choice {
 
   /** Returns a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation. */
   private async survey(inUse?: number): Promise<number | undefined> {
-    const now = performance.now();
-    const nodes = this.order().filter((node) => node === this.first || now - (this.failed.get(node) ?? -Infinity) >= avoidTime);
+    const nodes = this.order().filter((node) => node === this.first || !this.hasFailedLately(node));
     for (;;) {
       const found = await survey(this.probe, nodes, this.margin, surveyTime);
       if (!found) return undefined;

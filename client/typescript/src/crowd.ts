@@ -4,8 +4,15 @@ const longestPause = 5500; // milliseconds
 export class Crowd {
   /** The latest `patience_ms`, or 0. */
   hint = 0;
+  /** The latest `Doozer-Spread`, or 0. Clients without a session get it, too. */
+  told = 0;
   /** The renewers whose sessions are in doubt. */
   readonly doubters = new Set<object>();
+
+  /** The time over which late requests spread their hedges. */
+  get spread(): number {
+    return Math.max(this.hint, this.told);
+  }
 
   /** How much longer a request in the background waits for a handshake. */
   get extraTime(): number {

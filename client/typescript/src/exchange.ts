@@ -4,11 +4,17 @@ import { after } from "./time.js";
 import { connectTime, longestBeat } from "./timeouts.js";
 import type { Sending, Transport } from "./transport.js";
 
+/** The milliseconds between two beats: those that a watch asks for, and those that it gets. */
+export const beatHeader = "Doozer-Beat-Ms";
+
 /** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
 export class NoAnswer extends Error {}
 
 /** A request to one node with its answer. It ends when nothing comes for too long, when the time is over, or with a signal. */
 export class Exchange {
+  /** Is called for each step of a handshake, and while the answer arrives. */
+  onProgress: ((isConnecting: boolean) => void) | undefined;
+
   private readonly stop = new AbortController();
   private timer: ReturnType<typeof setTimeout> | undefined;
   private readonly pass = () => {
@@ -25,12 +31,18 @@ export class Exchange {
     if (signal?.aborted) this.pass();
   }
 
+  /** Whether it has not ended. */
+  get isOpen(): boolean {
+    return !this.stop.signal.aborted;
+  }
+
   /** Sends the request, and returns the answer when its headers are there. */
   fetch(url: string, init: Sending, transport: Transport = fetch): Promise<Response> {
     const [dialed, silence] = [performance.now(), this.silence];
     const onStep = (): void => {
       this.silence = silence + Math.min(performance.now() - dialed, connectTime); // on such a network, the node needs as long for its quorum
       this.wait();
+      this.onProgress?.(true);
     };
     this.wait();
     return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal, onStep });
@@ -48,6 +60,7 @@ export class Exchange {
     const reader = answer.body?.getReader();
     while (reader) {
       this.wait();
+      this.onProgress?.(false);
       const { done, value } = await reader.read();
       if (done) return;
       yield value;
@@ -106,7 +119,7 @@ export class Stream {
     readonly node: number, // its index
     private readonly isOutdated: () => boolean, // its cluster may be superseded
   ) {
-    this.beat = Number(answer.headers.get("Doozer-Beat-Ms")) || longestBeat;
+    this.beat = Number(answer.headers.get(beatHeader)) || longestBeat;
     this.position = answer.headers.get("Doozer-Position") ?? "";
     this.isOfDirectory = answer.headers.has("Doozer-Directory");
     this.isOnlyChecked = answer.status === 204 && this.position !== "";
@@ -159,6 +172,8 @@ async function* eventsIn(parts: AsyncGenerator<Uint8Array, void, undefined>, str
         event = new Map();
       } else if (line.startsWith(": sick ")) {
         event.set("sick", line.replace(": sick ", ""));
+      } else if (line === ": crowded") {
+        event.set("crowded", "");
       } else if (!line.startsWith(":")) {
         const colon = line.indexOf(":");
         event.set(line.slice(0, colon), line.slice(colon + 1).replace(/^ /, ""));

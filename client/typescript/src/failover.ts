@@ -1,6 +1,7 @@
 // What the failed attempts of a request mean: whether another node gets it, and which error its caller gets.
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
-import { lateTime, shortest } from "./timeouts.js";
+import { lateTime, resendTime, shortest } from "./timeouts.js";
+import type { Verdict, Write } from "./write.js";
 
 /** The reasons of a "too late" that all nodes say. */
 export const unanimous = ["RECOVERED", "RIGHTS_CHANGED"];
@@ -9,14 +10,16 @@ export const unanimous = ["RECOVERED", "RIGHTS_CHANGED"];
 export interface Failure {
   kind: "refused" | "too late" | "not sent" | "unknown";
   error: DoozerError;
+  /** Those of the answer. */
+  headers?: Headers;
 }
 
 /** How an attempt at one node has ended. */
 export type Outcome<T> = { kind: "answered"; result: T } | Failure;
 
 /** Returns the failure for an error that a node or a proxy has sent. */
-export function failureOf(error: DoozerError): Failure {
-  return { kind: error instanceof TooLate && !unanimous.includes(error.reason) ? "too late" : "refused", error };
+export function failureOf(error: DoozerError, headers: Headers): Failure {
+  return { kind: error instanceof TooLate && !unanimous.includes(error.reason) ? "too late" : "refused", error, headers };
 }
 
 /** The failures of one request at `count` nodes. It does no I/O, and reads no clock. */
@@ -35,11 +38,23 @@ export class Failover {
     public count: number,
     /** When the time of the request is over. */
     public end: number,
+    /** Undefined unless the request takes a stamp. */
+    readonly write?: Write,
   ) {}
 
   /** Notes a failure. Throws the error of the request if no other attempt may follow. */
-  note(node: number, { kind, error }: Failure, now: number): void {
-    const { method, repeatable } = this.request;
+  note(attempt: { node: number }, failure: Failure, isHedge: boolean, now: number): Verdict {
+    const [{ kind, error, headers }, { method }] = [failure, this.request];
+    this.mayBeDone ||= kind === "unknown" && (method === "PUT" || method === "DELETE");
+    const isOfNode = isHedge && [400, 401].includes(error.status); // nodes differ during an upgrade or a rotation
+    const verdict = this.write?.noteFailure(attempt, error, kind === "unknown", headers) ?? (isOfNode ? "unsettled" : "as usual");
+    if (verdict === "as usual") this.noteUsual(attempt.node, failure, now);
+    if (this.write?.unknown && this.end === Infinity) this.end = now + resendTime;
+    return verdict;
+  }
+
+  private noteUsual(node: number, { kind, error }: Failure, now: number): void {
+    const { repeatable } = this.request;
     if (kind === "refused") {
       if (error.status !== 0 && error.status !== 503 && !(error.status === 504 && repeatable)) throw error;
       if (error instanceof Unavailable) this.refusal = error;
@@ -48,7 +63,6 @@ export class Failover {
       if (this.tooLate.set(node, error).size >= this.count) throw error;
     } else {
       if (kind === "unknown" && !repeatable) throw new OutcomeUnknown(error.detail);
-      this.mayBeDone ||= kind === "unknown" && (method === "PUT" || method === "DELETE");
       if (this.last === this.refusal && now >= this.end - shortest) return; // that says more than a timeout
     }
     this.last = error;
@@ -56,6 +70,7 @@ export class Failover {
 
   /** Returns the error of a request that ends after so many complete rounds through the nodes. */
   errorAfter(rounds: number): DoozerError {
+    if (this.write?.unknown) return this.write.unknown;
     const [late] = this.tooLate.values();
     if (late && rounds >= 2) return late;
     const { last } = this;

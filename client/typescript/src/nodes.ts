@@ -1,3 +1,4 @@
+import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
 import type { ClientFile, Content } from "./client_file.js";
@@ -5,20 +6,23 @@ import { Closers } from "./closers.js";
 import { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
-import { Exchange, NoAnswer, Stream } from "./exchange.js";
+import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, failureOf, type Outcome } from "./failover.js";
+import { type Kind, uploadTime } from "./lateness.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
-import { accepts, isReady, ping } from "./probe.js";
+import { accepts, askBeforehand, isReady, ping } from "./probe.js";
+import { type Call, Race } from "./race.js";
 import { sleep, within } from "./time.js";
-import { connectTime, lookupLate, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime } from "./timeouts.js";
+import { connectTime, lookupLate, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
+import { stampPath, Stamps, takesStamp, Write } from "./write.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
 export type Query = Record<string, string | number | undefined>;
 
-/** A request to any node. One that is not repeatable is sent only once: a node that breaks off may have done it. */
+/** A request to any node. One that is not repeatable is sent again only with a stamp: a node that breaks off may have done it. */
 export interface Request {
   method?: string;
   path: string;
@@ -30,6 +34,7 @@ export interface Request {
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
   inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
   node?: number | undefined; // the only one that gets the request: once, and with all the time
+  attempt?: Attempt; // shows the progress at that node
   queueTime?: number; // milliseconds that it waits for other such requests, to use the same connection
   afresh?: boolean | undefined; // see `Sending`
   signal?: AbortSignal | undefined;
@@ -77,6 +82,7 @@ export class Nodes {
   private readonly trips: number;
   private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
+  private readonly stamps = new Stamps();
   private readonly names = new Names();
   private readonly fetch = fetchOrDial(this.names);
   private readonly carrier: Transport = (url, init) => (this.transport ? this.transport(url, { ...init, names: this.names }) : this.fetch(url, init));
@@ -205,7 +211,7 @@ export class Nodes {
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
   open(r: Request, silence: number): Promise<Stream> {
     const sent = this.forced;
-    return this.send({ ...r, stream: true }, async (answer, exchange, node) => {
+    return this.send({ ...r, headers: { ...r.headers, [beatHeader]: String(wantedBeat) }, stream: true }, async (answer, exchange, node) => {
       const told = answer.headers.get(forcedHeader);
       const stream = new Stream(exchange, answer, node, () => this.forced !== sent && this.forced !== told);
       if (stream.isOnlyChecked) stream.close();
@@ -217,9 +223,10 @@ export class Nodes {
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
   private async send<T>(r: Request, read: Reader<T>): Promise<T> {
-    const failover = new Failover(r, this.count, performance.now() + r.timeout);
+    const isWrite = takesStamp(r.method ?? "GET", r.path) && r.node === undefined && r.query?.["id"] === undefined;
+    const failover = new Failover(r, this.count, performance.now() + r.timeout, isWrite ? new Write(this.stamps, r.repeatable) : undefined);
     if (r.node !== undefined) {
-      const outcome = await this.attemptWithFile(r.node, r, read, failover);
+      const outcome = await this.attemptWithFile(r.attempt ?? new Attempt(r.node), r, read, failover);
       if (outcome.kind !== "answered") throw outcome.error;
       return outcome.result;
     }
@@ -249,15 +256,25 @@ export class Nodes {
       if (content !== this.#content) return this.sendInRounds(r, read, failover);
       const index = order[attempt % count]!;
       if (failover.tooLate.has(index) || (attempt >= count && !this.pools[index]!.allowRetry())) continue;
-      const outcome = await this.attemptWithFile(index, r, read, failover);
-      if (outcome.kind === "answered") {
-        if (attempt) this.choice.beginWith(index);
-        return outcome.result;
-      }
-      if (outcome.kind === "unknown" || outcome.error instanceof OutcomeUnknown) r.onUnknown?.();
-      failover.note(index, outcome, performance.now());
+      const winner = await new Race(this.choice, this.callOf(r, read, failover)).run(index);
+      if (!winner) continue;
+      if (attempt) this.choice.beginWith(winner.node);
+      return winner.result;
     }
     throw failover.errorAfter(Math.floor(attempt / count));
+  }
+
+  /** Returns a request as a race needs it. */
+  private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
+    const isPromptRead = kindOf(r) === "read" && r.repeatable && !r.query?.["wait"] && !(r.stream && r.inBackground);
+    return {
+      failover,
+      kind: failover.write || (isPromptRead && failover.count > 1) ? kindOf(r) : undefined,
+      allowance: uploadTime(r.body?.length ?? 0, r.timeout) + this.crowd.spread * (0.5 + Math.random()),
+      isStream: keepsConnection(r),
+      onUnknown: r.onUnknown,
+      send: (attempt, afresh) => this.attemptWithFile(attempt, afresh ? { ...r, afresh } : r, read, failover),
+    };
   }
 
   /**
@@ -282,17 +299,19 @@ export class Nodes {
   }
 
   /** Makes an attempt, and reads the client file if it fails. A denied request has had no effect, so a newer secret repeats it. */
-  private async attemptWithFile<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
+  private async attemptWithFile<T>(attempt: Attempt, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const sent = this.headers["Authorization"];
     const queueTime = Math.min(r.queueTime ?? 0, (failover.end - performance.now()) / 4);
-    const outcome = await this.pools[index]!.inTurn(queueTime, r.signal, () => this.attempt(index, r, read, failover));
-    if (!this.#file || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
+    const pool = this.pools[attempt.node]!;
+    attempt.queue = laneFor(r, pool);
+    const outcome = await pool.inTurn(queueTime, r.signal, () => this.attempt(attempt, r, read, failover));
+    if (!this.#file || attempt.isDropped || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
     const content = this.#file.reload();
     this.updateNodes(content);
     for (const secret of outcome.error instanceof Denied ? content.secrets : []) {
       const login = loginWith(secret);
       if (login === sent || userIn(secretIn(secret)) !== this.user) continue; // sessions and copies of files belong to a user
-      const again = await this.attempt(index, { ...r, headers: { Authorization: login, ...r.headers } }, read, failover);
+      const again = await this.attempt(attempt, { ...r, headers: { Authorization: login, ...r.headers } }, read, failover);
       const status = again.kind === "answered" ? 200 : again.error.status;
       if (status === 401) continue;
       if (status > 0 && status < 500) this.headers["Authorization"] = login; // the node has checked it
@@ -302,7 +321,8 @@ export class Nodes {
   }
 
   /** Waits for a turn at one node, and sends the request there. */
-  private async attempt<T>(index: number, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
+  private async attempt<T>(attempt: Attempt, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
+    const index = attempt.node;
     const [url, pool] = [this.urls[index]!, this.pools[index]!];
     const [lane, target] = [laneFor(r, pool), targetOf(r.path, r.query ?? {})];
     const share = r.timeout / Math.min(3, this.count); // so other nodes have time left
@@ -315,42 +335,82 @@ export class Nodes {
     }
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
     try {
-      const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
-      const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
-      if (needsPing) await ping(`${url}/livez`, Math.min(connectTime, share) + hiddenSteps, r.signal, this.carrier);
-      const outcome = await this.exchange(index, target, r, read, exchange);
+      if (failover.write || !r.repeatable) await this.prepareWrite(attempt, r, share, failover);
+      const identity = failover.write ? failover.write.admit(attempt, await this.stamps.newID()) : {};
+      if (!identity || attempt.isDropped) {
+        exchange.close();
+        return { kind: "not sent", error: new Unavailable(`${url}: another node has got the request`) };
+      }
+      const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
+      const outcome = await this.exchange(attempt, stamped, r, read, attempt.use(exchange));
       if (outcome.kind === "refused" && isOutage(outcome.error)) this.choice.noteFailure(index);
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
       exchange.close();
+      if (attempt.isDropped) throw why; // that says nothing about the node
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
       this.choice.noteFailure(index);
       pool.noteAttempt(false);
       return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${this.names.explain(hostOf(url), describe(why))}`) };
     } finally {
+      attempt.finish();
       lane.leave();
     }
   }
 
-  /** Sends a request and reads its answer. */
-  private async exchange<T>(index: number, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
-    const url = this.urls[index]!;
-    const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
-    // An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake.
-    const handshakeTime = this.count === 1 ? undefined : r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
-    const sent = performance.now();
-    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh: r.afresh }, this.carrier);
-    if (!r.query?.["wait"]) this.pools[index]!.latency = performance.now() - sent;
-    this.pools[index]!.noteAttempt(true);
-    const forced = answer.headers.get(forcedHeader) ?? "";
+  /** Gets a stamp for a write that needs one, or else pings a node that has been idle. Throws `NotSent` without an answer. */
+  private async prepareWrite(attempt: Attempt, r: Request, share: number, { write, end }: Failover): Promise<void> {
+    const [url, pool, needsStamp] = [this.urls[attempt.node]!, this.pools[attempt.node]!, write?.needsStamp];
+    const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
+    if (!needsStamp && !needsPing) return;
+    const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
+    const patience = needsPing ? Math.min(connectTime, share) + hiddenSteps : patienceFor(r);
+    const exchange = attempt.use(new Exchange(r.signal, patience, end));
+    const login = r.headers?.["Authorization"];
+    const headers = needsStamp ? { ...this.headers, ...(login && { Authorization: login }) } : {};
+    const init = { headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
+    const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier);
+    if (!write || !needsStamp) return;
+    this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
+    if (answer.status < 500) return this.choice.lateness.noteLatency("read", attempt.silence);
+    write.noteMiss();
+    if (write.needsStamp) throw new NotSent(`${stampPath}: ${answer.status} ${answer.statusText}`);
+  }
+
+  /** An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake. */
+  private handshakeTimeFor(r: Request): number | undefined {
+    if (this.count === 1) return undefined;
+    return r.node === undefined ? Math.min(connectTime, r.timeout / 3) + this.extraTimeFor(r) : r.timeout;
+  }
+
+  /** Notes what an answer says about its node and the cluster. `isComplete`: a missing stamp or spread means that there is none. */
+  private noteHeaders(node: number, headers: Headers, isComplete: boolean): void {
+    const forced = headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.headers[forcedHeader] = forced;
-    this.noteSickness(index, answer.headers.get("Doozer-Sick"));
+    this.noteSickness(node, headers.get("Doozer-Sick"));
+    this.stamps.note(headers, isComplete);
+    if (isComplete) this.crowd.told = Number(headers.get("Doozer-Spread")) || 0;
+    if (headers.has("Doozer-Crowded")) void this.choice.leaveCrowded(node, this.crowd.spread);
+  }
+
+  /** Sends a request and reads its answer. */
+  private async exchange<T>(attempt: Attempt, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
+    const [index, url] = [attempt.node, this.urls[attempt.node]!];
+    const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
+    const [handshakeTime, sent] = [this.handshakeTimeFor(r), performance.now()];
+    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh: r.afresh }, this.carrier);
+    if (!r.query?.["wait"]) {
+      this.pools[index]!.latency = performance.now() - sent;
+      if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence);
+    }
+    this.pools[index]!.noteAttempt(true);
+    this.noteHeaders(index, answer.headers, answer.ok && r.path.startsWith("/v1/"));
     if (!answer.ok) {
       const error = await errorIn(answer, exchange, url, r.path);
       exchange.close();
-      return failureOf(error);
+      return failureOf(error, answer.headers);
     }
     const result = await read(answer, exchange, index);
     this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
@@ -361,6 +421,8 @@ export class Nodes {
 
 /** Reports whether a request that has failed so can succeed later. */
 export const isOutage = (why: unknown): boolean => why instanceof Unavailable || why instanceof OutcomeUnknown;
+
+const kindOf = (r: Request): Kind => ((r.method ?? "GET") === "GET" || r.stream ? "read" : "write");
 
 const loginWith = (secret: Value): string => "Basic " + toBase64(encode(":" + secretIn(secret)));
 

@@ -3,7 +3,7 @@ import { NotSent } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { Exchange } from "./exchange.js";
 import { hostOf, type Names } from "./names.js";
-import type { Transport } from "./transport.js";
+import type { Sending, Transport } from "./transport.js";
 
 /** What is used of the module node:net. */
 interface Net {
@@ -24,10 +24,15 @@ export async function isReady(url: string, signal: AbortSignal, names: Names, tr
 /** Returns whether a health check succeeds. Throws `NotSent`, for the request that would follow, without an answer in time. */
 export async function ping(url: string, timeout: number, signal: AbortSignal | undefined, transport?: Transport): Promise<boolean> {
   const exchange = new Exchange(signal, timeout, Infinity);
+  return (await askBeforehand(exchange, url, { handshakeTime: timeout }, transport)).status === 200;
+}
+
+/** Returns the head of the answer to a GET that precedes a request. Without an answer it throws `NotSent`, for that request. */
+export async function askBeforehand(exchange: Exchange, url: string, init: Sending, transport?: Transport): Promise<Response> {
   try {
-    const answer = await exchange.fetch(url, { handshakeTime: timeout }, transport);
+    const answer = await exchange.fetch(url, init, transport);
     await answer.arrayBuffer(); // so the next request can use the connection
-    return answer.status === 200;
+    return answer;
   } catch (cause) {
     throw new NotSent("no answer to a health check", { cause });
   } finally {

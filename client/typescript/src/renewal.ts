@@ -1,4 +1,5 @@
 // When and where a session is renewed. testdata/renewal.json tests the rule for all languages.
+import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
@@ -25,7 +26,7 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
 }
 
 /** Where and how a renewal is sent. */
-export type Route = Pick<Request, "node" | "afresh" | "queueTime" | "signal">;
+export type Route = Pick<Request, "node" | "attempt" | "afresh" | "queueTime" | "signal">;
 
 /** What a renewer needs of its session. Times are milliseconds. */
 export interface Renewable {
@@ -36,13 +37,24 @@ export interface Renewable {
   send(timeout: number, route: Route): Promise<unknown>;
 }
 
+/** A renewal without an answer. An early one is a hedge by the rule for all late requests, before the lease calls for one. */
+interface Renewal {
+  node: number;
+  attempt: Attempt;
+  begun: Stopwatch;
+  stop: AbortController;
+  isEarly: boolean;
+}
+
 /** Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake. */
 export class Renewer {
-  private readonly open: { node: number; begun: Stopwatch; stop: AbortController }[] = []; // the oldest first
+  private readonly open: Renewal[] = []; // the oldest first
   private readonly failed = new Set<number>(); // the nodes of this round
   private rounds = 0; // that have failed in a row
   private resume = 0; // when the next round may begin, by performance.now()
   private jitter = 0; // the part of the spread by which the next hedge is delayed
+  private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
+  private wasLate = false; // that one, at the previous look
   private wake = new AbortController(); // aborted when a renewal has ended
 
   constructor(
@@ -64,30 +76,48 @@ export class Renewer {
   /** Does what is due, and returns the time until the next step. */
   private step(): number {
     const { age, lease, patience, inDoubt } = this.session.look();
-    const open = this.open.map(({ begun }) => begun.elapsed).filter((took) => took < age);
+    const open = this.open.flatMap(({ begun, isEarly }) => (isEarly ? [] : begun.elapsed)).filter((took) => took < age); // so no early one delays a step
     if (inDoubt) this.crowd.doubters.add(this);
     else this.crowd.doubters.delete(this);
     const delay = open.length === 0 ? 0 : hedgeDelay(patience, lease, inDoubt, this.jitter);
     const delayed = open.map((took) => took - delay);
     const { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
-    if (action === "wait" || action === "give up locks" || this.session.ended.aborted) return wait;
+    if (action === "give up locks" || this.session.ended.aborted) return wait;
+    if (action === "wait") return Math.min(wait, this.hedgeIfLate(lease));
     const now = performance.now();
     if (now < this.resume) return this.resume - now;
 
-    const node = this.findFreeNode();
+    const node = this.findFreeNode(this.choice.order());
     if (node === undefined) {
       this.failed.clear();
       this.resume = now + Math.min(pauseAfterRound(this.rounds++, true), lease / (inDoubt ? 3 : 24));
     } else {
       this.jitter = Math.random();
-      void this.send(node, lease, action === "hedge");
+      void this.send(node, lease, action);
     }
     return 0;
   }
 
+  /** Among few clients, hedges a renewal as soon as any other write. Returns the time until the next look. */
+  private hedgeIfLate(lease: number): number {
+    const [{ lateness }, now] = [this.choice, performance.now()];
+    const node = this.findFreeNode(this.choice.orderForHedges());
+    if (!this.unhedged || this.crowd.spread > 0 || node === undefined || node === this.unhedged.node) return Infinity;
+    const [{ silence }, needsSearch] = [this.unhedged, node !== this.choice.first];
+    const wait = Math.max(lateness.limitFor("write") - silence, needsSearch ? lateness.waitForSearch(silence, now) : 0);
+    this.wasLate = wait <= 0 && !this.wasLate;
+    if (wait > 0 || this.wasLate) return wait; // a second look, as in `Race`
+
+    if (needsSearch) {
+      lateness.beginSearch(now);
+      lateness.endSearch(now); // it asks no further node, so other requests must not wait for its answer
+    }
+    void this.send(node, lease, "early hedge");
+    return 0;
+  }
+
   /** Returns the first node that has no open renewal, and has not failed in this round. */
-  private findFreeNode(): number | undefined {
-    const order = this.choice.order();
+  private findFreeNode(order: number[]): number | undefined {
     const room = order.length === 1 ? balanced : 1;
     return order.find((node) => this.open.filter((renewal) => renewal.node === node).length < room && !this.failed.has(node));
   }
@@ -99,22 +129,27 @@ export class Renewer {
   }
 
   /** Renews at one node. Requests move there if its answer overtakes that of their own. */
-  private async send(node: number, lease: number, isHedge: boolean): Promise<void> {
-    const renewal = { node, begun: new Stopwatch(), stop: new AbortController() };
+  private async send(node: number, lease: number, action: "send" | "hedge" | "early hedge"): Promise<void> {
+    const [attempt, isHedge] = [new Attempt(node), action !== "send"];
+    const renewal = { node, attempt, begun: new Stopwatch(), stop: new AbortController(), isEarly: action === "early hedge" };
+    this.unhedged = isHedge ? undefined : attempt;
     const isBalanced = this.choice.order().length === 1;
     this.open.push(renewal);
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
-      await this.session.send(Math.max(lease, longestAttempt), { node, afresh: isHedge && isBalanced, queueTime: wait, signal: renewal.stop.signal });
+      await this.session.send(Math.max(lease, longestAttempt), { node, attempt, afresh: isHedge && isBalanced, queueTime: wait, signal: renewal.stop.signal });
       if (isBalanced) this.abortUseless();
-      const overtaken = this.open.slice(0, this.open.indexOf(renewal)).map((earlier) => earlier.node);
-      if ([...overtaken, ...this.failed].includes(this.choice.first)) this.choice.beginWith(node);
+      const overtaken = this.open.slice(0, this.open.indexOf(renewal));
+      if (renewal.isEarly) this.choice.noteOvertaking(node, overtaken);
+      if (this.failed.has(this.choice.first) || overtaken.some((earlier) => earlier.node === this.choice.first)) this.choice.beginWith(node);
+      for (const other of this.open) if (other.isEarly && other !== renewal) other.attempt.drop();
       this.failed.clear();
       [this.rounds, this.resume] = [0, 0];
       this.choice.lookAround();
     } catch {
-      if (!renewal.stop.signal.aborted) this.failed.add(node); // the session has the error
+      if (!renewal.stop.signal.aborted && !renewal.isEarly) this.failed.add(node); // the session has the error
     }
+    if (this.unhedged === attempt) this.unhedged = undefined;
     this.open.splice(this.open.indexOf(renewal), 1);
     this.wake.abort();
   }

@@ -4,7 +4,7 @@ import { Unavailable } from "./errors.js";
 import { type Event, finalErrorIn, type Stream } from "./exchange.js";
 import type { Nodes, Query, Request } from "./nodes.js";
 import { after, sleep, within } from "./time.js";
-import { beatMargin } from "./timeouts.js";
+import { beatMargin, quickBeat, quickMargin, stuckTime } from "./timeouts.js";
 
 /** What a stream needs of its client. */
 export interface Asker {
@@ -41,6 +41,8 @@ export interface Source {
   open(): Promise<Stream>;
   /** Is called when `progress` has a new problem. */
   onProblem?(): void;
+  /** Is called for a beat that proves nothing, since it has no new revision. */
+  onStall?(): void;
 }
 
 const behind = new Unavailable("the node is behind the others"); // it is cut off from them
@@ -57,6 +59,7 @@ export class Resumer {
   private isOutage = false; // no node could serve the latest request. A node that is cut off accepts watches, so a stream does not end that
   private beat: string | undefined; // the id of the latest beat, unless a change has followed it
   private beatSince = 0; // when that id was new
+  private checkedAt = 0; // when the client last compared such an id with the revision of the cluster
 
   constructor(
     private readonly client: Asker,
@@ -128,11 +131,14 @@ export class Resumer {
     const { progress } = this.source;
     const [isBeat, now] = [!event.has("data"), performance.now()];
     const beat = isBeat ? (event.get("id") ?? this.beat) : undefined;
-    const isEarly = this.isNew && now - this.beatSince < stream.beat;
+    const isEarly = this.isNew && now - this.beatSince < Math.max(stream.beat, stuckTime);
     const isStuck = isBeat && beat === this.beat && !isEarly;
     if (beat !== this.beat) [this.beat, this.beatSince] = [beat, now];
     if (isBeat) this.client.nodes.noteSickness(stream.node, event.get("sick"));
+    if (event.has("crowded")) void this.client.nodes.choice.leaveCrowded(stream.node, this.client.nodes.crowd.spread);
+    if (isStuck && progress.isLive && stream.beat < quickBeat && now - Math.max(this.beatSince, this.checkedAt) < stuckTime) return this.source.onStall?.();
 
+    if (isStuck) this.checkedAt = now;
     if (isStuck) this.setProblem(await this.findProblem(beat));
     else if (!this.isOutage || !progress.keepsCopy || progress.isLive) this.setProblem(undefined);
     else if (this.isNew) this.setProblem(await this.findProblem(undefined));
@@ -157,11 +163,23 @@ export class Resumer {
     }
   }
 
-  /**
-   * Returns the next event, or undefined if another stream is needed. It leaves a silent stream only when the cluster answers
-   * elsewhere. So after a pause of all nodes, the stream continues without a handshake.
-   */
+  /** Returns the next event, or undefined if another stream is needed, as when the client leaves the node. */
   private async receive(stream: Stream): Promise<Event | undefined> {
+    const { choice } = this.client.nodes;
+    const follow = (): void => {
+      if (choice.hasLeft(stream.node, this.opened) && !stream.isMidway) stream.stop();
+    };
+    follow();
+    choice.streams.add(follow);
+    try {
+      return await this.awaitEvent(stream);
+    } finally {
+      choice.streams.delete(follow);
+    }
+  }
+
+  /** Leaves a silent stream only when the cluster answers elsewhere. So after a pause of all nodes, it continues without a handshake. */
+  private async awaitEvent(stream: Stream): Promise<Event | undefined> {
     const { nodes } = this.client;
     const next = stream.next();
     const isInTime = await new Promise<boolean>((resolve) => {
@@ -181,7 +199,9 @@ export class Resumer {
         await Promise.race([next, this.findProblem(undefined)]);
       }
       const isAlone = nodes.servedAt >= suspected;
-      if (await within(next, beatMargin)) return next;
+      const movesAtOnce = isAlone && stream.beat < quickBeat && !stream.isMidway;
+      if (await within(next, movesAtOnce ? quickMargin : beatMargin)) return next;
+      if (movesAtOnce) stream.stop();
       if (isAlone) return undefined;
     }
   }

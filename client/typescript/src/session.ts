@@ -195,7 +195,7 @@ export class SessionOf<C extends Requester = Requester> {
       const told = (await answer.json()) as Granted;
       if (this.state !== "ended") this.noteAnswer(begun, assumed, told); // this look gives up the locks if the answer is late
     } catch (why) {
-      if (begun.elapsed < this.renewed.elapsed) this.problem = why as Error;
+      if (begun.elapsed < this.renewed.elapsed && !route.attempt?.isDropped) this.problem = why as Error;
       if (why instanceof NotFound) return this.lose();
       if (why instanceof Denied && this.state === "in doubt") this.lose(); // the program can no longer find out about its session
       throw why;

@@ -190,6 +190,10 @@ class SharedStream implements Source {
     return stream;
   }
 
+  onStall(): void {
+    this.isProven = false;
+  }
+
   onProblem(): void {
     this.isProven = false;
     for (const subscription of this.subscriptions.keys()) subscription.takeState?.(this.progress.problem, false);

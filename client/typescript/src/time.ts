@@ -17,6 +17,9 @@ export function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Prom
   });
 }
 
+/** Waits, and does not keep a program in Node.js from ending. */
+export const sleepInBackground = (ms: number): Promise<void> => new Promise((resolve) => void (after(ms, resolve) as { unref?(): unknown }).unref?.());
+
 /** Waits for a promise, but not longer than so many milliseconds, or than one of the signals allows. Returns whether it was in time. */
 export async function within(promise: Promise<unknown>, ms: number, ...signals: (AbortSignal | undefined)[]): Promise<boolean> {
   const over = new AbortController();

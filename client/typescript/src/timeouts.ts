@@ -40,6 +40,27 @@ export const shortest = 100;
 export const maxOvertime = 3000;
 /** Milliseconds that any node may be silent, even if the caller has no limit. */
 export const maxPatience = 300_000;
+/** Milliseconds for which a write is sent again after a lost answer, if its caller has no limit. */
+export const resendTime = 10_000;
+/** Milliseconds after which a write asks for a new stamp. */
+export const stampFresh = 30_000;
+
+// Late requests
+
+/** Milliseconds of silence after which a request is late, at least. */
+export const leastLate = 150;
+/** The same, before the client knows any latency, or whether it is one of a crowd. */
+export const firstLate = 3000;
+/** Bytes of a request that add a millisecond to these. */
+export const slowUpload = 100;
+/** The first and the longest pause after a search for a quicker node, in milliseconds. */
+export const searchPause = [500, 30_000] as const;
+/** Milliseconds without a search after that pause, after which it is the first one again. */
+export const searchCalm = 10_000;
+/** Milliseconds of silence after which a request ignores that pause, and is hedged even at an only address, or during its answer. */
+export const overdue = 3000;
+/** Milliseconds for which an attempt stays open after another one has won. */
+export const loserTime = 2000;
 
 // The choice of a node
 
@@ -59,6 +80,8 @@ export const lastLook = 30_000;
 export const sickMemory = 1_200_000;
 /** The least and the most milliseconds before such a next move. */
 export const sickStay = [30_000, 480_000] as const;
+/** Milliseconds for which a client ignores that a node is crowded: after a move, after a futile search, and at most as they double. */
+export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } as const;
 
 // Sessions; the parts of a lease are in nextRenewalStep
 
@@ -75,6 +98,14 @@ export const longestDelay = 64_000;
 export const longestBeat = 10_000;
 /** Milliseconds by which a beat may be late, and again after another request was answered. */
 export const beatMargin = 2000;
+/** Milliseconds between two beats that the client asks for. */
+export const wantedBeat = 1000;
+/** Only a node with few clients beats more often than each so many milliseconds. Its streams can all move at once. */
+export const quickBeat = 3000;
+/** Milliseconds by which such a beat may be late after another request was answered. */
+export const quickMargin = 250;
+/** Milliseconds of such beats without a new revision, after which the client checks whether the cluster has one. */
+export const stuckTime = 2500;
 /** Milliseconds for which a shared stream stays open before it reopens with new watches. */
 export const batchTime = 200;
 /** Milliseconds after which a watch that has begun with a stream of its own joins the shared one. */

@@ -1,7 +1,7 @@
 // Does the calls of the table in web/webtest/faults_test.go, which arrive by HTTP. The first line of output is the address.
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client } from "doozer-client";
+import { Client, OutcomeUnknown } from "doozer-client";
 
 /** Waits for a condition. The caller of the driver has the time limit. */
 async function until(holds) {
@@ -39,6 +39,7 @@ async function callsOf({ file, dir, copy, timeout }) {
 
   return {
     get: async () => (await db.get(path)).text,
+    set: () => db.set(path, "mine").then(() => "written", (why) => (why instanceof OutcomeUnknown ? "unknown" : Promise.reject(why))),
     "poll-get": () => poll(async (signal) => (await db.ask("GET", `/v1/files${path}`, {}, { signal })).text()),
     watch: async () => {
       own.rev = (await db.get(path)).rev;

@@ -45,7 +45,7 @@ async function checkHungNode(urls) {
   assert.ok(session.alive, "the session was made in time");
   await session.close();
   const client = beginAtHung(1000);
-  await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
+  await assert.rejects(client.set("/f/c", "four"), doozer.Unavailable); // it has only asked for a stamp
   assert.notEqual(client.nodes.choice.first, 0, "the next request begins with another node");
   client.timeout = 60_000;
   assert.equal((await client.get("/f/c")).text, "three");
@@ -151,22 +151,6 @@ async function checkProbe() {
   assert.throws(() => doozer.checkHTTP("127.0.0.1:80"), TypeError);
 }
 
-/** Writes so many numbers, each once, although a node may break off. */
-async function writeOn(count) {
-  for (let number = 0; number < count; number++) {
-    for (let done = false; !done;) {
-      try {
-        await db.set(`/n/${number}`, String(number), { rev: 0 });
-        done = true;
-      } catch (why) {
-        if (why instanceof doozer.Mismatch)
-          done = true; // the attempt before had succeeded
-        else if (!(why instanceof doozer.OutcomeUnknown)) throw why;
-      }
-    }
-  }
-}
-
 await db.set("/ctl/lease", `${LEASE}s`);
 await checkFiles();
 await checkHungNode(process.argv[2]);
@@ -196,7 +180,7 @@ const nextLock = other.lock("/locks/x", 600_000); // it waits during all of the 
 console.log("ready");
 await once(process.stdin, "data");
 process.stdin.destroy();
-await writeOn(200);
+for (let number = 0; number < 200; number++) await db.set(`/n/${number}`, String(number), { rev: 0 }); // a node dies meanwhile
 await watching;
 assert.deepEqual(
   seen,

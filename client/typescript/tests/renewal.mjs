@@ -22,6 +22,7 @@ for (const c of steps) assert.deepEqual(nextRenewalStep(c.age, c.lease, c.open, 
 async function withSession(granted, check, ports = [1, 2, 3]) {
   const [db, sent] = [new Client(ports.map((port) => `http://127.0.0.1:${port}`)), []]; // nothing is sent there
   db.nodes.choice.lookAround = () => undefined;
+  db.nodes.crowd.told = 1; // so only the lease causes hedges; resend.mjs checks the early ones
   db.nodes.ask = async (request) => {
     const hold = (answer, fail) => {
       sent.push({ ...request, answer });

@@ -1,0 +1,54 @@
+import type { Exchange } from "./exchange.js";
+import type { Lane } from "./pool.js";
+import { after } from "./time.js";
+import { loserTime } from "./timeouts.js";
+
+/** A request at one node, from its wait in the queue until its answer. */
+export class Attempt {
+  /** Its call has ended without it. */
+  isDropped = false;
+  /** The head of its answer has arrived. */
+  isAnswered = false;
+  /** The lane for which it waits. */
+  queue: Lane | undefined;
+
+  private progressAt = performance.now();
+  private exchange: Exchange | undefined;
+  private timer: ReturnType<typeof after> | undefined;
+
+  /** `onAdmitted` is called when it leaves its queue. */
+  constructor(
+    readonly node: number,
+    private readonly onAdmitted?: () => void,
+  ) {}
+
+  /** The milliseconds since its latest progress. A queue that moves is progress, too. */
+  get silence(): number {
+    return performance.now() - Math.max(this.progressAt, this.queue?.servedAt ?? -Infinity);
+  }
+
+  /** Notes that the attempt continues with an exchange, and returns that. */
+  use(exchange: Exchange): Exchange {
+    if (this.queue) this.onAdmitted?.();
+    [this.exchange, this.queue, this.progressAt] = [exchange, undefined, performance.now()];
+    exchange.onProgress = (isConnecting) => {
+      [this.progressAt, this.isAnswered] = [performance.now(), !isConnecting];
+      if (isConnecting && this.isDropped) exchange.close(); // the dialer keeps the handshake
+    };
+    if (this.isDropped) exchange.close();
+    return exchange;
+  }
+
+  /** Gives the attempt up. Unless it is a stream, it may still get its answer, which saves its connection. */
+  drop(isStream = false): void {
+    if (isStream) this.exchange?.close();
+    else if (this.exchange?.isOpen) this.timer ??= after(loserTime, () => this.exchange?.close());
+    this.isDropped = true;
+  }
+
+  /** Notes its end, so that neither a timer nor an unread stream keeps the program from ending. */
+  finish(): void {
+    clearTimeout(this.timer);
+    if (this.isDropped) this.exchange?.close();
+  }
+}

@@ -1,0 +1,111 @@
+// Writes that can be sent again. The cluster applies only one of the attempts with the same id and stamp: see doc/http.md.
+import { importBuiltin } from "./disk.js";
+import { type DoozerError, OutcomeUnknown } from "./errors.js";
+import { stampFresh } from "./timeouts.js";
+
+/** The route that only returns a stamp. */
+export const stampPath = "/v1/stamp";
+
+const stampHeader = "Doozer-Stamp";
+const maxMisses = 3; // stale stamps and failed requests for one; after them a write goes without a stamp
+
+/** Reports whether a request takes an id and a stamp. */
+export const takesStamp = (method: string, path: string): boolean => /^((PUT|DELETE) \/v1\/files|POST \/v1\/txn$)/.test(`${method} ${path}`);
+
+/** Reports whether a node has refused the stamp of a write. Older nodes refuse its parameter. */
+const refusesStamp = (error: DoozerError, headers?: Headers): boolean => error.reason === "STALE_STAMP" || (error.status === 400 && !headers?.has(stampHeader));
+
+/** A client's source of stamps and ids. */
+export class Stamps {
+  /** Empty if the cluster gives none, and undefined before the first answer. */
+  latest: string | undefined;
+
+  private receivedAt = -Infinity;
+  private random: Crypto | undefined;
+
+  /** Whether a write should first ask for a stamp. */
+  get isDue(): boolean {
+    return this.latest !== "" && performance.now() - this.receivedAt > stampFresh;
+  }
+
+  /** Notes the headers of an answer. `isExpected`: they would have a stamp if the cluster gave any. */
+  note(headers: Headers, isExpected: boolean): void {
+    const stamp = headers.get(stampHeader) ?? "";
+    if (stamp || isExpected) [this.latest, this.receivedAt] = [stamp, performance.now()];
+  }
+
+  /** Returns 32 random hex digits. */
+  async newID(): Promise<string> {
+    this.random ??= globalThis.crypto ?? ((await importBuiltin("node:crypto")).webcrypto as Crypto); // Node.js 18 has no global one
+    return this.random.getRandomValues(new Uint32Array(4)).reduce((id, word) => id + word.toString(16).padStart(8, "0"), "");
+  }
+}
+
+/** What a failed attempt means for its write. "as usual": the same as for a request without a stamp. */
+export type Verdict = "as usual" | "unsettled" | "begin again";
+
+/** The attempts of one write. An attempt is open if a node may have got it, and its outcome is not known. */
+export class Write {
+  /** The error of the write while an attempt that has ended is open. */
+  unknown: OutcomeUnknown | undefined;
+
+  private query: { id: string; stamp: string } | undefined;
+  private readonly inFlight = new Set<object>();
+  private isStale = false; // a node has refused the stamp
+  private misses = 0;
+  private sent = 0; // attempts
+
+  /** A write that is `repeatable` may be applied twice. So only the attempts in flight count as open. */
+  constructor(
+    private readonly stamps: Stamps,
+    private readonly repeatable: boolean,
+  ) {}
+
+  /** Whether the next attempt should first ask for a stamp. */
+  get needsStamp(): boolean {
+    return !this.query && this.misses < maxMisses && this.stamps.isDue;
+  }
+
+  /** Whether a further attempt may be sent now. */
+  get mayResend(): boolean {
+    return this.query ? !this.isStale : this.inFlight.size === 0;
+  }
+
+  /** Notes that a request for a stamp got an error. A proxy may not know its route. */
+  noteMiss(): void {
+    this.misses++;
+  }
+
+  /** Counts an attempt as in flight, and returns its parameters. Undefined: it must not be sent. `id` is for a write that has none. */
+  admit(attempt: object, id: string): { id?: string; stamp?: string } | undefined {
+    this.inFlight.delete(attempt); // it is repeated after a refusal of its secret
+    if (!this.mayResend) return undefined;
+    const stamp = this.stamps.latest;
+    if (stamp && this.misses < maxMisses) this.query ??= { id, stamp };
+    this.inFlight.add(attempt);
+    this.sent++;
+    return this.query ?? {};
+  }
+
+  /** Notes the failure of an attempt. `isLost`: it got no answer from a node. Throws the error of the write if that is settled. */
+  noteFailure(attempt: object, error: DoozerError, isLost: boolean, headers?: Headers): Verdict {
+    this.inFlight.delete(attempt);
+    if (!this.query) return "as usual";
+    if (headers?.has("Doozer-Recorded") || error.reason === "NOT_DURABLE") {
+      if (this.repeatable && error instanceof OutcomeUnknown) return "as usual";
+      throw error;
+    }
+
+    const staysOpen = isLost || error instanceof OutcomeUnknown || (error.status === 500 && this.sent > 1);
+    if (staysOpen && !this.repeatable) this.unknown = error instanceof OutcomeUnknown ? error : new OutcomeUnknown(error.detail);
+    if (headers && refusesStamp(error, headers)) {
+      this.stamps.note(headers, true);
+      this.isStale = true;
+    }
+    if (this.inFlight.size > 0) return "unsettled";
+    if (!this.isStale) return this.unknown ? "unsettled" : "as usual";
+    if (this.unknown) throw this.unknown;
+    [this.query, this.isStale, this.misses] = [undefined, false, this.misses + 1];
+    return "begin again";
+  }
+}

@@ -1,0 +1,220 @@
+// Checks resent writes and hedged calls. The nodes replace `fetch`, and the time is virtual.
+import assert from "node:assert/strict";
+import { Client, Mismatch, NotFound, OutcomeUnknown, Unavailable } from "doozer-client";
+
+let now = 0;
+const timers = new Set();
+performance.now = Date.now = () => now;
+globalThis.clearTimeout = (timer) => timers.delete(timer);
+globalThis.setTimeout = (call, ms) => {
+  const timer = { call, at: now + Math.max(1, ms) };
+  timers.add(timer);
+  return timer;
+};
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+process.on("beforeExit", () => {
+  const [next] = [...timers].sort((a, b) => a.at - b.at);
+  if (!timers.delete(next)) return;
+  now = next.at;
+  assert.ok(now < 10_000_000, "a call never ends");
+  setImmediate(next.call);
+});
+
+// Answers. Each is a function of the request.
+const json = (status, told, headers) => () => new Response(JSON.stringify(told), { status, headers: { "Content-Type": "application/json", ETag: '"7"', ...headers } });
+const stamped = { "Doozer-Stamp": "first" };
+const okWith = (headers) => json(200, { rev: 7, session: "s", lease_ms: 30_000 }, headers);
+const ok = okWith(stamped);
+const refusal = (status, reason, headers = stamped) => json(status, { error: "OTHER", reason }, headers);
+const stale = refusal(409, "STALE_STAMP", { "Doozer-Stamp": "second" });
+const quota = refusal(507, "OVER_QUOTA");
+const recorded = (status, reason) => refusal(status, reason, { ...stamped, "Doozer-Recorded": "1" });
+const lost = () => Promise.reject(new Error("connection reset"));
+const silent = () => new Promise(() => {});
+const slow = (ms, answer) => (request) => sleep(ms).then(() => answer(request));
+
+/** Answers with a stream that has one beat. The request gets a function for further ones. */
+function stream(request) {
+  const start = (body) => {
+    request.beat = (comment = "") => body.enqueue(new TextEncoder().encode(`${comment}id: 7\n\n`));
+    request.beat();
+    request.signal.addEventListener("abort", () => body.error(new Error("aborted")));
+  };
+  return new Response(new ReadableStream({ start }), { headers: { ...stamped, "Content-Type": "text/event-stream", "Doozer-Beat-Ms": request.headers["Doozer-Beat-Ms"] } });
+}
+
+let [asked, script, begun] = [[], [], 0];
+globalThis.fetch = async (url, { signal, headers }) => {
+  signal.throwIfAborted();
+  const { port, pathname: path, searchParams } = new URL(url);
+  const request = { node: port - 1, path, at: now - begun, signal, headers, ...Object.fromEntries(searchParams) };
+  asked.push(request);
+  const answer = path === "/v1/watch" ? stream : script.length > 1 ? script.shift() : script[0];
+  return Promise.race([answer(request), new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)))]);
+};
+
+/** Sets the next answers. The last one is repeated. */
+function answerWith(...answers) {
+  [asked, script, begun] = [[], answers, now];
+}
+const sent = (field) => asked.map((request) => request[field]);
+
+/** Returns a client at node 0 that has had one answer, or none for null. */
+async function connect(first = ok, { nodes = [0, 1, 2], timeout = 10_000 } = {}) {
+  const db = new Client(nodes.map((node) => `http://127.0.0.1:${node + 1}`), { timeout });
+  Object.assign(db.nodes.choice, { ring: nodes, first: 0, probe: async () => true });
+  answerWith(first);
+  if (first) await db.get("/a");
+  return db;
+}
+
+// The answers to a write, its result, and the stamps of its attempts. An id changes only with its stamp.
+const same = (count) => Array(count).fill("first");
+for (const [name, answers, result, stamps] of [
+  ["lost answers", [lost, json(502, {}), refusal(504, "OUTCOME_UNKNOWN"), ok], 7, same(4)],
+  ["a refusal alone", [quota], { status: 507 }, same(1)],
+  ["refusals after a lost answer", [lost, quota, refusal(403), refusal(503), ok], 7, same(5)],
+  ["a refused hedge", [slow(200, ok), quota], 7, same(2)],
+  ["all attempts refused", [slow(200, quota), quota], { status: 507 }, same(2)],
+  ["a recorded error", [silent, recorded(412)], Mismatch, same(2)],
+  ["not durable", [recorded(504, "NOT_DURABLE")], OutcomeUnknown, same(1)],
+  ["stale", [stale, ok], 7, ["first", "second"]],
+  ["stale after a lost answer", [lost, stale], OutcomeUnknown, same(2)],
+  ["stale while an attempt is in flight", [slow(5000, ok), stale], 7, same(2)],
+  ["stale, and then a mistake of a node", [slow(200, refusal(500)), stale], OutcomeUnknown, same(2)],
+  ["an old node", [refusal(400, "", {}), lost], OutcomeUnknown, ["first", undefined]],
+  ["an old node after a lost answer", [lost, refusal(400, "", {})], OutcomeUnknown, same(2)],
+  ["a slow cluster", [slow(9900, ok)], 7, same(3)],
+  ["a silent cluster", [silent], OutcomeUnknown, same(3)],
+]) {
+  const db = await connect();
+  answerWith(...answers);
+  if (result === 7) assert.equal(await db.set("/a", "x"), 7, name);
+  else await assert.rejects(db.set("/a", "x"), result, name);
+  assert.deepEqual([sent("stamp"), new Set(sent("id")).size], [stamps, new Set(stamps).size], name);
+  assert.match(asked[0].id, /^[0-9a-f]{32}$/);
+}
+
+// Without a timeout, the resending ends after 10 s. The outcome is unknown only if an attempt is open.
+let db = await connect(ok, { timeout: Infinity });
+answerWith(lost, refusal(503));
+await assert.rejects(db.delete("/a"), OutcomeUnknown);
+assert.equal(Math.round((now - begun) / 1000), 10);
+db = await connect();
+answerWith(refusal(503));
+await assert.rejects(db.commit(), Unavailable);
+
+// A write that may happen twice begins again after a stale stamp.
+db = await connect();
+answerWith(lost, stale, ok);
+assert.equal(await db.send([], true), 7);
+
+// A new client asks for a stamp, and so does an idle one.
+db = await connect(null);
+for (const pause of [0, 31_000]) {
+  await sleep(pause);
+  answerWith(silent, ok);
+  await db.set("/a", "x");
+  assert.deepEqual([sent("path"), asked[2].stamp], [["/v1/stamp", "/v1/stamp", "/v1/files/a"], "first"]);
+}
+
+// If a node or a proxy refuses that, the write is sent once.
+for (const status of [403, 404, 503]) {
+  db = await connect(null);
+  answerWith(({ path }) => (path === "/v1/stamp" ? json(status, {})() : silent()));
+  await assert.rejects(db.set("/a", "x"), OutcomeUnknown);
+  assert.deepEqual(asked.filter(({ path }) => path !== "/v1/stamp").map(({ id }) => id), [undefined]);
+}
+
+/** Begins a watch, and returns its request. */
+async function watch() {
+  void db.watch("/a").next();
+  await sleep(10);
+  return asked.at(-1);
+}
+const watchedAt = () => asked.filter(({ path }) => path === "/v1/watch").map(({ node }) => node);
+
+// One late call searches. The other calls and the watch follow it.
+db = await connect();
+await watch();
+answerWith(({ node }) => (node === 0 ? silent() : slow(20, ok)()));
+await Promise.all(Array.from({ length: 100 }, (_, i) => (i % 2 ? db.get("/a") : db.set("/a", "x"))));
+assert.deepEqual([asked.filter(({ node, at }) => node > 0 && at < 170).length, sent("node").includes(2), watchedAt()], [1, false, [1]]);
+assert.ok(now - begun < 300);
+await db.close();
+
+// An error can win, unless it may be about its node.
+db = await connect();
+answerWith(silent, refusal(401), refusal(404));
+await assert.rejects(db.get("/a"), NotFound);
+assert.equal(db.nodes.choice.first, 2);
+
+// When the second attempt begins.
+for (const [name, client, call, least, most] of [
+  ["a LAN", [], () => db.get("/a"), 150, 155],
+  ["a slow network", [slow(400, ok)], () => db.get("/a"), 1600, 1605],
+  ["a crowd", [okWith({ ...stamped, "Doozer-Spread": "2000" })], () => db.delete("/a"), 1150, 3155],
+  ["a large value", [], () => db.set("/a", new Uint8Array(200_000)), 2150, 2155],
+  ["an only address", [ok, { nodes: [0] }], () => db.delete("/a"), 3000, 3005],
+  ["a long poll", [], () => db.ask("GET", "/v1/files/a", { wait: 1 }), 4000, 4005],
+]) {
+  db = await connect(...client);
+  answerWith(silent, ok);
+  await call();
+  assert.ok(asked[1].at >= least && asked[1].at <= most, `${name}: ${asked[1].at}`);
+}
+
+// A gap in an answer causes no second download.
+db = await connect();
+answerWith(() => new Response(new ReadableStream({ start: (body) => sleep(2000).then(() => body.close()) }), { headers: { ETag: '"7"' } }));
+await db.get("/a");
+assert.equal(asked.length, 1);
+
+// Under overload many calls are late, and few of them search.
+db = await connect();
+let hedges = 0;
+for (const end = now + 120_000; now < end; hedges += asked.length - 1) {
+  answerWith(ok);
+  for (let i = 0; i < 3; i++) await db.set("/a", "x");
+  answerWith(slow(1000, ok));
+  await db.set("/a", "x");
+}
+assert.ok(hedges > 0 && hedges <= 18 && db.nodes.choice.first === 0, `${hedges} hedges`);
+
+// A late renewal follows the same rule. A hedge that loses does not delay the next renewal.
+db = await connect();
+const session = await db.session();
+answerWith(slow(200, ok), silent, silent, ok);
+await sleep(21_000);
+assert.deepEqual([sent("at").map((at) => Math.round(at / 50) * 50), db.nodes.choice.first, session.problem], [[10_000, 10_150, 20_000, 20_150], 1, undefined]);
+await db.close();
+
+// An idle watch leaves a silent node after 3 s.
+db = await connect();
+await watch();
+answerWith(ok);
+await sleep(3300);
+assert.deepEqual(watchedAt(), [1]);
+await db.close();
+
+// Quick beats without a new revision cause no more checks than slow ones.
+db = await connect();
+const { beat } = await watch();
+answerWith(ok);
+for (let i = 0; i < 7; i++) await sleep(1000).then(() => beat());
+assert.deepEqual(sent("path"), ["/v1/walk", "/v1/walk"]);
+
+// The client leaves a crowded node with its watch, and then ignores the hint for a while.
+beat(": crowded\n");
+await sleep(100);
+const { first } = db.nodes.choice;
+assert.deepEqual([first === 0, watchedAt()], [false, [first]]);
+await db.close();
+for (const [pause, stays] of [[19_000, true], [2000, false]]) {
+  await sleep(pause);
+  answerWith(okWith({ "Doozer-Crowded": "1" }), ok);
+  await db.get("/a");
+  await sleep(100);
+  assert.equal(db.nodes.choice.first === first, stays);
+}
+console.log("all is well");

@@ -5,11 +5,13 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -28,6 +30,14 @@ const (
 	httpQueueTime      = time.Second
 	httpBatchTime      = 200 * time.Millisecond
 	httpBeatMargin     = 2 * time.Second
+	httpQuickBeat      = 3 * time.Second
+	httpQuickMargin    = 250 * time.Millisecond
+	httpStuckTime      = 2500 * time.Millisecond
+
+	// For so long a program ignores that its node is crowded.
+	httpStayAfterMove   = 20 * time.Second
+	httpStayAfterSearch = time.Minute
+	httpMaxStay         = time.Hour
 
 	httpTimeout    = 10 * time.Second // for all attempts of a request
 	httpFirstPause = 20 * time.Millisecond
@@ -57,7 +67,9 @@ type httpProgram struct {
 	authorization string // a line of each request
 	tally         *fleetTally
 	shared        *httpSharedStream
+	lateness      httpLateness
 
+	stamp     atomic.Value // the string in the latest answer
 	served    atomic.Int64 // requests that have succeeded
 	renewals  atomic.Int32 // that are open
 	isFailing atomic.Bool  // the latest renewal has failed
@@ -150,15 +162,23 @@ func (p *httpProgram) askPatiently(ctx context.Context, method, target string, a
 
 func (p *httpProgram) sendPatiently(ctx context.Context, r httpCall) error {
 	r.timeout = httpTimeout
-	for {
-		if err := p.send(ctx, r); err == nil || !isOutage(err) || ctx.Err() != nil {
+	for target := r.target; ; {
+		r.target = target
+		stamp, _ := p.stamp.Load().(string)
+		if r.isStamped = r.method == "PUT" && stamp != ""; r.isStamped {
+			r.target += fmt.Sprintf("&id=%016x%016x&stamp=%s", rand.Uint64(), rand.Uint64(), stamp)
+		}
+		err := p.send(ctx, r)
+		if r.isStamped && statusOf(err) == http.StatusConflict { // the stamp is stale
+			p.stamp.Store("")
+		} else if err == nil || !isOutage(err) || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
 // decodeInto returns a function that reads a body, and decodes it unless answer is nil.
-func decodeInto(answer any) func(*httpConn, io.Reader) error {
+func decodeInto(answer any) httpReader {
 	return func(_ *httpConn, body io.Reader) error {
 		text, err := io.ReadAll(body)
 		if err != nil || answer == nil {
@@ -190,8 +210,10 @@ func (p *httpProgram) send(ctx context.Context, r httpCall) error {
 			untried := slices.DeleteFunc(p.choice.order(), func(node int) bool { return slices.Contains(order, node) })
 			order = append(order, untried[0])
 		}
-		node := order[attempt%count]
-		switch err := p.attempt(ctx, node, r, httpConnectTime+extra, min(patience+extra, time.Until(end))); {
+		last := p.race(ctx, order[attempt%count], r, func(r httpCall) error {
+			return p.attempt(ctx, r, httpConnectTime+extra, min(patience+extra, time.Until(end)))
+		})
+		switch node, err := last.node, last.err; {
 		case err == nil:
 			if attempt > 0 {
 				p.choice.beginWith(node)
@@ -216,12 +238,23 @@ func (p *httpProgram) send(ctx context.Context, r httpCall) error {
 }
 
 // attempt sends a request to one node, and notes the result. The times are those of exchange.
-func (p *httpProgram) attempt(ctx context.Context, node int, r httpCall, handshakeTime, patience time.Duration) error {
+func (p *httpProgram) attempt(ctx context.Context, r httpCall, handshakeTime, patience time.Duration) error {
+	node, read := r.attempt.node, r.read
 	r.headers += p.authorization
+	r.read = func(c *httpConn, body io.Reader) error {
+		spread, _ := strconv.ParseInt(c.header.Get("Doozer-Spread"), 10, 64) // 0 if the node names none
+		p.choice.crowd.toldMS.Store(spread)
+		p.stamp.Store(c.header.Get("Doozer-Stamp"))
+		p.lateness.noteLatency(r.isWrite(), r.attempt.silence())
+		if c.header.Get("Doozer-Crowded") != "" {
+			go p.choice.leaveCrowded(ctx, node)
+		}
+		return read(c, body)
+	}
 	err := p.choice.nodes[node].exchange(ctx, r, handshakeTime, patience)
 	if err == nil {
 		p.served.Add(1)
-	} else if isOutage(err) {
+	} else if isOutage(err) && !r.attempt.isDropped.Load() {
 		p.choice.noteFailure(node)
 	}
 	return err

@@ -7,7 +7,11 @@ import (
 )
 
 // httpCrowd has the cluster's hint about its many sessions. crowd.ts explains what that changes.
-type httpCrowd struct{ hintMS atomic.Int64 }
+type httpCrowd struct{ hintMS, toldMS atomic.Int64 }
+
+func (c *httpCrowd) spread() time.Duration {
+	return max(c.hint(), time.Duration(c.toldMS.Load())*time.Millisecond)
+}
 
 func (c *httpCrowd) hint() time.Duration { return time.Duration(c.hintMS.Load()) * time.Millisecond }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -19,6 +20,8 @@ type httpNode struct {
 	tls   *tls.Config // nil: no TLS
 	tally *fleetTally
 	turn  chan struct{} // cap 1: full during a request with a queueTime
+
+	streams sync.Map // the open ones: by *httpConn, the function that ends it
 
 	mu         sync.Mutex
 	idle       []idleConn     // at most as many as there were concurrent requests
@@ -45,7 +48,23 @@ type httpCall struct {
 	queueTime    time.Duration // for which it waits for another such request, to use its connection
 	inBackground bool          // no caller waits for it
 	isStream     bool          // it takes no idle connection, and read keeps the new one
-	read         func(c *httpConn, body io.Reader) error
+	isStamped    bool          // it is a write that can be sent again
+	read         httpReader
+	attempt      *httpAttempt
+}
+
+// httpReader takes a successful answer.
+type httpReader func(c *httpConn, body io.Reader) error
+
+func (r httpCall) isWrite() bool { return r.method != "GET" && !r.isStream }
+
+func (r httpCall) isHedged() bool { return r.isStamped || (r.method == "GET" && !r.isStream) }
+
+// moveStreams ends the streams at the node, so that they reopen at once.
+func (n *httpNode) moveStreams() {
+	for _, end := range n.streams.Range {
+		end.(context.CancelCauseFunc)(errReopen)
+	}
 }
 
 // exchange makes one attempt, which may take the time patience. It waits for a new connection for
@@ -63,7 +82,7 @@ func (n *httpNode) exchange(ctx context.Context, r httpCall, handshakeTime, pati
 		for c := n.takeIdle(); c != nil; c = n.takeIdle() {
 			// Node.js notices the end of an idle connection, and does not count it as a failure.
 			err := n.exchangeOn(c, r, deadline)
-			if err == nil || statusOf(err) != 0 || errors.Is(err, os.ErrDeadlineExceeded) {
+			if err == nil || statusOf(err) != 0 || errors.Is(err, os.ErrDeadlineExceeded) || r.attempt.isDropped.Load() {
 				return err
 			}
 		}
@@ -76,19 +95,27 @@ func (n *httpNode) exchange(ctx context.Context, r httpCall, handshakeTime, pati
 }
 
 func (n *httpNode) exchangeOn(c *httpConn, r httpCall, deadline time.Time) error {
+	if r.attempt.noteProgress(); r.attempt.isDropped.Load() {
+		n.keepIdle(c)
+		return context.Canceled
+	}
 	body, err := c.send(r.httpRequest, deadline)
 	if err == nil {
 		err = r.read(c, body)
 	}
 	switch {
 	case !r.isStream && (err == nil || statusOf(err) != 0):
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.idle = append(n.idle, idleConn{c, time.AfterFunc(httpIdleTime, func() { c.Close() })})
+		n.keepIdle(c)
 	case err != nil:
 		c.Close()
 	}
 	return err
+}
+
+func (n *httpNode) keepIdle(c *httpConn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.idle = append(n.idle, idleConn{c, time.AfterFunc(httpIdleTime, func() { c.Close() })})
 }
 
 // takeIdle returns the connection that was used last, or nil.
@@ -172,7 +199,7 @@ func (n *httpNode) isReady(ctx context.Context, extra time.Duration) bool {
 	}
 	c.Close()
 	ping := httpCall{httpRequest: httpRequest{method: "GET", target: "/readyz"}, read: decodeInto(nil)}
-	ping.queueTime = (httpSurveyTime + extra) / 4
+	ping.attempt, ping.queueTime = new(httpAttempt), (httpSurveyTime+extra)/4
 	return n.exchange(ctx, ping, httpSurveyTime+extra, httpSurveyTime+extra) == nil
 }
 
@@ -181,6 +208,10 @@ func (n *httpNode) isReady(ctx context.Context, extra time.Duration) bool {
 type httpChoice struct {
 	nodes []*httpNode
 	crowd httpCrowd
+
+	leaving    sync.Mutex // held during leaveCrowded, for its two fields
+	stay       time.Duration
+	staysUntil time.Time
 
 	mu        sync.Mutex
 	first     int
@@ -255,4 +286,51 @@ func (c *httpChoice) survey(ctx context.Context, nodes []int) {
 	}
 	close(c.surveyed)
 	c.surveyed = nil
+}
+
+// nodeForHedge returns the next node that is not taken, or -1. Those that have failed lately are last.
+func (c *httpChoice) nodeForHedge(taken []int) int {
+	free := slices.DeleteFunc(c.order(), func(node int) bool { return slices.Contains(taken, node) })
+	if len(free) == 0 {
+		return -1
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return free[max(0, slices.IndexFunc(free, func(node int) bool {
+		return node == c.first || time.Since(c.failed[node]) >= httpAvoidTime
+	}))]
+}
+
+// noteOvertaking moves the program from a node that is still silent to the one that has answered.
+func (c *httpChoice) noteOvertaking(winner, silent int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failed[silent] = time.Now(); c.first == silent {
+		c.first = winner
+	}
+	c.nodes[silent].moveStreams()
+}
+
+// leaveCrowded moves the program to a random other node, unless it has tried that lately.
+func (c *httpChoice) leaveCrowded(ctx context.Context, node int) {
+	if !c.leaving.TryLock() {
+		return
+	}
+	defer c.leaving.Unlock()
+	if time.Now().Before(c.staysUntil) || pauseFor(ctx, rand.N(c.crowd.spread()+1)) != nil {
+		return
+	}
+	for _, other := range rand.Perm(len(c.nodes)) {
+		if other != node && c.order()[0] == node && c.nodes[other].isReady(ctx, c.crowd.extraTime()) {
+			c.beginWith(other)
+		}
+	}
+
+	least := httpStayAfterSearch
+	if c.order()[0] != node {
+		least = httpStayAfterMove
+		c.nodes[node].moveStreams()
+	}
+	c.stay = min(max(2*c.stay, least), httpMaxStay)
+	c.staysUntil = time.Now().Add(c.stay)
 }

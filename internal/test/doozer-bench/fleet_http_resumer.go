@@ -20,8 +20,9 @@ type httpResumer struct {
 	lines  *bufio.Scanner
 	opened time.Time
 
-	beat        string // the id of the latest beat, unless a change has followed it
-	afterOutage bool   // no node could serve its latest request
+	beat        string    // the id of the latest beat, unless a change has followed it
+	checked     time.Time // when that id was new, or was last compared with the cluster's revision
+	afterOutage bool      // no node could serve its latest request
 	spread      time.Duration
 	paused      time.Time
 }
@@ -32,6 +33,7 @@ type httpEvent struct{ watch, kind, id, data string }
 // open begins a stream.
 func (w *httpResumer) open(ctx context.Context, request httpRequest) error {
 	r := httpCall{httpRequest: request, timeout: 3 * (httpReachTime + httpConnectTime), inBackground: true, isStream: true}
+	r.headers += "Doozer-Beat-Ms: 1000\r\n"
 	r.read = func(c *httpConn, body io.Reader) error {
 		w.conn, w.lines, w.opened, w.beat = c, bufio.NewScanner(body), time.Now(), ""
 		return c.SetDeadline(time.Time{})
@@ -49,13 +51,18 @@ func (w *httpResumer) open(ctx context.Context, request httpRequest) error {
 func (w *httpResumer) follow(ctx context.Context, take func(httpEvent) error) error {
 	conn := w.conn
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	streams := &w.choice.nodes[w.choice.indexOf(conn)].streams
+	open, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	streams.Store(conn, end)
+	defer streams.Delete(conn)
+	defer context.AfterFunc(open, func() { conn.Close() })()
 	for {
 		ev, err := w.nextEvent(ctx, conn)
-		if err == nil {
-			err = cmp.Or(w.checkProgress(ctx, ev), take(ev))
-		}
 		if err != nil {
+			return cmp.Or(context.Cause(open), err)
+		}
+		if err := cmp.Or(w.checkProgress(ctx, ev), take(ev)); err != nil {
 			return err
 		}
 	}
@@ -72,8 +79,9 @@ func (w *httpResumer) checkProgress(ctx context.Context, ev httpEvent) error {
 		w.beat = ""
 	case ev.watch != "":
 	case ev.id != w.beat:
-		w.beat = ev.id
-	default:
+		w.beat, w.checked = ev.id, time.Now()
+	case time.Since(w.checked) >= httpStuckTime:
+		w.checked = time.Now()
 		var rev int64
 		if _, err := fmt.Sscanf(ev.id, "%d", &rev); err == nil && w.askRevision(ctx) > rev {
 			return errors.New("the node is behind the others")
@@ -97,13 +105,17 @@ func (w *httpResumer) nextEvent(ctx context.Context, conn *httpConn) (ev httpEve
 	millis, _ := strconv.Atoi(conn.header.Get("Doozer-Beat-Ms")) // 0 if the node names none
 	beat, arrived := cmp.Or(time.Duration(millis)*time.Millisecond, httpLongestBeat), make(chan struct{})
 	defer close(arrived)
-	defer time.AfterFunc(beat+httpBeatMargin, func() { w.leaveIfAlone(ctx, conn, arrived) }).Stop()
+	defer time.AfterFunc(beat+httpBeatMargin, func() { w.leaveIfAlone(ctx, conn, beat, arrived) }).Stop()
 
 	for w.lines.Scan() {
 		if w.lines.Text() == "" {
 			return ev, nil
 		}
 		switch field, text, _ := strings.Cut(w.lines.Text(), ": "); field {
+		case "":
+			if text == "crowded" {
+				go w.choice.leaveCrowded(ctx, w.choice.indexOf(conn))
+			}
 		case "watch":
 			ev.watch = text
 		case "event":
@@ -118,18 +130,25 @@ func (w *httpResumer) nextEvent(ctx context.Context, conn *httpConn) (ev httpEve
 }
 
 // leaveIfAlone closes a silent stream once the cluster has answered another request.
-func (w *httpResumer) leaveIfAlone(ctx context.Context, conn *httpConn, arrived <-chan struct{}) {
+func (w *httpResumer) leaveIfAlone(ctx context.Context, conn *httpConn, beat time.Duration, arrived <-chan struct{}) {
 	for before, isAlone := w.served.Load(), false; !isAlone; {
 		if w.served.Load() == before && w.renewals.Load() <= 1 {
 			w.choice.noteFailure(w.choice.indexOf(conn))
 			w.askRevision(ctx)
 		}
 		isAlone = w.served.Load() > before
+		margin := httpBeatMargin
+		if isAlone && beat < httpQuickBeat {
+			margin = httpQuickMargin
+		}
 		select {
 		case <-arrived:
 			return
-		case <-time.After(httpBeatMargin):
+		case <-time.After(margin):
 		}
+	}
+	if beat < httpQuickBeat {
+		w.choice.nodes[w.choice.indexOf(conn)].moveStreams()
 	}
 	conn.Close()
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -17,6 +18,7 @@ const (
 	sendRenewal  renewalStep = "send"
 	hedgeRenewal renewalStep = "hedge"
 	giveUpLocks  renewalStep = "give up locks"
+	hedgeEarly   renewalStep = "early hedge" // not in that table
 )
 
 // nextRenewalStep is the rule of all clients. age is the time since the last answered renewal was
@@ -44,12 +46,12 @@ type httpGrant struct {
 	PatienceMS int64  `json:"patience_ms"`
 }
 
-// httpRenewal is a renewal at one node. The last two fields are its result.
+// httpRenewal is a renewal at one node. grant and err are its result.
 type httpRenewal struct {
-	node  int
-	sent  time.Time
-	grant httpGrant
-	err   error
+	*httpAttempt
+	isEarly bool // it is a hedge by the rule for all late requests
+	sent    time.Time
+	grant   httpGrant
 }
 
 // httpSession renews a persistent session, as renewal.ts does.
@@ -58,12 +60,13 @@ type httpSession struct {
 	grant   httpGrant
 	renewed time.Time // when the last answered renewal was sent
 
-	open   []*httpRenewal // the oldest first; at most one for each node
-	ended  chan *httpRenewal
-	failed []int     // the nodes of this round
-	rounds int       // that have failed in a row
-	resume time.Time // when the next round may begin
-	jitter float64   // the part of the cluster's hint by which the next hedge is delayed
+	open     []*httpRenewal // the oldest first; at most one for each node
+	unhedged *httpRenewal   // the open one that may get an early hedge
+	ended    chan *httpRenewal
+	failed   []int     // the nodes of this round
+	rounds   int       // that have failed in a row
+	resume   time.Time // when the next round may begin
+	jitter   float64   // the part of the cluster's hint by which the next hedge is delayed
 }
 
 // keepAlive returns when the cluster has ended the session, or ctx ends.
@@ -98,14 +101,14 @@ func (s *httpSession) takeStep(ctx context.Context) time.Duration {
 	var delay time.Duration
 	var open []time.Duration
 	for _, r := range s.open {
-		if r.sent.After(s.renewed) {
+		if r.sent.After(s.renewed) && !r.isEarly {
 			delay = s.choice.crowd.hedgeDelay(lease, inDoubt, s.jitter)
 			open = append(open, time.Since(r.sent)-delay)
 		}
 	}
 	step, wait := nextRenewalStep(age-delay, lease, open, inDoubt)
 	if wait = max(wait, time.Until(s.resume)); wait > 0 {
-		return wait
+		return min(wait, s.hedgeIfLate(ctx))
 	}
 
 	for _, node := range s.choice.order() {
@@ -120,19 +123,43 @@ func (s *httpSession) takeStep(ctx context.Context) time.Duration {
 	return 0
 }
 
+// hedgeIfLate sends an early hedge among few clients, and returns the time until the next look.
+func (s *httpSession) hedgeIfLate(ctx context.Context) time.Duration {
+	if s.unhedged == nil || s.choice.crowd.spread() > 0 {
+		return math.MaxInt64
+	}
+	taken, silence := slices.Clone(s.failed), s.unhedged.silence()
+	if wait := s.lateness.limitFor(true) - silence; wait > 0 {
+		return wait
+	}
+	for _, r := range s.open {
+		taken = append(taken, r.node)
+	}
+	node := s.choice.nodeForHedge(taken)
+	if node != s.choice.order()[0] {
+		if node < 0 || !s.lateness.beginSearch(silence) {
+			return httpLeastLate
+		}
+		s.lateness.endSearch()
+	}
+	s.renewAt(ctx, node, hedgeEarly)
+	return 0
+}
+
 func (s *httpSession) renewAt(ctx context.Context, node int, step renewalStep) {
-	r := &httpRenewal{node: node, sent: time.Now()}
+	r := &httpRenewal{httpAttempt: newHTTPAttempt(node), isEarly: step == hedgeEarly, sent: time.Now()}
 	s.open, s.jitter = append(s.open, r), rand.Float64()
-	call := httpCall{read: decodeInto(&r.grant), httpRequest: httpRequest{
+	call := httpCall{attempt: r.httpAttempt, read: decodeInto(&r.grant), httpRequest: httpRequest{
 		method: "PUT", target: "/v1/sessions/" + s.grant.Name,
 		headers: fmt.Sprintf("Doozer-Lease-Ms: %d\r\n", s.grant.LeaseMS),
 	}}
-	if step == sendRenewal {
+	if s.unhedged = nil; step == sendRenewal {
+		s.unhedged = r
 		call.queueTime = min(time.Duration(s.grant.LeaseMS)*time.Millisecond/20, httpQueueTime)
 	}
 	s.renewals.Add(1)
 	go func() {
-		r.err = s.attempt(ctx, node, call, httpLongestAttempt, httpLongestAttempt)
+		r.err = s.attempt(ctx, call, httpLongestAttempt, httpLongestAttempt)
 		s.renewals.Add(-1)
 		s.ended <- r
 	}()
@@ -142,6 +169,12 @@ func (s *httpSession) renewAt(ctx context.Context, node int, step renewalStep) {
 func (s *httpSession) noteResult(r *httpRenewal) {
 	at := slices.Index(s.open, r)
 	s.open = slices.Delete(s.open, at, at+1)
+	if s.unhedged == r {
+		s.unhedged = nil
+	}
+	if r.isEarly && r.err != nil {
+		return
+	}
 	if r.sent.After(s.renewed) {
 		s.isFailing.Store(r.err != nil)
 	}
@@ -152,6 +185,12 @@ func (s *httpSession) noteResult(r *httpRenewal) {
 
 	if r.sent.After(s.renewed) {
 		s.renewed = r.sent
+	}
+	for i, other := range s.open {
+		other.isDropped.Store(other.isEarly)
+		if r.isEarly && i < at {
+			s.choice.noteOvertaking(r.node, other.node)
+		}
 	}
 	first := s.choice.order()[0]
 	isOvertaken := slices.ContainsFunc(s.open[:at], func(earlier *httpRenewal) bool { return earlier.node == first })

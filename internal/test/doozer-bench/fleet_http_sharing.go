@@ -18,7 +18,7 @@ type httpSharedStream struct {
 	watches []*httpWatch
 }
 
-var errReopen = errors.New("the stream has other watches now")
+var errReopen = errors.New("the stream has other watches or another node now")
 
 // carry adds a watch, and returns when the stream no longer carries it.
 func (s *httpSharedStream) carry(ctx context.Context, w *httpWatch) error {

@@ -94,7 +94,9 @@ func (p *httpProgram) keepWatch(ctx context.Context, w *httpWatch) error {
 		case errors.Is(err, errWrong) || !isOutage(err):
 			return err
 		default:
-			w.pause(ctx)
+			if !errors.Is(err, errReopen) {
+				w.pause(ctx)
+			}
 			err = own.open(ctx, w.request())
 			if err == nil {
 				err = own.follow(ctx, take)

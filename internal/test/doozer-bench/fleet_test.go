@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -105,6 +106,8 @@ func TestHTTPProgramHasTheTimesOfTypeScript(t *testing.T) {
 		"reachTime": httpReachTime, "surveyTime": httpSurveyTime, "avoidTime": httpAvoidTime,
 		"longestBeat": httpLongestBeat, "beatMargin": httpBeatMargin, "batchTime": httpBatchTime, "queueTime": httpQueueTime,
 		"shortestPause": httpMinOwnPause, "longestPause": httpMaxOwnPause,
+		"leastLate": httpLeastLate, "firstLate": httpFirstLate, "searchCalm": httpSearchCalm, "overdue": httpOverdue,
+		"quickBeat": httpQuickBeat, "quickMargin": httpQuickMargin, "stuckTime": httpStuckTime,
 	} {
 		line := regexp.MustCompile(`const ` + name + ` = \w+`).FindString(string(text))
 		assert.Equal(t, fmt.Sprintf("const %s = %d", name, want.Milliseconds()), strings.ReplaceAll(line, "_", ""))
@@ -122,6 +125,25 @@ func TestHTTPProgramContinuesLateHandshake(t *testing.T) {
 		assert.NotEqual(t, nil, err)
 	}
 	assert.Equal(t, 1, tally.nextReport().Dials)
+}
+
+func TestHTTPProgramHedgesAndPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, err := newHTTPProgram(fleetTarget{Addrs: make([]string, 3)}, newFleetTally(1))
+		assert.Equal(t, nil, err)
+		p.lateness.noteLatency(false, time.Millisecond)
+		for silent, want := range []time.Duration{httpLeastLate, 4 * httpLeastLate} {
+			begun := time.Now()
+			p.race(t.Context(), silent, httpCall{isStamped: true}, func(r httpCall) error {
+				if r.attempt.node == silent {
+					<-t.Context().Done()
+				}
+				return nil
+			})
+			assert.Equal(t, want, time.Since(begun))
+			assert.Equal(t, (silent+1)%3, p.choice.order()[0])
+		}
+	})
 }
 
 func TestLastReport(t *testing.T) {

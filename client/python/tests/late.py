@@ -17,7 +17,9 @@ from stalls import ignore_stalls, skip
 
 import doozer
 from doozer import _nodes
+from doozer._failover import Failover, Failure
 from doozer._lateness import Lateness
+from doozer._request import Request
 
 # An answer has a status, JSON and headers. An event in its place delays OK until it is set.
 OK = 200, {"rev": 7}, {}
@@ -33,7 +35,7 @@ NEVER = threading.Event()
 
 
 class Node(http.server.ThreadingHTTPServer):
-    """A node that takes its answers about the file /a from a list, and then sends OK."""
+    """A node that takes some answers from a list, and then sends OK."""
 
     request_queue_size = 128
 
@@ -42,8 +44,9 @@ class Node(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.answers, self.headers = list(answers), {"Doozer-Stamp": "first"}
         self.beat, self.events = 3_600_000, ""  # of a new watch; one that continues gets CHANGE
+        self.scripted = "/a"  # the end of the paths that get these answers
         self.paths: list[str] = []
-        self.queries: list[dict] = []  # about /a
+        self.queries: list[dict] = []  # of those paths
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -64,7 +67,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
             head = f"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nDoozer-Stamp: first\r\nDoozer-Beat-Ms: {node.beat}\r\n\r\nid: 7\n\n"
             self.wfile.write((head + (CHANGE if "Last-Event-ID" in self.headers else node.events)).encode())
             NEVER.wait()
-        if url.path.endswith("/a"):
+        if url.path.endswith(node.scripted):
             node.queries.append(dict(parse_qsl(url.query)))
             answer = node.answers.pop(0) if node.answers else OK
         status, told, headers = answer if isinstance(answer, tuple) else answer.wait() and OK
@@ -132,6 +135,21 @@ def check_stamps() -> None:
             skip(pause)
             db.set("/a", "")
         assert node.paths.count("/v1/stamp") == count and all(query.get("stamp", "") == stamp for query in node.queries), node.paths
+
+
+def check_proxy_without_route() -> None:
+    """A write works if a proxy refuses the request for a stamp."""
+    for status in (403, 404, 503):
+        node = Node(*[(status, {}, {"Doozer-Stamp": ""})] * 100)
+        node.scripted = "/v1/stamp"
+        assert write(doozer.Client(node.url, timeout=60)) == 7 and len(node.queries) <= 3
+
+
+def check_internal_error() -> None:
+    """A node that fails may have written, so the stale stamp of a hedge must not lead to a new id."""
+    failover = Failover(Request("PUT", "/v1/files/a", {}, {}, b"", 10, False, has_id=True), 10)
+    failures = [(1, Failure("stale", doozer.DoozerError("", status=409))), (0, Failure("refused", doozer.DoozerError("", status=500)))]
+    assert isinstance(THREADS.submit(failover.note, failures, 0).exception(), doozer.OutcomeUnknown)
 
 
 def check_move() -> None:

@@ -69,7 +69,7 @@ class Failover:
         for _, failure in failures if self._has_id else []:
             if self.is_settled_by(failure, is_hedge=False):
                 raise failure.error
-            self._doubt = self._doubt or _doubt_after(failure)
+            self._doubt = self._doubt or _doubt_after(failure, is_sole=len(failures) == 1)
         for node, failure in failures:
             if failure.kind == "stale":
                 raise self._doubt if self._doubt and not self._repeatable else StaleStamp()
@@ -105,9 +105,9 @@ class Failover:
         return OutcomeUnknown(last.detail, last.code, last.status) if self._may_be_done else last
 
 
-def _doubt_after(failure: Failure) -> OutcomeUnknown | None:
-    """Return the error of a write whose attempt may have written, or None if it has not."""
-    if failure.kind != "unknown":
+def _doubt_after(failure: Failure, is_sole: bool) -> OutcomeUnknown | None:
+    """Return the error of a write whose attempt may have written, or None. The status 500 of a sole attempt is reported as it is."""
+    if failure.kind != "unknown" and (is_sole or failure.error.status != 500):
         return failure.error if isinstance(failure.error, OutcomeUnknown) else None
     doubt = OutcomeUnknown(failure.error.detail)
     doubt.__cause__ = failure.error.__cause__

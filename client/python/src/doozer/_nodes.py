@@ -25,10 +25,10 @@ from ._failover import Failover, Failure, StaleStamp
 from ._http import Response, exchange
 from ._lookup import Lookup
 from ._pool import Pool
-from ._race import Race
+from ._race import Race, during_body
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
-from ._stamps import MAX_STALE, STAMP, Stamps
+from ._stamps import MAX_FAILURES, STAMP, Stamps
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
 from ._values import Value, secret_in, user_of
@@ -309,7 +309,7 @@ class Nodes:
         if request.takes_id:
             if self._stamps.is_due():
                 failover.end = await self._fetch_stamp(timeout)
-            for _ in range(MAX_STALE):
+            for _ in range(MAX_FAILURES):
                 write = self._stamps.add_id(request)
                 failover = Failover(write, failover.end, failover)
                 with contextlib.suppress(StaleStamp):
@@ -327,13 +327,14 @@ class Nodes:
             return True
 
         request, attempts = Request("GET", STAMP_PATH, {}, {}, None, timeout, True), Attempts(self._runtime)
-        attempts.is_needed, failover = self._stamps.is_due, Failover(request, time.monotonic() + timeout)
+        attempts.is_needed = lambda: self._stamps.is_due() and attempts.unanswered < MAX_FAILURES  # a proxy may lack the route
+        failover = Failover(request, time.monotonic() + timeout)
         try:
             await self._send_in_rounds(request, read, attempts, failover)
         except OutcomeUnknown as why:
             raise Unavailable(why.detail) from why
         except (Unavailable, Denied):
-            if self._stamps.is_due():
+            if attempts.is_needed() or time.monotonic() >= failover.end:
                 raise
         except DoozerError:  # an older node, or a proxy that forbids the route
             if self._stamps.is_due():
@@ -484,6 +485,7 @@ class Nodes:
                     self._stamps.note(told.get(STAMP, ""))
                     return Failure("stale", error)
                 return Failure.of_answer(error, "Doozer-Recorded" in told)
+            connection.alarm = during_body(connection.alarm)
             result = await read(answer, index)
             self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
             self.served_at = time.monotonic()

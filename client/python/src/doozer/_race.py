@@ -23,6 +23,11 @@ POLL = 0.01, 0.25  # the least and the most seconds between two looks of a late 
 Attempt = Callable[[int, Attempts, Alarm], Work[Union[T, Failure]]]  # at a node
 
 
+def during_body(alarm: Alarm) -> Alarm:
+    """Return an alarm that ignores short gaps in an answer: on a slow link, a hedge would halve its speed."""
+    return alarm if alarm is no_alarm else lambda silence: alarm(silence if silence >= LONG_SILENCE else 0)
+
+
 class _Hedge(Generic[T]):
     """A further attempt. Its job writes only the outcome."""
 

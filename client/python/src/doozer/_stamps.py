@@ -10,7 +10,7 @@ from ._request import Request
 from ._timeouts import STAMP_AGE
 
 STAMP = "Doozer-Stamp"
-MAX_STALE = 3  # stale stamps of one write, after which it is sent without one
+MAX_FAILURES = 3  # stale stamps of one write, or lost answers to its request for one, after which it is sent without one
 
 
 class Stamps:

@@ -38,6 +38,8 @@ type campaign struct {
 	checking   sync.RWMutex // the workers do operations only while it is not locked
 	mirrors    []*client.Mirror
 	watchers   []*consistency.Watcher
+	counters   []*consistency.Counter
+	samples    consistency.Notes[sample]
 	background sync.WaitGroup
 	rollbacks  []consistency.Rollback // all lines of /ctl/recovery/lost in earlier rounds
 	total      result
@@ -238,6 +240,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		w := &consistency.Watcher{Name: fmt.Sprintf("the watcher that began at host %v", h), One: one}
 		c.watchers = append(c.watchers, w)
 		c.background.Go(func() { w.Run(ctx) })
+		c.startCounter(ctx, one)
 		for _, p := range probes() {
 			c.background.Go(func() { c.runProbe(ctx, h, p) })
 		}
@@ -283,6 +286,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		return err
 	}
 	c.startWebHolders(ctx)
+	c.background.Go(func() { c.writeSamples(ctx) })
 	return nil
 }
 

@@ -48,7 +48,8 @@ func (c *campaign) checkRound(ctx context.Context, known int64) (res result, err
 	kept, lost := consistency.RemoveLost(ops, c.rollbacks)
 	grants := c.takeGrants()
 	wrong = slices.Concat(wrong, consistency.CheckLost(lost, known), consistency.CheckComparisons(ops, c.rollbacks),
-		c.checkWatchers(ctx, kept, last), c.ended.Take(), consistency.CheckGrants(grants), c.findProblems())
+		c.checkWatchers(ctx, kept, last), c.ended.Take(), consistency.CheckGrants(grants), c.findProblems(),
+		c.checkCounters(ctx), c.checkSamples(ctx, len(list) > 0))
 
 	res = result{recoveries: len(list), lost: len(lost), grants: len(grants)}
 	for _, o := range ops {

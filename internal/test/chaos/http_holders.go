@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -122,21 +121,11 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 		}
 	}()
 
-	short, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
 	urls := h.cluster.URLs()
-	req, err := http.NewRequestWithContext(short, method, urls[rand.IntN(len(urls))]+path, nil)
+	resp, body, err := askOverHTTP(ctx, h.cluster, most, method, urls[rand.IntN(len(urls))]+path)
 	if err != nil {
 		return err
 	}
-	name, secret, _ := strings.Cut(h.cluster.User.Secret, ":")
-	req.SetBasicAuth(name, secret)
-
-	resp, err := h.cluster.HTTPClient().Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
 
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
@@ -146,7 +135,7 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 	case answer == nil:
 		return nil
 	}
-	return json.NewDecoder(resp.Body).Decode(answer)
+	return json.Unmarshal([]byte(body), answer)
 }
 
 //go:embed holder.py

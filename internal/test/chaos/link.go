@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -52,4 +55,29 @@ func (h *host) repeat(ctx context.Context, pause, dialTime time.Duration, try fu
 			}
 		})
 	}
+}
+
+// askOverHTTP sends a request without a body as the user, and returns the body of its answer.
+func askOverHTTP(
+	ctx context.Context, cluster *testcluster.Cluster, most time.Duration, method, url string,
+) (*http.Response, string, error) {
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return nil, "", err
+	}
+	name, secret, _ := strings.Cut(cluster.User.Secret, ":")
+	req.SetBasicAuth(name, secret)
+
+	resp, err := cluster.HTTPClient().Do(req)
+	if err != nil {
+		return nil, "", err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return nil, "", fmt.Errorf("the answer of %s: %w", url, err)
+	}
+	return resp, string(body), nil
 }

@@ -2,8 +2,8 @@
 // network namespace of its own, with a node and its journal. While clients read, write, watch and
 // lock, it kills processes, stops them, slows them down, fills disks, and cuts hosts off from each
 // other. Then it checks everything that clients saw: every file's history is linearizable, every
-// watch is in order and complete, no acknowledged write is lost, a lock has one holder, and all
-// trees are the same.
+// watch is in order and complete, no acknowledged write is lost, none happens twice, a lock has one
+// holder, and all trees are the same.
 //
 //	chaos [-nodes 3,5] [-time 60s] [-seed n]
 //	chaos -recoveries 200 [-tree 100MB] [-seed n]

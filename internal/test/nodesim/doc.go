@@ -37,6 +37,8 @@
 // all faults end, and observed.go checks what they have seen, mostly with kit/consistency:
 //
 //   - The history of each file is linearizable.
+//   - No write has happened twice, or despite an error, and all nodes have the same table of outcomes
+//     (counters.go).
 //   - No recovery has dropped a durable write, or in the durable mode anything that a client saw.
 //   - The lock had one holder at a time, and its tokens rose. No recovery undid a grant (lock.go).
 //     With three seeds of four the sessions are persistent. doubt_test.go aims at their rules.

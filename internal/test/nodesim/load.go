@@ -18,6 +18,7 @@ type load struct {
 	processes []*process
 	clients   []*client.Client
 	watchers  []*consistency.Watcher
+	counters  []*consistency.Counter
 	stop      context.CancelFunc // ends the operations and the locks, but not the watches
 	running   sync.WaitGroup
 
@@ -56,6 +57,9 @@ func (w *world) startLoad() error {
 		go watcher.Run(p.ctx)
 		l.running.Go(func() { w.operate(ctx, id, func() (*client.Client, error) { return c, nil }) })
 		l.running.Go(func() { w.competeForLock(ctx, id, c) })
+		if err := w.startCounter(ctx, string(name), p); err != nil {
+			return err
+		}
 	}
 
 	for i, name := range w.layout.withNodes() {

@@ -26,6 +26,8 @@ type observed struct {
 	queues       []recoveredQueue
 	records      []consistency.Record // of the watchers
 	histories    []consistency.Record // of the nodes, after the last step
+	counters     []*consistency.Counter
+	counted      map[string]client.File // their files after the last step
 	past         []pastRead
 	rollbacks    []consistency.Rollback
 	trees        map[string]tree // the load's files at the last revision, by the node or journal that has them
@@ -57,7 +59,7 @@ func (w *world) collect() error {
 	if err := cmp.Or(w.collectRecords(last), w.collectHistories(last), w.collectTrees(last), w.readRollbacks()); err != nil {
 		return err
 	}
-	if err := w.expectEqualTrees(); err != nil {
+	if err := cmp.Or(w.expectEqualTrees(), w.collectCounters()); err != nil {
 		return err
 	}
 
@@ -145,6 +147,7 @@ func (o *observed) check() error {
 		o.checkHistories(),
 		checkPast(o.past, kept, o.rollbacks),
 		o.checkTrees(),
+		o.checkCounters(),
 	)
 	wrong = wrong[:min(len(wrong), 20)]
 

@@ -84,6 +84,9 @@ func (w *world) expectEqualTrees() error {
 	if err != nil {
 		return err
 	}
+	if err := w.eventually(w.compareOutcomes); err != nil {
+		return err
+	}
 
 	for _, name := range w.layout.withJournals() + backupHost {
 		err := w.eventually(func() error {

@@ -25,6 +25,8 @@ type forwards struct {
 	open       map[int64]*proposal // those without an answer, by their numbers
 	bytes      int64               // of the mutations in open
 	awaited    []*proposal         // applied by the other node, and not yet by this one
+
+	makeRepeatable func(key uint64, mutation []byte) []byte // may be nil
 }
 
 // isFollower reports whether this node has no slot of its own in its window. Then it forwards
@@ -43,10 +45,10 @@ func (m *Machine) isFollower() bool {
 // be unknown. So a moment of slowness does not count.
 func (m *Machine) delaysOthers() bool { return m.self.IsSlow() || m.isRemote() }
 
-// IsForwarding reports whether this node would forward a mutation now. That can change while the
-// mutation waits.
-func (m *Machine) IsForwarding() bool {
-	return m.isFollower() || m.delaysOthers() || m.findBridge() != nil
+// SetMakeRepeatable sets a function that the machine calls before it forwards a mutation from Propose.
+// The function returns a form of it as for ProposeRepeatable, or nil. It must not call the machine.
+func (m *Machine) SetMakeRepeatable(convert func(key uint64, mutation []byte) []byte) {
+	m.forwards.makeRepeatable = convert
 }
 
 // chooseNominator returns the node that is to nominate the mutations of this node's clients: this
@@ -88,6 +90,11 @@ func (m *Machine) writesUnderWay() bool {
 // forward sends p to x, under a new number. A member accepts a number only once, and its
 // refusal of that number is final. forward returns false if too much is being forwarded.
 func (m *Machine) forward(p *proposal, x *node) bool {
+	if convert := m.forwards.makeRepeatable; convert != nil && p.from == nil && !p.repeatable {
+		if value := convert(p.key, p.value); value != nil {
+			p.value, p.repeatable = value, true
+		}
+	}
 	if m.forwards.bytes > 0 && m.forwards.bytes+int64(len(p.value)) > m.cfg.MaxInflight {
 		return false
 	}

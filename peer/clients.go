@@ -124,10 +124,6 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 	if isLarge(p) {
 		large = len(p.Mutation)
 	}
-	id := openID{WriteID: p.ID}
-	if id.IsZero() && m.IsForwarding() {
-		id = newNodeID(c.quotas.st.View())
-	}
 	key := c.open.put(openProposal{
 		to:      p.To,
 		tag:     p.Tag,
@@ -136,15 +132,15 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 		since:   since,
 		from:    from,
 		adds:    adds,
-		id:      id,
+		id:      openID{WriteID: p.ID},
 		guarded: p.Guarded,
 	})
 	c.openBytes += size
 	c.large.open += large
-	if id.IsZero() {
+	if p.ID.IsZero() {
 		m.Propose(since, key, p.Mutation)
 	} else {
-		m.ProposeRepeatable(since, key, store.Identify(p.Mutation, &id.WriteID))
+		m.ProposeRepeatable(since, key, store.Identify(p.Mutation, &p.ID))
 	}
 }
 

@@ -169,6 +169,7 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		},
 		remotes: make(map[consensus.ID]*remote),
 	}
+	machine.SetMakeRepeatable(l.clients.addNodeID)
 	n.exec = newExecutor(l.runOnce)
 	n.inbox = newInbox(n.exec)
 	l.setTick = func(d time.Duration) { l.ticks.Reset(netenv.TimerFor(ctx, d)) }

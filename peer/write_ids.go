@@ -18,12 +18,15 @@ type openID struct {
 	byNode bool // the client has sent none
 }
 
-// newNodeID returns an id for a forwarded write, or none if the tree's format is too low.
-func newNodeID(v store.View) (id openID) {
-	if id.Stamp, id.byNode = v.Stamp(); id.byNode {
-		rand.Read(id.Key[:])
+// addNodeID returns the mutation of an open write with a new id, or nil if the tree's format is too
+// low for that.
+func (c *clients) addNodeID(key uint64, mutation []byte) []byte {
+	id := &c.open.items[key].id
+	if id.Stamp, id.byNode = c.quotas.st.View().Stamp(); !id.byNode {
+		return nil
 	}
-	return id
+	rand.Read(id.Key[:])
+	return store.Identify(mutation, &id.WriteID)
 }
 
 // clientID returns the id that the client has sent, if any.

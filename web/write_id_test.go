@@ -102,6 +102,10 @@ func TestRepeatedAnswerWaitsForDisks(t *testing.T) {
 		got := call(t, "DELETE", release, "")
 		assert.T(t, strings.Contains(got.body, "NOT_DURABLE"), got.body)
 	}
+	giveUpDisks := url + "/v1/files" + ctl.Durable + "?" + newID()
+	for range 2 {
+		assert.Equal(t, http.StatusOK, call(t, "PUT", giveUpDisks, ctl.DurableOffNow).status)
+	}
 	n.save(n.View().Applied())
 	assert.Equal(t, http.StatusOK, call(t, "DELETE", release, "").status)
 }

@@ -52,8 +52,8 @@ func (r *WriteResult) Settle(st *store.Store, key store.WriteKey, mutation []byt
 
 	switch first, ok := st.Outcome(key); {
 	case ok:
-		if first.Rev != r.Rev { // its need followed from a tree that this attempt has not seen
-			r.Need = durable.OnDisk
+		if first.Rev != r.Rev {
+			r.Need = durable.NeedOfRepeat(r.Need, mutation)
 		}
 		r.Rev, r.Err, r.Recorded = first.Rev, first.Err, true
 		if !store.IsTxn(mutation) {

@@ -32,6 +32,16 @@ func (t *Tracker) NeedOfWrite(mutation []byte, toDisk bool) (Need, error) {
 	return NeedOf(t.store.View(), mutation), nil
 }
 
+// NeedOfRepeat returns the need of a repeated answer. The first attempt has changed the tree, from
+// which need follows: the release of a lock now looks like a plain deletion, and the creation of a
+// session like a renewal. Only a write that waits in no tree, such as a journal's report, does not wait.
+func NeedOfRepeat(need Need, mutation []byte) Need {
+	if need == AtOnce && !store.MayChange(mutation, ctl.Sessions) {
+		return AtOnce
+	}
+	return OnDisk
+}
+
 // MustWait reports whether the answer to a write with this result waits for the journals. In the
 // durable mode an error waits, too, because it shows the state that it is about.
 func (t *Tracker) MustWait(n Need, result error) bool {

@@ -27,7 +27,7 @@ func (c *campaign) startCounter(ctx context.Context, one *client.Client) {
 		for wait.Sleep(ctx, 2*pace) {
 			c.checking.RLock()
 			limited, cancel := context.WithTimeout(ctx, counterTime)
-			counter.Increment(limited, one)
+			_ = counter.Increment(limited, one) // the counter has what counts
 			cancel()
 			c.checking.RUnlock()
 		}

@@ -34,7 +34,7 @@ func (w *world) startCounter(ctx context.Context, name string, p *process) error
 		defer c.Close()
 		for wait.Sleep(ctx, rand.N(2*pace)) {
 			limited, cancel := context.WithTimeout(ctx, requestTime)
-			counter.Increment(limited, c)
+			_ = counter.Increment(limited, c) // the counter has what counts
 			cancel()
 		}
 	})

@@ -32,16 +32,16 @@ func (c *Counter) receipt(n int) string { return Counters + c.Name + "/" + strco
 
 // Increment makes one increment, by turns unconditionally and by a compare-and-set. A repeat of
 // the former would write twice, and one of the latter would report a mismatch.
-func (c *Counter) Increment(ctx context.Context, one *client.Client) {
+func (c *Counter) Increment(ctx context.Context, one *client.Client) (err error) {
 	n, rev := len(c.increments), int64(client.Clobber)
-	var err error
 	if n%2 == 1 {
 		if _, rev, err = one.Get(ctx, c.file()); err != nil {
-			return
+			return err
 		}
 	}
 	rev, err = one.Commit(ctx, new(client.Txn).Set(c.file(), rev, nil).Set(c.receipt(n), client.Clobber, nil))
 	c.increments = append(c.increments, increment{rev, err})
+	return err
 }
 
 // ReadCounters returns the files of all Counters, by their paths.

@@ -33,7 +33,7 @@ func startEcho(b *testing.B) (addr string) {
 func echoRequests(c *proto.Conn) {
 	defer c.Close()
 	var q proto.Call
-	r := &proto.Response{Tag: new(int32), Flags: ptr[int32](3), Rev: ptr[int64](1 << 20)}
+	r := &proto.Response{Tag: new(int32), Flags: ptr[int32](3), Rev: ptr[int64](1 << 20), Stamp: make([]byte, 16)}
 	for c.Read() == nil {
 		for frame, ok := c.Next(); ok; frame, ok = c.Next() {
 			if q.Decode(frame) != nil {

@@ -86,7 +86,10 @@ func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 // askNodes sends the call to the current node, and to others if that node fails or refuses it,
 // until there is an answer or no other node may be asked.
 func (c *Client) askNodes(ctx context.Context, cl *call) reply {
-	began := time.Now()
+	var began time.Time
+	if c.conns.cfg.GiveUp != 0 { // reading the clock is a notable part of a call
+		began = time.Now()
+	}
 	cl.hedges = !c.conns.cfg.Pinned
 	cn := c.conns.current.Load()
 	for from, refusals, stale := c.conns.clusterOf(&cl.request, cn), 0, 0; ; {
@@ -204,6 +207,8 @@ const (
 // if the first attempt certainly had no effect.
 func (r *reply) nextStep(repeatable bool) nextStep {
 	switch {
+	case !repeatable && isUnknown(r.err): // whatever else the error matches
+		return returnReply
 	case errors.Is(r.err, errStaleStamp):
 		return retryWithNewStamp
 	case isAny(r.err, ErrReadonly, ErrFull), repeatable && isAny(r.err, ErrNoQuorum, ErrTooLate):

@@ -99,8 +99,9 @@ type attempts struct {
 // awaitResult makes attempts until one settles the call, all have had no effect, or time is up.
 func (a *attempts) awaitResult() attempt {
 	var limit <-chan time.Time
-	if _, has := a.ctx.Deadline(); !has && a.call.isStamped() {
-		limit = time.After(a.call.sent + reconnect.ResendFor - a.first.age())
+	giveUp := a.conns.cfg.GiveUp
+	if _, has := a.ctx.Deadline(); a.call.isStamped() && (!has || giveUp > 0) {
+		limit = time.After(a.call.sent - a.first.age() + max(reconnect.ResendFor, giveUp))
 	}
 	for expired := false; ; {
 		current, changed, failure := a.conns.latestConn()

@@ -161,6 +161,25 @@ func TestRefusalOfLateFirstAttempt(t *testing.T) {
 	}
 }
 
+func TestSecondAttemptOutlivesStaleFirstOne(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.answerFirstAfter(time.Second, refusedWith(errStaleStamp, false))
+		w.answerAfter(w.other, 1, 2*time.Second, written)
+		assert.Equal(t, nil, errorOf(w.set()))
+		w.expectSent(t, 1, "first", "first")
+	})
+}
+
+func TestGiveUpEndsResendingBeforeDeadline(t *testing.T) {
+	inStampWorld(t, Config{GiveUp: time.Second}, func(t *testing.T, w *stampWorld) {
+		w.killInWrite()
+		w.onSet(w.other, refusedWith(ErrReadonly, false))
+		begun := time.Now()
+		_, err := w.c.Set(shortContext(t), "/x", Clobber, nil)
+		assert.Equal(t, []any{true, resendFor}, []any{isUnknown(err), time.Since(begun)})
+	})
+}
+
 func TestWriteIsNotResentToNodeWithoutStamps(t *testing.T) {
 	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 		w.killInWrite()

@@ -89,6 +89,7 @@ func TestNext(t *testing.T) {
 		{reply{err: ErrLost, sent: true}, retryOnNextConn, returnReply},
 		{reply{err: ErrReadonly, sent: true}, retryOnOtherNode, retryOnOtherNode},
 		{reply{err: ErrNoQuorum, sent: true}, retryOnOtherNode, returnReply},
+		{reply{err: errStaleStamp, sent: true}, retryWithNewStamp, retryWithNewStamp},
 		{reply{err: ErrOutcomeUnknown, sent: true}, returnReply, returnReply},
 		{reply{err: ErrRevMismatch, sent: true}, returnReply, returnReply},
 		{reply{err: ErrTooLate, sent: true}, retryOnOtherNode, returnReply},

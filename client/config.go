@@ -63,9 +63,9 @@ type Config struct {
 	MaxBackoff time.Duration
 
 	// GiveUp limits how long calls and watches wait while no node can be reached. They then return
-	// ErrUnreachable. It also limits how long a refused call may look for another node. The client
-	// still tries to connect, and later calls work once it has found a node. Default: 0, no limit
-	// except the contexts of the calls.
+	// ErrUnreachable. It also limits how long a refused call may look for another node. A write is
+	// sent again for this time, or 10 s if that is more. The client still tries to connect, and later
+	// calls work once it has found a node. Default: 0, no limit except the contexts of the calls.
 	GiveUp time.Duration
 
 	// Patient makes Dial wait until a node answers or its context ends, so a program can start

@@ -43,7 +43,6 @@ type openRequest struct {
 	past      bool // the node's journal may have to answer it
 	noRepeat  bool // the request must not be sent to another node
 	stays     bool // see request.stays
-	answered  bool // the stream has had an answer
 	kind      callKind
 	valueSize int            // bytes of its values
 	sent      reconnect.Time // by conn.age, unless it is never late
@@ -390,7 +389,7 @@ func (c *conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 		c.removeRequest(a.Tag, p)
 	}
 	if p.kind != neverLate {
-		c.timeAnswer(a.Tag, p, now)
+		c.timeAnswer(a.Tag, &p, now)
 	}
 
 	drained := c.isDrained()

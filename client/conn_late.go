@@ -79,19 +79,18 @@ func (c *conn) beginTiming(kind callKind, now reconnect.Time) {
 	l.timerSet = true
 }
 
-// timeAnswer notes an answer to a request that can be late. mu is held.
-func (c *conn) timeAnswer(tag int32, p openRequest, now reconnect.Time) {
+// timeAnswer notes an answer to a request that can be late. After that a stream is never late,
+// because only this node keeps its revision. mu is held.
+func (c *conn) timeAnswer(tag int32, p *openRequest, now reconnect.Time) {
 	backlog := &c.calls.backlogs[p.kind]
 	backlog.NoteProgress(now, c.bytesInTransitLocked())
-	c.reviseLateness()
-	if p.answered {
-		return
-	}
 	backlog.NoteLatency(now - p.sent)
 	if p.isStream && c.requests[tag].sink != nil {
-		p.answered = true
-		c.requests[tag] = p
+		backlog.Remove()
+		p.kind = neverLate
+		c.requests[tag] = *p
 	}
+	c.reviseLateness()
 }
 
 // notePartialAnswer gives all calls more time while they wait behind an answer that is arriving. If

@@ -74,6 +74,24 @@ func TestWaitingCallsAreNeverLate(t *testing.T) {
 	})
 }
 
+func TestListThatHasBegunIsNeverLate(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.do(w.own, func(a *fakeMember) {
+			a.answer = func(q *proto.Request) []*proto.Response {
+				if q.GetVerb() != proto.Request_WALK {
+					return nil
+				}
+				return []*proto.Response{eventFor(q, int32(proto.Response_VALID), "/x", "", 1)}
+			}
+		})
+		for _, err := range w.c.Walk(t.Context(), "/**") {
+			time.Sleep(time.Minute)
+			assert.Equal(t, []any{nil, 0}, []any{err, w.got(w.other, proto.Request_SELF)})
+			break
+		}
+	})
+}
+
 func TestWhatGivesCallsMoreTime(t *testing.T) {
 	const latency = 100 * time.Millisecond
 	for _, c := range []struct {

@@ -352,7 +352,7 @@ func (lp *linkLoop) endHandshake(l *link, cn *conn, about clusterFacts, err erro
 	notify(lp.wake) // the connection may have ended meanwhile
 	switch {
 	case err == nil:
-		if lp.cfg.Keepalive > 0 && !lp.cfg.Pinned {
+		if lp.cfg.Keepalive > 0 && !lp.cfg.Pinned && lp.cfg.Journal == "" {
 			cn.timeCalls(reconnect.LateAfter(lp.cfg.Keepalive), about.latency)
 		}
 		lp.step(reconnect.Admitted{Link: l.id, Node: cn.id, Foreign: !lp.isOurs(cn)})
@@ -415,11 +415,26 @@ func (lp *linkLoop) dropLink(l *link, why error) {
 	if nc := l.nc; nc != nil {
 		lp.running.Go(func() { nc.Close() })
 	}
-	if l.conn != nil {
-		lp.second.CompareAndSwap(l.conn, nil)
-		l.conn.end(why)
-		lp.running.Go(l.conn.wg.Wait)
+	switch cn := l.conn; {
+	case cn == nil:
+	case lp.second.CompareAndSwap(cn, nil) && why == errMoved:
+		lp.running.Go(func() { lp.drainSecond(cn) })
+	default:
+		cn.end(why)
+		lp.running.Go(cn.wg.Wait)
 	}
+}
+
+// drainSecond closes a second connection after its open writes. If the first node has refused such
+// a write, only this answer can settle it.
+func (cm *connManager) drainSecond(cn *conn) {
+	cn.drain(false)
+	select {
+	case <-cn.ended:
+	case <-time.After(reconnect.DrainLimit):
+	case <-cm.ctx.Done():
+	}
+	cn.close(errMoved)
 }
 
 func (lp *linkLoop) dropAll() {

@@ -64,6 +64,8 @@ func (c *conn) stampWrite(q *request) error {
 func (c *conn) noteStamp(a *proto.Answer) {
 	if len(a.Stamp) > 0 || string(a.Reason) == string(proto.ReasonStaleStamp) {
 		c.stamper.stamp = append(c.stamper.stamp[:0], a.Stamp...)
+	}
+	if len(a.Stamp) > 0 || a.SpreadMs > 0 { // a cluster of an older format has only the hint
 		c.noteHint(a.SpreadMs)
 	}
 }

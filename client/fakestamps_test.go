@@ -88,9 +88,14 @@ func (w *stampWorld) killInWrite() {
 
 // answerFirstAfter makes the client's node answer the first attempt late.
 func (w *stampWorld) answerFirstAfter(d time.Duration, answer setAnswer) {
-	w.onSet(w.own, unanswered)
+	w.answerAfter(w.own, 0, d, answer)
+}
+
+// answerAfter makes a node answer only one attempt, after a time.
+func (w *stampWorld) answerAfter(addr string, attempt int, d time.Duration, answer setAnswer) {
+	w.onSet(addr, unanswered)
 	time.AfterFunc(d, func() {
-		w.do(w.own, func(a *fakeMember) { (&fakeNode{t: w.t, nc: a.conns[0]}).send(answer(w.attempts[0])) })
+		w.do(addr, func(a *fakeMember) { (&fakeNode{t: w.t, nc: a.conns[0]}).send(answer(w.attempts[attempt])) })
 	})
 }
 

@@ -70,6 +70,9 @@ func (m *Machine) planLateSearch() {
 // beginLateSearch begins a search, unless a more urgent one runs, or a node is being asked. It also
 // plans the next one.
 func (m *Machine) beginLateSearch() {
+	if l := m.racingLink(); l != nil && m.search.reason() == LateCall {
+		m.emit(Repeat{l.id}) // other calls may be late by now
+	}
 	if m.search.reason() > LateCall || m.asksSecondNode() {
 		m.lateSearchAt = m.now + Stagger + m.pace.patience
 		return
@@ -95,12 +98,13 @@ func (e Overtook) applyTo(m *Machine) {
 	}
 }
 
+func (m *Machine) racingLink() *link {
+	return m.firstLink(func(l *link) bool { return l.phase == racing })
+}
+
 // endRace offers a racing link to a search whose reason has changed.
 func (m *Machine) endRace() {
-	if m.search.reason() == LateCall {
-		return
-	}
-	if l := m.firstLink(func(l *link) bool { return l.phase == racing }); l != nil {
+	if l := m.racingLink(); l != nil && m.search.reason() != LateCall {
 		m.setPhase(l, proving)
 		l.proved.applyTo(m)
 	}

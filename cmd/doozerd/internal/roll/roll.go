@@ -47,11 +47,13 @@ type roller struct {
 	out  *printer
 	via  string // the host at which doozer runs
 	lock *lock  // nil: none is held
+
+	oldCrashes map[string]int // by host: the count at a start without the finding, or after its restart
 }
 
 // Run does a roll. Its error says how to continue, or how to go back.
 func Run(ctx context.Context, cfg Config) error {
-	r := &roller{Config: cfg, out: &printer{to: cfg.Out}}
+	r := &roller{Config: cfg, out: &printer{to: cfg.Out}, oldCrashes: make(map[string]int)}
 	defer func() { r.lock.release() }()
 	if err := r.prepare(ctx); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", orInterrupted(ctx, err))
@@ -121,6 +123,11 @@ func (r *roller) prepare(ctx context.Context) error {
 
 	if err := r.look(ctx, lookLimit, "-wait"); err != nil {
 		return err
+	}
+	if !r.crashed {
+		for _, m := range r.machines {
+			r.oldCrashes[m.host] = r.countCrashes(ctx, m)
+		}
 	}
 	r.rotating = r.InRotation || slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRotation)
 	r.known = r.faults()
@@ -225,6 +232,9 @@ func (r *roller) apply(ctx context.Context, due string) error {
 	if _, err := r.change(ctx, nil, "timeout", "15m", "systemctl", due, unit); err != nil {
 		return fmt.Errorf(`%w: "journalctl -u %s" there says why`, err, unit)
 	}
+	if due == restart && r.machine.role == member { // systemd does not always reset its count
+		r.oldCrashes[r.machine.host] = r.countCrashes(ctx, r.machine)
+	}
 	due, err := r.join(ctx)
 	if err == nil && due == restart {
 		return fmt.Errorf("%s still needs a restart: look for a drop-in of %s that overrides its settings", r.machine.host, unit)
@@ -278,14 +288,22 @@ func (r *roller) look(ctx context.Context, limit time.Duration, args ...string) 
 	return err
 }
 
-// hasCrashed reports whether systemd has restarted a member since an operator or a roll did, or cannot
-// tell. A node that was broken at the start can keep its count through its repair.
+// hasCrashed reports whether a member has crashed, other than in oldCrashes.
 func (r *roller) hasCrashed(ctx context.Context, m machine) bool {
-	if m.role != member || m.leftOut || m.broken {
-		return false
+	return r.countCrashes(ctx, m) != r.oldCrashes[m.host]
+}
+
+// countCrashes returns how often systemd has restarted a member by itself, or -1 if it does not say.
+func (r *roller) countCrashes(ctx context.Context, m machine) (count int) {
+	if m.role != member || m.leftOut {
+		return 0
 	}
-	said, err := r.query(ctx, m.host, "systemctl", "show", "--property=NRestarts", m.unit())
-	return err != nil || !slices.Contains(strings.Fields(said), "NRestarts=0")
+	said, _ := r.query(ctx, m.host, "systemctl", "show", "--property=NRestarts", m.unit()) // a failure prints no count
+	_, number, _ := strings.Cut(said, "NRestarts=")
+	if _, err := fmt.Sscan(number, &count); err != nil {
+		return -1
+	}
+	return count
 }
 
 // lookAgain checks that the cluster has not become worse while a question was open.

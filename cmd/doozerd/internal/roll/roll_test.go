@@ -32,7 +32,7 @@ type site struct {
 	restarts        string            // their hosts
 	silent          bool              // -may-stop refuses
 	finding         func() string     // of -wait; nil: only that of the file "bad"
-	crashes         int               // of each node
+	crashes         int               // of each node, so far
 }
 
 func newSite() *site {
@@ -175,10 +175,12 @@ func TestFindingsThatRollsCause(t *testing.T) {
 		"the timing was apart":   {cause: "timing", to: 4},
 	} {
 		inVirtualTime(t, func(t *testing.T, s *site) {
-			s.crashes, s.finding = c.crashes, func() string {
+			s.crashes = 1 // long ago
+			s.finding = func() string {
 				if n := len(s.restarts); n < c.from || n > c.to {
 					return ""
 				}
+				s.crashes += c.crashes
 				return c.cause
 			}
 			cfg := s.config("new")

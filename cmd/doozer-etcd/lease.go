@@ -198,6 +198,9 @@ func (s *keyStore) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveRespo
 	if errors.Is(err, client.ErrRevMismatch) {
 		lifetime, err = 0, nil
 	}
+	if err == nil && lifetime == ctl.OutageLease { // the planned outage may have ended before the commit
+		lifetime, err = s.latest(ctx).renewable(id)
+	}
 	return &pb.LeaseKeepAliveResponse{Header: s.header(is.Changed), ID: id, TTL: int64(lifetime / time.Second)}, err
 }
 

@@ -143,6 +143,8 @@ func (d *goDriver) callFiles(call string) (result string, err error) {
 	switch call {
 	case "get":
 		value, _, err = d.db.Get(d.ctx, path)
+	case "set":
+		return d.setValue()
 	case "poll-get":
 		err = d.await(func() (err error) {
 			ctx, cancel := context.WithTimeout(d.ctx, time.Second/2)

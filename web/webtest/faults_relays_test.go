@@ -30,6 +30,8 @@ type relays struct {
 	cas   *x509.CertPool
 	delay atomic.Int64 // of answers, as a time.Duration
 
+	writes writeFaults
+
 	mu        sync.Mutex
 	latest    string // the address that has last carried the mark
 	silent    string // the address that drops all bytes, as a dead machine does
@@ -92,8 +94,9 @@ func (r *relays) serve(conn net.Conn, target string) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go r.copyBytes(r.delayWrites(ctx, client), node, addr)
-	r.copyBytes(node, client, addr)
+	toClient, toNode := r.writes.wrap(r.delayWrites(ctx, client), node)
+	go r.copyBytes(toClient, node, addr)
+	r.copyBytes(toNode, client, addr)
 }
 
 // shakeHands begins TLS on both sides. The client's handshake waits for the node's, so it hangs

@@ -18,7 +18,7 @@ type faultCase struct {
 	httpOnly bool
 	lease    time.Duration // of sessions. Unless it is 0 or shortLease, the case has its own node
 	ownUser  bool
-	timeout  time.Duration // of an HTTP client's requests; by default a minute
+	timeout  time.Duration // of an HTTP client's requests, and of a write; by default a minute
 	steps    []faultStep
 }
 
@@ -154,7 +154,7 @@ func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faul
 	connect, meter := startDriver(t, language), stalls.Measure(t)
 	var cases sync.WaitGroup
 	defer cases.Wait()
-	for _, c := range faultCases() {
+	for _, c := range append(faultCases(), writeCases()...) {
 		if c.httpOnly && language == "go" {
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -108,7 +107,7 @@ func TestEachKindOfWriteHappensOnce(t *testing.T) {
 				resume := pauseLoops(t, nodes...) // so that both attempts enter the log
 				a.send(req)
 				b.send(req)
-				synctest.Wait()
+				time.Sleep(10 * time.Millisecond)
 				resume()
 				results = append(results, recordedResult(t, a.receive()))
 				assert.Equal(t, results[len(results)-1], recordedResult(t, b.receive()))
@@ -169,15 +168,16 @@ func TestOnlyAppliedWritesAreRecorded(t *testing.T) {
 func TestWriteKeepsItsIDWhenNodeDecidesAgain(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		r := guardedCluster(t, 1)[0]
-		admin, user := dialWire(t, r, "rw"), dialWire(t, r, setUser(t, r.enter(t, "rw"), "app", "write /a"))
+		user := dialWire(t, r, setUser(t, r.enter(t, "rw"), "app", "write /a"))
 		resume := pauseLoops(t, r)
-		admin.send(admin.newWrite(proto.Request_SET, rights.FilePath("app"), hashedSecret()+"\nwrite /*", store.Clobber))
-		synctest.Wait()
+		go r.node.WriteChecked(t.Context(), mustSet(t, rights.FilePath("app"), hashedSecret()+"\nwrite /*"))
+		time.Sleep(10 * time.Millisecond)
 		req := user.newWrite(proto.Request_SET, "/a", "", store.Clobber)
 		user.send(req)
-		synctest.Wait()
+		time.Sleep(10 * time.Millisecond)
 		resume()
 		assert.Equal(t, recordedResult(t, user.receive()), recordedResult(t, user.ask(req)))
+		assert.Equal(t, "step 1: rev mismatch", r.file(ctl.Err)) // the check of the user's file
 		assert.Equal(t, int64(1), writesOf(r, "/a"))
 	})
 }

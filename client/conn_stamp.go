@@ -55,7 +55,7 @@ func (c *conn) stampWrite(q *request) error {
 		q.write = writeID{s.lastID, append(q.write.stamp[:0], s.stamp...), user}
 		q.msg.Id, q.msg.Stamp = q.write.id[:], q.write.stamp
 	default:
-		q.msg.Id, q.msg.Stamp = nil, nil
+		q.msg.Id, q.msg.Stamp = nil, []byte{} // the cluster may have raised its format
 	}
 	return nil
 }

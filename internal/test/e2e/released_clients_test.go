@@ -20,14 +20,7 @@ import (
 func TestReleasedClientsLeaveStoppingMember(t *testing.T) {
 	testenv.SkipIfShort(t)
 	forReleasesFrom(t, release110, func(t *testing.T, old string) {
-		source, err := releaseSource(filepath.Base(filepath.Dir(old)))
-		assert.Equal(t, nil, err)
-		main, err := filepath.Abs("testdata/idle_client.go")
-		assert.Equal(t, nil, err)
-		program := filepath.Join(t.TempDir(), "idle")
-		out, err := exec.Command("go", "-C", source, "build", "-o", program, main).CombinedOutput()
-		assert.Equal(t, nil, err, string(out))
-
+		program := buildWithReleasedClient(t, filepath.Base(filepath.Dir(old)), "testdata/idle_client.go")
 		nodes := startCluster(t, 2)
 		p := startProgram(t, program, nil, "client", nodes[0].addr)
 		poll.Until(t, "the client leaves its node", func() bool {
@@ -38,4 +31,16 @@ func TestReleasedClientsLeaveStoppingMember(t *testing.T) {
 			return strings.Contains(p.Stderr.String(), "the node is about to stop")
 		})
 	})
+}
+
+// buildWithReleasedClient builds a program with the client of a release that released has built.
+func buildWithReleasedClient(t *testing.T, commit, file string) (program string) {
+	source, err := releaseSource(commit)
+	assert.Equal(t, nil, err)
+	main, err := filepath.Abs(file)
+	assert.Equal(t, nil, err)
+	program = filepath.Join(t.TempDir(), "client")
+	out, err := exec.Command("go", "-C", source, "build", "-o", program, main).CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	return program
 }

@@ -1,0 +1,101 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/consistency"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// A secure cluster of the last release without ids is upgraded under the load of old and new
+// clients. After the raise of its format, the running new clients outlast the death of each node.
+func TestUpgradeEnablesResending(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	doozerd := filepath.Join(t.TempDir(), "doozerd")
+	assert.Equal(t, nil, os.Symlink(released(t, release140), doozerd))
+	oldProgram := buildWithReleasedClient(t, release140, "testdata/counting_client.go")
+	cluster := testcluster.ForTest(t, testcluster.Config{Doozerd: doozerd, Rights: []string{"write /chaos/**"}})
+	admin, err := cluster.Admin.Dial(t.Context())
+	assert.Equal(t, nil, err)
+	defer admin.Close()
+
+	oldClient := startProgram(t, oldProgram, cluster.User.Env(), "old client", consistency.Counters+"old/count")
+	names, counters := []string{"old"}, make([]consistency.Counter, 4)
+	ctx, stop := context.WithCancel(t.Context())
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer stop()
+	for i := range counters {
+		counters[i].Name = fmt.Sprint("new", i)
+		names = append(names, counters[i].Name)
+		c, err := cluster.User.Dial(ctx)
+		assert.Equal(t, nil, err)
+		load.Go(func() {
+			defer c.Close()
+			for wait.Sleep(ctx, 2*time.Millisecond) {
+				limited, cancel := context.WithTimeout(t.Context(), time.Minute)
+				if err := counters[i].Increment(limited, c); err != nil {
+					t.Error(err)
+				}
+				cancel()
+			}
+		})
+	}
+	awaitWrites := func(names []string) {
+		assert.Equal(t, nil, cluster.AwaitWell(ctx))
+		limited, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		for turn := range 3 * len(names) {
+			rev, err := admin.Rev(limited)
+			assert.Equal(t, nil, err)
+			_, err = admin.Wait(limited, consistency.Counters+names[turn%len(names)]+"/count", rev+1)
+			assert.Equal(t, nil, err)
+		}
+	}
+
+	program, err := exec.LookPath("doozerd")
+	assert.Equal(t, nil, errors.Join(err, os.Remove(doozerd), os.Symlink(program, doozerd)))
+	for i := range cluster.Machines {
+		awaitWrites(names)
+		_, err = admin.Set(ctx, ctl.Format, client.Clobber, []byte("4"))
+		assert.NotEqual(t, nil, err) // old and new nodes give different reasons
+		assert.Equal(t, nil, cluster.Restart(ctx, i))
+	}
+	poll.Until(t, "the last journal has reported that it knows the format", func() bool {
+		_, err = admin.Set(ctx, ctl.Format, client.Clobber, []byte("4"))
+		return err == nil
+	})
+	awaitWrites(names)
+	oldClient.Kill()
+
+	for i := range cluster.Machines {
+		cluster.Kill(i)
+		assert.Equal(t, nil, cluster.Start(i))
+		awaitWrites(names[1:])
+	}
+	stop()
+	load.Wait()
+	files, err := consistency.ReadCounters(t.Context(), admin)
+	assert.Equal(t, nil, err)
+	for i := range counters {
+		assert.Equal(t, consistency.Problems(nil), counters[i].Check(files, nil))
+	}
+	t.Logf("%d writes of new clients, and %d of the old one", len(files)-len(names),
+		files[consistency.Counters+"old/count"].Writes)
+}

@@ -51,6 +51,25 @@ jobs:
       - run: make recipe-tools
       - run: make recipes
 
+  kubernetes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # for kube-apiserver
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Give the clone and the caches to root
+        run: chown -R root:root . "$HOME"
+      - run: make tools
+      - run: make kubernetes-proof NO_SKIP=1
+
   maintenance:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -1,7 +1,7 @@
 # Tests, linters and benchmarks. The Makefile includes this file, so run make in the repository's root.
 
 .PHONY: test test-rest test-all tools lint unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
-.PHONY: etcd-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
+.PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
 .PHONY: bench bench-peers bench-regions profile scale
 
 STATIC := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -188,10 +188,13 @@ vuln:
 mutants:
 	$(GO) $(TEST) $(SHORT) ./consensus/sim/mutants ./internal/test/nodesim/mutants
 
-# Test doozer-etcd with Patroni and PostgreSQL, and with the storage tests of Kubernetes. This needs RECIPE_TOOLS, and takes
-# half an hour.
-etcd-proof:
-	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h -p 1 ./patroni ./kubernetes
+# Test doozer-etcd with Kubernetes, and with Patroni and PostgreSQL. This needs RECIPE_TOOLS, and takes half an hour.
+etcd-proof: kubernetes-proof
+	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h ./patroni
+
+# Run kube-apiserver through faults of a secure cluster, and the storage tests of Kubernetes. This needs `make tools`.
+kubernetes-proof:
+	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h ./kubernetes
 
 # Run the manual's settings for other programs through outages of Doozer. This needs RECIPE_TOOLS, and takes about 25 minutes.
 recipes: FAULTTIME ?= 1m

@@ -179,18 +179,30 @@ func (p *parent) serverTLS(log *slog.Logger) func() *tls.Config {
 		if p.ClientCerts {
 			cfg.ClientAuth = tls.RequireAnyClientCert
 			cfg.VerifyConnection = func(state tls.ConnectionState) error {
-				if err := p.keys.Client(&state); err != nil {
-					if u := p.users.identify(state.PeerCertificates, log); !u.isVerified {
-						return errors.Join(err, u.problem)
-					}
-				}
-				return nil
+				_, err := p.checkClient(state, log)
+				return err
 			}
 		} else if p.users != nil {
 			cfg.ClientAuth = tls.RequestClientCert // a client with a foreign one can still log in
 		}
 		return cfg
 	}
+}
+
+// checkClient returns what a client's certificate proves, or an error if the client may not connect.
+// Both must come from one call: with -etcdcerts, a certificate from -etcdca that has expired since an
+// earlier check would pass for one of the node's CA. A nil parent accepts all clients.
+func (p *parent) checkClient(state tls.ConnectionState, log *slog.Logger) (certifiedUser, error) {
+	if p == nil {
+		return certifiedUser{}, nil
+	}
+	u := p.users.identify(state.PeerCertificates, log)
+	if p.ClientCerts && !u.isVerified {
+		if err := p.keys.Client(&state); err != nil {
+			return u, errors.Join(err, u.problem)
+		}
+	}
+	return u, nil
 }
 
 // yieldMemory makes Linux end this process before the node if memory runs out. It is no error if

@@ -85,8 +85,8 @@ const (
 // that only know HTTP/2 use gRPC. All others can use the JSON API as well, by HTTP/1 or HTTP/2.
 type protocolListener struct {
 	net.Listener
-	tls       func() *tls.Config // nil: no TLS
-	secured   func(*tls.Conn)    // is called after a handshake, before the first request
+	tls       func() *tls.Config    // nil: no TLS
+	secured   func(*tls.Conn) error // is called after a handshake, before the first request
 	audit     *audit.Log
 	starting  chan struct{}
 	web, grpc connQueue
@@ -102,7 +102,7 @@ type connQueue struct {
 }
 
 // splitProtocols begins to accept connections from l, and owns l.
-func splitProtocols(l net.Listener, cfg func() *tls.Config, secured func(*tls.Conn), log *audit.Log) *protocolListener {
+func splitProtocols(l net.Listener, cfg func() *tls.Config, secured func(*tls.Conn) error, log *audit.Log) *protocolListener {
 	p := &protocolListener{Listener: l, tls: cfg, secured: secured, audit: log, starting: make(chan struct{}, maxStarting)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.web, p.grpc = connQueue{p, make(chan net.Conn)}, connQueue{p, make(chan net.Conn)}
@@ -159,12 +159,15 @@ func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Con
 			return tlsversion.Check(hello, p.tls())
 		}}
 		secured := tls.Server(conn, cfg)
-		if err := secured.HandshakeContext(ctx); err != nil {
+		err := secured.HandshakeContext(ctx)
+		if err == nil {
+			err = p.secured(secured)
+		}
+		if err != nil {
 			p.audit.FailedHandshake(audit.Client{Addr: conn.RemoteAddr().String(), Port: load.Etcd}, err)
 			awaitEnd(conn)
 			return nil, nil, err
 		}
-		p.secured(secured)
 		conn = secured
 	}
 

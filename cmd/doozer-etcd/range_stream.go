@@ -7,6 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/client"
@@ -15,10 +17,13 @@ import (
 // A page ends after pageBytes. The node sends ahead, and the files beyond the end are read again.
 // So the number of keys in a page aims at half of that size.
 const (
-	pageBytes     = 4 << 20
+	pageBytes     = 2 << 20
 	firstPageKeys = 32
 	maxPageKeys   = 1000
 )
+
+// Each page has the user's present rules. This error keeps a part of a range from passing as whole.
+var errRulesChanged = status.Error(codes.Unavailable, "the user's rules have changed during the read: repeat it")
 
 type rangeStream = grpc.ServerStreamingServer[pb.RangeStreamResponse]
 
@@ -44,8 +49,11 @@ func (s *kvServer) RangeStream(q *pb.RangeRequest, stream rangeStream) (err erro
 		}
 	}
 	last, err := from.sendPages(q, stream)
+	if q.Revision > 0 {
+		err = pastError(err)
+	}
 	if err != nil {
-		return pastError(err)
+		return err
 	}
 	last.Header = s.header(cmp.Or(latest.is.Changed, latest.is.Rev))
 	return sendInParts(stream, last)
@@ -60,29 +68,34 @@ func (s *kvServer) canPage(q *pb.RangeRequest) bool {
 
 // sendPages sends all pages of a range except the last one, which it returns with the count.
 func (v *view) sendPages(q *pb.RangeRequest, stream rangeStream) (*pb.RangeResponse, error) {
-	r := rangeOf(q.Key, q.RangeEnd)
-	files := v.dir.files(r)
+	files := v.dir.files(rangeOf(q.Key, q.RangeEnd))
 	search := client.Search{Glob: v.dir.all(), From: files.From, To: files.To, NoValues: q.KeysOnly, MaxBytes: pageBytes}
 	wanted := cmp.Or(max(q.Limit, 0), math.MaxInt64)
+	count, seen := 0, 0 // files in the range, and in the pages so far
 
 	for found, keys := int64(0), firstPageKeys; ; {
 		search.Limit = int(min(int64(keys), wanted-found))
+		search.Count = seen == 0 && (q.Limit > 0 || v.hasRules)
 		page, err := v.client.Search(v.ctx, search, v.opts...)
 		if err != nil {
 			return nil, err
 		}
 		v.choose(page.State)
+		if seen += len(page.Files); search.Count {
+			count = page.Count
+		}
 		answer := &pb.RangeResponse{Kvs: v.dir.keyValues(page.Files)}
 		found += int64(len(answer.Kvs))
 
 		switch {
+		case !page.More && v.hasRules && seen != count:
+			return nil, errRulesChanged
 		case !page.More:
 			answer.Count = found
 			return answer, nil
 		case found == wanted:
-			answer.More = true
-			_, answer.Count, err = v.read(r, part{noKeys: true})
-			return answer, err
+			answer.More, answer.Count = true, int64(count)
+			return answer, nil
 		}
 		search.After, keys = page.Files[len(page.Files)-1].Path, nextPageKeys(page.Files)
 		if err := sendInParts(stream, answer); err != nil {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights"
 )
 
 // mergingStream merges the parts of a range, and calls afterPart for each.
@@ -71,4 +72,31 @@ func TestRangeStreamPagesAtOneRevision(t *testing.T) {
 	stream := &mergingStream{ctx: ctx, afterPart: func() { s.keys.client.Close() }}
 	assert.NotEqual(t, nil, kv.RangeStream(&pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("d")}, stream))
 	assert.Equal(t, firstPageKeys, len(stream.merged.Kvs))
+}
+
+func TestRangeStreamFailsIfRulesHideItsRest(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	uri, admin := startGuarded(t)
+	fill := new(client.Txn).Set("/etcd/.app.keys.hidden", client.Missing, nil)
+	for i := range 2 * firstPageKeys {
+		fill.Set(fmt.Sprint("/etcd/.app.", i), client.Missing, nil)
+	}
+	_, err := admin.Commit(ctx, fill)
+	assert.Equal(t, nil, err)
+	app, err := client.Dial(ctx, uri)
+	assert.Equal(t, nil, err)
+	defer app.Close()
+	assert.Equal(t, nil, app.Access(ctx, "app:"+appSecret))
+
+	kv := &kvServer{keyStore: &keyStore{client: app, dir: "/etcd", hasRules: true}}
+	q := &pb.RangeRequest{Key: []byte("/app/"), RangeEnd: []byte("/app0")}
+	stream := &mergingStream{ctx: ctx, afterPart: func() {}}
+	assert.Equal(t, nil, kv.RangeStream(q, stream))
+	assert.Equal(t, 2*firstPageKeys, len(stream.merged.Kvs))
+
+	rules, _, err := admin.Get(ctx, rights.FilePath("app"))
+	assert.Equal(t, nil, err)
+	stream.afterPart = func() { setRules(t, admin, "app", string(rules)+"none /etcd/.app.9*") }
+	assert.Equal(t, errRulesChanged, kv.RangeStream(q, stream))
 }

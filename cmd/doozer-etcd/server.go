@@ -121,12 +121,12 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	var users *userCA
 	if opt.parent != nil {
-		cfg, users = opt.parent.serverTLS(log), opt.parent.users
+		cfg = opt.parent.serverTLS(log)
 	}
-	noteCertificate := func(c *tls.Conn) {
-		portConnOf(c).certified = users.identify(c.ConnectionState().PeerCertificates, log)
+	noteCertificate := func(c *tls.Conn) (err error) {
+		portConnOf(c).certified, err = opt.parent.checkClient(c.ConnectionState(), log)
+		return err
 	}
 
 	port, trail := newPort(l, opt.limits), &audit.Log{Warn: log.Warn}

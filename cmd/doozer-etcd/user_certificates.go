@@ -92,7 +92,7 @@ func (u certifiedUser) explain(refusal error) error {
 	case u.problem != nil:
 		return fmt.Errorf("%w: %v", refusal, u.problem)
 	case u.isVerified && errors.Is(refusal, rpctypes.ErrGRPCPermissionDenied):
-		return fmt.Errorf("%w: its certificate is for %s, and there is no such user", refusal, u.name)
+		return fmt.Errorf("%w: its certificate is for %s, and there is no such user, or a node is too old", refusal, u.name)
 	}
 	return refusal
 }

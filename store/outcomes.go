@@ -78,7 +78,7 @@ func (t *outcomes) add(o outcome) {
 		t.chunks = append(t.chunks, new([outcomesPerChunk]outcome))
 	}
 	*t.row(t.next) = o
-	t.index.add(o.key, t.next)
+	t.indexRow(t.next)
 	t.next++
 }
 

@@ -12,8 +12,8 @@ import (
 // Readers share the index with the writer, so it can have rows that their states lack.
 type outcomeIndex struct {
 	seed   maphash.Seed   // so that no user can fill one bucket
-	newest []atomic.Int64 // by bucket: the number of its newest row, plus 1
-	older  []atomic.Int64 // by the number of a row, in a ring: the same for the next row of its chain
+	newest []atomic.Int64 // by bucket: the number of its newest row plus 1, above filterBits
+	older  []atomic.Int64 // by the number of a row, in a ring: that of the next row of its chain, plus 1
 }
 
 // growIndex replaces the index by one with room for twice the rows.
@@ -21,21 +21,41 @@ func (t *outcomes) growIndex() {
 	size := max(outcomesPerChunk, 2*len(t.index.older))
 	t.index = outcomeIndex{maphash.MakeSeed(), make([]atomic.Int64, size), make([]atomic.Int64, size)}
 	for n := t.first; n < t.next; n++ {
-		t.index.add(t.row(n).key, n)
+		t.indexRow(n)
 	}
 }
 
-func (x *outcomeIndex) bucket(key WriteKey) *atomic.Int64 {
-	return &x.newest[maphash.Comparable(x.seed, key)&uint64(len(x.newest)-1)]
+// filterBits is the size of a bucket's Bloom filter. Nearly all keys are new, and the filter shows
+// that without a cache miss for each row of the chain.
+const filterBits = 16
+
+// bucket returns the bucket of a key, and the key's bit in its filter.
+func (x *outcomeIndex) bucket(key WriteKey) (bucket *atomic.Int64, bit int64) {
+	hash := maphash.Comparable(x.seed, key)
+	return &x.newest[hash/filterBits&uint64(len(x.newest)-1)], 1 << (hash % filterBits)
 }
 
 func (x *outcomeIndex) link(n int64) *atomic.Int64 { return &x.older[n&int64(len(x.older)-1)] }
 
-// add adds the newest row.
-func (x *outcomeIndex) add(key WriteKey, n int64) {
-	bucket := x.bucket(key)
-	x.link(n).Store(bucket.Load())
-	bucket.Store(n + 1)
+// indexRow adds a row to the index, after all older ones.
+func (t *outcomes) indexRow(n int64) {
+	bucket, filter := t.index.bucket(t.row(n).key)
+	chain := bucket.Load()
+	if chain>>filterBits > t.first { // otherwise all its rows are dropped
+		filter |= chain & (1<<filterBits - 1)
+	}
+	t.index.link(n).Store(chain >> filterBits)
+	bucket.Store((n+1)<<filterBits | filter)
+}
+
+// warmIndex loads the buckets of a batch into the processor's caches, as batch.warmCaches does.
+func (t *outcomes) warmIndex(entries []Entry) {
+	for _, e := range entries {
+		if t.first < t.next && hasID(e.Mutation) {
+			bucket, _ := t.index.bucket(WriteKey(e.Mutation[idKeyAt:]))
+			bucket.Load()
+		}
+	}
 }
 
 // find returns the row with a key, or nil. A reader can miss a row that the writer has dropped.
@@ -43,7 +63,12 @@ func (t *outcomes) find(key WriteKey) *outcome {
 	if t.first == t.next {
 		return nil
 	}
-	for n := t.index.bucket(key).Load() - 1; n >= t.first; {
+	bucket, bit := t.index.bucket(key)
+	chain := bucket.Load()
+	if chain&bit == 0 {
+		return nil
+	}
+	for n := chain>>filterBits - 1; n >= t.first; {
 		if n < t.next && t.row(n).key == key {
 			return t.row(n)
 		}

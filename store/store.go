@@ -111,6 +111,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	for _, e := range entries {
 		s.batch.ops = append(s.batch.ops, decodeMutation(e.Mutation))
 	}
+	w.outcomes.warmIndex(entries)
 	s.batch.warmCaches(&w.tree)
 
 	applied, rev := old.applied, old.rev

@@ -62,6 +62,9 @@ func (b *bench) measureFastest(ctx context.Context, s *system, k kind, outstandi
 		return b.measureBriefly(ctx, s, k, lone, round)
 	}
 	u := use{s.dir, k, outstanding}
+	if b.hasOld() {
+		u.on = "" // one number for both builds, because the trials are noisier than their difference
+	}
 	if b.fastest[u] == 0 {
 		best := 0.0
 		for _, conns := range []int{3, 6, 12, 24, 48} {

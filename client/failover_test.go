@@ -238,6 +238,7 @@ func TestNoMajority(t *testing.T) {
 		its, others := nodeOf(t, c, nodes)
 		its.Kill(t)
 		others[0].Kill(t)
+		time.Sleep(time.Second) // the survivor proposes writes until it has seen its links end
 		_, _, err := c.Get(shortContext(t), "/ctl/name", Local())
 		assert.Equal(t, nil, err)
 		begun := time.Now()
@@ -247,9 +248,7 @@ func TestNoMajority(t *testing.T) {
 			set <- err
 		}()
 
-		for err == nil { // its leases last a moment longer
-			_, _, err = c.Get(shortContext(t), "/ctl/name")
-		}
+		_, _, err = c.Get(shortContext(t), "/ctl/name")
 		assert.T(t, errors.Is(err, ErrNoQuorum), err)
 		err = <-set
 		assert.T(t, errors.Is(err, ErrReadonly), err)

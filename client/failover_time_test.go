@@ -99,7 +99,7 @@ func keepWriting(t *testing.T, c *Client, path string, span time.Duration) (long
 // However a node fails, no call fails or takes 0.4 s, and no write happens twice.
 func TestFailureOfNodeGoesUnnoticed(t *testing.T) {
 	for name, fail := range map[string]func(*testing.T, *lan){
-		"killed":  func(t *testing.T, l *lan) { l.failing.Kill(); l.nodes[0].Kill(t) },
+		"killed":  func(t *testing.T, l *lan) { l.nodes[0].Crash(t) },
 		"frozen":  func(_ *testing.T, l *lan) { l.failing.SetPaused(true) },
 		"dropped": func(_ *testing.T, l *lan) { l.cutOff(append(l.members, l.programs), true) },
 		"deaf":    func(_ *testing.T, l *lan) { l.cutOff(append(l.members, l.programs), false) },

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,8 +34,9 @@ type Node struct {
 	peer.Started
 	Process *memnet.Process // for pauses; nil unless the node has a host of its own
 
-	stop  context.CancelFunc
-	ended chan struct{}
+	stop    context.CancelFunc
+	ended   chan struct{}
+	crashed atomic.Bool
 }
 
 // StartNode starts a node, and waits until it serves. Its default address is a free port on
@@ -58,7 +60,7 @@ func StartNode(t testing.TB, cfg peer.Config) *Node {
 	go func() {
 		defer close(n.ended)
 		err := peer.Run(ctx, cfg)
-		if err != nil {
+		if err != nil && !n.crashed.Load() {
 			t.Errorf("a node ended with %v", err)
 		}
 	}()
@@ -116,6 +118,14 @@ func (n *Node) Kill(t testing.TB) {
 	case <-time.After(stopTime):
 		t.Fatalf("node %s did not end within %v", n.ID, stopTime)
 	}
+}
+
+// Crash is Kill without any last answer, for a node with a host of its own.
+func (n *Node) Crash(t testing.TB) {
+	t.Helper()
+	n.crashed.Store(true) // it may notice the end of its port first
+	n.Process.Kill()
+	n.Kill(t)
 }
 
 // Writable reports whether the node is a member that takes writes, by its own tree.

@@ -1,8 +1,10 @@
 package webtest
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -131,7 +133,7 @@ func proxyCase(status int, body string) faultCase {
 }
 
 // All clients pass the table against real nodes, with TLS and as a restricted user. The cases
-// mostly wait, so all run at once, whatever -parallel says.
+// mostly wait, so many run at once, whatever -parallel says.
 func TestClientsUnderFaults(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
@@ -154,7 +156,16 @@ func runFaultCases(t *testing.T, language string, shared map[time.Duration]*faul
 	connect, meter := startDriver(t, language), stalls.Measure(t)
 	var cases sync.WaitGroup
 	defer cases.Wait()
-	for _, c := range append(faultCases(), writeCases()...) {
+
+	// One process runs all cases of a language, and the meter does not see its backlog. So the cases
+	// that depend on punctual renewals begin after the others have ended.
+	all := append(faultCases(), writeCases()...)
+	slices.SortStableFunc(all, func(a, b faultCase) int { return cmp.Compare(a.lease, b.lease) })
+	awaitOthers := sync.OnceFunc(cases.Wait)
+	for _, c := range all {
+		if c.lease != 0 {
+			awaitOthers()
+		}
 		if c.httpOnly && language == "go" {
 			continue
 		}

@@ -26,10 +26,12 @@ async function answerWith(next) {
   skip(5000);
 }
 
-/** Expects that a read fails. */
+/** Expects that reads fail. A hedge that has lost can leave a connection, which serves one read without a lookup. */
 async function assertFails(error) {
   db.timeout = 400;
-  await assert.rejects(db.get("/any"), error);
+  await assert.rejects(async () => {
+    for (let reads = 0; reads < 12; reads++) await db.get("/any");
+  }, error);
   db.timeout = 30_000;
 }
 

@@ -13,7 +13,7 @@ fi
 tool=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-git archive "$1" | tar -x -C "$dir"
+git archive "$1" | tar -x -C "$dir" --exclude '*_test.go' # no program can import a folder of tests
 GOBIN=$dir/bin go install "$tool"
 (cd "$dir" && bin/apidiff -m -w exported github.com/ha/doozer) >"$dir/log" 2>&1 || { cat "$dir/log"; exit 1; }
 changes=$("$dir/bin/apidiff" -m -incompatible "$dir/exported" github.com/ha/doozer 2>"$dir/log") || { cat "$dir/log"; exit 1; }

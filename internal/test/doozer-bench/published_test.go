@@ -102,7 +102,7 @@ func TestFewRoundsAreNotPublished(t *testing.T) {
 
 // Readers compare the tables of the page with each other.
 func TestPageIsFromOneBuild(t *testing.T) {
-	const repair = "run sudo make bench BENCHFLAGS='-only secure,sick,regions'"
+	const repair = "run sudo make bench BENCHFLAGS='-only secure,failover,sick,regions'"
 	page := published(readText(t, realPages().out))
 	appendix := published(readText(t, realPages().appendixPath()))
 	setting := appendix.setting(secureSection)

@@ -73,6 +73,24 @@ func TestSickSummary(t *testing.T) {
 	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
 }
 
+func TestFailoverSummary(t *testing.T) {
+	onsets, rolled := &table{columns: []string{onsetTitle}}, &table{columns: []string{rebalanceTitle, doozerColumn}}
+	rolled.add(fewestRow, 1, 11)
+	runs, _ := planTestOnsets()
+	for i, r := range runs {
+		r.calls["Go"] = []call{{Millis: float64(100 - i)}}
+		if r.etcdOptions == nil {
+			r.calls["Python"], r.calls["TypeScript"] = []call{{Millis: 1200}}, []call{{Millis: 3, Error: "late"}}
+		}
+		r.addCalls(onsets)
+	}
+	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, rolled}})
+	require.Contains(t, page, "is killed | 100 / 1,200 / 3 (99 / 98) | 0 / 0 / 1 (0 / 0) | 0 / 0 / 0 (0 / 0) |\n")
+	require.Contains(t, page, "has 11 of 48 clients")
+	require.Contains(t, readme, "a member fails | 1 | - | follower: 0, leader: 0 |\n")
+	require.Contains(t, readme, "then, ms | 1,200 | - | follower: 99, leader: 98 |\n")
+}
+
 func TestRegionsSummary(t *testing.T) {
 	figures, doozer := new(table), spreadDoozer{build{name: doozerColumn}}
 	for i, on := range []*topology{zones, continent, world, world5} {

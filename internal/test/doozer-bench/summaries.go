@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// The columns of the appendix that summaries read, apart from etcd's in the table "sick".
+// The columns of the appendix that summaries read, apart from etcd's in the tables "sick" and
+// "failover".
 const (
 	doozerColumn  = "Doozer"
 	gatewayColumn = doozerColumn + withEtcdClient
@@ -26,6 +27,7 @@ type summary struct {
 func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, secureSection, published.secureSummary},
+		{b.out, failoverSection, published.failoverSummary},
 		{b.out, sickSection, published.sickSummary},
 		{b.out, regionsSection, published.regionsSummary},
 		{b.readme, "figures", published.headline},
@@ -55,6 +57,45 @@ func (p published) secureSummary() string {
 	return p.secureRows(secureTitle, someWritesRow, loneWriteMicrosRow, "a sequential write, p99, µs",
 		someReadsRow, "a sequential read, median, µs", "a sequential read, p99, µs", writePause, readPause) +
 		p.summaryFooter(secureSection)
+}
+
+// doozerLanguages returns Doozer's columns in the table "failover".
+func doozerLanguages() (columns []string) {
+	for _, language := range clientLanguages() {
+		columns = append(columns, languageColumn(doozerColumn, language))
+	}
+	return columns
+}
+
+// failoverSummary has a row for each failure, and a sentence about the rolling restart.
+func (p published) failoverSummary() string {
+	text := formatHeader("Go / Python / TypeScript (etcd: a follower / the leader)",
+		"the slowest call, ms", "most failed calls", "most writes that happened twice")
+	cell := func(name string) string {
+		row := p.findRow(failoverSection, onsetTitle, name)
+		return row.figures(doozerLanguages()...) + " (" + row.figures(failedFollower, failedLeader) + ")"
+	}
+	for _, a := range failures() {
+		text += formatRow("a member "+a.label, cell(a.slowestCallRow()), cell(a.failedCallsRow()), cell(a.twiceRow()))
+	}
+	text += fmt.Sprintf("\nFive minutes after a rolling restart, the emptiest member has %s of %d clients.\n",
+		p.findRow(failoverSection, rebalanceTitle, fewestRow).figures(doozerColumn), rebalanceClients)
+	return text + p.summaryFooter(failoverSection)
+}
+
+// worstFailure returns the greatest figure of all failures in some columns.
+func (p published) worstFailure(rowOf func(ailment) string, columns ...string) string {
+	worst := 0.0
+	for _, a := range failures() {
+		row := p.findRow(failoverSection, onsetTitle, rowOf(a))
+		for _, column := range columns {
+			if row.figures(column) == "-" {
+				return "-"
+			}
+			worst = max(worst, row.number(column))
+		}
+	}
+	return formatFigure(worst)
 }
 
 // sickSummary has a row for each published ailment that the appendix has.
@@ -101,9 +142,15 @@ func (p published) headline() string {
 		return formatRow(label, row.figures(doozerColumn), "-",
 			fmt.Sprintf("follower: %s, leader: %s", row.figures(sickFollower), row.figures(sickLeader)))
 	}
-	settings := slices.Compact([]string{p.setting(secureSection), p.setting(sickSection)})
-	return p.secureRows("three nodes", someWritesRow, someReadsRow, loneWriteMicrosRow, writePause) +
+	failure := func(label string, rowOf func(ailment) string) string {
+		return formatRow(label, p.worstFailure(rowOf, doozerLanguages()...), "-",
+			fmt.Sprintf("follower: %s, leader: %s", p.worstFailure(rowOf, failedFollower), p.worstFailure(rowOf, failedLeader)))
+	}
+	settings := slices.Compact([]string{p.setting(secureSection), p.setting(failoverSection), p.setting(sickSection)})
+	return p.secureRows("three nodes", someWritesRow, someReadsRow, loneWriteMicrosRow) +
+		failure("failed calls when a member fails", ailment.failedCallsRow) +
+		failure("the slowest call then, ms", ailment.slowestCallRow) +
 		sick("a write while one member stalls, p99, ms", programsTitle) +
 		sick("the same, for clients of only the healthy members", pinnedTitle) +
-		"\n" + strings.Join(settings, " The last two rows: ") + "\n"
+		"\n" + strings.Join(settings, " Later rows: ") + "\n"
 }

@@ -1,0 +1,60 @@
+package heap
+
+const (
+	usualPercent = 100
+	leastHeap    = 4 << 20  // Go applies the percentage to at least this size
+	busyHeadroom = 16 << 20 // saves a small, busy heap dozens of collections a second
+	leastBurst   = 1 << 20  // bytes a second
+	leastGarbage = 8 << 20  // less is not worth a collection
+	quietSeconds = 5        // after so many, a burst is over
+)
+
+// sample is the state of the heap, in bytes.
+type sample struct {
+	live      uint64 // at the last collection
+	scanned   uint64 // what a collection has to search for pointers
+	allocated uint64 // since the process began
+}
+
+// pacer makes the decisions of Pace from one sample a second.
+type pacer struct {
+	percent int // for debug.SetGCPercent
+
+	allocated uint64 // of the last sample
+	burst     uint64 // bytes that were allocated since the last release
+	peak      uint64 // the most of them in one second
+	quiet     int    // seconds in a row with less than an eighth of peak
+}
+
+// addSample updates percent, and reports whether to release memory now. A steady load never causes
+// a release, since the process would need the same pages again.
+func (p *pacer) addSample(s sample) (release bool) {
+	rate := s.allocated - p.allocated
+	p.allocated = s.allocated
+	p.burst += rate
+	p.peak = max(p.peak, rate)
+	p.quiet++
+	if rate >= p.peak/8 {
+		p.quiet = 0
+	}
+
+	release = p.quiet >= quietSeconds && p.peak >= leastBurst && p.burst >= max(leastGarbage, s.live/8)
+	if release {
+		p.burst, p.peak, p.quiet = 0, 0, 0
+	}
+
+	// Each change stops all goroutines for a moment, so small ones are left out.
+	if want := percentFor(s, p.peak); max(want-p.percent, p.percent-want) > p.percent/8 {
+		p.percent = want
+	}
+	return release
+}
+
+// percentFor returns by how much the heap may grow between two collections, if the process
+// allocates rate bytes a second.
+func percentFor(s sample, rate uint64) int {
+	live := max(s.live, leastHeap)
+	headroom := min(max(4*s.scanned, live/4), live)
+	headroom = max(headroom, leastHeap, min(rate/2, busyHeadroom))
+	return int(100 * headroom / live)
+}

@@ -4,6 +4,7 @@ package doc
 
 import (
 	"embed"
+	"strings"
 
 	"github.com/ha/doozer/client/python"
 	"github.com/ha/doozer/client/typescript"
@@ -11,7 +12,7 @@ import (
 
 // Pages has the pages in Markdown, by their paths in this folder.
 //
-//go:embed *.md commands/*.md examples/README.md
+//go:embed *.md commands/*.md dev/*.md examples/README.md
 var Pages embed.FS
 
 // changelog has the releases of CHANGELOG.md. "make version" copies them, because Go cannot embed a
@@ -29,14 +30,28 @@ func Outside() map[string]string {
 	}
 }
 
-// Moved maps each page of an earlier release that is now a section to its place in Pages. Older
-// programs and operators' notes still name these pages.
+// Moved maps pages and sections of earlier releases to their present places in Pages. Older programs
+// and operators' notes still name them. A page whose place has no anchor has kept its sections.
 func Moved() map[string]string {
-	return map[string]string{
+	moved := map[string]string{
+		"design.md":       "dev/design.md",
 		"diskless.md":     "durability.md#diskless-clusters",
 		"drills.md":       "try.md#drills",
-		"etcd-checker.md": "hacking.md#etcds-checker",
+		"etcd-checker.md": "dev/testing.md#etcds-checker",
 		"etcd-move.md":    "moving.md#from-etcd",
 		"fast-mode.md":    "durability.md#fast-mode",
+
+		"hacking.md#release": "dev/release.md",
 	}
+	moveSections := func(from, to, anchors string) {
+		for anchor := range strings.FieldsSeq(anchors) {
+			moved[from+"#"+anchor] = to + "#" + anchor
+		}
+	}
+
+	moveSections("hacking.md", "dev/testing.md", `the-race-detector test-helpers a-cluster-for-a-test
+		tests-of-the-manual client-conformance-tests allocations screenshots search-for-bugs
+		the-simulator-of-consensus the-simulation-of-whole-nodes the-simulation-of-a-fleet
+		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
+	return moved
 }

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/doc"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -62,4 +64,19 @@ func TestPatchedGoBuildsPackages(t *testing.T) {
 		commands := says(t, "make", "-n", "-C", "../..", "static", "product", "VERSION=v1", "PATCHED_GO="+patched)
 		assert.Equal(t, builds, strings.Count(commands, "GOTOOLCHAIN="+patched), commands)
 	}
+}
+
+// The package has each page that "doozer help" has.
+func TestPackageHasAllPages(t *testing.T) {
+	config := readText(t, "internal/release/nfpm.yaml")
+	assert.Equal(t, nil, fs.WalkDir(doc.Pages, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		folder := filepath.Dir("doc/" + name)
+		if !strings.Contains(config, "src: doc/"+name+",") && !strings.Contains(config, "src: "+folder+"/*.md,") {
+			t.Errorf("add doc/%s to the contents in internal/release/nfpm.yaml", name)
+		}
+		return nil
+	}))
 }

@@ -57,6 +57,8 @@ contents:
   - {src: README.md, dst: /usr/share/doc/doozer/README.md, file_info: *file}
   - {src: doc/*.md, dst: /usr/share/doc/doozer/doc/, file_info: *file}
   - {src: doc/commands/*.md, dst: /usr/share/doc/doozer/doc/commands/, file_info: *file}
+  - {src: doc/dev/*.md, dst: /usr/share/doc/doozer/doc/dev/, file_info: *file}
+  - {src: doc/examples/README.md, dst: /usr/share/doc/doozer/doc/examples/README.md, file_info: *file}
   - {src: doc/images/*, dst: /usr/share/doc/doozer/doc/images/, file_info: *file}
   - {src: doc/prometheus/metrics.txt, dst: /usr/share/doc/doozer/doc/prometheus/metrics.txt, file_info: *file}
   - {src: ../../../../doozer/alerts.yml, dst: /usr/share/doc/doozer/doc/prometheus/alerts.yml, type: symlink}
@@ -76,6 +78,8 @@ contents:
   - {dst: /usr/share/doc/doozer/client/typescript, type: dir, packager: rpm}
   - {dst: /usr/share/doc/doozer/doc, type: dir, packager: rpm}
   - {dst: /usr/share/doc/doozer/doc/commands, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/doc/dev, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/doc/examples, type: dir, packager: rpm}
   - {dst: /usr/share/doc/doozer/doc/grafana, type: dir, packager: rpm}
   - {dst: /usr/share/doc/doozer/doc/images, type: dir, packager: rpm}
   - {dst: /usr/share/doc/doozer/doc/prometheus, type: dir, packager: rpm}

@@ -79,7 +79,7 @@ image: static
 	$(CONTAINER) $(BUILD) -t doozer:latest-etcd -t doozer:$(TAG)-etcd $(ABOUT) -f internal/release/etcd/Containerfile.node bin
 	$(CONTAINER) $(BUILD) -t doozer-etcd -t doozer-etcd:$(TAG) $(ABOUT) -f internal/release/etcd/Containerfile bin
 
-# Prepare all files of a release in bin/release. This publishes nothing: see "Release" in doc/hacking.md.
+# Prepare all files of a release in bin/release. This publishes nothing: see doc/dev/release.md.
 release:
 	$(TOOLCHAIN) GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
 

@@ -33,7 +33,7 @@ type Program struct {
 
 	Manual  fs.FS             // the pages of the folder doc, which the help prints and searches; may be nil
 	Outside map[string]string // the texts of further pages, by their paths in the repository
-	Moved   map[string]string // for each former page of Manual, its section as "page.md#anchor"
+	Moved   map[string]string // the present place of each former "page.md" or "page.md#anchor"
 
 	SwitchValues bool // flags without a value can have one, as in -force=false
 }

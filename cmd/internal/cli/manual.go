@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,7 +16,7 @@ const manualTopic = "manual"
 
 var (
 	// pageAddress matches a page and its section, as links, messages and alerts name them.
-	pageAddress = regexp.MustCompile(`^(?:.*doc/|\.\./)?([^#]+\.md)(?:#(.*))?$`)
+	pageAddress = regexp.MustCompile(`^(?:.*doc/|(?:\.\./)+)?([^#]+\.md)(?:#(.*))?$`)
 
 	headingLine = regexp.MustCompile(`^(#+) +(.*)`)
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
@@ -64,12 +65,20 @@ func (p *Program) listPages(out io.Writer) error {
 	return err
 }
 
-// printPage prints a page of the manual, or its section if anchor is not "". For a page that has
-// moved into another one, it prints all of its text there, since its headings may have changed.
-func (p *Program) printPage(out io.Writer, name, anchor string) error {
-	if place, hasMoved := p.Moved[name]; hasMoved {
-		name, anchor, _ = strings.Cut(place, "#")
+// currentPlace returns where a page or its section is now. For a page that has become a section, that
+// is the whole section, since its headings may have changed.
+func (p *Program) currentPlace(name, anchor string) (newName, newAnchor string) {
+	if place, hasMoved := p.Moved[name+"#"+anchor]; hasMoved {
+		newName, newAnchor, _ = strings.Cut(place, "#")
+		return newName, newAnchor
 	}
+	newName, newAnchor, _ = strings.Cut(p.Moved[name], "#")
+	return cmp.Or(newName, name), cmp.Or(newAnchor, anchor)
+}
+
+// printPage prints a page of the manual, or its section if anchor is not "".
+func (p *Program) printPage(out io.Writer, name, anchor string) error {
+	name, anchor = p.currentPlace(name, anchor)
 	pages, err := p.readPages()
 	if err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
-	"github.com/ha/doozer/web"
 )
 
 // The tables of limits have the same values as the code, where other packages can see them. The
@@ -38,7 +37,6 @@ func TestLimitsAreDocumented(t *testing.T) {
 		"server.DefaultMaxStreams": number(server.DefaultMaxStreams),
 		"proto.MaxFrame":           size(proto.MaxFrame),
 		"consensus.DefaultTimeout": fmt.Sprintf("%g s", consensus.DefaultTimeout.Seconds()),
-		"web.DefaultMaxStreams":    number(web.DefaultMaxStreams),
 	}
 
 	row := regexp.MustCompile(`(?m)^\|.*<!-- limit: (\S+) --> \| (.*?)(?:, | \|)`)

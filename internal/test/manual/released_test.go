@@ -60,7 +60,7 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 func TestMovedPagesHaveTargets(t *testing.T) {
 	for former, place := range doc.Moved() {
 		name, anchor, _ := strings.Cut(place, "#")
-		if !anchors(page(t, "doc/"+name))[anchor] {
+		if found := anchors(page(t, "doc/"+name)); anchor != "" && !found[anchor] {
 			t.Errorf("%s has moved to %s: there is no such heading", former, place)
 		}
 	}

@@ -6,7 +6,7 @@ make test       run the linters and the short tests; do this before a pull reque
 make test-all   run all tests, as CI does
 make lint       run only the linters
 make tools      install the tools that some tests need (Debian, as root)
-make man        regenerate doc/man and doc/commands from the programs' help
+make man        regenerate the man pages and doc/commands from the programs' help
 make proto      regenerate the code for the .proto files (needs protoc)
 make clean      delete bin
 
@@ -31,7 +31,7 @@ help:
 	@:$(info $(HELP))
 
 build: product chaos-program
-	$(GO) -C $(BENCH) build -o $(CURDIR)/bin/ .
+	$(GO) -C $(EXT) build -o $(CURDIR)/bin/doozer-bench ./bench
 	$(GO) -C $(ETCD) build -ldflags '$(STAMP)' -o $(CURDIR)/bin/ .
 
 # A node, the writer of its journal, and the command line.
@@ -43,13 +43,12 @@ run: product
 	@echo 'The data is kept in $(abspath $(DATA)). Delete that folder to start again with an empty tree.'
 	./bin/doozerd -data-dir '$(DATA)'
 
-# Write the manual pages in doc/man and doc/commands, from the same texts as the programs' help.
+# Write the manual pages in internal/release/man and doc/commands, from the same texts as the programs' help.
 man:
-	mkdir -p doc/man
-	$(GO) run ./cmd/doozer man >doc/man/doozer.1
-	$(GO) run ./cmd/doozer-backup man >doc/man/doozer-backup.1
-	$(GO) run ./cmd/doozerd -man >doc/man/doozerd.8
-	$(GO) -C $(ETCD) run . -man >doc/man/doozer-etcd.1
+	$(GO) run ./cmd/doozer man >internal/release/man/doozer.1
+	$(GO) run ./cmd/doozer-backup man >internal/release/man/doozer-backup.1
+	$(GO) run ./cmd/doozerd -man >internal/release/man/doozerd.8
+	$(GO) -C $(ETCD) run . -man >internal/release/man/doozer-etcd.1
 	$(GO) run ./cmd/doozer man -markdown >doc/commands/doozer.md
 	$(GO) run ./cmd/doozer-backup man -markdown >doc/commands/doozer-backup.md
 	$(GO) run ./cmd/doozerd -markdown >doc/commands/doozerd.md

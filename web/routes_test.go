@@ -228,7 +228,7 @@ func TestLongHeadersAreRefused(t *testing.T) {
 }
 
 var exchangesPath = flag.String("exchanges", "",
-	"append each request of /v1 and its answer to this file, as JSON lines, for the tests in webtest")
+	"append each request of /v1 and its answer to this file, as JSON lines, for internal/test/ext/clients")
 
 // exchange is a request and its answer, or one event of a watch.
 type exchange struct {
@@ -247,7 +247,7 @@ type exchange struct {
 // exchangesLock prevents tests that run at the same time from mixing their lines.
 var exchangesLock sync.Mutex
 
-// recordExchange appends an exchange to the file of -exchanges. The tests in webtest check it
+// recordExchange appends an exchange to the file of -exchanges. internal/test/ext/clients checks it
 // against static/openapi.json.
 func recordExchange(t *testing.T, e exchange) {
 	t.Helper()

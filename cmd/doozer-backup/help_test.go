@@ -42,10 +42,10 @@ func TestSubcommandOfOtherToolGetsHint(t *testing.T) {
 }
 
 func TestManPage(t *testing.T) {
-	page, err := os.ReadFile("../../doc/man/doozer-backup.1")
+	page, err := os.ReadFile("../../internal/release/man/doozer-backup.1")
 	assert.Equal(t, nil, err)
 	assert.T(t, new(env).program(t.Context()).ManPage() == string(page),
-		`doc/man/doozer-backup.1 is stale: "make man" makes it`)
+		`internal/release/man/doozer-backup.1 is stale: "make man" makes it`)
 }
 
 func TestMarkdownPage(t *testing.T) {

@@ -27,7 +27,7 @@ const patience = 10 * time.Minute
 
 const (
 	repository = "../.."
-	manPage    = repository + "/doc/man/doozer-etcd.1"
+	manPage    = repository + "/internal/release/man/doozer-etcd.1"
 )
 
 func programPackages() []string {

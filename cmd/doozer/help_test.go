@@ -78,9 +78,9 @@ func TestFlagsAreAlike(t *testing.T) {
 // The manual page in the repository is that of these texts ("make man").
 func TestManPage(t *testing.T) {
 	p := newProgram()
-	page, err := os.ReadFile("../../doc/man/doozer.1")
+	page, err := os.ReadFile("../../internal/release/man/doozer.1")
 	assert.Equal(t, nil, err)
-	assert.T(t, p.ManPage() == string(page), `doc/man/doozer.1 is stale: "make man" makes it`)
+	assert.T(t, p.ManPage() == string(page), `internal/release/man/doozer.1 is stale: "make man" makes it`)
 }
 
 // The page in doc/commands is what "make man" writes.

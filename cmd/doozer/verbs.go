@@ -10,7 +10,7 @@
 //     exit status.
 //  3. List the variable in a group in program, below. The help and the completion follow from that.
 //     help.go names the verbs that wait for a lost cluster, and those that run a command.
-//  4. Run "make man", which writes doc/man/doozer.1 and doc/commands/doozer.md.
+//  4. Run "make man", which writes internal/release/man/doozer.1 and doc/commands/doozer.md.
 //  5. Test it with a script in testdata: go test ./cmd/doozer -run TestScripts/<script>. A script
 //     that needs real nodes goes into testdata/cluster, and runs as TestCluster/<script>.
 //

@@ -152,7 +152,7 @@ func (h hosts) background(unit, command string) {
 // startClients starts a session and a watch of each API, as a restricted user.
 func (h hosts) startClients(t *testing.T) {
 	dir := h.at[firstHost].path(home)
-	assert.Equal(t, nil, testenv.BuildProgramsIn("../../cmd/doozer-etcd/proof", dir, "./holder"))
+	assert.Equal(t, nil, testenv.BuildProgramsIn("../../internal/test/etcd", dir, "./holder"))
 	says(t, "cp", "testdata/probe.sh", "testdata/writer.sh", dir)
 	h.expect(true, "sudo doozer user add web write '/web/**' write '/etcd/.web.**' -save web.client", "")
 	h.expect(true, refreshCAs+" && sed -n 's/^secret = //p' web.client >login && touch written", "")

@@ -135,6 +135,6 @@ func TestRequirements(t *testing.T) {
 	assert.T(t, len(file.Require) > len(reasons), file)
 	for _, module := range file.Require {
 		assert.T(t, used[module.Path] != (reasons[module.Path] != ""), module.Path,
-			"is it a module that only tests need? It belongs into a module of their own, as web/webtest")
+			"is it a module that only tests need? It belongs into internal/test/ext/go.mod")
 	}
 }

@@ -57,7 +57,7 @@ pack: static
 	@[ "$$(git rev-parse --is-shallow-repository)" = false ] || \
 		echo 'The history is not here, so these packages may count as older than others (git fetch --unshallow --tags).' >&2
 	rm -rf bin/doc && mkdir -p bin/packages bin/doc
-	for text in doc/man/* CHANGELOG.md; do gzip -9nc $$text >bin/doc/$${text##*/}.gz || exit; done
+	for text in internal/release/man/* CHANGELOG.md; do gzip -9nc $$text >bin/doc/$${text##*/}.gz || exit; done
 	internal/release/changelog.sh $(VERSION) >bin/doc/changelog.yaml
 	for config in internal/release/nfpm.yaml internal/release/etcd/nfpm.yaml; do \
 		name=$$(sed -n 's/^name: //p' $$config); \

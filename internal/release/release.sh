@@ -46,6 +46,7 @@ write_archive() {
 	mkdir "$work/$name"
 	grep '^[^#]' internal/release/archive.txt | xargs git archive HEAD -- | tar -x -C "$work/$name"
 	mkdir "$work/$name/bin" "$work/$name/cmd"
+	mv "$work/$name/internal/release/man" "$work/$name/doc"
 	# Scripts that were written for the archives of 1.0.0 take the units and settings from cmd/dist.
 	cp -R "$work/$name/internal/release" "$work/$name/cmd/dist"
 	cp "bin/$os/$arch"/* "$work/$name/bin"

@@ -64,11 +64,8 @@ export PATH  := $(CHECKERS)/bin:$(PATH)
 $(ALL_PARTS) vet-darwin soak fuzz recipes maintenance: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # These directories are separate modules, so that Doozer does not depend on what they import.
-BENCH   := internal/test/doozer-bench
-PROOF   := cmd/doozer-etcd/proof
-CHECKER := cmd/doozer-etcd/proof/robustness
-RULES   := doc/prometheus
-WEBTEST := web/webtest
+EXT   := internal/test/ext
+PROOF := internal/test/etcd
 
 # The tests that find most errors.
 test: export SHORT = -short
@@ -140,19 +137,15 @@ darwin:
 vet-darwin:
 	GOOS=darwin $(GO) vet ./...
 
-# Test the web page in Chromium.
+# Test the web UI in Chromium, and then the clients for Python and TypeScript.
 browser:
-	$(GO) -C $(WEBTEST) $(TEST) $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$') ./...
+	$(GO) -C $(EXT) $(TEST) -p 1 $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$') ./browser ./clients
 
 # Check the other modules.
 modules:
-	$(GO) -C $(WEBTEST) vet ./...
-	$(GO) -C $(WEBTEST) run $(STATIC) ./...
-	$(GO) -C $(RULES) vet ./...
-	$(GO) -C $(RULES) $(TEST) ./...
-	$(GO) -C $(BENCH) vet ./...
-	$(GO) -C $(BENCH) run $(STATIC) ./...
-	$(GO) -C $(BENCH) $(TEST) ./...
+	$(GO) -C $(EXT) vet ./...
+	$(GO) -C $(EXT) run $(STATIC) ./...
+	$(GO) -C $(EXT) $(TEST) ./bench ./prometheus
 	$(GO) -C $(ETCD) vet ./...
 	$(GO) -C $(ETCD) run $(STATIC) ./...
 	$(GO) -C $(ETCD) $(TEST) $(if $(RACED),$(call unraced_in,$$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)),./...)
@@ -209,15 +202,13 @@ recipe-tools: tools
 
 # Run etcd's own checker against doozer-etcd, once for each kind of traffic.
 robustness:
-	$(GO) -C $(CHECKER) vet .
-	$(GO) -C $(CHECKER) run $(STATIC) .
-	$(GO) -C $(CHECKER) $(TEST) .
+	$(GO) -C $(EXT) $(TEST) ./robustness
 
 # Run that checker RUNS times, each time on a new cluster with two faults, and end at the first failure. Further options go into
 # ROBUSTNESS, as in ROBUSTNESS="-at-once 1".
 etcd-robustness: RUNS ?= 200
 etcd-robustness:
-	$(GO) -C $(CHECKER) test -vet=off -timeout 0 -run TestInARow -runs $(RUNS) $(ROBUSTNESS)
+	$(GO) -C $(EXT)/robustness test -vet=off -timeout 0 -run TestInARow -runs $(RUNS) $(ROBUSTNESS)
 
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
 # In virtual time, Go 1.26's detector can crash when two threads run timers that are due at once (https://go.dev/issue/78156).

@@ -1,4 +1,4 @@
-"""Check the client against the table that it shares with other clients. See web/webtest/languages_test.go. The table is the first argument."""
+"""Check the client against the table that it shares with other clients. See internal/test/ext/clients/languages_test.go. The table is the first argument."""
 
 import base64
 import http.server

@@ -1,4 +1,4 @@
-"""Do the calls of the table in web/webtest/faults_test.go, which arrive by HTTP. The first line of output is the address."""
+"""Do the calls of the table in internal/test/ext/clients/faults_test.go, which arrive by HTTP. The first line of output is the address."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Write to nodes whose handshakes are late. See web/webtest/reconnect_test.go, which has the arguments."""
+"""Write to nodes whose handshakes are late. See internal/test/ext/clients/reconnect_test.go, which has the arguments."""
 
 import socket
 import ssl

@@ -1,4 +1,4 @@
-"""Check mirrors against the table that they share with other clients. See web/webtest/mirrors_test.go. The table is the first argument."""
+"""Check mirrors against the table that they share with other clients. See internal/test/ext/clients/mirrors_test.go. The table is the first argument."""
 
 from __future__ import annotations
 

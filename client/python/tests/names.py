@@ -1,4 +1,4 @@
-"""Read while the name server fails. See web/webtest/reconnect_test.go, which has the arguments."""
+"""Read while the name server fails. See internal/test/ext/clients/reconnect_test.go, which has the arguments."""
 
 import socket
 import ssl

@@ -1,4 +1,4 @@
-"""Check how the client chooses a near node. The table of the rule is the first argument. See web/webtest/near_test.go."""
+"""Check how the client chooses a near node. The table of the rule is the first argument. See internal/test/ext/clients/near_test.go."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check the shared stream against a real node. web/webtest/sharing_test.go has the arguments."""
+"""Check the shared stream against a real node. internal/test/ext/clients/sharing_test.go has the arguments."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A typical program, whose connections web/webtest/sharing_test.go counts. It prints each value that all its watches and mirrors have."""
+"""A typical program, whose connections internal/test/ext/clients/sharing_test.go counts. It prints each value that all its watches and mirrors have."""
 
 import sys
 

@@ -1,4 +1,4 @@
-// Does the calls of the table in web/webtest/faults_test.go, which arrive by HTTP. The first line of output is the address.
+// Does the calls of the table in internal/test/ext/clients/faults_test.go, which arrive by HTTP. The first line of output is the address.
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, OutcomeUnknown } from "doozer-client";

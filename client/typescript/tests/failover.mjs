@@ -1,4 +1,4 @@
-// Use a cluster while its nodes are killed. See web/webtest/languages_test.go. The addresses of the nodes are the first argument.
+// Use a cluster while its nodes are killed. See internal/test/ext/clients/languages_test.go. The addresses of the nodes are the first argument.
 // After "ready", one line on standard input says that a node was killed.
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-// Check how a mirror loads its files, and how it behaves as one of many. See web/webtest/typescript_test.go.
+// Check how a mirror loads its files, and how it behaves as one of many. See internal/test/ext/clients/typescript_test.go.
 import assert from "node:assert/strict";
 import { Client, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";

@@ -1,4 +1,4 @@
-// Writes to nodes whose handshakes are late. See web/webtest/reconnect_test.go, which has the arguments.
+// Writes to nodes whose handshakes are late. See internal/test/ext/clients/reconnect_test.go, which has the arguments.
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { Client, Unavailable } from "doozer-client";

@@ -1,4 +1,4 @@
-// Mirror files while a cluster has trouble. See web/webtest/mirrors_test.go. The addresses of the nodes are the first argument.
+// Mirror files while a cluster has trouble. See internal/test/ext/clients/mirrors_test.go. The addresses of the nodes are the first argument.
 // It prints each new state, as the mirror has it and as its changes make it, until standard input ends.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "doozer-client";

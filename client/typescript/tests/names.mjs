@@ -1,4 +1,4 @@
-// Reads while the name server fails. See web/webtest/reconnect_test.go, which has the arguments.
+// Reads while the name server fails. See internal/test/ext/clients/reconnect_test.go, which has the arguments.
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { syncBuiltinESMExports } from "node:module";

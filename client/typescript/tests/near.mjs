@@ -1,4 +1,4 @@
-// Check how the client chooses a near node. The arguments are the table and the module of the rule. See web/webtest/near_test.go.
+// Check how the client chooses a near node. The arguments are the table and the module of the rule. See internal/test/ext/clients/near_test.go.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Socket } from "node:net";

@@ -1,4 +1,4 @@
-// Check the saved copy of a mirror, in the current folder. See web/webtest/typescript_test.go.
+// Check the saved copy of a mirror, in the current folder. See internal/test/ext/clients/typescript_test.go.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";

@@ -1,4 +1,4 @@
-// Checks the shared stream against a real node. web/webtest/sharing_test.go has the arguments.
+// Checks the shared stream against a real node. internal/test/ext/clients/sharing_test.go has the arguments.
 import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// Use a real node as a user whose rights change. See web/webtest/typescript_test.go. The arguments are the address of the node, the
+// Use a real node as a user whose rights change. See internal/test/ext/clients/typescript_test.go. The arguments are the address of the node, the
 // secret of the cluster, that of the user web, and the line for it in the user's file.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";

@@ -18,7 +18,7 @@ import (
 
 // TestElectionGuide runs the guide's worker on three machines. The first leader is shut down. The
 // second is deposed while its doozer is paused, so that only the fencing token stops its worker.
-// The guide's settings for Patroni have their test in cmd/doozer-etcd/proof.
+// The guide's settings for Patroni have their test in internal/test/etcd.
 func TestElectionGuide(t *testing.T) {
 	t.Parallel()
 	const guide = "guide-election.md"

@@ -123,10 +123,10 @@ func TestCmdHasOnlyProgramsForUsers(t *testing.T) {
 		if !p.isMain || !matches(name, "cmd/...") {
 			continue
 		}
-		pages, err := filepath.Glob(filepath.Join(root, "doc/man", path.Base(name)+".[1-8]"))
+		pages, err := filepath.Glob(filepath.Join(root, "internal/release/man", path.Base(name)+".[1-8]"))
 		assert.Equal(t, nil, err)
 		if len(pages) == 0 {
-			t.Errorf("%s has no page in doc/man; want one, or a developers' tool in internal/test", name)
+			t.Errorf("%s has no page in internal/release/man; want one, or a developers' tool in internal/test", name)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func controlPath(n ast.Node) string {
 
 // Users of a program have its manual page, so that must explain the variables.
 func TestEnvironmentIsDocumented(t *testing.T) {
-	pages := page(t, "doc/man/doozer.1") + page(t, "doc/man/doozerd.8") + page(t, "doc/man/doozer-backup.1")
+	pages := page(t, "internal/release/man/doozer.1") + page(t, "internal/release/man/doozerd.8") + page(t, "internal/release/man/doozer-backup.1")
 	name := regexp.MustCompile(`^DOOZERD?_[A-Z]+$`)
 	count := 0
 	for _, text := range texts(t) {

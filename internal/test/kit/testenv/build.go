@@ -71,7 +71,7 @@ func TrackSourcesIn(t testing.TB, folder string, packages ...string) {
 // TrackFile makes go's test cache run a package's tests again after a change of a file, or of the
 // files in a directory. The cache ignores files outside of the tested module, and decides that by
 // the path as it is written. Therefore TrackFile opens all files by a path that begins with the
-// module's directory, as in /src/web/webtest/../../README.md.
+// module's directory, as in /src/cmd/doozer-etcd/../../README.md.
 func TrackFile(t testing.TB, path string) {
 	t.Helper()
 	module, err := moduleFolder()

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	testenv.TrackFile(t, path)
+	text, err := os.ReadFile(path)
+	assert.Equal(t, nil, err)
+	return string(text)
+}
+
+// realPages returns a run that would write the repository's pages.
+func realPages() *bench {
+	return &bench{out: "../../../../doc/bench.md", readme: "../../../../README.md"}
+}
+
+// publishInCopy publishes a table in copies of the pages, and returns what is derived from it.
+func publishInCopy(t *testing.T, name string, figures *table) (page, readme, chart string) {
+	t.Helper()
+	dir, from := t.TempDir(), realPages()
+	b := &bench{out: dir + "/bench.md", readme: dir + "/README.md", version: "v9.8.7", rounds: 3, stdout: io.Discard}
+	for path, text := range map[string]string{
+		b.out: readText(t, from.out), b.readme: readText(t, from.readme),
+		b.appendixPath(): "<!-- " + name + " --><!-- end of " + name + " -->",
+	} {
+		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600))
+	}
+	assert.Equal(t, nil, b.publishTable(name, figures))
+	assert.Equal(t, nil, b.publishSummaries())
+	return published(readText(t, b.out)).between(name), readText(t, b.readme), readText(t, filepath.Join(dir, chartFile))
+}
+
+func TestSecureSummary(t *testing.T) {
+	figures := &table{columns: []string{secureTitle, doozerColumn, gatewayColumn, etcdColumn}}
+	figures.add(someWritesRow, 1, 12_000, 1500, 1000)
+	figures.add(loneWriteMicrosRow, 1, 50, 200, 100)
+	page, readme, chart := publishInCopy(t, secureSection, figures)
+	for _, text := range []string{page, readme} {
+		require.Contains(t, text, someWritesRow+" | 12,000 | 1,500 | 1,000 |\n")
+		require.Contains(t, text, "Doozer v9.8.7, etcd 3.")
+	}
+	assert.Equal(t, 3, strings.Count(chart, `class="doozer"`))
+	require.Contains(t, chart, ">12×<")
+	require.Contains(t, chart, `class="etcd" x="384.0"`)
+}
+
+func TestSickSummary(t *testing.T) {
+	b, stalls := &bench{build: build{name: doozerColumn}}, findAilment(headlineAilment)
+	cells, _ := b.planSickRound([]ailment{stalls}, 3)
+	for i, r := range cells[0] {
+		r.addTiming(sickRow(pinnedGroup, writes), 0, time.Duration(1+i)*ms, 0)
+		r.addTiming(sickRow(programsGroup, writes), 0, time.Duration(4+i)*ms, 0)
+		r.failed[sickRow(programsGroup, reads)], r.failedEarly = 9, i
+	}
+	figures := newSickTable(b.sickColumns(3))
+	figures.addRound(stalls, cells[0])
+	parts := []*table{figures.pinned, figures.programs, figures.losses}
+	page, readme, chart := publishInCopy(t, sickSection, &table{parts: parts})
+	require.Contains(t, page, stalls.label+" | 4 / 5 / 6 | 1 / 2 / 3 | 0 / 1 / 2 | 9 / 8 / 7 |\n")
+	require.Contains(t, readme, "p99, ms | 4 | - | follower: 5, leader: 6 |\n")
+	require.Contains(t, readme, "healthy members | 1 | - | follower: 2, leader: 3 |\n")
+	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
+}
+
+func TestFailoverSummary(t *testing.T) {
+	onsets, rolled := &table{columns: []string{onsetTitle}}, &table{columns: []string{rebalanceTitle, doozerColumn}}
+	rolled.add(fewestRow, 1, 11)
+	runs, _ := planTestOnsets()
+	for i, r := range runs {
+		r.calls["Go"] = []call{{Millis: float64(100 - i)}}
+		if r.etcdOptions == nil {
+			r.calls["Python"], r.calls["TypeScript"] = []call{{Millis: 1200}}, []call{{Millis: 3, Error: "late"}}
+		}
+		r.addCalls(onsets)
+	}
+	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, rolled}})
+	require.Contains(t, page, "is killed | 100 / 1,200 / 3 (99 / 98) | 0 / 0 / 1 (0 / 0) | 0 / 0 / 0 (0 / 0) |\n")
+	require.Contains(t, page, "has 11 of 48 clients")
+	require.Contains(t, readme, "a member fails | 1 | - | follower: 0, leader: 0 |\n")
+	require.Contains(t, readme, "then, ms | 1,200 | - | follower: 99, leader: 98 |\n")
+}
+
+func TestRegionsSummary(t *testing.T) {
+	figures, doozer := new(table), spreadDoozer{build{name: doozerColumn}}
+	for i, on := range []*topology{zones, continent, world, world5} {
+		round := regionRound{evenSpread(on, doozer, time.Duration(1+i)*ms), evenSpread(on, spreadEtcd{}, 9*ms)}
+		figures.parts = append(figures.parts, regionTable(round))
+	}
+	figures.parts[1].note = describeLateness(time.Second, time.Second)
+	page, _, chart := publishInCopy(t, regionsSection, figures)
+	assert.Equal(t, 9, strings.Count(page, " | 1 / 9 | 2 / 9 | 3 / 9 | 4 / 9 |\n"), page)
+	require.Contains(t, page, busyWarning)
+	assert.Equal(t, 3, strings.Count(chart, ">4.5×<"))
+}
+
+func TestSummariesAgreeWithAppendix(t *testing.T) {
+	const repair = "run make bench BENCHFLAGS=-redraw"
+	appendix := published(readText(t, realPages().appendixPath()))
+	for _, s := range realPages().summaries() {
+		assert.Equal(t, s.derive(appendix), published(readText(t, s.page)).between(s.marker)+"\n", repair)
+	}
+	assert.Equal(t, appendix.chart(), readText(t, "../../../../doc/"+chartFile), repair)
+}
+
+func TestFewRoundsAreNotPublished(t *testing.T) {
+	_, err := (&bench{out: "../../../../doc/bench.md", rounds: 2}).selectSections()
+	assert.T(t, err != nil && strings.Contains(err.Error(), "at least 3 rounds"), err)
+}
+
+// Readers compare the tables of the page with each other.
+func TestPageIsFromOneBuild(t *testing.T) {
+	const repair = "run sudo make bench BENCHFLAGS='-only secure,failover,sick,regions'"
+	page := published(readText(t, realPages().out))
+	appendix := published(readText(t, realPages().appendixPath()))
+	setting := appendix.setting(secureSection)
+	require.Contains(t, setting, "Doozer v")
+	assert.Equal(t, strings.Count(string(page), "\n|---|"), strings.Count(string(page), setting), repair)
+
+	for _, g := range chartGroups() {
+		for _, b := range g.bars {
+			_, found := appendix.findLead(g, b)
+			assert.T(t, found, "the chart lacks", g.label, b.label)
+		}
+	}
+}

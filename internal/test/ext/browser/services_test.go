@@ -1,0 +1,90 @@
+package browser
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/store"
+)
+
+// The cells of each table, without tokens and times, or the sentence in place of the table. Each
+// row is a line.
+const serviceRows = `[...document.querySelectorAll("#services h2")].map((h2) => {
+  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .action")).map((td) => td.textContent).join(" | "));
+  return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];
+})`
+
+// setChecked writes a file as a registration with a health check does.
+func (w *writer) setChecked(path, value, unlisted string) {
+	w.t.Helper()
+	w.apply(store.EncodeStep(&store.Step{
+		Kind: store.Set, Path: path, Value: []byte(value), Rev: store.Clobber,
+		Fields: origin.AppendNote(nil, services.CheckNote([]byte(unlisted))),
+	}))
+}
+
+func TestBrowserShowsServices(t *testing.T) {
+	t.Parallel()
+	p := startClusterPage(t)
+	b := browse(t, p.url+"/#services")
+	b.until(serviceRows, []any{"No service has registered", "No locks are held", "There are no sessions"})
+
+	p.set(ctl.Format, "1")
+	p.set("/ctl/sess/S1", "1766370000000000000 web[7]@host7")
+	p.set("/ctl/sess/S2", "1766370000000000000")
+	p.setChecked("/services/web/b", `{"host":"10.0.0.2","port":80}`, "")
+	p.set("/ctl/link/services/web/b", "S1")
+	p.set("/services/web/a", "10.0.0.4:80")
+	p.set("/ctl/link/services/web/a", "S1")
+	p.setChecked("/ctl/unhealthy/services/web/c", "GET /health: status 503", "10.0.0.1:80")
+	p.set("/ctl/link/ctl/unhealthy/services/web/c", "S2")
+	p.setChecked("/services/db/x", "10.0.0.3:5432", "") // a copy from a backup
+	p.set("/jobs/backup/S2-http", "S2")
+	p.set("/ctl/link/jobs/backup/S2-http", "S2")
+	p.set("/jobs/backup/S1-abc", "S1")
+	p.set("/ctl/link/jobs/backup/S1-abc", "S1")
+	const (
+		web       = "web | 1 unhealthy, 1 healthy, 1 with no check |  | \n"
+		unhealthy = "c | unhealthy: GET /health: status 503 | 10.0.0.1:80 | "
+		healthy   = "b | healthy | 10.0.0.2:80 | web[7]@host7"
+		db        = "db | 1 with no check |  | \nx | no check | 10.0.0.3:5432 | nobody renews it"
+	)
+	b.until(serviceRows, []any{
+		web + unhealthy + "\na | no check | 10.0.0.4:80 | web[7]@host7\n" + healthy + "\n" + db,
+		"/jobs/backup | S2 |  | 1",
+		"S1 | web[7]@host7 | 3\nS2 |  | 2",
+	})
+	b.until(text("#services .counts"), "2 services, 4 instances: 1 unhealthy, 1 healthy, 2 with no check")
+
+	b.typed("#services .filter", "5432")
+	b.until(serviceRows, []any{db, "Nothing matches the filter", "Nothing matches the filter"})
+	b.until(texts("#services h2"), []any{"Services 1 of 2", "Locks and elections 0 of 1", "Sessions 0 of 2"})
+	b.until("location.hash", "#services?filter=5432")
+	for filter, rows := range map[string]string{"healthy": healthy, "WEB+unhealthy": unhealthy} {
+		b.visit("#services?filter=" + filter)
+		b.until(serviceRows+"[0]", web+rows)
+	}
+	b.visit("#services")
+
+	// The lock goes to the next one, and an instance that ends disappears.
+	p.del("/ctl/link/jobs/backup/S2-http")
+	p.del("/jobs/backup/S2-http")
+	p.del("/services/web/b")
+	b.until(serviceRows+"[1]", "/jobs/backup | web[7]@host7 |  | 0")
+	b.until(serviceRows+`[0].includes("10.0.0.2")`, false)
+
+	// On a phone, long texts stay in sight.
+	long := strings.Repeat("long", 30)
+	p.set("/ctl/unhealthy/services/"+long+"/"+long, long)
+	p.set("/services/db/"+long, long)
+	b.until(text("#services .count"), "3")
+	b.until(serviceRows+`[0].includes("2 with no check")`, true)
+	b.do(chromedp.EmulateViewport(390, 844))
+	b.until(`[...document.querySelectorAll("#services, #services .scroll")].every((el) => el.scrollWidth <= el.clientWidth)`, true)
+	b.assertClean(p.url)
+}

@@ -1,0 +1,209 @@
+package browser
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+	"github.com/chromedp/chromedp"
+
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+	"github.com/ha/doozer/web"
+)
+
+const (
+	undoAnswer = "#file .undo > :last-child"
+	undoFiles  = `[...document.querySelectorAll(".undo h3, .undo .diff, .undo .quiet")].map((el) => el.textContent)`
+)
+
+// Undo shows the difference, asks, and brings back a file or a directory at one revision.
+func TestBrowserUndoes(t *testing.T) {
+	t.Parallel()
+	const markup = "<img src=x onerror=\"document.title='bad'\">\n"
+	w := newWriter(t)
+	w.set("/ctl/format", "1") // for steps about a whole directory
+	w.set("/d/text", markup)
+	w.set("/d/binary", "\x00\xff")
+	w.set("/d/text", "two")
+	w.set("/d/binary", "\x00")
+	w.set("/d/new/file", "x")
+	w.set("/other", "o")
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+	b := browse(t, url+"/#/d/text")
+	b.press("Undo the last change")
+	b.until(undoFiles, []any{"two" + strings.TrimSpace(markup)})
+	b.press("Cancel")
+	b.until(undoFiles, []any{})
+	b.press("Undo the last change")
+	b.press("Write 1 file")
+	b.until(text("#file .notice"), "This is again as it was at revision 3.")
+	assert.Equal(t, "8 "+markup, w.value("/d/text"))
+
+	b.visit("#/d?rev=4")
+	b.press("Roll back to this state")
+	b.until(undoFiles, []any{
+		"/d/binary",
+		"a binary value",
+		"/d/new/file",
+		"x",
+		"/d/text",
+		strings.TrimSpace(markup) + "two",
+	})
+	b.until(`document.querySelectorAll("#file img").length`, 0.0)
+	w.set("/d/text", "meanwhile")
+	b.press("Write 2 files, and delete 1")
+	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
+	assert.Equal(t, "9 meanwhile", w.value("/d/text"))
+	b.press("Roll back to this state")
+	b.press("Write 2 files, and delete 1")
+	b.until(text("#file .notice"), "This is again as it was at revision 4.")
+	assert.Equal(t, "11 two", w.value("/d/text"))
+	assert.Equal(t, "11 \x00\xff", w.value("/d/binary"))
+	_, rev := w.View().Get("/d/new/file")
+	assert.Equal(t, int64(store.Missing), rev)
+
+	b.press("Roll back to this state")
+	b.until(text(undoAnswer), "The files are as they were. There is nothing to write.")
+	b.visit("#/ctl/format")
+	b.until(text("#file .facts"), "revision 1, 1 B")
+	b.until(`[...document.querySelectorAll("#file button")].some((el) => el.offsetParent && /^(Undo|Bring)/.test(el.textContent))`,
+		false)
+	b.assertClean(url, preFailed)
+}
+
+// A large undo takes several transactions. It leaves the files of sessions alone, and files that
+// change meanwhile.
+func TestBrowserUndoesInParts(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	const n = store.MostSteps + 10
+	for _, value := range []string{"good", "bad"} {
+		for i := range n {
+			w.set(fmt.Sprint("/d/", i), value)
+		}
+	}
+	w.set("/ctl/sess/s", "")
+	w.set("/ctl/link/d/server", "s")
+	w.set("/d/server", "address")
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+
+	b := browse(t, fmt.Sprint(url, "/#/d?rev=", n+1))
+	b.press("Roll back to this state")
+	b.until(`document.querySelector("#file .undo p")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
+	w.set("/d/7", "meanwhile")
+	b.press(fmt.Sprintf("Write %d files", n))
+	b.until(text("#file .notice"),
+		fmt.Sprintf("Not everything is as it was at revision %d: /d/7 could not be restored.", n+1))
+
+	count := map[string]int{}
+	w.View().Walk(store.MustCompileGlob("/d/*"), func(_ string, value []byte, _ int64) bool {
+		count[string(value)]++
+		return true
+	})
+	assert.Equal(t, map[string]int{"good": n - 1, "meanwhile": 1, "address": 1}, count)
+}
+
+// A write of the same value is not the last change.
+func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	for _, value := range []string{"good", "bad", "bad"} {
+		w.set("/a", value)
+	}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a")
+	b.press("Undo the last change")
+	b.press("Write 1 file")
+	b.until(text("#file .notice"), "This is again as it was at revision 1.")
+	assert.Equal(t, "4 good", w.value("/a"))
+
+	// A deletion that is too large for a plan says so first.
+	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 }, {})) && true`, true)
+	b.untilSays(".confirm", "cannot undo the deletion of more than 100,000 files")
+}
+
+// A row of a history takes back its change in all files, and keeps the writes since.
+func TestBrowserUndoesOneChange(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	var deletions []store.Step
+	for _, path := range []string{"/jobs/1", "/jobs/2", "/jobs/3"} {
+		w.set(path, "queued")
+		deletions = append(deletions, store.Step{Kind: store.Del, Path: path, Rev: store.Clobber})
+	}
+	w.apply(store.EncodeTxn(deletions))
+	w.set("/jobs/3", "again")
+	w.set("/jobs/4", "new")
+
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/jobs/1")
+	b.press("Undo this change") // the topmost is the deletion
+	b.untilSays("#file .undo", "Changed again since, and left alone: /jobs/3.")
+	b.press("Write 2 files")
+	b.until(text("#file .notice"), "The change of revision 5 is undone, except for /jobs/3.")
+	for path, want := range map[string]string{
+		"/jobs/1": "8 queued", "/jobs/2": "8 queued", "/jobs/3": "6 again", "/jobs/4": "7 new",
+	} {
+		assert.Equal(t, want, w.value(path))
+	}
+}
+
+// The page of a deleted directory offers the undo, also if only the journal still has the deletion.
+func TestBrowserUndoesEarlierDeletion(t *testing.T) {
+	t.Parallel()
+	for _, history := range []int{100, 3} {
+		n, now := pasttest.NewNode(t, history), time.Now()
+		n.Set(now, "/ctl/format", "1")
+		n.Set(now, "/d/a", "1")
+		n.Set(now, "/d/e/b", "2")
+		rev := n.Commit(now, store.Step{Kind: store.Del, Path: "/d/a", Rev: store.Clobber},
+			store.Step{Kind: store.Del, Path: "/d/e/b", Rev: store.Clobber})
+		for range 10 {
+			rev = n.Set(now, "/other", "")
+		}
+		w := &writer{t: t, Store: n.Store, seqn: rev}
+		b := browse(t, start(t, web.Config{Store: n.Store, Node: lone{w}, Past: past.New(n.Store, n)})+"/#/d")
+		b.untilSays("#file .origin", "deleted")
+		b.press("Undo the last change")
+		b.press("Write 2 files")
+		b.until(text("#file .body p"), "A directory with 2 entries.")
+		assert.Equal(t, fmt.Sprint(rev+1, " 2"), w.value("/d/e/b"))
+
+		b.visit("#/never")
+		b.until(texts("#file > .buttons button"), []any{"Create it"})
+		b.until(`document.querySelector("#file .undo button").hidden`, true)
+	}
+}
+
+// Without a journal, the question says if a deletion does not fit into the history.
+func TestBrowserWarnsOfFinalDeletion(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	for _, path := range []string{"/many/1", "/many/2", "/many/3", "/small/1"} {
+		w.set(path, "")
+	}
+	w.set("/large/1", strings.Repeat("x", 2000))
+	node := &fakeNode{Node: lone{w}, status: proto.Status{MaxHistory: 3, MaxHistoryBytes: 2000}}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: node})+"/#/")
+	b.do(chromedp.EmulateViewport(1280, 720))
+	b.until(text("#count"), "5 files")
+	check := func(dir string, isFinal bool) {
+		t.Helper()
+		b.visit("#" + dir)
+		b.until(text("#file .path"), dir)
+		b.press("Delete")
+		b.untilSays(".confirm h2", dir)
+		b.until(text(".confirm")+`.includes("cannot be undone")`, isFinal)
+		b.press("Cancel")
+	}
+	check("/many", true)
+	check("/small", false)
+	check("/large", true)
+	node.reports(&proto.RecoveryStatus{On: true})
+	check("/many", false)
+}

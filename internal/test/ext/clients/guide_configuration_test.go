@@ -1,0 +1,201 @@
+package clients
+
+import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// The guide for configuration works as it is printed. Through a broken file, a hotfix and an
+// outage, every worker answers every request, and each service can restart.
+func TestConfigurationGuide(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	testenv.NeedsTool(t, "git", "gunicorn")
+	usePython(t)
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1})
+	g := &configGuide{t: t, dir: webtest.BundleTypeScript(t)}
+	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"\n"+g.block("user add"))
+	g.save("push.sh", g.block("set -eu"))
+	g.save("app.py", g.block("def application"))
+	g.save("service.mjs", g.block("createServer"))
+	g.run(0, "git init; git config user.name Ann; git config user.email ann@example.com")
+	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; sh push.sh")
+	g.addService("gunicorn --preload", "8000", 2)
+	g.addService("node service.mjs", "3000", 1)
+	g.restart("hello")
+
+	g.run(0, "git rm config/obsolete")
+	g.commit(`{"greeting": "hi"}`)
+	g.run(0, g.block("-dry-run"), `+{"greeting": "hi"}`, "+++ /config/obsolete, missing")
+	g.run(0, "sh push.sh", "1 file written, 1 deleted")
+	g.await("hi", noProblem)
+
+	g.commit(`{"greeting": "hey",}`)
+	g.run(65, "sh push.sh", g.block("not valid JSON"))
+	g.run(0, "git revert --no-edit HEAD")
+	g.run(0, "git init --bare origin.git; git remote add origin origin.git; git push -u origin HEAD; git checkout -b bad")
+	g.commit(`{"greeting": 7}`)
+	g.run(0, "git checkout -; git merge --no-ff --no-edit bad; git push; sh push.sh")
+	g.await("hi", "greeting has to be a string")
+	g.restart("hi")
+	const ci = "git diff --exit-code @{upstream}; sh push.sh"
+	g.run(0, g.block("doozer undo")+ci)
+	g.await("hi", noProblem)
+
+	g.run(0, g.block("back soon"))
+	g.await("back soon", noProblem)
+	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by ci")
+	g.run(0, g.block("Keep the hotfix")+ci, "0 files written")
+
+	cluster.Kill()
+	g.await("back soon", anyProblem)
+	workers := testcluster.Children(g.services[0].Cmd.Process.Pid)
+	for _, pid := range workers { // their successors are forked during the outage
+		assert.Equal(t, nil, syscall.Kill(pid, syscall.SIGKILL))
+		assert.Equal(t, nil, g.services[0].Await(t.Context(), "a worker has ended", func() bool {
+			return syscall.Kill(pid, 0) != nil
+		}))
+	}
+	g.await("back soon", anyProblem)
+	g.restart("back soon")
+
+	assert.Equal(t, nil, cluster.Start())
+	assert.Equal(t, nil, cluster.AwaitWell(t.Context()))
+	g.commit(`{"greeting": "welcome back"}`)
+	g.run(0, "sh push.sh")
+	g.await("welcome back", noProblem)
+}
+
+// Patterns for the problem that a service reports.
+const noProblem, anyProblem = "^$", "."
+
+// configGuide is a checkout, with the services of the guide.
+type configGuide struct {
+	t        *testing.T
+	dir      string
+	services []*guideService
+}
+
+type guideService struct {
+	*testcluster.Process
+	line, addr string
+	workers    int
+}
+
+// block returns the only fenced block of the guide that contains a marker.
+func (g *configGuide) block(marker string) string {
+	g.t.Helper()
+	const page = webtest.Repository + "/doc/guide-configuration.md"
+	testenv.TrackFile(g.t, page)
+	var found []string
+	for _, block := range regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```$").FindAllStringSubmatch(webtest.ReadFile(g.t, page), -1) {
+		if strings.Contains(block[1], marker) {
+			found = append(found, block[1])
+		}
+	}
+	assert.Equal(g.t, 1, len(found), marker)
+	return found[0]
+}
+
+func (g *configGuide) save(name, text string) {
+	assert.Equal(g.t, nil, os.WriteFile(filepath.Join(g.dir, name), []byte(text), 0o600))
+}
+
+func (g *configGuide) commit(settings string) {
+	g.save("config/app.json", settings+"\n")
+	g.run(0, "git commit -am Change")
+}
+
+// command returns a shell with an environment of its own, so that git sees no other repository.
+func (g *configGuide) command(script string) *exec.Cmd {
+	cmd := exec.Command("sh", "-ec", script)
+	cmd.Dir = g.dir
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "PYTHONPATH=" + os.Getenv("PYTHONPATH"), "PYTHONDONTWRITEBYTECODE=1",
+		"HOME=" + g.dir, "DOOZER_CLIENT_FILE=ci.client",
+	}
+	return cmd
+}
+
+// run runs a script, which has to end with a status, and to print some texts.
+func (g *configGuide) run(status int, script string, texts ...string) {
+	g.t.Helper()
+	cmd := g.command(script)
+	out, err := cmd.CombinedOutput()
+	assert.Equal(g.t, status, cmd.ProcessState.ExitCode(), script, err, string(out))
+	for _, text := range texts {
+		assert.T(g.t, strings.Contains(string(out), text), script, text, string(out))
+	}
+}
+
+// addService adds the service that a block starts, with a free port in place of the printed one.
+func (g *configGuide) addService(marker, printedPort string, workers int) {
+	addr, err := testcluster.FreeAddr()
+	assert.Equal(g.t, nil, err)
+	_, port, err := net.SplitHostPort(addr)
+	assert.Equal(g.t, nil, err)
+	line := strings.Replace(g.block(marker), printedPort, port, 1)
+	g.services = append(g.services, &guideService{line: line, addr: addr, workers: workers})
+}
+
+// restart starts all services again, and waits for their greeting.
+func (g *configGuide) restart(greeting string) {
+	g.t.Helper()
+	for _, s := range g.services {
+		if s.Process != nil {
+			s.Stop()
+		}
+		var err error
+		s.Process, err = testcluster.Start(s.line, g.command("DOOZER_CLIENT_FILE=app.client; exec "+s.line))
+		assert.Equal(g.t, nil, err)
+		g.t.Cleanup(s.Process.Stop)
+	}
+	for _, s := range g.services {
+		assert.Equal(g.t, nil, s.Await(g.t.Context(), "it listens", func() bool {
+			conn, err := net.Dial("tcp", s.addr)
+			return err == nil && conn.Close() == nil
+		}))
+	}
+	g.await(greeting, "")
+}
+
+// await sends requests until each worker has answered with a greeting and a problem, and the saved
+// copies have the greeting. No request may fail, and no greeting may be a number.
+func (g *configGuide) await(greeting, problem string) {
+	g.t.Helper()
+	browser := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for i, name := range []string{"app.copy.json", "service.copy.json"} {
+		var got struct {
+			Greeting, Problem string
+			PID               int
+		}
+		s, seen := g.services[i], make(map[int]bool)
+		err := s.Await(g.t.Context(), "each worker says "+greeting, func() bool {
+			resp, err := browser.Get("http://" + s.addr)
+			assert.Equal(g.t, nil, err, s.Stderr.Tail())
+			defer resp.Body.Close()
+			got.Problem = ""
+			assert.Equal(g.t, nil, json.NewDecoder(resp.Body).Decode(&got), s.Stderr.Tail())
+			if got.Greeting == greeting && regexp.MustCompile(problem).MatchString(got.Problem) {
+				seen[got.PID] = true
+			}
+			saved, _ := os.ReadFile(filepath.Join(g.dir, name))
+			return len(seen) == s.workers && strings.Contains(string(saved), `\"`+greeting+`\"`)
+		})
+		assert.Equal(g.t, nil, err, got)
+	}
+}

@@ -1,0 +1,153 @@
+package clients
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// runNodeTest runs a test program of the client for TypeScript, in a folder of its own.
+func runNodeTest(t *testing.T, name string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "node", append([]string{name}, args...)...)
+	cmd.Dir = webtest.BundleTypeScript(t, "tests/"+name, "tests/fake_node.mjs", "tests/stalls.mjs")
+	out, err := cmd.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	assert.Equal(t, "all is well\n", string(out))
+}
+
+func TestTypeScriptClientInFleet(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "fleet.mjs")
+}
+
+func TestTypeScriptClientSavesCopy(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "saved_copy.mjs")
+}
+
+func TestTypeScriptSessionInDoubt(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "doubt.mjs", webtest.StartLoneNode(t).Web)
+}
+
+func TestTypeScriptConnections(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "connections.mjs")
+}
+
+func TestTypeScriptResendsAndHedges(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "resend.mjs")
+}
+
+func TestTypeScriptClientAsUser(t *testing.T) {
+	t.Parallel()
+	const adminSecret, userSecret = "secret-of-the-cluster", "secret-of-the-user-web"
+	cmd := exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0")
+	cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+adminSecret, "DOOZER_ROSECRET=secret-for-reads-only")
+	node, err := testcluster.Start("doozerd", cmd)
+	assert.Equal(t, nil, err)
+	defer node.Kill()
+	n, err := node.AwaitNode(t.Context())
+	assert.Equal(t, nil, err)
+
+	secret, err := rights.NewSecret("1", userSecret)
+	assert.Equal(t, nil, err)
+	runNodeTest(t, "user.mjs", n.Web, adminSecret, userSecret, secret.String()+"\n")
+}
+
+// The service of the README follows its settings, starts while its node is out of reach, and is
+// listed when the node is back.
+func TestTypeScriptService(t *testing.T) {
+	t.Parallel()
+	dir := webtest.BundleTypeScript(t, "examples/service.mjs")
+	assert.T(t, strings.Contains(webtest.ReadFile(t, clients+"/typescript/README.md"), webtest.ReadFile(t, dir+"/service.mjs")))
+	h := webtest.StartHost(t)
+	addr, err := testcluster.FreeAddr()
+	assert.Equal(t, nil, err)
+	_, port, err := net.SplitHostPort(addr)
+	assert.Equal(t, nil, err)
+
+	var service *testcluster.Process
+	var cmd *exec.Cmd
+	begin := func() {
+		cmd = exec.Command("node", "service.mjs", h.URL(), port)
+		cmd.Dir = dir
+		service, err = testcluster.Start("the service", cmd)
+		assert.Equal(t, nil, err)
+		t.Cleanup(service.Kill)
+	}
+	await := func(what string, holds func() bool) {
+		t.Helper()
+		assert.Equal(t, nil, service.Await(t.Context(), what, holds))
+	}
+	greets := func(want string) func() bool {
+		return func() bool { return strings.Contains(bodyAt("http://"+addr), `"greeting":"`+want+`"`) }
+	}
+	isListed := func() bool { return webtest.FileAt(h.Node.Web, "/services/web/"+port) != "" }
+
+	h.Set(t, "/config/greeting", "one")
+	begin()
+	await("it has its settings", greets("one"))
+	await("it is listed", isListed)
+	assert.Equal(t, nil, cmd.Process.Signal(syscall.SIGTERM))
+	assert.Equal(t, nil, h.Node.Await(t.Context(), "the service has left", func() bool { return !isListed() }))
+	service.Kill()
+
+	h.Cut()
+	h.Set(t, "/config/greeting", "two")
+	begin()
+	await("it has the saved settings", greets("one"))
+	await("it says so", func() bool { return strings.Contains(service.Stdout.String(), "from the saved copy") })
+	h.Connect()
+	await("it is live", greets("two"))
+	await("it is listed again", isListed)
+}
+
+// bodyAt returns the answer to a GET, or "".
+func bodyAt(url string) string {
+	resp, err := http.Get(url)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body) // a part of it fails the comparison
+	return string(body)
+}
+
+// Libraries for each release compile, with declarations, against the package as npm publishes it.
+func TestTypeScriptLibraryCompiles(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	testenv.NeedsTool(t, "npm", "tsc")
+	webtest.TrackFolder(t, clients+"/typescript")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `
+		mkdir "$1/source" "$1/node_modules"
+		cp -R src package.json tsconfig.json "$1/source"
+		cp tests/library*.ts "$1"
+		cd "$1/source"
+		npm pack --offline --no-update-notifier --cache ../cache
+		cd ..
+		tar -xzf source/*.tgz
+		mv package node_modules/doozer-client
+		echo '{"type": "module"}' >package.json
+		check="tsc --strict --declaration --skipDefaultLibCheck --module nodenext --target es2022"
+		$check library.ts library_1_4.ts
+		$check library_1_2.ts # a program extends a class under only one of its names`, "sh", t.TempDir())
+	cmd.Dir = clients + "/typescript"
+	out, err := cmd.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+}

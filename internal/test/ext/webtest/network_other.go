@@ -1,0 +1,5 @@
+//go:build !linux
+
+package webtest
+
+func isolate(tests func() int) int { return tests() }

@@ -194,7 +194,7 @@ func TestWriteKeepsItsIDWhenMembersAddChecks(t *testing.T) {
 
 // The client is pinned, and so sends no ids, like those of older releases.
 //
-// Promise: forwarded-writes-survive
+// A node that has forwarded a write gives it to another member if the first one fails.
 func TestForwardedWritesSurviveTheirTarget(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes, processes := startOnHosts(t, 4)

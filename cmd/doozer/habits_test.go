@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -155,12 +156,12 @@ func TestManualHasHabits(t *testing.T) {
 
 	want, _, _ := strings.Cut(string(text), "\n## ")
 	for _, tool := range habitTable() {
+		if !slices.Contains([]string{"etcdctl", "consul", "zkCli"}, tool.tool) {
+			continue // the page is for people who move from another coordination store
+		}
 		want += fmt.Sprintf("\n## %s\n\n| instead of | type | note |\n|---|---|---|\n", tool.tool)
 		for _, h := range tool.habits {
 			typed := "`" + strings.Replace(patternsOf(h.typed)[0], " "+anyWords, "", 1) + "`"
-			if h.after == client.ErrIsDir {
-				typed += " of a directory"
-			}
 			want += fmt.Sprintf("| %s | `%s` | %s |\n", typed, (&guess{advice: h.advice}).command(), h.note)
 		}
 	}

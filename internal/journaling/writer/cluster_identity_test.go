@@ -115,8 +115,6 @@ func TestIdentityOfSnapshot(t *testing.T) {
 // if it has never seen that root itself. A member's follows no earlier cluster.
 //
 // Promise: backups-survive-recoveries
-//
-// Promise: journals-never-go-back
 func TestFollowsAfterMissedRecoveries(t *testing.T) {
 	for _, member := range []bool{false, true} {
 		dir := t.TempDir()

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,39 +10,50 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/printed"
 )
 
-// TestProgramOnExamplesPage runs the first program of doc/examples/README.md with the commands
-// below it. To compile it can take minutes on a busy machine.
-func TestProgramOnExamplesPage(t *testing.T) {
+// TestProgramsOnExamplesPage runs the whole programs of doc/examples/README.md with the commands
+// of that page. To compile them can take minutes on a busy machine.
+func TestProgramsOnExamplesPage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "A")
 	extendLeases(t, n.c)
+
+	assert.Equal(t, strings.TrimSpace(printed.Block(t, examplesPage, "read hello")), runExample(t, n.addr, "w.Next()"))
+
+	out := runExample(t, n.addr, "/locks/import")
+	_, rev := get(t, n.c, "/imported")
+	assert.Equal(t, fmt.Sprint("imported at ", rev), out)
+}
+
+const examplesPage = "examples/README.md"
+
+// runExample runs the program that contains marker in a new module, and returns its output.
+func runExample(t *testing.T, addr, marker string) string {
+	t.Helper()
 	root, err := filepath.Abs("../../..")
 	assert.Equal(t, nil, err)
-	text, err := os.ReadFile(filepath.Join(root, "doc", "examples", "README.md"))
+	text, err := os.ReadFile(filepath.Join(root, "doc", examplesPage))
 	assert.Equal(t, nil, err)
-	found := regexp.MustCompile("(?s)## A lock in 30 lines\n.*?```go\n(.*?)```.*?((?:\n    [^\n]*)+)").
-		FindStringSubmatch(string(text))
-	if found == nil {
-		t.Fatal("the page has no program")
-	}
+	commands := regexp.MustCompile(`    go mod init.*\n(    .*\n)+`).Find(text)
+	assert.T(t, commands != nil, "the page has no commands")
 
 	dir := t.TempDir()
-	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "main.go"), []byte(found[1]), 0o644))
+	program := printed.Block(t, examplesPage, marker)
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o644))
 	sums, err := os.ReadFile(filepath.Join(root, "go.sum")) // otherwise Go asks the network for them
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644))
-	out := ""
-	for line := range strings.Lines(strings.TrimPrefix(found[2], "\n")) {
+
+	var out []byte
+	for line := range strings.Lines(string(commands)) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(line, "/path/to/the/clone", root))
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DOOZER_URI="+n.addr)
-		all, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s%s", line, all)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DOOZER_URI="+addr)
+		if out, err = cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s%s", line, out)
 		}
-		out = string(all)
 	}
-	_, rev := get(t, n.c, "/imported")
-	assert.T(t, rev > 0 && regexp.MustCompile(`^imported at \d+\n$`).MatchString(out), rev, out)
+	return strings.TrimSpace(string(out))
 }

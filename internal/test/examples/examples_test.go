@@ -125,10 +125,10 @@ func TestConfig(t *testing.T) {
 }
 
 // TestQuotes compares the code in README.md with the programs. The section of an example quotes the
-// programs of its folder. The first section has a whole program instead, which internal/test/e2e runs.
+// programs of its folder. The first two sections have whole programs, which internal/test/e2e runs.
 func TestQuotes(t *testing.T) {
 	sections := strings.Split(readFile(t, examples+"README.md"), "\n## ")[1:]
-	folders := []string{"", "saved", "nameservice", "master", "config"}
+	folders := []string{"", "", "saved", "nameservice", "master", "config"}
 	assert.Equal(t, len(folders), len(sections))
 	for i, section := range sections {
 		all := quotes(section)

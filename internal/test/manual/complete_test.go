@@ -51,7 +51,7 @@ func TestControlFilesAreDocumented(t *testing.T) {
 
 	for name := range found {
 		constant := `\w+ += Dir \+ "/` + regexp.QuoteMeta(name) + `"`
-		inCode := regexp.MustCompile(constant + ` +// \S|\t// \S.*\n\t` + constant)
+		inCode := regexp.MustCompile(constant + ` +// \S|\n\t?// \S.*\n(\t|const )` + constant)
 		if !strings.Contains(text, "`/ctl/"+name) && !inCode.MatchString(code) {
 			t.Errorf("neither doc/data-model.md nor package ctl explains /ctl/%s", name)
 		}

@@ -53,7 +53,7 @@ var besideBrokenLinks = []script{
 	},
 }
 
-// Promise: cluster-with-quorum-is-kept
+// No node gives up a cluster that it knows to have a quorum.
 func TestRecoveryBesideBrokenLinks(t *testing.T) {
 	for _, s := range besideBrokenLinks {
 		t.Run(s.name, func(t *testing.T) {

@@ -22,9 +22,8 @@ type idleCluster struct{ *rivals }
 
 // Each seed does all checks, in another order and at other moments between two pulses.
 //
-// Promise: idle-journals-save-pulses
-//
-// Promise: idle-node-notices-failed-sync
+// The journals of an idle cluster save the nodes' pulses within a second, and an idle node notices
+// within 10 s that its journal cannot sync.
 func TestRandomIdleness(t *testing.T) {
 	if testing.Short() {
 		runIdle(t, 0)

@@ -68,7 +68,7 @@ var memberScripts = map[string]scenario{
 //
 // Promise: shutdown-without-pause
 //
-// Promise: deleted-slot-stays-deleted
+// A deleted slot stays deleted, also after an outage.
 //
 // Promise: shutdown-waits-for-journals
 func TestMemberScripts(t *testing.T) {

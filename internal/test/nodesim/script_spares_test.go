@@ -72,7 +72,7 @@ var spareScripts = map[string]scenario{
 		then(stopped("abcde")...).then(start.on("ab"), expectJournals.on("abc")).within(6 * time.Second),
 }
 
-// Promise: spare-replaces-stopping-member
+// If the stop of a member would cost quorum, a ready spare takes a slot first.
 func TestSpareScripts(t *testing.T) {
 	for name, s := range spareScripts {
 		t.Run(name, func(t *testing.T) {

@@ -171,7 +171,7 @@ func TestClaims(t *testing.T) {
 	assert.Equal(t, "waits", outcome(freeAt("X", lone.State)))
 }
 
-// Promise: restore-begins-one-cluster
+// Journals that are restored from the same files, with the same -peers, begin one cluster.
 func TestRestoreBeginsOneCluster(t *testing.T) {
 	a, b := freeAt("A", restoredTo("A", "x")), freeAt("B", restoredTo("B", "x"))
 	empty := freeAt("C", State{})

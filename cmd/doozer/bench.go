@@ -23,8 +23,8 @@ var benchVerb = verb{
 	name: "bench", cleansUpOnSignal: true, formats: "json", durable: true,
 	brief: "measure throughput and latency",
 	help: `Writes and then reads files below /bench-<random>, over one connection, and
-prints throughput and latency percentiles. It deletes the files afterwards, even
-if interrupted.
+prints throughput and latency percentiles. The files are deleted afterwards,
+even if interrupted.
 
     $ doozer bench -count 20000
     SET  20000 in 1.71s  11695/s  50% 1.27ms  90% 1.83ms  99% 3.1ms  max 9.8ms

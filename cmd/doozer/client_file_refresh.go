@@ -25,9 +25,9 @@ import (
 var clientFileVerb = verb{
 	name: "client-file", args: "refresh [file]", min: 1, max: 2, connects: true, choosesCluster: true,
 	brief: "update the addresses and CAs in a client file",
-	help: `Connects with a client file, by default the one that doozer uses, and writes the
-present members and the CAs that they trust into it. Its secret stays. Any user
-may do that. Prints each change, or "unchanged".
+	help: `Connects with a client file, by default the one that doozer uses, and updates
+the file with the present members and CAs. The secret stays. Any user may do
+that. Prints each change, or "unchanged".
 
     $ doozer client-file refresh web.client
     removed 10.0.0.3:8046

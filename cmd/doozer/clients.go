@@ -21,8 +21,8 @@ import (
 var clientsVerb = verb{
 	name: "clients", formats: "json",
 	brief: "list the busiest clients of the cluster",
-	help: `Lists each user and address by load: requests, plus one per 1,000 bytes. It
-covers TCP, HTTP and etcd's port on all nodes. For administrators only.
+	help: `Lists each user and address by load: requests, plus one per 1,000 bytes. The
+list covers TCP, HTTP and etcd's port on all nodes. For administrators only.
 
     $ doozer clients
     USER  ADDRESS         REQ/S  IN/S   OUT/S  WATCHES  SESSIONS  REFUSED/S  ...
@@ -42,7 +42,7 @@ covers TCP, HTTP and etcd's port on all nodes. For administrators only.
 	setup: func(flags *flag.FlagSet) action {
 		var l clientList
 		flags.Var(choiceFlag(&l.by, load.ByClient, load.Groupings()...), "by",
-			"print a line for each `group`: client, user or address")
+			"print a line for each `kind`: client, user or address")
 		flags.Var(choiceFlag(&l.order, "load", load.Orders()...), "sort",
 			"sort by this `figure`: "+strings.Join(load.Orders(), ", "))
 		flags.UintVar(&l.top, "top", 20, "print this `number` of lines at most; 0: all")

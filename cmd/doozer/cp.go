@@ -12,14 +12,14 @@ var cpVerb = verb{
 	atRev: true, cleansUpOnSignal: true, formats: "json", durable: true,
 	force: "overwrite existing files",
 	brief: "copy a file or directory",
-	help: `Copies a file or directory to <to>. With -at or -r it copies a past state.
+	help: `Copies a file or directory to <to>. Add -at or -r to copy a past state.
 
     $ doozer cp -at "yesterday 14:00" /config /config-yesterday
     3 files written, 0 there already, 0 skipped
 
 - Existing files and failed writes are handled as in "doozer import".
-- Copies keep their TTLs. In a directory, they also keep their live sessions. A
-  copy of the root omits /ctl.
+- A copy has the TTL of the original. The copy of a directory also keeps files
+  tied to live sessions. A copy of the root omits /ctl.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var p bulkWrite

@@ -29,8 +29,8 @@ compare-and-set, and prints the new revision. A missing file is created.
     25
 
 - Nothing is written if the text is unchanged, or the editor fails.
-- It asks first if the text is now empty, or if its JSON or YAML is invalid or
-  repeats a key. Without a terminal it warns, and writes.
+- doozer asks first if the text is now empty, or is JSON or YAML with an error
+  or a repeated key. Without a terminal, doozer warns and writes.
 - After any error, your changes stay in a local file, which the message names.
 - If the value had no final newline, one that the editor adds is removed.
 - -t limits the read and the write, not the editor.

@@ -27,7 +27,8 @@ starts the checked service, add -check-start:
 
 - Exit status 75: leadership was lost, or the leader was unhealthy. With -n,
   also an unhealthy candidate.
-- Do not use it for database failover: see "doozer help doc/guide-election.md".
+- Do not use elect for database failover: see
+  "doozer help doc/guide-election.md".
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var c candidate

@@ -25,7 +25,7 @@ var execVerb = verb{
 	name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, survivesOutage: true,
 	brief: "run a command with files as environment",
 	help: `Runs a command with a directory's files as environment variables, and restarts
-it when they change. <dir>/db/host becomes DB_HOST.
+the command after each change. <dir>/db/host becomes DB_HOST.
 
     $ doozer exec /config sh -c 'echo $DB_HOST; sleep 1000'
     localhost

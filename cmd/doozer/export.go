@@ -25,7 +25,7 @@ var exportVerb = verb{
 	force: "overwrite existing files",
 	brief: "save to a local directory, or as JSON",
 	help: `Saves a file or directory to a local directory. To a .jsonl file or standard
-output (-), it writes one JSON object per line.
+output (-), export writes one JSON object per line.
 
     $ doozer export /config conf.d
     3 files at revision 24
@@ -34,8 +34,9 @@ output (-), it writes one JSON object per line.
 
 - Fields: "path", "rev", and "value", or "base64" if it is not UTF-8. A TTL
   appears in "event", as in "set for 10m0s". Session files have "session".
-- Paths are relative to <path>, so import with the same <path> restores them.
-- /ctl is omitted unless <path> is in it. An export of /, or to a directory,
+- Paths are relative to <path>, so import with the same <path> restores the
+  files.
+- /ctl is exported only if <path> is in /ctl. An export of /, or to a directory,
   omits session files.
 - Without -f the target must be new or an empty directory. A file named "." or
   ".." cannot be saved in a directory, and nothing is written then.

@@ -25,7 +25,7 @@ type healthFlags struct {
 // when it becomes unhealthy.
 func (s *healthFlags) addFlags(fs *flag.FlagSet, healthy, unhealthy string) {
 	s.check.Interval, s.check.Timeout = client.DefaultCheckInterval, client.DefaultCheckTimeout
-	fs.StringVar(&s.http, "check-http", "", healthy+" only while it answers a GET request for this `URL`")
+	fs.StringVar(&s.http, "check-http", "", healthy+" only while this `URL` answers a GET request")
 	fs.StringVar(&s.tcp, "check-tcp", "",
 		healthy+" only while this `address`, host:port, accepts connections")
 	fs.StringVar(&s.command, "check", "", healthy+" only while this `command` succeeds")

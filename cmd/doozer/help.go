@@ -30,10 +30,10 @@ DOOZER_RWSECRET; DOOZER_ROSECRET; a default client file.
 
 Subcommands that read several files read them at one revision.
 
-If its node is lost, doozer fails over to another. It gives up after 5 s, or
-with -local at once. These subcommands wait instead, up to -t: watch, wait,
-wait-durable, register, session; lock and elect without -n; template and exec
-without -once; leader with -follow.
+If a node is lost, doozer fails over to another. With no node left, doozer gives
+up after 5 s, or with -local at once. These subcommands wait instead, up to -t:
+watch, wait, wait-durable, register, session; lock and elect without -n;
+template and exec without -once; leader with -follow.
 `
 
 // helpTopics returns what doozer explains besides its verbs and flags.
@@ -102,13 +102,14 @@ const aboutCommands = `For the commands of lock, elect, session, register and ex
   command's children. Under systemd set KillMode=mixed, or SIGTERM arrives
   twice.
 - If doozer is killed, its second process, command-watcher, kills the process
-  group at once, and those of running checks and hooks. Windows has no watcher.
-  On Linux it also kills descendants in other groups, as under "su -c".
+  groups of the command, checks and hooks at once. Windows has no watcher, and a
+  killed watcher stops nothing. On Linux the watcher also kills other
+  descendants that are a second old, as under "su -c".
 - doozer cannot stop a daemon that detaches itself. Only root can stop a process
   that changes its user.
 - After SIGSTOP to doozer alone, the command outlives the lock. The fencing
   token protects against that.
 - On a terminal the command has the foreground and gets Ctrl-C, so a pager
   cannot read the keyboard. On Linux, Ctrl-Z stops both, and the command resumes
-  only if the lock is still held. Elsewhere it stops the command alone.
+  only if the lock is still held. Elsewhere Ctrl-Z stops the command alone.
 `

@@ -41,23 +41,34 @@ var importVerb = verb{
 - Without -f, not even a concurrent write is overwritten. With -f, a file loses
   a TTL that the source lacks.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
-  first error, exits with its status, and lists what was written.
+  first error, and lists what was written.
 - Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj.
 - Invalid JSON or YAML, or a repeated key, gets a warning.
-- A symbolic link is copied as its target. That must be inside the directory, or
-  tracked by the same git repository.
+- A symbolic link is copied as its target. The target must be inside the
+  directory or tracked by the same git repository, so that a link cannot publish
+  a local secret. The source directory itself may be any link.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 
--delete, -unchanged-since or -dry-run make it a push, which shows a diff, and
-prints the revision for the next -unchanged-since. See
+-delete, -unchanged-since or -dry-run make the import a push, which shows a
+diff, and prints the revision for the next -unchanged-since. See
 "doozer help doc/guide-configuration.md".
 
     $ doozer import -delete -strict-all -unchanged-since 17 conf.d /config
     24
 
-- Session files stay. One "doozer undo <path>" reverts the push. Its files then
-  count as unchanged, unless the source repeats that push.
-- A push of several transactions says so first, and deletes last.
+- -delete refuses /, and spares session files and files that you cannot see.
+- An empty directory may be a failed checkout, and deletes nothing without
+  -force-empty. A .gitkeep confirms an empty subdirectory.
+- One "doozer undo <path>" reverts the push. After that, -unchanged-since
+  refuses the same push, but accepts a corrected one.
+- A file that changes during the push stays, and the push fails. Up to 510
+  files, nothing is written then, provided that you may read the whole directory
+  and no session files there change constantly.
+- A file that was deleted by hand comes back, with a warning, once the journal
+  no longer has the deletion.
+- A pushed file loses its TTL.
+- A push of several transactions says so first, and deletes last. Once such a
+  push has left the history, use the undo command that it printed.
 - Exit status 5: a file has changed since that revision. 65: the source may be
   incomplete, or -strict or -strict-all found an error.
 `,

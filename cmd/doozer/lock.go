@@ -23,8 +23,8 @@ var lockVerb = verb{
 	brief: "run a command while holding a lock",
 	help: `Waits for the lock, and runs the command while holding it. DOOZER_LOCK_TOKEN is
 a fencing token, higher than any earlier holder's: the protected resource should
-reject lower ones. It is the revision of DOOZER_LOCK_FILE, so a write can depend
-on it:
+reject lower ones. The token is the revision of DOOZER_LOCK_FILE, so a
+transaction can check the lock:
 
     $ doozer lock /locks/db sh -c 'doozer txn \
         "check $DOOZER_LOCK_FILE $DOOZER_LOCK_TOKEN" "set /db/state -1 up"'
@@ -32,9 +32,9 @@ on it:
 
 - The lock needs its own directory. Each waiter has a file there, and the oldest
   holds the lock. Waiters keep their places during an outage.
-- A released lock passes on at once. If the holder dies or is partitioned, it
-  passes on after the holder's lease plus -grace, so commands do not overlap.
-  See "doozer help doc/sessions.md#lock-delay".
+- A released lock passes on at once. If the holder dies or is partitioned, the
+  lock passes on after lease + grace, by default 16 to 17 s, so commands do not
+  overlap. See "doozer help doc/sessions.md#lock-failover".
 - Exit status 75: the lock was lost, and the command was stopped. With -n, 76:
   another process has the lock; 127: no quorum.
 - See also "doozer help commands".

@@ -29,10 +29,10 @@ length, and author.
 
 - A path includes the files below it. You see only files that you may read now.
 - The author is "-" for nodes, and an address for a client without a user.
-- Of /ctl it prints only users, quotas, slots and settings, unless you name a
-  path there.
-- It reaches as far back as any node's journal. If there may be older changes,
-  it says so on standard error: use "doozer-backup log" for those.
+- From /ctl, the log shows users, quotas, members and settings. Name a path in
+  /ctl to see more.
+- The log reaches as far back as any node's journal. For older changes, use
+  "doozer-backup log".
 - Exit status 4: the history has a gap that no reachable node fills.
 `,
 	setup: func(fs *flag.FlagSet) action {

@@ -136,7 +136,7 @@ bytewise within each directory.
 
 - In a glob, ? matches one character of a name, * any number, and ** also
   matches slashes.
-- On a terminal, /ctl is omitted unless you give a glob.
+- On a terminal, /ctl appears only if you give a glob.
 `,
 	run: findFiles,
 }
@@ -226,7 +226,7 @@ var treeVerb = verb{
     │   └── port
     └── title
 
-- On a terminal, /ctl is omitted unless you give a path.
+- On a terminal, /ctl appears only if you give a path.
 - -o json prints the files as find does.
 `,
 	run: drawTree,

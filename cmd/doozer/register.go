@@ -36,12 +36,12 @@ Otherwise /ctl/unhealthy/<path> says why.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
-- A command that survives SIGINT is listed again after -grace, unless that is
-  its stop signal, or another process has the path.
+- If SIGINT is not the stop signal, a command that survives SIGINT is listed
+  again after -grace, provided that the path is still free.
 - The file survives an outage of the cluster. If the session is lost, the
   command keeps running, and is registered again.
-- A new command waits for the cluster, except with -start-anyway. It is stopped
-  if its registration is refused.
+- Without -start-anyway, the command starts only when the cluster serves. A
+  refused registration stops the command.
 - Exit status 75: another process registered the path, and the command was
   stopped.
 - See also "doozer help commands".

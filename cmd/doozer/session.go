@@ -23,16 +23,16 @@ var sessionVerb = verb{
 	name: "session", args: "<command...>", runs: true, hasSession: true,
 	force: "overwrite existing files",
 	brief: "hold a session while a command runs",
-	help: `Creates a session, writes the ephemeral files of -set, and runs the command.
-They are deleted when the command exits, or doozer or its machine dies.
+	help: `Creates a session, writes the ephemeral files of -set, and runs the command. The
+files are deleted when the command exits, or doozer or its machine dies.
 
     $ doozer session -persistent -set /services/web/a=10.0.0.1:80 ./server
 
 - DOOZER_SESSION has the session's name, for "doozer eset".
 - After 80% of a lease without renewal, doozer signals the command to stop,
   before the files are deleted.
-- With -persistent, both survive an outage of the cluster. But on a partitioned
-  machine the command outlives its files.
+- With -persistent, the command and the files survive an outage of the cluster.
+  But on a partitioned machine the command outlives its files.
 - Exit status 75: the session was lost, and the command was stopped.
 - See also "doozer help commands".
 `,
@@ -91,8 +91,8 @@ var sessionsVerb = verb{
     SESSION                     FILES  ENDS  LABEL
     7NWSOX2WJ4UJQLMYLVKT3TBUHQ  2      4s    job[311]@web7
 
-- ENDS: when the session expires unless renewed, including a lock-delay. Clock
-  skew affects this figure.
+- ENDS: when the session expires without a renewal, including a lock-delay.
+  Clock skew affects this figure.
 `,
 	run: printSessions,
 }

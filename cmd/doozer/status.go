@@ -33,24 +33,24 @@ var statusVerb = verb{
   "down", with each cause and its fix. Long addresses leave fewer columns.
 - A pipe gets the form of -long, with ID as the first column. There and with
   -o json, faults go to standard error.
-- If all nodes wait for their cluster, it prints why. Waiting nodes know no
+- If all nodes wait for the cluster, status prints why. Waiting nodes know no
   users, so use a cluster secret.
 - ROLE: a member votes. A follower is a non-voting replica.
 - FREE: space on the journal's disk. HISTORY: how far the journal reaches back.
-  VERIFIED: when it last checked its files.
-- APPLIED: the node's last known revision. LAG: its distance to the highest.
+  VERIFIED: when the journal's files were last checked.
+- APPLIED: the node's last known revision. LAG: the distance to the highest.
 - WRITES: the node has quorum, and accepts writes.
 - LEASE: the node has a read lease, and answers reads locally. A member more
   than 20 ms from the others can say "no" until clients read there.
 - "recovery is on" means that the cluster is persistent.
 - -o json has each node's full report in "says".
 - Exit status 127: no quorum. The list can be stale.
-- It names each node whose settings on disk differ from those that it runs with.
+- A node whose settings have changed on disk since the start is named.
 
-With -wait or -may-stop, it prints only a verdict, also with -o json. It exits
-with 0 for yes, and with 124 if -t passes first, which is 1m by default. Both
-need each remaining member to answer, and its journal to sync during the call.
-A follower may stop while a quorum does so.
+With -wait or -may-stop, status prints only a verdict, also with -o json. The
+exit status is 0 for yes, or 124 after -t, which is 1m by default. For a yes,
+each remaining member must answer and sync its journal. To stop a follower, a
+quorum of such members is enough.
 
     $ doozer status -may-stop a && ssh a sudo systemctl restart doozerd
     yes: a may stop

@@ -53,7 +53,8 @@ changes. Functions:
   env "HOME"         the environment
   base dir trim upper lower
 
-These take their text first. In a pipeline, use the form on the right:
+The next functions take the text first. In a pipeline, use the form on the
+right:
 
   replace .Value "-" "_"     .Value | replaceAll "-" "_"
   split .Value ","           .Value | splitList ","
@@ -77,11 +78,11 @@ For example:
 - Printing a JSON null is an error. {{or .port 80}} gives it a default.
 - When the text changes, -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
-  place. It cannot be a pipe, a device or the template.
+  place. The file cannot be a pipe, a device or the template.
 - A failed step is retried at the next change. With -once, doozer exits with the
   step's status. A new run does not repeat a failed -reload.
-- Changes wait for -check and -reload. doozer reports one that still runs after
-  10 s, and then each minute. Its timeout stops it, with status 124.
+- Changes wait for -check and -reload. A step that reaches its timeout is
+  stopped, and fails with status 124.
 - If another user reads the file, set -mode 644 or 640.
 ` + savedHelp + `  It needs -glob.
 `

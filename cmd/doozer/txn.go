@@ -23,8 +23,8 @@ var txnVerb = verb{
 	name: "txn", args: "[step...]", max: -1, formats: "json", durable: true,
 	brief: "make several changes atomically",
 	help: `Applies all steps at one revision, or none, and prints the revision. Each
-argument is a step, or else each line of standard input, except blank lines and
-# comments.
+argument is a step, or else each line of standard input. Blank lines and #
+comments are skipped.
 
   check <path> <rev>        require exactly this revision; 0: the file must not
                             exist; -1: it must exist

@@ -22,10 +22,12 @@ var undoVerb = verb{
 	rev:              "roll back to this `revision`",
 	force:            "do not ask",
 	brief:            "roll back files",
-	help: `Rolls back the last change of each file, directory or glob. With -at it returns
-to that time (point-in-time recovery). With -change or -user it takes back only
-those changes, and keeps all others. With these flags the path can be /. Shows a
-diff, asks, and prints the new revision. Without a terminal it needs -f.
+	help: `Rolls back the last change of each file, directory or glob. Shows a diff, asks,
+and prints the new revision. Without a terminal, add -f.
+
+With -at, the files return to that time (point-in-time recovery). -change and
+-user take back only the chosen changes. With any of the three flags, the path
+can be /.
 
     $ doozer undo /config/title
     --- /config/title, revision 24
@@ -41,10 +43,9 @@ diff, asks, and prints the new revision. Without a terminal it needs -f.
     $ doozer undo -user ann -since 2h /config
 
 - Files that did not exist then are deleted. Session files are left alone.
-- -change and -user list the files that others have changed since, and leave
-  them alone.
-- A whole deldir, import, cp or undo is one change. Rewriting the same value is
-  none.
+- -change and -user skip and list the files that others have changed since.
+- A whole deldir, import, cp or undo is one change. Rewriting the same value
+  does not count.
 - Up to 512 files and 2 MiB are one transaction. If one has changed since the
   prompt, nothing is written.
 - A larger undo says so first, skips files that change meanwhile, and prints the

@@ -18,7 +18,7 @@ import (
 var userVerb = verb{
 	name: "user", args: "[<change> <name> ...]", max: -1, formats: "json", durable: true,
 	brief: "manage users, groups and permissions",
-	help: `Manages users and their access rules (ACLs). It needs an administrator or
+	help: `Manages users and access rules (ACLs). Needs an administrator or
 DOOZER_RWSECRET. Changes apply at once, also to open connections:
 
   user add <name> [<group>]... [<right> <glob>]...
@@ -49,8 +49,8 @@ needs:
     3  none /app/web/keys/**
     $ DOOZER_CLIENT_FILE=deploy doozer get /app/web/port
 
-A group (role) shares rules among users. Its name begins with @, and works with
-add, rule, list and remove:
+A group (role) shares rules among users. A group's name begins with @, and works
+with add, rule, list and remove:
 
     $ doozer user add @web read '/web/**'
     $ doozer user add web1 @web write '/web/1/**' -save web1

@@ -35,7 +35,7 @@ report file, and the revision in it.
   and defaults to ` + durableFiles + `.
 - Pass the revision of a write. "doozer rev" can print that of a node's pulse,
   which even a lossless recovery can drop.
-- It also waits for a dead backup, up to -t.
+- If the backup is dead, the wait lasts until -t.
 - Exit status 22: no backup has reported within 10 s, or -t. 4: a recovery or
   restore lost the revision, or no record reaches back that far.
 `,

@@ -34,13 +34,13 @@ var watchVerb = verb{
     $ doozer watch /config/title -exec sh -c 'cat >title.txt'
 
 - -o json adds "event", "time" and "by" (the author) to the fields of get.
-- It runs until interrupted, until -t, or until its output is closed.
-- It survives a lossless recovery, unless it includes /ctl. Without a glob it
-  does, though a terminal hides those changes.
-- -exec <command...> comes last, and runs for each change in turn. It gets the
-  value on standard input, and DOOZER_PATH, DOOZER_REV and DOOZER_EVENT. If it
-  fails, doozer exits with its status, or with 124 after -exec-timeout. doozer
-  reports a command that still runs after 10 s.
+- The watch runs until interrupted, until -t, or until the output is closed.
+- To keep watching through a power cut, give a glob that leaves out /ctl. A
+  watch without a glob includes /ctl, though a terminal hides those changes.
+- -exec <command...> comes last, and runs for each change in turn. The command
+  gets the value on standard input, and DOOZER_PATH, DOOZER_REV and
+  DOOZER_EVENT. If the command fails, doozer exits with the same status, or with
+  124 after -exec-timeout.
 - With -batch, the command gets all pending changes as JSON. DOOZER_REV is the
   last revision, and DOOZER_EVENT is "batch".
 - Exit status 4: changes may have been missed, because the history is gone, or

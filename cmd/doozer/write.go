@@ -101,7 +101,7 @@ var rmVerb = verb{
 
     $ doozer rm /message
 
-- To delete it only if it has not changed, use "doozer del".
+- To delete only an unchanged file, use "doozer del".
 - Exit status 22: no such file. 21: it is a directory; use "doozer deldir".
 `,
 	run: removeFile,
@@ -131,7 +131,7 @@ var touchVerb = verb{
 	name: "touch", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
 	brief: "give a file a new revision",
 	help: `Rewrites the file's value so that watchers see a change, or creates an empty
-file. Prints the new revision. It never undoes a concurrent write.
+file. Prints the new revision. A concurrent write is never undone.
 
     $ doozer touch /config/title
     19
@@ -163,11 +163,11 @@ The root and /ctl cannot be deleted.
     Delete 3 files below /config/old? [y/N] y
     31
 
-- It warns first if the deletion is too large for an undo without journals.
-- Without a terminal it needs -f. That also deletes concurrently written files,
+- doozer warns first if the deletion is too large for an undo without journals.
+- Without a terminal, add -f. That flag also deletes concurrently written files,
   and works while the journals' disks are full.
 - Exit status 1: you declined. 5: files changed since the prompt, and nothing
-  was deleted. 20: it is a file. 22: no such directory (not with -f).
+  was deleted. 20: the path is a file. 22: no such directory (not with -f).
 `,
 	run: deleteDirectory,
 }

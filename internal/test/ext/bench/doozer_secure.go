@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -24,12 +23,9 @@ func (b build) shipped(flags ...string) starter {
 func (b build) shippedWith(base testcluster.Config) starter {
 	return func(ctx context.Context, s *system) (err error) {
 		cfg := base
-		cfg.Doozerd = b.doozerd
+		cfg.Doozerd, cfg.Dir = b.doozerd, s.dir
 		for _, dir := range userDirs() {
 			cfg.Rights = append(cfg.Rights, "write "+dir+"/**")
-		}
-		if cfg.Dir, err = filepath.Abs(s.dir); err != nil {
-			return err
 		}
 		starting, cancel := context.WithTimeout(ctx, startTime)
 		defer cancel()
@@ -55,9 +51,17 @@ func (b build) shippedWith(base testcluster.Config) starter {
 // withEtcdClient follows the name of a build in the column of startEtcdAPI.
 const withEtcdClient = " with etcd's client"
 
-// startEtcdAPI starts the shipped cluster, whose nodes each run a doozer-etcd. Loads use etcd's
-// client, and log in as the restricted user.
+// startEtcdAPI is startGateways with a full history.
 func (b build) startEtcdAPI(ctx context.Context, s *system) error {
+	if err := b.startGateways(ctx, s); err != nil {
+		return err
+	}
+	return s.at(s.cluster.Addrs()...).settle(ctx)
+}
+
+// startGateways starts the shipped cluster, whose nodes each run a doozer-etcd. Loads use etcd's
+// client, and log in as the restricted user.
+func (b build) startGateways(ctx context.Context, s *system) error {
 	var gateways []string
 	cfg := testcluster.Config{Launch: func(name string, cmd *exec.Cmd) (*testcluster.Process, error) {
 		addr, err := testcluster.FreeAddr()
@@ -74,7 +78,7 @@ func (b build) startEtcdAPI(ctx context.Context, s *system) error {
 		}
 		cfg.Rights = append(cfg.Rights, "write "+strings.TrimSpace(string(glob)))
 	}
-	if err := afterSettling(b.shippedWith(cfg))(ctx, s); err != nil {
+	if err := b.shippedWith(cfg)(ctx, s); err != nil {
 		return err
 	}
 	s.name, s.addrs, s.dial = b.name+withEtcdClient, gateways, s.user.dialEtcd

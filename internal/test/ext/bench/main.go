@@ -86,10 +86,9 @@ func main() {
 	}
 
 	b := &bench{build: build{name: doozerColumn}, stdout: os.Stdout, progress: os.Stderr, fastest: make(map[use]int)}
-	flag.StringVar(&b.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure")
+	flag.StringVar(&b.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure, next to the other programs of its build")
 	flag.StringVar(&b.old.backup, "backup", "",
 		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
-	flag.StringVar(&b.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd, next to doozerd")
 	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md, with those of its appendix")
 	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures of -o, README.md")
 	redraw := flag.Bool("redraw", false, "measure nothing: derive -o, its chart and -readme from the appendix")
@@ -112,6 +111,7 @@ func main() {
 	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()
+	b.doozerEtcd = filepath.Join(filepath.Dir(b.doozerd), "doozer-etcd")
 	b.old.name, b.old.doozerEtcd = "old", filepath.Join(filepath.Dir(b.old.doozerd), "doozer-etcd")
 	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || b.programs < 10 || b.watchers < 10 {
 		fmt.Fprintln(os.Stderr,

@@ -35,6 +35,7 @@ const (
 // The tables that the page summarizes.
 const (
 	secureSection   = "secure"
+	valuesSection   = "values"
 	failoverSection = "failover"
 	sickSection     = "sick"
 	regionsSection  = "regions"
@@ -61,6 +62,7 @@ func (b *bench) plan() []section {
 			{row: someReadsRow, column: 2, to: 3, least: 1},
 			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
 		}},
+		b.valuesSection(),
 		{failoverSection, []string{onsetPart, rebalancePart}, true, "", b.measureFailover, nil},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},

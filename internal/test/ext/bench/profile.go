@@ -13,7 +13,7 @@ import (
 )
 
 // profileTime is how long the nodes are measured under each load.
-const profileTime = 3 * time.Second
+const profileTime = 2 * time.Second
 
 // writeProfile writes a profile of two clusters: the one of the manual, with TLS, a user and
 // journals, and one without these. The Go compiler optimizes the code that takes most of the
@@ -40,7 +40,7 @@ func (b *bench) writeProfile(ctx context.Context) error {
 	return os.WriteFile(b.profile, file.Bytes(), 0o666)
 }
 
-// profileCluster returns profiles of nodes that receive writes, and then reads, at all levels.
+// profileCluster returns profiles of nodes that receive small writes and reads, and then large values.
 func (b *bench) profileCluster(ctx context.Context, start starter) (all []*profile.Profile, err error) {
 	started, err := startSystems(ctx, b.temp, start)
 	if err != nil {
@@ -49,25 +49,35 @@ func (b *bench) profileCluster(ctx context.Context, start starter) (all []*profi
 	defer started.kill()
 
 	nodes := started[0]
+	var loads []func(context.Context) (sample, error)
 	for _, k := range []kind{writes, reads} {
-		for round, at := range requestLevels {
-			profiles, measuring := make([]*profile.Profile, len(nodes.procs)), newGroup(ctx)
-			for i := range nodes.procs {
-				measuring.start(func(ctx context.Context) (err error) {
-					profiles[i], err = nodes.fetchProfile(ctx, i)
-					return err
-				})
-			}
-			measuring.start(func(ctx context.Context) error {
-				_, err := b.measureLevel(ctx, nodes, k, at, round)
+		for round, at := range []level{lone, {some, 48}, {1024, 12}} {
+			loads = append(loads, func(ctx context.Context) (sample, error) { return b.measureLevel(ctx, nodes, k, at, round) })
+		}
+	}
+	for _, size := range valueSizes() {
+		loads = append(loads, func(ctx context.Context) (sample, error) {
+			return nodes.writeValues(ctx, size.bytes, 0, profileTime)
+		})
+	}
+
+	for n, run := range loads {
+		profiles, measuring := make([]*profile.Profile, len(nodes.procs)), newGroup(ctx)
+		for i := range nodes.procs {
+			measuring.start(func(ctx context.Context) (err error) {
+				profiles[i], err = nodes.fetchProfile(ctx, i)
 				return err
 			})
-			if err := measuring.wait(); err != nil {
-				return nil, err
-			}
-			all = append(all, profiles...)
-			b.printProgress("%ss, %v", k, at)
 		}
+		measuring.start(func(ctx context.Context) error {
+			_, err := run(ctx)
+			return err
+		})
+		if err := measuring.wait(); err != nil {
+			return nil, err
+		}
+		all = append(all, profiles...)
+		b.printProgress("load %d of %d", n+1, len(loads))
 	}
 	return all, nil
 }

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -48,6 +50,9 @@ type systems []*system
 
 // startSystems starts systems, with their files below a folder. After an error none of them runs.
 func startSystems(ctx context.Context, folder string, starters ...starter) (all systems, err error) {
+	if folder, err = filepath.Abs(cmp.Or(folder, os.TempDir())); err != nil {
+		return nil, err
+	}
 	for _, start := range starters {
 		s := new(system)
 		all = append(all, s)

@@ -3,7 +3,10 @@
 package proto
 
 import (
+	"io"
 	"testing"
+
+	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/alloctest"
 )
@@ -33,4 +36,17 @@ func TestFrameAllocs(t *testing.T) {
 	for _, r := range benchResponses {
 		check("response "+r.msg, r.m, a.Decode)
 	}
+}
+
+func TestLargeFrameAllocs(t *testing.T) {
+	a, echo := tlsPair(t)
+	go io.Copy(echo, echo)
+	c := NewConn(a, ConnConfig{})
+	defer c.Close()
+	m := request(1, make([]byte, 100_000))
+	alloctest.Check(t, "send and receive 100 kB over TLS", 30, 5000, func() {
+		assert.Equal(t, nil, c.Queue(m))
+		c.Flush()
+		readFrames(t, c, 1)
+	})
 }

@@ -46,6 +46,8 @@ type Conn struct {
 	cfg ConnConfig
 	tls tlsState
 
+	buffers *bufferPool
+
 	// entry is the connection's place in its poller, or nil. The reader sets it once, under mu.
 	entry *entry
 
@@ -68,7 +70,7 @@ func NewConn(c net.Conn, cfg ConnConfig) *Conn {
 		cfg.Traffic = new(Traffic)
 	}
 
-	conn := &Conn{nc: c, cfg: cfg}
+	conn := &Conn{nc: c, cfg: cfg, buffers: cfg.Bulk.sharedBuffers()}
 	conn.changed.L = &conn.mu
 	wire := wireOf(c)
 	if wire != nil {

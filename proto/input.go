@@ -153,15 +153,14 @@ func (c *Conn) makeRoom() {
 	left := in.buf[in.r:in.w]
 	switch {
 	case len(left) == 0 && len(in.buf) > keepBuffer:
-		in.buf = make([]byte, keepBuffer)
+		c.buffers.put(in.buf)
+		in.buf = c.buffers.grow(nil, keepBuffer)[:keepBuffer]
 		c.cfg.Bulk.shrink(c, false)
 	case in.buf == nil:
 		in.buf = make([]byte, firstBuffer)
 	case len(left) == len(in.buf):
 		c.cfg.Bulk.grow(c, 2*len(in.buf))
-		bigger := make([]byte, 2*len(in.buf))
-		copy(bigger, left)
-		in.buf = bigger
+		in.buf = c.buffers.grow(left, len(left))[:2*len(left)]
 	case in.r > 0:
 		copy(in.buf, left)
 	}

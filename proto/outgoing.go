@@ -34,7 +34,7 @@ type lender interface {
 func (o *outgoing) len() int { return len(o.own) + o.borrowedBytes }
 
 // addFrame appends the frame with m.
-func (o *outgoing) addFrame(m Marshaler) {
+func (o *outgoing) addFrame(m Marshaler, pool *bufferPool) {
 	size := m.SizeVT()
 	if size > keepBuffer {
 		if l, ok := m.(lender); ok && len(l.GetValue()) > keepBuffer {
@@ -44,7 +44,7 @@ func (o *outgoing) addFrame(m Marshaler) {
 			return
 		}
 	}
-	o.own = appendFrame(o.own, m, size)
+	o.own = appendFrame(pool.grow(o.own, headerLen+size), m, size)
 }
 
 // nextPiece removes and returns the next piece. It is empty at the end.

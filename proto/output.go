@@ -62,14 +62,12 @@ func (o *output) nextPiece() bool {
 }
 
 // removeWritten removes the first n bytes of the current piece.
-func (o *output) removeWritten(n int) {
+func (o *output) removeWritten(n int, pool *bufferPool) {
 	o.piece = o.piece[n:]
 	o.left -= n
 	o.short = len(o.piece) > 0
 	if o.left == 0 {
-		if own := o.current.own; cap(own) <= keepBuffer {
-			o.spare = own[:0]
-		}
+		o.spare = pool.keepSmall(o.current.own)
 		o.current, o.piece = outgoing{}, nil
 	}
 }
@@ -84,7 +82,7 @@ func (c *Conn) Queue(m Marshaler) error {
 	if c.err != nil {
 		return c.err
 	}
-	c.output.queued.addFrame(m)
+	c.output.queued.addFrame(m, c.buffers)
 	if n := c.output.pendingBytes(); n > c.cfg.MaxOutput {
 		c.endLocked(fmt.Errorf("%w: %d bytes wait, and %d is the limit", ErrSlowReader, n, c.cfg.MaxOutput))
 	}
@@ -108,7 +106,7 @@ func (c *Conn) TryQueue(m Marshaler) bool {
 	if c.err != nil || c.output.pendingBytes() >= c.cfg.Mark {
 		return false
 	}
-	c.output.queued.addFrame(m)
+	c.output.queued.addFrame(m, c.buffers)
 	return true
 }
 
@@ -232,7 +230,7 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 		c.sent.Add(uint64(n))
 	}
 
-	o.removeWritten(n)
+	o.removeWritten(n, c.buffers)
 	if err != nil {
 		c.endLocked(fmt.Errorf("write: %w", err))
 	}

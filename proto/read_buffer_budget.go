@@ -24,6 +24,20 @@ type ReadBufferBudget struct {
 	large    *bounded.Set[*Conn] // see largeConns; a pointer, so that budgets are comparable
 	reserved int                 // see Reserve
 	waiting  list.List           // of *reservation, the oldest first
+	buffers  *bufferPool
+}
+
+// sharedBuffers returns the pool of the budget's connections, or a new one for a nil budget.
+func (b *ReadBufferBudget) sharedBuffers() *bufferPool {
+	if b == nil {
+		return new(bufferPool)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.buffers == nil {
+		b.buffers = new(bufferPool)
+	}
+	return b.buffers
 }
 
 // largeConns returns the connections with a large buffer, and its size. mu is held.

@@ -40,6 +40,10 @@ func (w *Wire) Read(b []byte) (int, error) {
 // immediately, so only a peer that keeps requesting new keys without reading reaches the limit.
 const maxSealed = 2 * keepBuffer
 
+// sealedPiece is how many bytes are encrypted at a time. With the headers and tags of their records
+// they fit into a buffer that the connection keeps.
+const sealedPiece = keepBuffer - 1<<10
+
 var errSealed = errors.New("TLS has more to answer than the other end reads")
 
 // Write is called by crypto/tls.
@@ -52,7 +56,7 @@ func (w *Wire) Write(b []byte) (int, error) {
 	if len(w.out) > maxSealed {
 		return 0, errSealed
 	}
-	w.out = append(w.out, b...)
+	w.out = append(w.conn.buffers.grow(w.out, len(b)), b...)
 	return len(b), nil
 }
 
@@ -70,10 +74,7 @@ func (w *Wire) takeSealed(buf []byte) []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := w.out
-	if cap(buf) > keepBuffer {
-		buf = nil
-	}
-	w.out = buf[:0]
+	w.out = w.conn.buffers.keepSmall(buf)
 	return out
 }
 
@@ -120,7 +121,7 @@ func (c *Conn) writeSealed(b []byte, write func([]byte) (int, error)) (n int, er
 			if len(b) == 0 {
 				return n, nil
 			}
-			piece := b[:min(len(b), keepBuffer)]
+			piece := b[:min(len(b), sealedPiece)]
 			if _, err := s.conn.Write(piece); err != nil {
 				return n, err
 			}

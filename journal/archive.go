@@ -77,7 +77,7 @@ func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
 	holes := holeFinder{Archive: a}
 	for {
 		p, err := m.nextRecord()
-		c.bad = append(c.bad, p.bad...)
+		c.bad, c.source = append(c.bad, p.bad...), p.source
 		c.inHole = p.rec != nil && p.rec.Rev-p.rec.Step > c.at && holes.isHole(c.at, c.bad, p.rec)
 		if err == nil && p.rec == nil && c.at < c.to {
 			c.reportEnd(after)
@@ -98,6 +98,7 @@ type cursor struct {
 	skims      bool                      // records are not checked, which is enough for an estimate
 
 	at      int64     // the revision of the last record
+	source  source    // of the borrowed record that yield gets
 	covered int64     // no change up to here is missing
 	broken  bool      // there was a gap, so covered no longer grows
 	bad     []*Damage // damage after at

@@ -110,6 +110,7 @@ type scanner struct {
 	head int
 	eof  bool
 	sums sumBuffer
+	last source // of the message that nextFrame has returned
 
 	skims   bool          // messages are not checked, so they may be damaged
 	skipper *blockSkipper // from which r reads; may be nil
@@ -137,6 +138,7 @@ func (s *scanner) nextFrame() (kind byte, msg []byte, err error) {
 	case err != nil:
 		return 0, nil, err
 	case frame != nil:
+		s.last = source{frame[headerLen:], s.path, s.at + headerLen}
 		s.skip(len(frame))
 		return frame[3], frame[headerLen:], nil
 	case why == "":

@@ -38,9 +38,10 @@ func newMerger(segs []*Segment, p Progress) *merger {
 // mergedRecord is a record and the damage before it in its segment. begun is that segment, if this
 // is its first record.
 type mergedRecord struct {
-	rec   *Record
-	bad   []*Damage
-	begun *Segment
+	rec    *Record
+	bad    []*Damage
+	begun  *Segment
+	source source // of a borrowed record
 }
 
 // nextRecord returns the next record. At the end rec is nil, and bad has the remaining damage.
@@ -51,7 +52,7 @@ func (m *merger) nextRecord() (p mergedRecord, err error) {
 		return p, err
 	}
 
-	p = mergedRecord{rec: low.rec, bad: append(m.bad, low.bad...)}
+	p = mergedRecord{rec: low.rec, bad: append(m.bad, low.bad...), source: low.source}
 	if low.first {
 		p.begun = low.seg
 	}

@@ -28,6 +28,10 @@ type partOfTree struct {
 	Files map[string]store.File // by path
 	Selection
 	size int64 // of the files that the tree has
+
+	isIndex bool                  // large values stay on the disk: see StreamAt
+	places  map[string]valuePlace // of those values, by path
+	from    *source               // the message from which the next files are borrowed
 }
 
 func (t *partOfTree) tree() *Tree { return &Tree{t.Head, t.Files} }
@@ -35,6 +39,9 @@ func (t *partOfTree) tree() *Tree { return &Tree{t.Head, t.Files} }
 func (t *partOfTree) selects(path string) bool { return t.Match == nil || t.Match(path) }
 
 func (t *partOfTree) setFile(f store.File) {
+	if t.isIndex {
+		f = t.indexFile(f)
+	}
 	var weight int64
 	if t.Weigh != nil {
 		t.deleteFile(f.Path)
@@ -58,6 +65,7 @@ func (t *partOfTree) deleteFile(path string) {
 		t.size -= t.Weigh(new(f))
 	}
 	delete(t.Files, path)
+	delete(t.places, path)
 }
 
 // applyRecord applies the selected changes of a record.

@@ -95,6 +95,9 @@ func (w *cluster) grow(n int) {
 				c.Del = true
 			} else {
 				c.Value = []byte(fmt.Sprintf("%d dzjr\x00\x00\x00\x01%d", last, w.r.IntN(1e6)))
+				if last%16 == 0 {
+					c.Value = append(c.Value, strings.Repeat("v", leftOnDisk)...)
+				}
 			}
 			r.Changes = append(r.Changes, c)
 		}
@@ -218,6 +221,9 @@ func (w *cluster) check(what string) {
 			w.t.Fatalf("after %s: was durable: %v", what, err)
 		}
 		w.same(rev, tree)
+		if rev%4 == 0 {
+			w.same(rev, streamedTree(w.t, a, rev))
+		}
 	}
 
 	w.checkLatest(what)

@@ -94,6 +94,7 @@ type segmentReader struct {
 	// If not nil, the memory of the records, by turns: a merger reads one record ahead.
 	borrowed *[2]borrowedRecord
 	turn     int
+	source   source // of the latest borrowed record
 }
 
 func (s *Segment) openReader(p Progress) (*segmentReader, error) {
@@ -155,7 +156,9 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 func (r *segmentReader) decodeRecord(msg []byte) (*Record, error) {
 	if r.borrowed != nil {
 		b := &r.borrowed[r.turn]
-		return &b.Record, b.decode(msg)
+		err := b.decode(msg)
+		r.source = source{b.msg, r.sc.path, r.sc.last.offset}
+		return &b.Record, err
 	}
 	rec := new(Record)
 	return rec, rec.UnmarshalVT(msg)

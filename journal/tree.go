@@ -21,14 +21,15 @@ type Tree struct {
 // LoadSnapshot reads a whole snapshot. Errors: ErrNotWhole if it is damaged, ErrNotJournal if its
 // head is.
 func LoadSnapshot(path string) (*Tree, error) {
-	t, err := Disk{}.loadSnapshot(path, Selection{}, nil)
+	t, err := Disk{}.loadSnapshot(path, partOfTree{}, nil)
 	if err != nil {
 		return nil, err
 	}
 	return t.tree(), nil
 }
 
-func (d Disk) loadSnapshot(path string, selection Selection, p Progress) (*partOfTree, error) {
+// loadSnapshot reads a snapshot into a copy of t, which is empty.
+func (d Disk) loadSnapshot(path string, t partOfTree, p Progress) (*partOfTree, error) {
 	f, err := d.openFile(path)
 	if err != nil {
 		return nil, err
@@ -40,7 +41,8 @@ func (d Disk) loadSnapshot(path string, selection Selection, p Progress) (*partO
 		return nil, err
 	}
 
-	t := &partOfTree{Head: s.Head, Files: make(map[string]store.File), Selection: selection}
+	t.Head, t.Files, t.places = s.Head, make(map[string]store.File), make(map[string]valuePlace)
+	s.borrows, t.from = t.isIndex, &s.sc.last
 	for f, err := range s.Files() {
 		if isDamage(err) {
 			err = notWhole(err)
@@ -55,12 +57,12 @@ func (d Disk) loadSnapshot(path string, selection Selection, p Progress) (*partO
 			return nil, ErrTooLarge
 		}
 	}
-	return t, nil
+	return &t, nil
 }
 
 // loadTree reads a snapshot in a folder.
-func (s *Snapshot) loadTree(selection Selection, p Progress) (*partOfTree, error) {
-	t, err := s.disk.loadSnapshot(s.Path, selection, p)
+func (s *Snapshot) loadTree(empty partOfTree, p Progress) (*partOfTree, error) {
+	t, err := s.disk.loadSnapshot(s.Path, empty, p)
 	if err != nil {
 		return nil, asMissing(err)
 	}
@@ -76,7 +78,7 @@ func (s *Snapshot) checkName(h *Head) error {
 
 // checkWhole returns an error if a snapshot is damaged, incomplete, or has the wrong name.
 func (s *Snapshot) checkWhole(p Progress) error {
-	_, err := s.loadTree(Selection{Match: func(string) bool { return false }}, p)
+	_, err := s.loadTree(partOfTree{Selection: Selection{Match: func(string) bool { return false }}}, p)
 	return err
 }
 
@@ -136,12 +138,21 @@ func (a *Archive) At(rev int64, p Progress) (*Tree, error) { return a.SelectAt(r
 
 // SelectAt is At for some of the files. It keeps no others in memory. Error: ErrTooLarge.
 func (a *Archive) SelectAt(rev int64, selection Selection, p Progress) (*Tree, error) {
+	t, err := a.loadAt(rev, partOfTree{Selection: selection}, p)
+	if err != nil {
+		return nil, err
+	}
+	return t.tree(), nil
+}
+
+// loadAt reads the files of a revision into a copy of an empty tree.
+func (a *Archive) loadAt(rev int64, empty partOfTree, p Progress) (*partOfTree, error) {
 	var failure error
 	for _, snap := range slices.Backward(a.Snapshots) {
 		if snap.Rev > rev {
 			continue
 		}
-		t, err := snap.loadTree(selection, p)
+		t, err := snap.loadTree(empty, p)
 		if err == nil {
 			return a.applyUntil(t, rev, failure, p)
 		}
@@ -155,11 +166,12 @@ func (a *Archive) SelectAt(rev int64, selection Selection, p Progress) (*Tree, e
 
 // applyUntil moves t forward to revision rev. lost is the reason why later snapshots could not be
 // used.
-func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (*Tree, error) {
+func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (*partOfTree, error) {
 	if t.Head.Rev == rev {
-		return t.tree(), nil
+		return t, nil
 	}
-	c := &cursor{from: t.Head.Rev + 1, to: rev, progress: p}
+	c := &cursor{from: t.Head.Rev + 1, to: rev, progress: p, borrows: t.isIndex}
+	t.from = &c.source
 	c.yield = func(r *Record, err error) bool {
 		if err != nil {
 			lost = errors.Join(lost, err)
@@ -178,7 +190,7 @@ func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (
 		return nil, a.missingError(rev, errors.Join(lost, err), p)
 	}
 	t.Head.Rev = rev
-	return t.tree(), nil
+	return t, nil
 }
 
 // missingError returns the error for a revision that is not available. why is the cause.

@@ -125,7 +125,7 @@ func (v *verifier) skipTo(to int64) bool {
 // checkSnapshotsTo reads and compares the snapshots up to a revision.
 func (v *verifier) checkSnapshotsTo(rev int64) bool {
 	for len(v.snaps) > 0 && v.snaps[0].Rev <= rev {
-		t, err := v.snaps[0].loadTree(Selection{}, v.progress)
+		t, err := v.snaps[0].loadTree(partOfTree{}, v.progress)
 		if err == nil && v.tree != nil && v.snaps[0].Rev <= v.covered {
 			err = compareTrees(v.tree.tree(), t.tree(), v.snaps[0].Path)
 		}

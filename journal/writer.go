@@ -184,7 +184,7 @@ func (j *Journal) Sync() error {
 		}
 	}
 
-	j.buf = j.buf[:0]
+	j.buf = slices.Grow(j.buf[:0], j.bytes+len(sumBuffer{}))
 	for _, r := range j.pending {
 		j.buf = appendFrame(j.buf, place{j.seq, j.size + int64(len(j.buf))}, kindRecord, r)
 	}

@@ -235,7 +235,7 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int64) error {
 	begun := time.Now()
 	giveWay := f.precedence.newYielder(ctx)
-	t, err := a.At(rev, func(int64) error {
+	head, stream, err := a.StreamAt(rev, func(int64) error {
 		giveWay()
 		return ctx.Err()
 	})
@@ -243,20 +243,22 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 		return err
 	}
 
+	count := 0
 	files := func(yield func(store.File, error) bool) {
-		for file, err := range t.Match(store.MustCompileGlob(all)) {
+		for file, err := range stream {
+			count++
 			giveWay()
 			if !yield(file, err) {
 				return
 			}
 		}
 	}
-	err = f.storage.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, t.Head, FilesUntil(ctx, files))
+	err = f.storage.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, head, FilesUntil(ctx, files))
 	if err != nil {
 		return err
 	}
-	f.state.addSnapshot(t.Head)
-	f.log.Info("saved a snapshot", "rev", rev, "files", len(t.Files), "took", time.Since(begun).Round(time.Millisecond))
+	f.state.addSnapshot(head)
+	f.log.Info("saved a snapshot", "rev", rev, "files", count, "took", time.Since(begun).Round(time.Millisecond))
 	return nil
 }
 

@@ -1,0 +1,114 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/store"
+)
+
+// leftOnDisk is the length from which an index has only the place of a value. A shorter value costs
+// less to keep than to read again.
+const leftOnDisk = 1 << 10
+
+// StreamAt is At for a caller that visits each file once, in the order of a walk. Large values stay
+// on the disk until files yields them, so the memory grows with the number of files only. A value is
+// valid until the next one. The journal must not be pruned meanwhile.
+func (a *Archive) StreamAt(rev int64, p Progress) (head *Head, files iter.Seq2[store.File, error], err error) {
+	t, err := a.loadAt(rev, partOfTree{isIndex: true}, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	return t.Head, func(yield func(store.File, error) bool) {
+		values := valueReader{disk: a.disk, open: make(map[string]fsenv.File)}
+		defer values.closeFiles()
+		for f, err := range t.tree().Match(store.MustCompileGlob("/**")) {
+			if place, ok := t.places[f.Path]; ok {
+				f.Value, err = values.readValue(place)
+			}
+			if !yield(f, err) || err != nil {
+				return
+			}
+		}
+	}, nil
+}
+
+// source is a message that was read, and its place in a segment or snapshot.
+type source struct {
+	msg    []byte
+	path   string
+	offset int64
+}
+
+// valuePlace says where a value is. It has a checksum of its own, because that of the frame can
+// cover hundreds of values.
+type valuePlace struct {
+	path      string
+	offset    int64
+	size, sum uint32
+}
+
+// indexFile returns a copy of a file that was borrowed from a message. It notes the place of a large
+// value instead of copying that.
+func (t *partOfTree) indexFile(f store.File) store.File {
+	f.Path, f.Fields = strings.Clone(f.Path), bytes.Clone(f.Fields)
+	if len(f.Value) < leftOnDisk {
+		delete(t.places, f.Path)
+		f.Value = bytes.Clone(f.Value)
+		return f
+	}
+
+	from := t.from
+	within := cap(from.msg) - cap(f.Value) // both end with the same buffer
+	t.places[f.Path] = valuePlace{from.path, from.offset + int64(within), uint32(len(f.Value)), messageSum(0, f.Value)}
+	f.Value = nil
+	return f
+}
+
+// maxOpenFiles limits the files that a valueReader keeps open. At the limit it closes all.
+const maxOpenFiles = 64
+
+// valueReader reads values by their places.
+type valueReader struct {
+	disk Disk
+	open map[string]fsenv.File // by path
+	buf  []byte
+}
+
+// readValue returns a value, which is valid until the next call. Errors: *Damage, ErrMissing, or
+// that of the disk.
+func (r *valueReader) readValue(p valuePlace) (_ []byte, err error) {
+	f := r.open[p.path]
+	if f == nil {
+		if len(r.open) == maxOpenFiles {
+			r.closeFiles()
+		}
+		if f, err = r.disk.openFile(p.path); err != nil {
+			return nil, asMissing(err)
+		}
+		r.open[p.path] = f
+	}
+
+	r.buf = slices.Grow(r.buf[:0], int(p.size))[:p.size]
+	n, err := f.ReadAt(r.buf, p.offset)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s: offset %d: %w", p.path, p.offset, err)
+	}
+	if n < len(r.buf) || messageSum(0, r.buf) != p.sum {
+		return nil, &Damage{Path: p.path, Offset: p.offset, Len: int64(p.size), What: "a value differs between two reads"}
+	}
+	return r.buf, nil
+}
+
+func (r *valueReader) closeFiles() {
+	for _, f := range r.open {
+		f.Close()
+	}
+	clear(r.open)
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/sys/heap"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
@@ -140,6 +141,8 @@ func (cfg *runConfig) checkListen() error {
 
 // runWriter writes the journal, and logs to errs.
 func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer) error {
+	go heap.Pace(ctx)
+
 	w := cfg.writerConfig()
 	if cfg.member {
 		procs := newProcessors()

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/heap"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
@@ -40,6 +41,7 @@ type daemon struct {
 	phase phase
 	end   context.CancelCauseFunc // ends the node
 	tasks sync.WaitGroup
+	paced sync.Once // the garbage collector, from the first tree on
 }
 
 // runNode runs the node, its web page, and everything that reports its state.
@@ -166,6 +168,7 @@ func waitingAddr(cfg *peer.Config) string {
 func (d *daemon) nodeStarted(s peer.Started) {
 	ctx := d.phase.beginNext()
 	d.journal.NoteStart()
+	d.paced.Do(func() { go heap.Pace(d.phase.life) })
 	if err := d.page.serveNode(s); err != nil {
 		d.end(err)
 		return

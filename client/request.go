@@ -178,7 +178,7 @@ func newReply(a *proto.Answer) reply {
 	}
 	if len(a.Origin) > 0 { // one allocation has both
 		n := len(a.Value)
-		both := append(append(make([]byte, 0, n+len(a.Origin)), a.Value...), a.Origin...)
+		both := bytes.Join([][]byte{a.Value, a.Origin}, nil) // which does not clear the memory first
 		r.value, r.origin = both[:n:n], both[n:]
 	} else {
 		r.value = bytes.Clone(a.Value)

@@ -25,6 +25,7 @@ type applier struct {
 	audit   *audit.Log // may be nil
 	members []consensus.ID
 	entries []store.Entry
+	paths   []byte
 	errs    []error
 	codes   []int32
 	changes []consensus.Membership
@@ -52,16 +53,25 @@ func (a *applier) signalChange() {
 	}
 }
 
-var ctlPrefix = []byte(ctl.Dir + "/")
+// appendCtlPaths appends the paths under /ctl that a mutation may change, each on a line. It reads
+// no values, which can be large.
+func appendCtlPaths(paths, mutation []byte) []byte {
+	store.MayChangeAny(mutation, func(path string) bool {
+		if ctl.Contains(path) {
+			paths = append(append(paths, path...), '\n')
+		}
+		return false
+	})
+	return paths
+}
 
-// mentions reports whether a mutation may change files with this text in their paths. Mutations
-// hold their paths unencoded.
-func mentions(mutation []byte, text string) bool { return bytes.Contains(mutation, []byte(text)) }
+// mentions reports whether a text is in one of the paths from appendCtlPaths.
+func mentions(paths []byte, text string) bool { return bytes.Contains(paths, []byte(text)) }
 
-// concernsMembers reports whether a mutation may change the members. Other mutations under /ctl can
-// be frequent, above all those of sessions.
-func concernsMembers(mutation []byte) bool {
-	return mentions(mutation, ctl.Slots) || mentions(mutation, ctl.Nodes)
+// concernsMembers reports whether changes of these paths may change the members. Other changes under
+// /ctl can be frequent, above all those of sessions.
+func concernsMembers(paths []byte) bool {
+	return mentions(paths, ctl.Slots) || mentions(paths, ctl.Nodes)
 }
 
 // apply applies entries up to the seqn to. It returns the results, and the members after each seqn
@@ -72,30 +82,28 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 	a.entries, a.errs, a.codes, a.changes = a.entries[:0], a.errs[:0], a.codes[:0], a.changes[:0]
 	for _, e := range entries {
 		a.entries = append(a.entries, store.Entry{Seqn: e.Seqn, Mutation: e.Value})
-		at := bytes.Index(e.Value, ctlPrefix)
-		if at < 0 {
+		a.paths = appendCtlPaths(a.paths[:0], e.Value)
+		if len(a.paths) == 0 {
 			continue
 		}
 
-		ctlPart := e.Value[at:]
-		// Each write of a user checks the file of that user.
-		changesUsers := mentions(ctlPart, ctl.Users) && store.MayChange(e.Value, ctl.Users)
-		isAudited := a.audit != nil && (changesUsers || mentions(ctlPart, ctl.Slots))
+		changesUsers := mentions(a.paths, ctl.Users) && store.MayChange(e.Value, ctl.Users)
+		isAudited := a.audit != nil && (changesUsers || mentions(a.paths, ctl.Slots))
 		var before store.View
 		if isAudited {
 			before = a.st.View()
 		}
 
-		if concernsMembers(ctlPart) {
+		if concernsMembers(a.paths) {
 			a.applyBatch(e.Seqn)
 			a.updateMembers(e.Seqn)
-			if mayChangeRegistration(ctlPart) {
+			if mayChangeRegistration(a.paths) {
 				a.durable.UpdateNodes()
 			}
 		}
 
-		a.format = a.format || mentions(ctlPart, ctl.Format)
-		if mentions(ctlPart, ctl.Recovery) {
+		a.format = a.format || mentions(a.paths, ctl.Format)
+		if mentions(a.paths, ctl.Recovery) {
 			a.applyBatch(e.Seqn)
 			a.readRecovery()
 		}

@@ -127,9 +127,9 @@ func TestConcernsMembers(t *testing.T) {
 	} {
 		m, err := store.EncodeSet(path, nil, 0)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, want, concernsMembers(m), path)
+		assert.Equal(t, want, concernsMembers(appendCtlPaths(nil, m)), path)
 		m, err = store.EncodeTxn([]store.Step{{Kind: store.Check, Path: "/x"}, {Kind: store.Del, Path: path}})
 		assert.Equal(t, nil, err)
-		assert.Equal(t, want, concernsMembers(m), path)
+		assert.Equal(t, want, concernsMembers(appendCtlPaths(nil, m)), path)
 	}
 }

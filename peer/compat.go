@@ -19,8 +19,8 @@ func (k *link) learnsByVote() bool { return k.version >= handshake.VersionAwaits
 
 // mayChangeRegistration reports whether a mutation may complete or end the registration of a node,
 // or name its journal. Older releases write and delete the files of a registration one by one.
-func mayChangeRegistration(ctlPart []byte) bool {
-	return mentions(ctlPart, "/"+ctl.Hostname) || mentions(ctlPart, "/"+ctl.Journal)
+func mayChangeRegistration(paths []byte) bool {
+	return mentions(paths, "/"+ctl.Hostname) || mentions(paths, "/"+ctl.Journal)
 }
 
 // isOldLock reports whether a step takes a lock as clients did in 2011.

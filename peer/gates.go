@@ -188,8 +188,7 @@ func (n *node) refuseBeforeEnd(mutation []byte) error {
 // guardWrite adds the check of the user's file to a write that gateRights has allowed.
 func guardWrite(p *server.Proposal) (err error) {
 	if p.Guarded != nil {
-		p.Mutation, err = p.Guarded.Guard()
-		p.ID.FirstStep = p.Guarded.Checks()
+		p.Mutation, err = p.Guarded.GuardWithID(&p.ID)
 	}
 	return err
 }

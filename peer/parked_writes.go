@@ -165,10 +165,12 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 // seconds, and the rights of the client can end meanwhile. So each attempt begins with the check of
 // the user's file, as all writes of users do.
 func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
-	if err := guardWrite(p); err != nil {
-		return 0, err
-	}
 	mutation := p.Mutation
+	if p.Guarded != nil {
+		if mutation, err = p.Guarded.Guard(); err != nil { // without the id, which is not complete yet
+			return 0, err
+		}
+	}
 	for {
 		steps, _ := store.DecodeSteps(mutation) // ChangeMembers returns the error, and adds checks after them
 		p.ID.FirstStep, p.ID.EndStep = p.Guarded.Checks(), uint16(len(steps))

@@ -71,7 +71,7 @@ type decoded struct {
 }
 
 // decodeMutation decodes any bytes, which may come from an untrusted source. It allocates memory
-// only for transactions.
+// only for the list of a transaction's steps.
 func decodeMutation(b []byte) (d decoded) {
 	format, plain, ok := cutFormat(b)
 	d.format = format
@@ -83,7 +83,6 @@ func decodeMutation(b []byte) (d decoded) {
 		d.op, d.err = decodeStep(plain[1:], format, kindDel)
 	case plain[0] == formTxn:
 		d.steps, d.err = decodeTxn(make([]op, 0, fewSteps), plain[1:], format)
-		copyChanges(d.steps)
 	default:
 		d.err = ErrBadMutation
 	}

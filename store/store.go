@@ -109,7 +109,9 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, outcomes: old.outcomes, ids: s.ids, cfg: s.cfg}
 	for _, e := range entries {
-		s.batch.ops = append(s.batch.ops, decodeMutation(e.Mutation))
+		d := decodeMutation(e.Mutation)
+		copyChanges(d.steps, len(e.Mutation))
+		s.batch.ops = append(s.batch.ops, d)
 	}
 	w.outcomes.warmIndex(entries)
 	s.batch.warmCaches(&w.tree)

@@ -99,8 +99,11 @@ func maxStepsIn(format int) int {
 
 // EncodeCheckedTxn is EncodeTxn for the steps of a client after checks by the node. With more than
 // MostSteps+1 steps, the transaction needs format 2. It gets the lowest format that it can have.
-func EncodeCheckedTxn(steps []Step) ([]byte, error) {
-	size, values, format := maxFormatLen+1, 0, 0
+func EncodeCheckedTxn(steps []Step) ([]byte, error) { return encodeTxnWithHead(nil, steps) }
+
+// encodeTxnWithHead returns a copy of head, followed by the transaction.
+func encodeTxnWithHead(head []byte, steps []Step) ([]byte, error) {
+	size, values, format := len(head)+maxFormatLen+1, 0, 0
 	for i := range steps {
 		needs, err := steps[i].check()
 		if err != nil {
@@ -118,7 +121,7 @@ func EncodeCheckedTxn(steps []Step) ([]byte, error) {
 		format++
 	}
 
-	b := append(appendFormat(make([]byte, 0, size), format), formTxn)
+	b := append(appendFormat(append(make([]byte, 0, size), head...), format), formTxn)
 	begin := len(b)
 	for i := range steps {
 		b = steps[i].append(b)
@@ -128,8 +131,8 @@ func EncodeCheckedTxn(steps []Step) ([]byte, error) {
 	if _, err := decodeTxn(make([]op, 0, fewSteps), b[begin:], format); err != nil {
 		return nil, err
 	}
-	if len(b) > maxMutation {
-		return nil, fmt.Errorf("%w: a transaction of %d bytes, at most %d", ErrValueTooLarge, len(b), maxMutation)
+	if n := len(b) - len(head); n > maxMutation {
+		return nil, fmt.Errorf("%w: a transaction of %d bytes, at most %d", ErrValueTooLarge, n, maxMutation)
 	}
 	return b, nil
 }
@@ -144,7 +147,7 @@ func EncodeStep(s *Step) ([]byte, error) {
 }
 
 // DecodeSteps returns the changes and checks of a mutation. It is the inverse of EncodeTxn. For a
-// single change it returns one step. Paths and values are parts of the mutation, or of a copy.
+// single change it returns one step. Paths and values are parts of the mutation.
 func DecodeSteps(mutation []byte) ([]Step, error) {
 	d := decodeMutation(mutation)
 	if d.err != nil {
@@ -230,10 +233,11 @@ func (s *Step) append(b []byte) []byte {
 const fewSteps = 4
 
 // copyChanges copies the records that the store may keep, so that one of them does not keep the
-// whole transaction in memory.
-func copyChanges(steps []op) {
+// whole transaction of that size in memory. A record that is nearly all of it stays, as the write of
+// a user is after its checks. The log of consensus and the tree then share one value.
+func copyChanges(steps []op, size int) {
 	for i := range steps {
-		if o := &steps[i]; o.rec.kind() != kindCheck {
+		if o := &steps[i]; o.rec.kind() != kindCheck && len(o.rec) < size-size/8 {
 			o.rec = slices.Clip(slices.Clone(o.rec))
 			o.path = o.rec.path()
 		}

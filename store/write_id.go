@@ -76,14 +76,28 @@ const (
 	idLen     = idStepsAt + 4
 )
 
-// Identify returns a copy of a mutation with an id. The id is no step, so the functions that
-// inspect mutations give the same results for both. That includes FormatOf: an id never raises the
-// format, since only a tree with IDsFormat gives out stamps.
+// Identify returns a mutation with an id: a copy, unless EncodeIdentifiedTxn has added that id. The
+// id is no step, so the functions that inspect mutations give the same results for both. That
+// includes FormatOf: an id never raises the format, since only a tree with IDsFormat gives out stamps.
 func Identify(mutation []byte, id *WriteID) []byte {
-	b := append(make([]byte, 0, idLen), formIdentified)
-	b = id.Stamp.Append(append(b, id.Key[:]...))
-	b = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, id.FirstStep), id.EndStep)
-	return bytes.Join([][]byte{b, mutation}, nil) // which does not clear the memory first
+	head := id.appendTo(make([]byte, 0, idLen))
+	if bytes.HasPrefix(mutation, head) {
+		return mutation
+	}
+	return bytes.Join([][]byte{head, mutation}, nil) // which does not clear the memory first
+}
+
+// EncodeIdentifiedTxn is EncodeCheckedTxn and Identify with one copy of the values. id may be zero.
+func EncodeIdentifiedTxn(steps []Step, id *WriteID) ([]byte, error) {
+	if id.IsZero() {
+		return EncodeCheckedTxn(steps)
+	}
+	return encodeTxnWithHead(id.appendTo(make([]byte, 0, idLen)), steps)
+}
+
+func (id *WriteID) appendTo(b []byte) []byte {
+	b = id.Stamp.Append(append(append(b, formIdentified), id.Key[:]...))
+	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, id.FirstStep), id.EndStep)
 }
 
 func hasID(mutation []byte) bool { return len(mutation) > idLen && mutation[0] == formIdentified }

@@ -110,10 +110,14 @@ func (u *User) mayCreateMark(s *store.Step) bool {
 }
 
 // Guard returns the mutation to propose, after Decide has allowed it.
-func (w *GuardedWrite) Guard() ([]byte, error) {
+func (w *GuardedWrite) Guard() ([]byte, error) { return w.GuardWithID(new(store.WriteID)) }
+
+// GuardWithID is Guard for a write whose id becomes a part of the mutation. It sets id.FirstStep.
+func (w *GuardedWrite) GuardWithID(id *store.WriteID) ([]byte, error) {
 	steps := w.user.addChecks(w.steps)
 	w.checks, w.user, w.steps = len(steps)-len(w.steps), nil, nil
-	mutation, err := store.EncodeCheckedTxn(steps)
+	id.FirstStep = w.Checks()
+	mutation, err := store.EncodeIdentifiedTxn(steps, id)
 	return mutation, w.Result(err)
 }
 

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -64,7 +63,7 @@ func (e *GroupsError) Error() string {
 // mutations stay as they are. Otherwise added is true, and the new steps follow the mutation's own
 // steps. If a new step fails, the tree has changed since v: call GuardWrite again.
 func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
-	if !bytes.Contains(mutation, ctlPrefix) || !store.MayChangeAny(mutation, isGuarded) {
+	if !store.MayChangeAny(mutation, isGuarded) {
 		return mutation, false, nil
 	}
 	steps, err := store.DecodeSteps(mutation)
@@ -113,10 +112,6 @@ func fieldsOfChange(steps []store.Step) []byte {
 	}
 	return nil
 }
-
-// ctlPrefix is in all mutations that concern GuardWrite, because mutations hold their paths
-// unencoded.
-var ctlPrefix = []byte(ctl.Dir + "/")
 
 // isGuarded reports whether GuardWrite may have to change or refuse a write to a file.
 func isGuarded(path string) bool {

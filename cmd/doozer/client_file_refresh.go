@@ -33,8 +33,8 @@ that. Prints each change, or "unchanged".
     removed 10.0.0.3:8046
     added 10.0.0.4:8046
 
-- Another address stays if it answers, as that of a load balancer does. So does
-  the file's only URL if its host is not a node's, even without an answer.
+- Other addresses, such as a load balancer's, stay if they answer. A load
+  balancer that is the file's only URL always stays.
 - If no address of a file with a CA works, name a node with -a.
 `,
 	setup: func(fs *flag.FlagSet) action {

@@ -18,8 +18,9 @@ var cpVerb = verb{
     3 files written, 0 there already, 0 skipped
 
 - Existing files and failed writes are handled as in "doozer import".
-- A copy has the TTL of the original. The copy of a directory also keeps files
-  tied to live sessions. A copy of the root omits /ctl.
+- A copy has the TTL of the original. If you copy a directory, the copy of an
+  ephemeral file belongs to the same session, if that is still alive.
+- A copy of the root omits /ctl.
 `,
 	setup: func(flags *flag.FlagSet) action {
 		var p bulkWrite

@@ -30,8 +30,8 @@ type fileSource struct {
 // roomPause is the time between two attempts to get a watch at nodes that are full.
 const roomPause = time.Second
 
-const savedHelp = `- -saved keeps the last valid files, to start from if the cluster is unreachable
-  or, without -once, has invalid ones: see "doozer help doc/mirrors.md".
+const savedHelp = `- -saved keeps the last valid files on disk, so that doozer can start while the
+  cluster is down. For invalid files, see "doozer help doc/mirrors.md".
 `
 
 // addSavedFlags adds the flags for a saved copy.

@@ -63,7 +63,7 @@ func helpTopics() []cli.Topic {
 			Items: []cli.Item{
 				{Name: "DOOZER_URI", Text: "the address that doozer was given, with its secret"},
 				{Name: "DOOZER_CLIENT_FILE", Text: "the client file, if doozer has its secret from one"},
-				{Name: "DOOZER_INHERITED_FILE", Text: "the same path, if a secret that the command sets comes first"},
+				{Name: "DOOZER_INHERITED_FILE", Text: "marks that file as a default, which the command can override"},
 				{Name: "DOOZER_LOCK_TOKEN", Text: "the fencing token (lock, elect)"},
 				{Name: "DOOZER_LOCK_FILE", Text: "the file that holds the lock (lock, elect)"},
 				{Name: "DOOZER_SESSION", Text: "the name of the session (session, lock, elect)"},
@@ -104,7 +104,7 @@ const aboutCommands = `For the commands of lock, elect, session, register and ex
 - If doozer is killed, its second process, command-watcher, kills the process
   groups of the command, checks and hooks at once. Windows has no watcher, and a
   killed watcher stops nothing. On Linux the watcher also kills other
-  descendants that are a second old, as under "su -c".
+  descendants that have run for at least a second, as under "su -c".
 - doozer cannot stop a daemon that detaches itself. Only root can stop a process
   that changes its user.
 - After SIGSTOP to doozer alone, the command outlives the lock. The fencing

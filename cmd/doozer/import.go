@@ -42,7 +42,8 @@ var importVerb = verb{
   a TTL that the source lacks.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
   first error, and lists what was written.
-- Files of unknown sessions are skipped, as are .git, .hg, .svn, .bzr and .jj.
+- An exported ephemeral file is skipped if its session does not exist.
+- .git, .hg, .svn, .bzr and .jj are skipped.
 - Invalid JSON or YAML, or a repeated key, gets a warning.
 - A symbolic link is copied as its target. The target must be inside the
   directory or tracked by the same git repository, so that a link cannot publish
@@ -61,11 +62,11 @@ diff, and prints the revision for the next -unchanged-since. See
   -force-empty. A .gitkeep confirms an empty subdirectory.
 - One "doozer undo <path>" reverts the push. After that, -unchanged-since
   refuses the same push, but accepts a corrected one.
-- A file that changes during the push stays, and the push fails. Up to 510
-  files, nothing is written then, provided that you may read the whole directory
-  and no session files there change constantly.
-- A file that was deleted by hand comes back, with a warning, once the journal
-  no longer has the deletion.
+- If another client changes a file during the push, that change stays, and the
+  push fails. A push of up to 510 files then normally writes nothing, if you may
+  read the whole directory.
+- -unchanged-since notices a deletion only as far back as the journal reaches.
+  After that, the push warns, and creates the file again.
 - A pushed file loses its TTL.
 - A push of several transactions says so first, and deletes last. Once such a
   push has left the history, use the undo command that it printed.
@@ -76,7 +77,7 @@ diff, and prints the revision for the next -unchanged-since. See
 		var im importer
 		flags.BoolVar(&im.skip, "n", false, "keep existing files")
 		flags.StringVar(&im.dirValue, "dir-value", "",
-			"if a directory has a value, write it to the file `name` in it")
+			"if a directory has a value, write it to a file with this `name`")
 		flags.BoolVar(&im.strict, "strict", false, "write nothing if a .json file does not parse")
 		flags.BoolVar(&im.strictAll, "strict-all", false, "like -strict, also for .yaml and .yml files, and for repeated keys")
 		im.addPushFlags(flags)

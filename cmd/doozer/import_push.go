@@ -20,7 +20,7 @@ import (
 func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	flags.BoolVar(&im.push.Delete, "delete", false, "delete the files below <path> that the source lacks")
 	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files of an empty source or subfolder")
-	flags.BoolVar(&im.trustLines, "trust-lines", false, "let -delete take JSON lines as complete")
+	flags.BoolVar(&im.trustLines, "trust-lines", false, "allow -delete with JSON lines, which could be truncated")
 	flags.BoolVar(&im.push.DryRun, "dry-run", false, "print the whole diff, and write nothing")
 	flags.Func("unchanged-since", "overwrite files, but write nothing if one has changed after this `revision`",
 		func(text string) error {

@@ -42,8 +42,8 @@ Name a node by its id, address or host name, and a member also by its slot.
     0     6MSKHYCO3WEZ2U3L  127.0.0.1:8047  yes     yes
 
 - "yes (slow: 9ms)" marks a member that answers much later than the others.
-- With an address or host name, a second run changes nothing. The exit status is
-  then 0, but 22 for a name without a dot or port that no node has.
+- A change by address or host name is safe to repeat, and then exits with 0.
+  An unknown name without a dot or port exits with 22.
 - Exit status 73: refused, because the cluster would lose quorum.
 `,
 	setup: func(fs *flag.FlagSet) action {

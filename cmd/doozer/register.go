@@ -36,8 +36,8 @@ Otherwise /ctl/unhealthy/<path> says why.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
-- If SIGINT is not the stop signal, a command that survives SIGINT is listed
-  again after -grace, provided that the path is still free.
+- A command that ignores SIGINT is listed again after -grace, except with
+  -stop-signal INT.
 - The file survives an outage of the cluster. If the session is lost, the
   command keeps running, and is registered again.
 - Without -start-anyway, the command starts only when the cluster serves. A

@@ -31,10 +31,10 @@ var statusVerb = verb{
 
 - On a terminal, the first lines say "well" (healthy), "at risk" (degraded) or
   "down", with each cause and its fix. Long addresses leave fewer columns.
-- A pipe gets the form of -long, with ID as the first column. There and with
+- Piped output is that of -long, with ID as the first column. In a pipe and with
   -o json, faults go to standard error.
-- If all nodes wait for the cluster, status prints why. Waiting nodes know no
-  users, so use a cluster secret.
+- If all nodes wait for the cluster, status prints why. Users cannot log in
+  then, so set DOOZER_RWSECRET or DOOZER_ROSECRET.
 - ROLE: a member votes. A follower is a non-voting replica.
 - FREE: space on the journal's disk. HISTORY: how far the journal reaches back.
   VERIFIED: when the journal's files were last checked.
@@ -45,7 +45,7 @@ var statusVerb = verb{
 - "recovery is on" means that the cluster is persistent.
 - -o json has each node's full report in "says".
 - Exit status 127: no quorum. The list can be stale.
-- A node whose settings have changed on disk since the start is named.
+- status names each node that needs a restart to apply changed settings.
 
 With -wait or -may-stop, status prints only a verdict, also with -o json. The
 exit status is 0 for yes, or 124 after -t, which is 1m by default. For a yes,

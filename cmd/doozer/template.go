@@ -70,12 +70,12 @@ For example:
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
 - All values are from one revision. doozer watches -glob, or else the common
-  parent of the files read. A file outside -glob is an error, and a list there
-  is empty, with a warning.
-- A list has the files that you may read. A wholly forbidden list is an error,
-  and so is the loss of access to a file. The last text then stays. A single
-  file that is forbidden from the start counts as missing, with a warning.
-- Printing a JSON null is an error. {{or .port 80}} gives it a default.
+  parent of the files read. Outside -glob, reading a file is an error, and a
+  listing, such as gets or ls, is empty and warns.
+- A listing omits the files that you may not read, and fails if all is
+  forbidden. A single forbidden file counts as missing, with a warning.
+- If you lose access to a file later, rendering fails, and the last text stays.
+- Printing a JSON null is an error. "{{or .port 80}}" gives it a default.
 - When the text changes, -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
   place. The file cannot be a pipe, a device or the template.

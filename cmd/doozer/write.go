@@ -163,7 +163,8 @@ The root and /ctl cannot be deleted.
     Delete 3 files below /config/old? [y/N] y
     31
 
-- doozer warns first if the deletion is too large for an undo without journals.
+- doozer warns first if the deletion is final: it is larger than the history,
+  and the node has no journal.
 - Without a terminal, add -f. That flag also deletes concurrently written files,
   and works while the journals' disks are full.
 - Exit status 1: you declined. 5: files changed since the prompt, and nothing

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"regexp"
@@ -46,7 +47,8 @@ func TestEachCauseHasSteps(t *testing.T) {
 		if cause == causeNone {
 			continue
 		}
-		page, anchor, _ := strings.Cut(cause.Section(), "#")
+		// A cause keeps the released address of a moved section, which an older doozer can print too.
+		page, anchor, _ := strings.Cut(cmp.Or(doc.Moved()[cause.Section()], cause.Section()), "#")
 		heading := regexp.MustCompile("(?im)^#+ " + strings.ReplaceAll(anchor, "-", "[ -]") + "$")
 		switch text, err := fs.ReadFile(doc.Pages, page); {
 		case err != nil:

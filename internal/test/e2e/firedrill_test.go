@@ -17,6 +17,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/printed"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
@@ -217,6 +218,12 @@ func typeDrill(t *testing.T, y *typist) {
 	}
 	note([]string{"wait $D", "doozer members", "doozer status 2>&1"})
 
+	// The runbook compares two nodes. As on a node's machine, the login is in a default client file.
+	compare := printed.Block(t, "recover-rare.md", "odd.jsonl",
+		"10.0.0.3", "127.0.0.1:8048", "10.0.0.1", "127.0.0.1:8046", "\n", " && ")
+	note([]string{"(cp node3/client .doozer-client; unset DOOZER_CLIENT_FILE; export HOME=$PWD; " +
+		compare + "cat odd.jsonl)"})
+
 	// The runbook also restores the snapshot of a survivor. The backup has to follow that cluster.
 	restore := drills.commands(t, "All machines are lost")
 	note([]string{"kill -9 $N1 $N3", "doozer-backup snapshot -local -o nodes.snap", "kill -9 $N2",
@@ -268,6 +275,7 @@ func TestFireDrill(t *testing.T) {
 	assert.T(t, strings.Contains(forced, "It has no write that the survivors lack") || strings.Contains(forced, "It is older"))
 	assert.T(t, strings.Contains(forced, "The cluster serves"))
 	assert.T(t, !strings.Contains(after(t, shown, "doozer status 2>&1", 1), "two clusters"))
+	assert.T(t, strings.Contains(after(t, shown, "cat odd.jsonl", 1), `"value":"precious"`))
 	assert.T(t, strings.Contains(after(t, shown, "undo -dry-run", 1), "+precious"))
 	assert.T(t, strings.Contains(after(t, shown, "wait-durable", 1), "/ctl/backup/a "))
 	assert.T(t, strings.Contains(after(t, shown, "verify -d backup", 1), " 0 damaged or missing"))

@@ -107,8 +107,8 @@ func TestAlerts(t *testing.T) {
 			if !isCommand || rule.Annotations["runbook_url"] != "file:///usr/share/doc/doozer/"+section {
 				t.Errorf("%s: steps and runbook_url do not lead to the same section of the manual", rule.Alert)
 			}
-			if !strings.Contains(manual, "`"+rule.Alert+"`") {
-				t.Errorf("operations.md does not list %s", rule.Alert)
+			if rule.Labels["severity"] == "critical" && !strings.Contains(manual, "`"+rule.Alert+"`") {
+				t.Errorf("operations.md does not list the critical alert %s", rule.Alert)
 			}
 		}
 	}

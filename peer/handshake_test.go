@@ -300,7 +300,7 @@ func TestCallerWithProofOfAnotherCluster(t *testing.T) {
 		assert.Equal(t, nil, err)
 		v.say(&proto.Hello{Proof: r.node.me.Secrets.Proof(access.Caller, said, challenge)})
 		_, _, err = v.hear()
-		assert.T(t, err != nil && strings.Contains(err.Error(), `of cluster "red"`), err)
+		assert.T(t, err != nil && strings.Contains(err.Error(), `has "red"`), err)
 		v.nothingMore()
 	})
 }

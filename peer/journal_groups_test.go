@@ -216,7 +216,7 @@ func TestNodeWithCopiedJournalGivesUp(t *testing.T) {
 		h.cfg.Attach, h.cfg.Members, h.cfg.Recover = []string{nodes[0].Started.Addr}, 3, t.TempDir()
 		assert.Equal(t, nil, journal.KeepID(h.cfg.Recover, ids[2], 0o700))
 		h.on()
-		poll.Until(t, "it waits", func() bool { return h.logs.count("has the same one") > 0 })
+		poll.Until(t, "it waits", func() bool { return h.logs.count("an operator: this node and ") > 0 })
 		assert.Equal(t, 0, h.logs.count("msg=registered"))
 		assert.T(t, slices.Contains(nodes[0].members(), nodes[2].ID))
 	})

@@ -44,7 +44,7 @@ func TestAttachRefused(t *testing.T) {
 		}
 
 		text := refused(func(c *Config) { c.Cluster = "blue" })
-		assert.T(t, strings.Contains(text, `cluster "blue"`) && strings.Contains(text, `of "red"`), text)
+		assert.T(t, strings.Contains(text, `has "blue"`) && strings.Contains(text, `has "red"`), text)
 		text = refused(func(c *Config) { c.Alpha = 1024 })
 		assert.T(t, strings.Contains(text, "alpha 1024") && strings.Contains(text, "has 512"), text)
 		poll.Until(t, "both refusals are logged", func() bool { return first.logs.count("refused a peer") == 2 })
@@ -133,7 +133,7 @@ func TestHelloRefused(t *testing.T) {
 				handshake.NewestVersion+1): func(h *proto.Hello) { h.Version = handshake.NewestVersion + 1 },
 			"which is none":     func(h *proto.Hello) { h.Id = "../../etc/passwd" },
 			"is this node":      func(h *proto.Hello) { h.Id = r.ID },
-			`cluster ""`:        func(h *proto.Hello) { h.Cluster = "" },
+			`has ""`:            func(h *proto.Hello) { h.Cluster = "" },
 			"has alpha -1":      func(h *proto.Hello) { h.Alpha = -1 },
 			"says that its id ": func(h *proto.Hello) { h.Id = "" },
 		} {

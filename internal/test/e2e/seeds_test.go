@@ -170,10 +170,10 @@ func TestOneCommandLineFindsSmallCluster(t *testing.T) {
 func TestOneCommandLineMistakes(t *testing.T) {
 	t.Parallel()
 	for args, says := range map[string]string{
-		"-members 3":       "it was told that there are to be",
-		"-a 127.0.0.9:1":   "it was given other addresses",
-		"-c other":         "is of cluster",
-		"-advertise FIRST": "this one is told that it is its own address",
+		"-members 3":       "-members is 2 there, and 3 here",
+		"-a 127.0.0.9:1":   "give all nodes the same list",
+		"-c other":         "the cluster names differ",
+		"-advertise FIRST": "another node answers at this node's address",
 	} {
 		m := newMachines(t, 2)
 		m.on(0)

@@ -75,7 +75,7 @@ func decideFounding(self string, before, now []seedReply) recovery.StartStep {
 	case withoutPermit(now) != nil:
 		return waitForData(withoutPermit(now))
 	case now[0].ID != self:
-		return waitFor(now[0].Addr + ": it is the first one, and founds the cluster")
+		return waitFor(now[0].Addr + ": that node has to bootstrap the cluster: see its log")
 	case !slices.EqualFunc(before, now, sameNode):
 		return recovery.StartStep{Kind: recovery.StartConfirm, Pause: settleTime}
 	}

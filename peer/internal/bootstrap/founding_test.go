@@ -148,7 +148,7 @@ func TestDecideNext(t *testing.T) {
 	both := []seedReply{none("a:1", "A"), none("b:1", "B")}
 	assert.Equal(t, recovery.StartConfirm, decideFounding("A", nil, both).Kind)
 	assert.Equal(t, recovery.StartFound, decideFounding("A", both, both).Kind)
-	assert.Equal(t, waitFor("a:1: it is the first one, and founds the cluster"),
+	assert.Equal(t, waitFor("a:1: that node has to bootstrap the cluster: see its log"),
 		decideFounding("B", both, both))
 	twins := []seedReply{none("a:1", "A"), none("b:1", "A")}
 	assert.Equal(t, waitFor("b:1: it is the same node as a:1"),

@@ -59,7 +59,7 @@ func unusableJournal(what string) ownState {
 func decideNext(own ownState, seeds int, before, now []seedReply) recovery.StartStep {
 	if addr := cmp.Or(own.original, holderOf(own, now)); addr != "" {
 		return waitFor(fmt.Sprintf(
-			"another journal: %s has the same one, %s: stop the node with the copy, and delete the copy",
+			"an operator: this node and %s have the same journal, %s: stop the node with the copy, and delete the copy",
 			addr, own.journal))
 	}
 

@@ -38,7 +38,8 @@ func TestCopyOfLivingNodesJournal(t *testing.T) {
 		own := ownState{id: "C1", journal: "B", cluster: "R", state: progress}
 		next := decideNext(own, 2, nil, []seedReply{living, copied})
 		assert.Equal(t,
-			waitFor("another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy"), next)
+			waitFor("an operator: this node and b:1 have the same journal, B: "+
+				"stop the node with the copy, and delete the copy"), next)
 		own.journal, copied.Journal = "C", "C"
 		assert.Equal(t, []string{"b:1"}, decideNext(own, 2, nil, []seedReply{living, copied}).AttachTo)
 		copied.Journal = "B"

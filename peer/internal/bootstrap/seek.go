@@ -352,7 +352,7 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	w := replyIn(hello, addr)
 	w.Problem = checkFounder(me, hello)
 	if claimed {
-		w.Problem = errors.New("another node answers there, and this one is told that it is its own address")
+		w.Problem = errors.New("another node answers at this node's address: correct -advertise")
 	}
 	return w
 }
@@ -377,12 +377,12 @@ func checkFounder(me *handshake.Identity, h *proto.Hello) error {
 	case h.Stage == proto.Stage_TREE:
 		return nil
 	case !slices.Equal(h.Seeds, me.Seeds):
-		return fmt.Errorf("it was given other addresses, %.500s, and this node %s",
+		return fmt.Errorf("-peers is %.500s there, and %s here: give all nodes the same list",
 			strings.Join(h.Seeds, " "), strings.Join(me.Seeds, " "))
 	case int(h.Members) != me.Members:
-		return fmt.Errorf("it was told that there are to be %d members, and this node %d", h.Members, me.Members)
+		return fmt.Errorf("-members is %d there, and %d here: give all nodes the same number", h.Members, me.Members)
 	case handshake.Version(h) >= handshake.VersionFirstCommit && h.ReadsTakeSecret != me.ReadsTakeSecret():
-		return fmt.Errorf("one of it and this node has %s, and the other has not", access.ROVariable)
+		return fmt.Errorf("only one of the two nodes has %s: give all nodes the same secrets", access.ROVariable)
 	}
 	return nil
 }

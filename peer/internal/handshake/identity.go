@@ -118,7 +118,8 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 	other := fmt.Sprintf("%.100q", h.Addr)
 	switch {
 	case h.Cluster != me.nameInHello():
-		return fmt.Errorf("%s is of cluster %.40q, %q of %q", other, h.Cluster, me.Addr, me.nameInHello())
+		return fmt.Errorf("the cluster names differ (-cluster-name): %s has %.40q, and %q has %q",
+			other, h.Cluster, me.Addr, me.nameInHello())
 	case h.Alpha != me.Alpha:
 		return fmt.Errorf("%s has alpha %d, %q has %d", other, h.Alpha, me.Addr, me.Alpha)
 	case !ValidID(h.Id):

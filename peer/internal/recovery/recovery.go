@@ -204,16 +204,16 @@ func Decide(self string, before, now []Reply) StartStep {
 	case newest.State.Root == "" && HasData(now):
 		return WaitFor(Obstacle{What: "a node with a restored journal, which begins the cluster: see its log"})
 	case newest.State.Root == "":
-		return WaitFor(Obstacle{What: "no node that answers has a state to continue from"})
+		return WaitFor(Obstacle{What: "a node that has the cluster's data: start the other members"})
 	case Superseder(newest.State, now...) != nil:
 		by := Superseder(newest.State, now...)
 		return WaitFor(Obstacle{Superseded: true, Cause: proto.ReasonNeedsDecision, What: "the cluster " +
-			newest.State.Cluster + " has stopped, because " + by[len(by)-1].To +
-			" supersedes it, and that one does not serve within reach: start its nodes, or repair the network"})
+			newest.State.Cluster + " has stopped, because the forced cluster " + by[len(by)-1].To +
+			" supersedes it: start the forced cluster's nodes, or repair the network"})
 	case newest.State.Claimed:
 		return WaitFor(Obstacle{CanForce: true, Cause: proto.ReasonNeedsDecision, What: "the cluster " +
-			newest.State.Cluster + " has stopped, because another one lists its only member, " +
-			"and that one does not serve now: start its nodes"})
+			newest.State.Cluster + " has stopped, because its only node is also a member of another cluster, " +
+			"which is down: start that cluster's nodes"})
 	}
 
 	next := continueNewest(own, newest, before, offers)

@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 		{
 			"nothing is known",
 			[]Reply{free("A", State{}), silent},
-			WaitFor(Obstacle{What: "no node that answers has a state to continue from"}),
+			WaitFor(Obstacle{What: "a node that has the cluster's data: start the other members"}),
 		},
 		{"a minority", []Reply{free("A", state), silent, silent},
 			WaitFor(Obstacle{CanForce: true, Lacks: &Shortage{

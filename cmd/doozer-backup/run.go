@@ -54,19 +54,19 @@ const reportDir = ctl.Backups + "/"
 func runVerb() verb {
 	return verb{
 		name: "run", args: "-d DIR", brief: "back up a cluster continuously",
-		help: `Writes a snapshot of the cluster to DIR, and then every change, until it is
+		help: `Writes a snapshot of the cluster to DIR, and then every change, until
 interrupted. "doozer-backup help disk" explains retention and disk faults.
 
     $ doozer-backup run -d /var/lib/doozer -report /ctl/backup/a
 
-- It fails over to another node, and takes a new snapshot if no node has the
+- run fails over to another node, and takes a new snapshot if no node has the
   next changes.
-- Each backup needs its own directory. A new one waits until the disk that
+- Each backup needs a separate directory. A new backup waits until the disk that
   /etc/fstab lists for DIR is mounted.
-- doozerd runs this with -member to write its data directory. To use other
-  flags, run your own, which takes over. -member defaults to -snapshot-size
-  16MB, and keeps a day, but at most 2 GB and a quarter of the disk, or less if
-  that is nearly full.
+- doozerd starts "run -member" to write the data directory. For other flags,
+  start that command yourself: your process takes over.
+- -member has other defaults: a snapshot after 16MB, and a day of history within
+  min(2 GB, disk / 4). A nearly full disk keeps less.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			cfg := runConfig{segment: journal.DefaultSegmentBytes, snapshotBytes: 1 << 30, snapshotAge: 24 * time.Hour}

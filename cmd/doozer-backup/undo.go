@@ -31,8 +31,9 @@ The rules and exit statuses are those of "doozer undo": see
     $ doozer-backup undo -d /var/lib/doozer-backup -at "2026-10-01 14:00" /
     $ doozer-backup undo -from prod.snap /config
 
-- A backup lacks files that its user may not read. undo refuses paths with such
-  files, rather than delete them.
+- A restricted user's backup lacks the files that the user may not read. undo
+  refuses to delete such a file, but cannot recognize every one, as with
+  -foreign. So check the deletions in the diff.
 - Exit status 65: the snapshot is damaged, and nothing was written.
 `,
 		setup: func(fs *flag.FlagSet) action {

@@ -127,7 +127,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 }
 
 const about = `A backup, like a node's data directory, is a journal: snapshots, and a log of
-the changes since each. Any revision in it can be restored. "doozerd join
+the changes since each. Any saved revision can be restored. "doozerd join
 -backup" installs a backup as a service.
 
 Back up a cluster, and check the backup:
@@ -153,10 +153,10 @@ const aboutDisk = `Restoring a revision needs an older snapshot and all changes 
 - Old files are pruned once any -keep flag allows it. The newest snapshot and
   later changes always stay. Age counts only while "run" runs, so a wrong clock
   deletes nothing.
-- On a full disk it retries every second, and buffers up to 64 MiB. Further
+- On a full disk "run" retries every second, and buffers up to 64 MiB. Further
   changes wait in the cluster's history.
-- After a crash or a failed fsync it fetches the missing changes, or a new
-  snapshot if the history no longer has them.
+- After a crash or a failed fsync "run" fetches the missing changes, or a new
+  snapshot if the history is too short.
 - Damage loses the revisions up to the next snapshot. An older snapshot and its
   changes replace a damaged one. "run" verifies in the background, and repairs
   the newest tree from the cluster.
@@ -173,6 +173,7 @@ func helpTopics() []cli.Topic {
 			exitMissing: "the journal does not have it",
 			exitLocked:  "another process writes to the directory",
 		}, "A node's errors have the statuses of doozer (doozer help exit).\n"),
-		cli.Environment("To write to the cluster, undo, import and run -report need DOOZER_RWSECRET.\n"),
+		cli.Environment("undo and import need permission to write the files. A complete backup, and\n" +
+			"run -report, need an administrator or DOOZER_RWSECRET.\n"),
 	}
 }

@@ -32,9 +32,9 @@ func (v *clusterFileVerb) describe(fs *flag.FlagSet) cli.Topic {
 	return cli.Topic{Title: "Write the cluster file again", Items: cli.FlagItems(fs),
 		Text: `    doozerd cluster-file [flags] [file, or - for standard output]
 
-Run it on a node. It writes a cluster file, by default <name>.cluster, from the
-node's settings, secrets and CA, and the present members and spares. In a file
-that exists, it changes only the lines "peers" and "members". Secrets that the
+Run this on a node. Writes a cluster file, by default <name>.cluster, from the
+node's settings, secrets and CA, and the present members and spares. In an
+existing file, only the lines "peers" and "members" change. Secrets that the
 node's file lacks come from the environment.
 `}
 }

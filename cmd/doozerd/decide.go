@@ -29,20 +29,20 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 		"after a permanent loss of quorum: make the running node with these settings, and the survivors that it "+
 			"reaches, the only members. Shows what may be lost, asks, and exits")
 	fs.BoolVar(&opt.supersede, "supersede", false,
-		"with -force-quorum: declare that the forced cluster supersedes the other members, which stop serving when "+
-			"they meet it. Also settles a split brain in favour of this node")
+		"with -force-quorum: make the lost members stop serving when they meet the forced "+
+			"cluster. Also settles a split brain in favour of this node")
 	fs.StringVar(&opt.backup, "backup", "",
 		"with -force-quorum: list the writes that the survivors lack, from the backup or snapshot at this `path` "+
 			"(default: "+backupDataDir+", if it exists)")
 	fs.BoolVar(&opt.peer.Drill, "drill", false,
-		"for a node on a copied disk, and for commands to it: talk only to nodes that have this flag too, so that "+
+		"practise -force-quorum on a copied disk: talk only to nodes that have this flag too, so that "+
 			"the real cluster is not affected. To keep real clients away, the node ignores -http, -dns and -etcd, and "+
 			"needs a port that is neither the default nor in -peers")
 	fs.StringVar(&opt.reverse, "reverse", "",
-		"with -supersede, on a node that is superseded itself: the `id` of the cluster that has superseded it, and is to stop")
+		"with -supersede, if the wrong side was forced with -supersede before: the cluster `id` of that side")
 	fs.StringVar(&opt.follow, "follow", "",
 		"after a split brain: make the running node with these settings join the cluster with this `id`. Lists the "+
-			"writes that it gives up, asks, saves the node's own data as a snapshot, and exits")
+			"writes that would be lost, asks, saves the node's own data as a snapshot, and exits")
 	fs.Bool("raise-revisions", false,
 		"after a split brain is settled: recover the running cluster, without a loss, above the revisions and fencing "+
 			"tokens of both sides. Asks, lengthens the session lease meanwhile, and exits")

@@ -89,12 +89,12 @@ each machine. See "doozerd init -h" and "doozerd join -h":
 
 Later, "doozerd roll" takes a changed file or a new release to all machines.
 "doozerd cluster-file" on a node writes that file again, and "doozerd rotate"
-replaces its secrets and its CA.
+replaces the secrets and the CA.
 
-Without flags, doozerd is a one-node cluster for development: its data is in
-memory only, and everyone who reaches a port can read and write it. With
--data-dir it starts doozer-backup, from its own directory or PATH, to write the
-data to disk.
+Without flags, doozerd is a one-node cluster for development: the data is in
+memory only, and everyone who reaches a port can read and write. With -data-dir,
+a write is on a quorum's disks before the client gets an answer. That needs the
+program doozer-backup, next to doozerd or in PATH.
 
 doozerd runs in the foreground, and logs to standard error. SIGTERM or SIGINT
 starts a graceful shutdown, and a second signal exits at once.

@@ -29,9 +29,9 @@ func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
 		"for production: nodes whose disks are all missing wait for an operator, and begin no empty cluster")
 	return cli.Topic{Title: "Describe a cluster", Items: cli.FlagItems(fs), Text: `    doozerd init [flags] <name> <address>...
 
-Writes a private cluster file with the settings, fresh secrets and a new CA. It
-never overwrites a file, and changes nothing else. Give the address of each
-member: host, or host:port. Run it once, and not on each machine.
+Writes a private cluster file with the settings, fresh secrets and a new CA. An
+existing file is never overwritten. Give the address of each member: host, or
+host:port. Run init once, and not on each machine.
 `}
 }
 

@@ -52,9 +52,11 @@ func (v *joinVerb) describe(fs *flag.FlagSet) cli.Topic {
 	return cli.Topic{Title: "Join a machine", Items: cli.FlagItems(fs), Text: `    doozerd join [flags] <cluster file, or - for standard input>
 
 Checks that the node can start with the file, installs the settings, secrets and
-CA in /etc/doozer, and starts the service of the package. If it refuses, it
-changes no file. Repeat it after a change of the file: it prints the changes,
-and whether they or earlier ones need a restart. It never restarts a service.
+CA in /etc/doozer, and starts the service of the package. A refused join changes
+no file.
+
+Repeat join after a change of the cluster file. join prints the changes, and
+says whether a restart is needed, but never restarts a service.
 `}
 }
 

@@ -37,14 +37,14 @@ func (v *rollVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.key, "tlskey", packageFile("node.key"), "the `file` of its key")
 	return cli.Topic{Title: "Roll out a change", Items: cli.FlagItems(fs), Text: `    doozerd roll [flags] <cluster file>
 
-Joins each machine through your ssh and sudo, and restarts it if its settings,
-secrets or programs have changed. The hosts are those of the file and of the
-cluster: backups first, then broken nodes, followers and members. A node stops
-only when the others can do without it.
+Runs join on each machine through your ssh and sudo, and restarts the services
+whose settings, secrets or programs have changed. The hosts come from the file
+and the running cluster: backups first, then broken nodes, followers and
+members. A node stops only when the other members are a working quorum.
 
-It halts at a failure, and at a finding of "doozer status" that is new since its
-last restart and lasts a minute. Repeat it to continue, also after Ctrl-C. A
-second roll waits for the first.
+roll halts at a failure, or if "doozer status" shows a new fault for a minute.
+Run roll again to continue, also after Ctrl-C. A second roll waits for the
+first.
 `}
 }
 

@@ -42,12 +42,12 @@ func (v *rotateVerb) describe(fs *flag.FlagSet) cli.Topic {
 	return cli.Topic{Title: "Rotate the secrets and the CA", Items: cli.FlagItems(fs),
 		Text: `    doozerd rotate [flags] begin|switch|finish <cluster file>
 
-Moves the cluster file to a step, and prints what to do next. It refuses until
-all nodes and backups have taken the step before. A repeated step changes
-nothing, and names the machines that lack it.
+Changes the cluster file for one step, and prints what to do next. All nodes and
+backups must have taken the previous step. Repeating a step is safe, and names
+the machines that are behind.
 
 - begin adds new secrets and a new CA. The old ones keep working.
-- switch signs with the new CA, which locks out client files without it.
+- switch signs with the new CA, which locks out clients with only the old CA.
 - finish removes the old secrets and CA, and replaces the metrics secret.
 
 With mTLS, set DOOZER_TLSCERT and DOOZER_TLSKEY.

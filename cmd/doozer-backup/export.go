@@ -27,7 +27,8 @@ line, for "doozer import".
 
 - Fields: "path", "rev", and "value", or "base64" if it is not UTF-8; "time" and
   "by" if known. A TTL appears in "event", as in "set for 10m0s".
-- A glob that begins with a directory includes session files, with "session".
+- Session files, such as locks, are left out unless the glob names a directory,
+  as in /locks/**. Such files have the field "session".
 - Exit status 65: the snapshot is damaged. Everything readable is printed.
 `,
 		setup: func(fs *flag.FlagSet) action {

@@ -159,9 +159,9 @@ func logVerb() verb {
     49105 2026-10-01T12:00:03Z del /config/db/port 0
 
 - A path includes the files below it.
-- A change without a time shows its arrival. -by adds the exact request time and
-  the author, or "-" for nodes and if unknown. In JSON they are "asked" and
-  "by".
+- If a change has no timestamp, the time is when the journal received it.
+- -by adds the exact time of the request and the author, in JSON as "asked" and
+  "by". The author is "-" for a node's own writes, and if unknown.
 - Exit status 65: changes are missing or damaged, and standard error names them.
   Recorded gaps and an incomplete end do not count.
 `,

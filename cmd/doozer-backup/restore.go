@@ -42,7 +42,7 @@ latest state, give that command DIR itself.
 			var src restoreSource
 			fs.BoolVar(&src.salvage, "salvage", false, "restore the readable part of a damaged backup")
 			fs.StringVar(&src.from, "from", "",
-				"take the files of the snapshot in `FILE`; DIR, if given, only says which revisions are used")
+				"take the files of the snapshot in `FILE`. With -d, the new cluster starts above DIR's last revision")
 			return func(ctx context.Context, e *env, _ []string) error { return e.restoreTree(ctx, src, &to) }
 		},
 	}

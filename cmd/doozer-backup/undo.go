@@ -32,8 +32,7 @@ The rules and exit statuses are those of "doozer undo": see
     $ doozer-backup undo -from prod.snap /config
 
 - A restricted user's backup lacks the files that the user may not read. undo
-  refuses to delete such a file, but cannot recognize every one, as with
-  -foreign. So check the deletions in the diff.
+  can mistake such a file for a new one, so check the deletions in the diff.
 - Exit status 65: the snapshot is damaged, and nothing was written.
 `,
 		setup: func(fs *flag.FlagSet) action {

@@ -236,6 +236,6 @@ const aboutImport = `Copies all keys of an etcd, and follows its changes until i
     doozer-etcd import -endpoints http://10.0.0.5:2379 -a 10.0.0.1
 
 Meanwhile doozer-etcd refuses writes. Once nothing writes to etcd, -finish
-compares both sides and allows them. A restarted import resumes. See
+compares both sides and allows writes. A restarted import resumes. See
 "doozer help doc/moving.md".
 `

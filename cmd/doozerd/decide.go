@@ -44,8 +44,8 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 		"after a split brain: make the running node with these settings join the cluster with this `id`. Lists the "+
 			"writes that would be lost, asks, saves the node's own data as a snapshot, and exits")
 	fs.Bool("raise-revisions", false,
-		"after a split brain is settled: recover the running cluster, without a loss, above the revisions and fencing "+
-			"tokens of both sides. Asks, lengthens the session lease meanwhile, and exits")
+		"after a split brain is settled: move the cluster's revision above the fencing tokens of both sides. "+
+			"No data is lost, and session leases are longer meanwhile. Asks first, and exits")
 	fs.BoolVar(&opt.yes, "yes", false, "confirm -force-quorum, -follow or -raise-revisions")
 }
 

@@ -92,8 +92,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.Var((*list)(&cfg.Attach), "peers",
 		"the comma-separated `addresses` of the cluster's nodes; repeatable (default: bootstrap a new cluster)")
 	fs.Var((*quantity.Int)(&cfg.Members), "members",
-		"the `number` of voting members. -peers then lists all initial nodes, including this one: they find their "+
-			"cluster, or bootstrap it once all are up. Without -members, -peers names a running cluster")
+		"the `number` of voting members. List all initial nodes in -peers, including this one. A new cluster "+
+			"bootstraps when all of them run. Without -members, the node only joins a running cluster at -peers")
 	fs.StringVar(&cfg.Addr, "listen", "127.0.0.1:"+proto.DefaultPort,
 		"the `address` to listen on, for clients and other nodes")
 	fs.StringVar(&cfg.Advertise, "advertise", "", "the `address` at which others reach this node, if not that of -listen")
@@ -110,16 +110,16 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.dns.open, "dns-open", false, "serve DNS to everyone, although reads need a secret or certificate")
 	fs.StringVar(&cfg.Cluster, "cluster-name", peer.DefaultCluster, "the `name` of the cluster")
 	fs.StringVar(&opt.names, "b", "",
-		"the `URI` of a name service, a cluster at which the node registers. Without -peers the node joins or "+
-			"bootstraps -cluster-name through it (default: DOOZER_BOOT_URI)")
+		"the `URI` of a name service, a cluster at which the node registers. Without -peers, the node "+
+			"looks up -cluster-name there, and joins or bootstraps that cluster (default: DOOZER_BOOT_URI)")
 	fs.Int64Var(&opt.restoreAbove, "restore-above", 0,
 		"start a restored cluster above this `revision`, if the old one was ahead of the clock")
 	fs.StringVar(&opt.restore, "restore", "",
 		"bootstrap from this snapshot `file`; for diskless clusters")
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
-		"restore the backup or snapshot at this `path` into the empty data directory, and exit. The next start "+
-			"bootstraps a new cluster with a majority of -peers, whose data directories must be empty or restored "+
-			"from the same files")
+		"restore the backup or snapshot at this `path` into the empty data directory, and exit. Then start the "+
+			"nodes: the cluster serves when a majority of -peers runs. The other data directories must be empty, "+
+			"or restored from the same files")
 	fs.BoolVar(&opt.salvage, "salvage", false,
 		"with -restore-journal: restore the readable part of a damaged backup, and list what is missing")
 	fs.BoolVar(&opt.restoreAlone, "restore-alone", false,
@@ -130,8 +130,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.socket, "journal-socket", "",
 		"do not start doozer-backup: a separate service writes the journal, and connects to this unix `socket`")
 	fs.BoolVar(&cfg.BootstrapOnce, "bootstrap-once", false,
-		"wait for an operator if no node has data, as when the disks are not mounted. An empty cluster then needs "+
-			"the file "+peer.BootstrapPermit+" in each data directory, which a first join creates within a day of init")
+		"wait for an operator if no node has data, as when the disks are not mounted. To allow an empty cluster, "+
+			"create the file "+peer.BootstrapPermit+" in each data directory. The first join does that, within a day of init")
 	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
 		"bootstrap in fast mode: acknowledge writes once a quorum has them in memory, not on disk. An outage can "+
 			"lose the latest ones")
@@ -161,12 +161,13 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 		"the size limit of the tree, in `bytes`, as in 64MB; 0: none. If unset, the machine's memory limits it too. "+
 			"The lowest limit among the members applies")
 	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
-		"the maximum `number` of TCP clients and waiting HTTP requests. There is always room for 16 more local TCP "+
-			"clients, and 256 HTTP requests; 0: 50000, or three quarters of ulimit -n if less")
+		"the maximum `number` of TCP clients and waiting HTTP requests. 0 means 50000, but at most three "+
+			"quarters of ulimit -n. A full node still has room for 16 local TCP clients and 256 HTTP requests")
 	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
 		"the maximum `number` of clients per address; 0: no separate limit")
 	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
-		"the maximum `number` of watches and other waiting requests. There is always room for 256 over HTTP; 0: 200000")
+		"the maximum `number` of watches and other waiting requests. 0 means 200000. A full node still has "+
+			"room for 256 over HTTP")
 }
 
 // addAccessFlags adds the flags for TLS and secrets.

@@ -32,7 +32,7 @@ func (v *rollVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.Var((*list)(&v.Backups), "backup",
 		"the `host` of a backup, for ssh; repeatable (default: the names under which backups report)")
 	fs.BoolVar(&v.NoLock, "no-lock", false, "do not wait for another roll, or for a cluster that is down")
-	fs.BoolVar(&v.yes, "yes", false, "answer each question with yes, as for a cluster of one or two members")
+	fs.BoolVar(&v.yes, "yes", false, "accept each risk without asking, such as downtime in a cluster of two")
 	fs.StringVar(&v.cert, "tlscert", packageFile("node.pem"), "with tlsclients: the `file` of a client certificate on each node")
 	fs.StringVar(&v.key, "tlskey", packageFile("node.key"), "the `file` of its key")
 	return cli.Topic{Title: "Roll out a change", Items: cli.FlagItems(fs), Text: `    doozerd roll [flags] <cluster file>

@@ -25,8 +25,9 @@ type ClientFile struct {
 // AddFlag adds the flag that names the file.
 func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 	fs.StringVar(&c.Path, "client-file", "",
-		"the `file` with the cluster's addresses, its CA and a secret (default: "+clientfile.Variable+
-			"; without DOOZER_URI also ~/.doozer-client, or else /etc/doozer/client, if it lists -a)")
+		"the `file` with the cluster's addresses, CA and a secret. The default is "+clientfile.Variable+
+			", then ~/.doozer-client, then /etc/doozer/client. The last two are ignored if you set DOOZER_URI, "+
+			"or give -a an address that is not in the file")
 }
 
 // Choose reads the file that applies, sets its CA in tls, and returns the address to dial. addr is

@@ -56,20 +56,29 @@ func TestHelpListsVerbsAndTopics(t *testing.T) {
 // A flag may stand before the verb: so all that have a flag of one name have it
 // with a value, or all without.
 func TestFlagsAreAlike(t *testing.T) {
-	seen := map[string]bool{}
-	check := func(f *flag.Flag) {
-		b, ok := f.Value.(interface{ IsBoolFlag() bool })
-		isSwitch := ok && b.IsBoolFlag()
-		first, ok := seen[f.Name]
-		assert.T(t, !ok || first == isSwitch, f.Name)
-		seen[f.Name] = isSwitch
+	type use struct {
+		command  string
+		isSwitch bool
+	}
+	seen := map[string]use{}
+	check := func(command string, flags *flag.FlagSet) {
+		flags.VisitAll(func(f *flag.Flag) {
+			b, ok := f.Value.(interface{ IsBoolFlag() bool })
+			isSwitch := ok && b.IsBoolFlag()
+			if first, ok := seen[f.Name]; !ok {
+				seen[f.Name] = use{command, isSwitch}
+			} else if first.isSwitch != isSwitch {
+				t.Errorf("-%s takes a value in only one of %q and %q: rename the new flag, or change its type",
+					f.Name, first.command, command)
+			}
+		})
 	}
 
 	p := newProgram()
-	p.Flags.VisitAll(check)
+	check("doozer", p.Flags)
 	for _, g := range p.Groups {
 		for _, v := range g.Verbs {
-			v.Flags.VisitAll(check)
+			check("doozer "+v.Name, v.Flags)
 		}
 	}
 	assert.T(t, len(seen) > 6)

@@ -4,6 +4,7 @@
 //     args, min, max, brief, help and run. Its help needs an example: an indented line that begins
 //     with "$ doozer <name>". revVerb in status.go is a short model. cpVerb in cp.go has a flag of
 //     its own, which must take a value if a flag of that name does in another verb.
+//     walkVerb in read.go reads a glob. -r and -local work only if reads get inv.readOptions().
 //  2. In run, use inv.client, which is connected, and print with inv.printLine or another function
 //     of output.go. A verb that writes sets durable, and uses inv.writer(). If one write does not
 //     cover its result, it needs a diskWait. Return errors: exit.go prints them, and chooses the

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/cmd/internal/settings"
 )
 
 // settingsFile writes one, and returns its path.
@@ -104,6 +106,13 @@ func TestEmptyLines(t *testing.T) {
 // SIGHUP has the settings read again: the level of the log counts at once, and the log names what
 // does not.
 func TestReadAgain(t *testing.T) {
+	// The trait alone applies nothing, and hides that the node needs a restart.
+	for _, name := range settings.NodeNames(settings.Reloads) {
+		if name != "loglevel" {
+			t.Errorf("-%s has the trait Reloads: apply it in reloadSettings in settings.go, and test that here", name)
+		}
+	}
+
 	file := settingsFile(t, "pulse = 1")
 	again := func(line string) {
 		assert.Equal(t, nil, os.WriteFile(file, []byte(line), 0o644))

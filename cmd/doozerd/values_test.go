@@ -48,7 +48,8 @@ func TestEmptyValues(t *testing.T) {
 			_, err := parseSettings([]string{"-" + f.Name + "=" + value}, io.Discard)
 			if allowed := slices.Contains([]string{"b", "w", "http", "advertise"}, f.Name) &&
 				value == ""; allowed != (err == nil) {
-				t.Errorf("-%s=%q: %v", f.Name, value, err)
+				t.Errorf("-%s=%q gives the error %v: a flag that may be empty needs both its name in this test, "+
+					"and EmptyIsValue in cmd/internal/settings/node.go", f.Name, value, err)
 			}
 		}
 	})
@@ -70,9 +71,9 @@ func TestEachFlagSetsAnOption(t *testing.T) {
 		if !slices.ContainsFunc([]string{"true", "7", "debug"}, func(value string) bool {
 			return fs.Set(f.Name, value) == nil
 		}) {
-			t.Errorf("-%s accepts no value of this test", f.Name)
+			t.Errorf("-%s accepts no value of this test: add one that is not its default to the list above", f.Name)
 		} else if opt.mode, _ = chooseMode(fs); reflect.DeepEqual(defaults, opt) {
-			t.Errorf("-%s changes no option", f.Name)
+			t.Errorf("-%s changes no option: bind it to a field of options in flags.go", f.Name)
 		}
 	})
 }

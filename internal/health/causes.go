@@ -1,3 +1,16 @@
+// To add a cause:
+//
+//  1. Declare it below. Write its section of the manual, and add its name to the list in
+//     doc/operations.md#checks-for-scripts.
+//  2. Write a method of Facts that returns its Finding, or the zero Finding, and call it in Assess.
+//     lookups.go is a short model. Add a row to situations in health_test.go.
+//  3. A new fact about a node is a field of proto.Status, set in peer/status.go. Older releases leave
+//     it zero. If it reveals hidden files, clear it in HideStatus of internal/rights/sight.
+//  4. A finding blocks "doozer status -wait", and a new one halts "doozerd roll". If a faultless roll
+//     causes it, extend isExpected in cmd/doozerd/internal/roll/decide.go.
+//
+// The web UI, the metrics and the alert DoozerAtRisk need no change.
+
 package health
 
 // help is the command that prints a page of the manual.

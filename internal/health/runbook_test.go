@@ -63,6 +63,24 @@ func TestEachCauseHasSteps(t *testing.T) {
 	}
 }
 
+// A check that Assess does not call still compiles, so each cause needs a situation that shows it.
+func TestEachCauseHasASituation(t *testing.T) {
+	reported := map[Cause]bool{}
+	for _, s := range situations {
+		f := healthy(s.members)
+		s.change(&f)
+		for _, found := range Assess(f) {
+			reported[found.Cause] = true
+		}
+	}
+	for _, cause := range declaredCauses(t) {
+		if !reported[cause] {
+			t.Errorf("no situation has the cause %s: call its check in Assess in health.go, "+
+				"and add a row to situations in health_test.go", cause.Name)
+		}
+	}
+}
+
 // Each fault names the steps of a declared cause, and a cluster that is well names none.
 func TestFindingsNameTheirSteps(t *testing.T) {
 	declared := declaredCauses(t)

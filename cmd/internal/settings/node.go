@@ -27,7 +27,7 @@ const (
 	Required                       // each cluster file has it
 	EmptyIsUnset                   // a line without a value, as a template leaves it, is ignored
 	EmptyIsValue                   // the empty value has a meaning
-	Reloads                        // SIGHUP applies a change
+	Reloads                        // SIGHUP applies a change, in doozerd's reloadSettings
 	OnlyAtStart                    // a node that serves no longer needs it
 	OpensAccess                    // true turns authentication off
 	GuardsAccess                   // false turns authentication off

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"net"
 	"testing"
@@ -10,8 +9,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
@@ -67,41 +66,21 @@ func TestQuietWatchOutlivesItsNode(t *testing.T) {
 // slowLink forwards connections to an address, at most rate bytes a second in
 // either direction. It returns its own address.
 func slowLink(t *testing.T, to string, rate int) (addr string) {
-	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			out, err := virtual.Dialer(t)(context.Background(), "tcp", to)
-			if err != nil {
-				in.Close()
-				continue
-			}
-			go copySlowly(out, in, rate)
-			go copySlowly(in, out, rate)
-		}
-	}()
-	return l.Addr().String()
+	return relay.ForTest(t, relay.Config{Target: to, Wrap: func(client, node net.Conn) (net.Conn, net.Conn, error) {
+		return throttledConn{client, rate}, throttledConn{node, rate}, nil
+	}}).Addr()
 }
 
-func copySlowly(to, from net.Conn, rate int) {
-	defer to.Close()
-	defer from.Close()
-	buf := make([]byte, rate/50)
-	for {
-		n, err := from.Read(buf)
-		if err != nil {
-			return
-		}
-		if _, err := to.Write(buf[:n]); err != nil {
-			return
-		}
-		time.Sleep(time.Duration(n) * time.Second / time.Duration(rate))
-	}
+// throttledConn reads rate bytes a second, in steps of at most 20 ms.
+type throttledConn struct {
+	net.Conn
+	rate int
+}
+
+func (c throttledConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p[:min(len(p), c.rate/50)])
+	time.Sleep(time.Duration(n) * time.Second / time.Duration(c.rate))
+	return n, err
 }
 
 // Large values get through a slow network, though each takes longer than a node

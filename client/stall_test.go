@@ -9,35 +9,27 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/sys/netenv"
+
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
-// network connects clients to nodes through proxies. A proxy can stop forwarding, as if the node
-// was stopped or all packets were lost.
+// network connects clients to nodes through relays. A relay can stall, as if the node was stopped
+// or all packets were lost.
 type network struct {
 	t *testing.T
 
-	mu      sync.Mutex
-	proxies map[string]*proxy // by the node's address
+	mu     sync.Mutex
+	relays map[string]*relay.Relay // by the node's address
 }
 
-type proxy struct {
-	net.Listener
-	to string
-
-	mu    sync.Mutex
-	stall chan struct{} // closed to continue; nil while the proxy forwards
-	conns []net.Conn
-}
-
+// newNetwork returns a network that outlasts the clients that the test dials afterwards.
 func newNetwork(t *testing.T) *network {
-	n := &network{t: t, proxies: make(map[string]*proxy)}
+	n := &network{t: t, relays: make(map[string]*relay.Relay)}
 	t.Cleanup(func() {
-		for addr, p := range n.proxies {
-			n.resume(addr)
-			p.close()
+		for _, r := range n.relays {
+			r.Close()
 		}
 	})
 	return n
@@ -45,96 +37,22 @@ func newNetwork(t *testing.T) *network {
 
 // dial is for Config.DialContext.
 func (n *network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return virtual.Dialer(n.t)(ctx, network, n.proxy(addr).Addr().String())
+	return virtual.Dialer(n.t)(ctx, network, n.relayTo(addr).Addr())
 }
 
-func (n *network) proxy(addr string) *proxy {
+func (n *network) relayTo(addr string) *relay.Relay {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p := n.proxies[addr]
-	if p == nil {
-		l, err := netenv.Listen(virtual.Context(n.t), "127.0.0.1:0")
-		if err != nil {
-			n.t.Fatal(err)
-		}
-		p = &proxy{Listener: l, to: addr}
-		n.proxies[addr] = p
-		go p.serve(n.t)
+	if n.relays[addr] == nil {
+		r, err := relay.Start(virtual.Context(n.t), relay.Config{Target: addr})
+		assert.Equal(n.t, nil, err)
+		n.relays[addr] = r
 	}
-	return p
+	return n.relays[addr]
 }
 
-func (n *network) stall(addr string) {
-	p := n.proxy(addr)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.stall == nil {
-		p.stall = make(chan struct{})
-	}
-}
-
-func (n *network) resume(addr string) {
-	p := n.proxy(addr)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.stall != nil {
-		close(p.stall)
-		p.stall = nil
-	}
-}
-
-func (p *proxy) serve(t *testing.T) {
-	for {
-		in, err := p.Accept()
-		if err != nil {
-			return
-		}
-		out, err := virtual.Dialer(t)(context.Background(), "tcp", p.to)
-		if err != nil {
-			in.Close()
-			continue
-		}
-		p.mu.Lock()
-		p.conns = append(p.conns, in, out)
-		p.mu.Unlock()
-		go p.pass(in, out)
-		go p.pass(out, in)
-	}
-}
-
-// pass forwards until either end closes, also while it is stalled: the end of
-// a connection is held back like all else.
-func (p *proxy) pass(from, to net.Conn) {
-	buf := make([]byte, 32<<10)
-	for {
-		n, err := from.Read(buf)
-		p.mu.Lock()
-		stall := p.stall
-		p.mu.Unlock()
-		if stall != nil {
-			<-stall
-		}
-		if n > 0 {
-			if _, err := to.Write(buf[:n]); err != nil {
-				break
-			}
-		}
-		if err != nil {
-			break
-		}
-	}
-	from.Close()
-	to.Close()
-}
-
-func (p *proxy) close() {
-	p.Close()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, nc := range p.conns {
-		nc.Close()
-	}
-}
+func (n *network) stall(addr string)  { n.relayTo(addr).Stall() }
+func (n *network) resume(addr string) { n.relayTo(addr).Resume() }
 
 // Nodes stall one after the other and come back. The guarantees are the same as when they are
 // killed.

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"io"
 	"net"
 	"sync"
 	"testing"
@@ -10,8 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -23,37 +22,9 @@ const (
 
 // slowLink forwards connections to a node. It calls meanwhile before each step of the answer.
 func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
-	return listenSlowly(t, to, meanwhile).Addr().String()
-}
-
-// listenSlowly returns the listener of a slowLink.
-func listenSlowly(t *testing.T, to string, meanwhile func()) net.Listener {
-	l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			down, err := l.Accept()
-			if err != nil {
-				return
-			}
-			up, err := virtual.Dialer(t)(t.Context(), "tcp", to)
-			if err != nil {
-				down.Close()
-				continue
-			}
-			go join(up, down)
-			go join(&slow{Conn: down, meanwhile: meanwhile}, up)
-		}
-	}()
-	return l
-}
-
-// join copies until either end closes.
-func join(to, from net.Conn) {
-	io.Copy(to, from)
-	to.Close()
-	from.Close()
+	return relay.ForTest(t, relay.Config{Target: to, Wrap: func(client, node net.Conn) (net.Conn, net.Conn, error) {
+		return &slow{Conn: client, meanwhile: meanwhile}, node, nil
+	}}).Addr()
 }
 
 type slow struct {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -110,12 +111,12 @@ func TestReattachWithoutLink(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Addr = freeAddrs(t, 1)[0]
-		proxy := listenSlowly(t, cfg.Addr, func() {})
-		cfg.Advertise = proxy.Addr().String()
+		proxy := relay.To(t, cfg.Addr)
+		cfg.Advertise = proxy.Addr()
 		member, follower := start(t, cfg), start(t, testConfig(cfg.Addr))
 
 		time.Sleep(time.Second) // until the follower has linked and registered
-		proxy.Close()
+		proxy.StopListening()
 		follower.node.inbox.call(func(l *loop) { l.closeLink(l.remoteOf(member.node.me.ID)) })
 		time.Sleep(2 * time.Second)
 		missed := member.node.st.View().Rev()

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,79 +24,12 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure/securetest"
 	"github.com/ha/doozer/store"
 )
-
-// relay forwards connections to an address, until it cuts them.
-type relay struct {
-	net.Listener
-	mu    sync.Mutex
-	to    string
-	conns []net.Conn
-}
-
-func startRelay(t *testing.T, to string) *relay {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	r := &relay{Listener: l, to: to}
-	t.Cleanup(func() {
-		l.Close()
-		r.cut()
-	})
-
-	go func() {
-		for {
-			from, err := l.Accept()
-			if err != nil {
-				return
-			}
-
-			there, err := net.Dial("tcp", r.target())
-			if err != nil {
-				from.Close()
-				continue
-			}
-
-			r.mu.Lock()
-			r.conns = append(r.conns, from, there)
-			r.mu.Unlock()
-			for _, pair := range [][2]net.Conn{{from, there}, {there, from}} {
-				go func() {
-					_, _ = io.Copy(pair[0], pair[1])
-					pair[0].Close()
-				}()
-			}
-		}
-	}()
-	return r
-}
-
-func (r *relay) target() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.to
-}
-
-// moveTo makes the relay lead to another address.
-func (r *relay) moveTo(addr string) {
-	r.mu.Lock()
-	r.to = addr
-	r.mu.Unlock()
-	r.cut()
-}
-
-func (r *relay) cut() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.conns {
-		c.Close()
-	}
-	r.conns = nil
-}
 
 // importing is an import that runs.
 type importing struct {
@@ -229,7 +161,7 @@ func allKeys(t *testing.T, c *clientv3.Client) (all []string) {
 func TestImport(t *testing.T) {
 	t.Parallel()
 	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
-	toEtcd, toNode := startRelay(t, etcd), startRelay(t, node)
+	toEtcd, toNode := relay.To(t, etcd), relay.To(t, node)
 	source, target := dialClient(t, etcd), dialClient(t, startServer(t, node))
 	cluster, err := client.Dial(ctx, node)
 	assert.Equal(t, nil, err)
@@ -245,13 +177,13 @@ func TestImport(t *testing.T) {
 		assert.Equal(t, nil, err)
 	}
 	stopWriters := startWriters(t, source, lease.ID)
-	flags := []string{"-a", toNode.Addr().String(), "-endpoints", toEtcd.Addr().String()}
+	flags := []string{"-a", toNode.Addr(), "-endpoints", toEtcd.Addr()}
 
 	first := startImport(t, flags...)
 	awaitImport(t, cluster, source)
-	toEtcd.cut()
+	toEtcd.Disconnect()
 	awaitImport(t, cluster, source)
-	toNode.cut()
+	toNode.Disconnect()
 	awaitImport(t, cluster, source)
 	_, err = target.Put(ctx, "/x", "")
 	assert.Equal(t, codes.Unavailable, status.Code(err))
@@ -369,10 +301,10 @@ func TestImportFromTwin(t *testing.T) {
 	for i := range 5 {
 		put(first, "/a", fmt.Sprint(i))
 	}
-	way := startRelay(t, etcds[0])
-	running := startImport(t, "-a", node, "-endpoints", way.Addr().String())
+	way := relay.To(t, etcds[0])
+	running := startImport(t, "-a", node, "-endpoints", way.Addr())
 	awaitImport(t, cluster, first)
-	way.moveTo(etcds[1])
+	way.MoveTo(etcds[1])
 	err = <-running.ended
 	assert.T(t, errors.Is(err, errOther) && strings.Contains(err.Error(), "the source is at revision 1"), err)
 

@@ -1,59 +1,19 @@
 package e2e
 
 import (
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
-
-// cable is the network link of a machine. While it is cut, connections that use it go silent.
-type cable struct{ cut atomic.Bool }
-
-// to returns an address that leads to addr through the cable.
-func (c *cable) to(t *testing.T, addr string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			out, err := net.Dial("tcp", addr)
-			if err != nil {
-				in.Close()
-				continue
-			}
-			go c.forward(in, out)
-			go c.forward(out, in)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func (c *cable) forward(from, to net.Conn) {
-	defer to.Close()
-	for buf := make([]byte, 64<<10); ; {
-		n, err := from.Read(buf)
-		if err != nil || c.cut.Load() {
-			_, _ = io.Copy(io.Discard, from)
-			return
-		}
-		_, _ = to.Write(buf[:n]) // after an error, the other direction closes from
-	}
-}
 
 // A leader that ignores SIGTERM is cut off. Its command is dead before the next one begins, also
 // with the oldest nodes that can delay a lock. The lock-delay does not cover a holder that is
@@ -76,16 +36,16 @@ func TestLockDelay(t *testing.T) {
 // replaceCutOffLeader returns the lines that the commands of both leaders have written, and whether
 // the machine has stalled since the cut.
 func replaceCutOffLeader(t *testing.T) (lines string, stalled bool) {
-	var link cable
 	addr := freeAddr(t)
-	far := link.to(t, addr)
+	link := relay.To(t, addr)
+	far := link.Addr()
 	startServing(t, released(t, secondRelease), nil, "A", "-l", addr, "-advertise", far)
 	writes := filepath.Join(t.TempDir(), "writes")
 	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "20", "-grace", "8", "/e", "a",
 		"sh", "-c", `trap "" TERM; while echo old >>"$0"; do echo wrote >&2; sleep 0.1; done`, writes)
 	old.logged(t, "wrote")
 	cutAt := time.Now()
-	link.cut.Store(true)
+	link.Stall()
 	next := startProgram(t, "doozer", nil, "new", "-a", addr, "elect", "-lease", "1m", "/e", "b",
 		"sh", "-c", `echo new >>"$0"`, writes)
 

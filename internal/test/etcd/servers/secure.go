@@ -3,10 +3,12 @@ package servers
 import (
 	"context"
 	"crypto/tls"
-	"io"
+	"errors"
 	"net"
 	"os"
+	"sync/atomic"
 
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -22,24 +24,34 @@ func StartSecure(ctx context.Context, addr string, user secure.Files, flags stri
 	if err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, err
-	}
 	cfg := testcluster.Config{
 		Settings: []string{"etcd = :0", "etcdca = " + user.CA, "etcdflags = " + flags},
 		Ports:    []string{"-etcd"},
 		Rights:   []string{"write /etcd/**"},
 	}
 	var c *testcluster.Cluster
+	login := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2"}}
+
+	// The relay starts first, so that no node takes addr.
+	var isReady atomic.Bool
+	var dials atomic.Int64
+	r, err := relay.Start(ctx, relay.Config{Addr: addr, Dial: func(net.Conn) (net.Conn, error) {
+		if !isReady.Load() {
+			return nil, errors.New("the cluster is starting")
+		}
+		targets := c.PortAddrs("-etcd")
+		return tls.Dial("tcp", targets[int(dials.Add(1)-1)%len(targets)], login)
+	}})
+	if err != nil {
+		return nil, err
+	}
 	end = func() {
-		if l.Close(); c != nil {
+		if r.Close(); c != nil {
 			c.Close()
 		}
 		os.RemoveAll(cfg.Dir)
 	}
 
-	login := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2"}}
 	if cfg.Dir, err = os.MkdirTemp("", "doozer-secure-"); err == nil {
 		c, err = testcluster.StartCluster(ctx, cfg)
 	}
@@ -53,31 +65,6 @@ func StartSecure(ctx context.Context, addr string, user secure.Files, flags stri
 		end()
 		return nil, err
 	}
-	go relayAll(l, c.PortAddrs("-etcd"), login)
+	isReady.Store(true)
 	return end, nil
-}
-
-// relayAll passes connections to the targets in turn, until l is closed.
-func relayAll(l net.Listener, targets []string, login *tls.Config) {
-	for turn := 0; ; turn++ {
-		from, err := l.Accept()
-		if err != nil {
-			return
-		}
-		go relay(from, targets[turn%len(targets)], login)
-	}
-}
-
-// relay copies both directions until one ends. The client sees each failure as that end.
-func relay(from net.Conn, target string, login *tls.Config) {
-	defer from.Close()
-	to, err := tls.Dial("tcp", target, login)
-	if err != nil {
-		return
-	}
-	go func() {
-		defer to.Close()
-		_, _ = io.Copy(to, from)
-	}()
-	_, _ = io.Copy(from, to)
 }

@@ -3,12 +3,12 @@ package clients
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,15 +17,16 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/proto/secure"
 )
 
 // relays are the network between one client and its nodes. They end TLS with a certificate of the
 // cluster's CA, so that they see requests, and can answer as a proxy.
 type relays struct {
-	addrs []string
-	mark  []byte // is in the requests of the trial, and not in probes
+	links []*relay.Relay
+	addrs []string // of the links
+	mark  []byte   // is in the requests of the trial, and not in probes
 	keys  *secure.Keys
 	cas   *x509.CertPool
 	delay atomic.Int64 // of answers, as a time.Duration
@@ -34,11 +35,9 @@ type relays struct {
 
 	mu        sync.Mutex
 	latest    string // the address that has last carried the mark
-	silent    string // the address that drops all bytes, as a dead machine does
 	isRefused bool
 	answer    string         // sent when a request is refused; "" closes the connection
 	refused   map[string]int // by the path of the request
-	conns     []net.Conn
 }
 
 func startRelays(t *testing.T, cluster *faultCluster, mark string, targets []string) *relays {
@@ -47,56 +46,39 @@ func startRelays(t *testing.T, cluster *faultCluster, mark string, targets []str
 	assert.Equal(t, nil, err)
 	r := &relays{mark: []byte(mark), keys: cluster.keys, cas: cas, refused: map[string]int{}}
 	for _, target := range targets {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		assert.Equal(t, nil, err)
-		t.Cleanup(func() { l.Close() })
-		r.addrs = append(r.addrs, l.Addr().String())
-		ctx, cancel := context.WithCancel(context.Background()) // t.Context ends before the client closes
-		t.Cleanup(cancel)
-		go func() {
-			for {
-				conn, err := l.Accept()
-				if err != nil {
-					return
-				}
-				context.AfterFunc(ctx, func() { conn.Close() })
-				go r.serve(conn, target)
-			}
-		}()
+		dial := func(client net.Conn) (net.Conn, error) { return r.dialOrRefuse(client, target) }
+		link := relay.ForTest(t, relay.Config{Dial: dial, Wrap: r.intercept})
+		r.links, r.addrs = append(r.links, link), append(r.addrs, link.Addr())
 	}
 	return r
 }
 
-func (r *relays) serve(conn net.Conn, target string) {
-	addr := conn.LocalAddr().String()
+func (r *relays) dialOrRefuse(client net.Conn, target string) (net.Conn, error) {
 	r.mu.Lock()
-	isRefused, answer, isSilent := r.isRefused, r.answer, r.silent == addr
-	r.conns = append(r.conns, conn)
+	isRefused, answer := r.isRefused, r.answer
 	r.mu.Unlock()
 	if isRefused {
-		r.sendRefusal(tls.Server(conn, r.keys.Page(false)), answer)
-		return
+		r.sendRefusal(tls.Server(client, r.keys.Page(false)), answer)
+		return nil, net.ErrClosed
 	}
-	if isSilent {
-		return // the connection stays open, without a handshake
-	}
+	return net.Dial("tcp", target)
+}
 
-	raw, err := net.Dial("tcp", target)
+// intercept decrypts a connection, looks for the mark, and applies the delay and the write faults.
+func (r *relays) intercept(rawClient, rawNode net.Conn) (client, node net.Conn, err error) {
+	client, node, err = r.shakeHands(rawClient, rawNode)
 	if err != nil {
-		conn.Close()
-		return
+		return nil, nil, err
 	}
-	defer raw.Close()
-	client, node, err := r.shakeHands(conn, raw)
-	if err != nil {
-		conn.Close()
-		return
+	findMark := func(p []byte) {
+		if bytes.Contains(p, r.mark) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.latest = rawClient.LocalAddr().String()
+		}
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	toClient, toNode := r.writes.wrap(r.delayWrites(ctx, client), node)
-	go r.copyBytes(toClient, node, addr)
-	r.copyBytes(toNode, client, addr)
+	client, node = r.writes.wrap(r.delayWrites(client), node)
+	return relay.Tap(client, findMark), relay.Tap(node, findMark), nil
 }
 
 // shakeHands begins TLS on both sides. The client's handshake waits for the node's, so it hangs
@@ -132,48 +114,24 @@ func (r *relays) sendRefusal(conn net.Conn, answer string) {
 	r.refused[path]++
 }
 
-// copyBytes passes on the bytes of one direction, and their end, unless the address is silent.
-func (r *relays) copyBytes(to io.WriteCloser, from net.Conn, addr string) {
-	buf := make([]byte, 4096)
-	for {
-		n, err := from.Read(buf)
-		r.mu.Lock()
-		if bytes.Contains(buf[:n], r.mark) {
-			r.latest = addr
-		}
-		passes := addr != r.silent
-		r.mu.Unlock()
-
-		if passes {
-			_, _ = to.Write(buf[:n]) // the other direction notices a failure
-		}
-		if err != nil {
-			if passes {
-				to.Close()
-			}
-			return
-		}
-	}
-}
-
 // delayLine passes on writes and their end in order, each after the delay of its time.
 type delayLine struct {
-	to    net.Conn
+	net.Conn
 	later func(do func())
 }
 
 func (d delayLine) Write(p []byte) (int, error) {
 	p = bytes.Clone(p)
-	d.later(func() { _, _ = d.to.Write(p) })
+	d.later(func() { _, _ = d.Conn.Write(p) })
 	return len(p), nil
 }
 
 func (d delayLine) Close() error {
-	d.later(func() { d.to.Close() })
+	d.later(func() { d.Conn.Close() })
 	return nil
 }
 
-func (r *relays) delayWrites(ctx context.Context, to net.Conn) delayLine {
+func (r *relays) delayWrites(to net.Conn) delayLine {
 	latest := make(chan struct{})
 	close(latest)
 	return delayLine{to, func(do func()) {
@@ -181,10 +139,9 @@ func (r *relays) delayWrites(ctx context.Context, to net.Conn) delayLine {
 		latest = done
 		go func() {
 			defer close(done)
-			isDue := delay == 0 || wait.Sleep(ctx, delay)
-			if <-before; isDue {
-				do()
-			}
+			time.Sleep(delay)
+			<-before
+			do()
 		}()
 	}}
 }
@@ -193,8 +150,11 @@ func (r *relays) delayWrites(ctx context.Context, to net.Conn) delayLine {
 func (r *relays) silenceLatest() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.silent = r.latest
-	return unless(r.silent != "", "the client has used no relay")
+	i := slices.Index(r.addrs, r.latest)
+	if i >= 0 {
+		r.links[i].Stall()
+	}
+	return unless(i >= 0, "the client has used no relay")
 }
 
 // refuse ends all connections, and gives new ones an answer.
@@ -202,8 +162,8 @@ func (r *relays) refuse(answer string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.isRefused, r.answer = true, answer
-	for _, conn := range r.conns {
-		conn.Close()
+	for _, link := range r.links {
+		link.Disconnect()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ type writeFaults struct {
 
 // filter passes each write to a function.
 type filter struct {
-	io.Closer
+	net.Conn
 	write func([]byte)
 }
 
@@ -52,7 +53,7 @@ func (f filter) Write(p []byte) (int, error) {
 }
 
 // wrap applies the faults to both directions of a connection. Their readers notice failed writes.
-func (f *writeFaults) wrap(client, node io.WriteCloser) (toClient, toNode io.WriteCloser) {
+func (f *writeFaults) wrap(client, node net.Conn) (toClient, toNode net.Conn) {
 	var loss atomic.Pointer[func(io.WriteCloser)]
 	toClient = filter{client, func(p []byte) {
 		if lose := loss.Load(); lose != nil {

@@ -51,14 +51,14 @@ func TestMirrorsThroughOutages(t *testing.T) {
 	}
 	awaitMirrors(t, mirrors, first, false)
 
-	h.Cut()
+	h.Proxy.Refuse()
 	awaitMirrors(t, mirrors, first, true)
 	for i := range 100 { // more than the history has
 		h.Set(t, "/m/a", fmt.Sprint(i))
 	}
 	h.Set(t, "/m/b?durable=1", "2")
 	second := map[string]string{"/m/a": "99", "/m/b": "2", "/m/long": first["/m/long"]}
-	h.Connect()
+	h.Proxy.Resume()
 	awaitMirrors(t, mirrors, second, false)
 
 	h.Journal.Kill() // what follows is not on disk

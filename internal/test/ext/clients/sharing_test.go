@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -80,39 +81,41 @@ type countedProgram struct {
 }
 
 // relayTo returns the URL of a relay to a node.
-func (p *countedProgram) relayTo(t *testing.T, node string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go p.relay(conn, node)
-		}
-	}()
-	return "https://" + l.Addr().String()
+func (p *countedProgram) relayTo(t *testing.T, addr string) string {
+	count := func(client, node net.Conn) (net.Conn, net.Conn, error) {
+		return client, &countedConn{Conn: node, program: p}, nil
+	}
+	return "https://" + relay.ForTest(t, relay.Config{Target: addr, Wrap: count}).Addr()
 }
 
-// relay counts a connection from the node's first byte on, which is part of a handshake.
-func (p *countedProgram) relay(client net.Conn, addr string) {
-	defer client.Close()
-	node, err := net.Dial("tcp", addr)
+// countedConn counts a connection from the node's first byte on, which is part of a handshake.
+type countedConn struct {
+	net.Conn
+	program *countedProgram
+	first   sync.Once
+	isOpen  atomic.Bool
+}
+
+func (c *countedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.first.Do(func() {
+			c.program.handshakes.Add(1)
+			c.program.open.Add(1)
+			c.isOpen.Store(true)
+		})
+	}
 	if err != nil {
-		return
+		c.Close()
 	}
-	go func() {
-		defer node.Close()
-		_, _ = io.Copy(node, client) // any end ends both directions
-	}()
-	if _, err := io.CopyN(client, node, 1); err == nil {
-		p.handshakes.Add(1)
-		p.open.Add(1)
-		defer p.open.Add(-1)
-		_, _ = io.Copy(client, node)
+	return n, err
+}
+
+func (c *countedConn) Close() error {
+	if c.isOpen.Swap(false) {
+		c.program.open.Add(-1)
 	}
+	return c.Conn.Close()
 }
 
 // costTrial runs a countedProgram in each language. All begin at node 0, and move on in order.

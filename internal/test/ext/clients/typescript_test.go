@@ -107,12 +107,12 @@ func TestTypeScriptService(t *testing.T) {
 	assert.Equal(t, nil, h.Node.Await(t.Context(), "the service has left", func() bool { return !isListed() }))
 	service.Kill()
 
-	h.Cut()
+	h.Proxy.Refuse()
 	h.Set(t, "/config/greeting", "two")
 	begin()
 	await("it has the saved settings", greets("one"))
 	await("it says so", func() bool { return strings.Contains(service.Stdout.String(), "from the saved copy") })
-	h.Connect()
+	h.Proxy.Resume()
 	await("it is live", greets("two"))
 	await("it is listed again", isListed)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -51,7 +51,7 @@ type program struct {
 	launch  func() (*testcluster.Process, error)
 	addr    string // at which it listens
 	public  string // at which others reach a node
-	relay   net.Listener
+	relay   *relay.Relay
 	process *testcluster.Process // the latest one
 }
 
@@ -170,7 +170,7 @@ func (c *cluster) endpoints() (addrs []string) {
 func (c *cluster) start(ctx context.Context, programs ...*program) (err error) {
 	for _, p := range programs {
 		if p.public != "" && p.public != p.addr {
-			if p.relay, err = c.net.relay(ctx, p.host, p.public, p.addr); err != nil {
+			if p.relay, err = c.net.startRelay(ctx, p.host, p.public, p.addr); err != nil {
 				return err
 			}
 		}
@@ -202,7 +202,7 @@ func kill(programs ...*program) {
 			<-p.process.Ended()
 		}
 		if p.relay != nil {
-			p.relay.Close()
+			p.relay.StopListening() // a cut also delays the ends of connections
 		}
 	}
 }

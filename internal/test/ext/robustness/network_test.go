@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/relay"
 )
 
 // outside is the host of programs that no cut affects.
@@ -104,52 +105,16 @@ func (n *network) hostWith(file string) int {
 	return outside
 }
 
-// relay passes the connections at the address public to the address private of a host, until the
-// caller closes the listener. The end of ctx ends the cuts.
-func (n *network) relay(ctx context.Context, host int, public, private string) (net.Listener, error) {
-	l, err := net.Listen("tcp", public)
-	if err != nil {
-		return nil, err
-	}
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go n.connect(ctx, conn, host, private)
-		}
-	}()
-	return l, nil
-}
-
-// connect relays one connection until both sides have ended it.
-func (n *network) connect(ctx context.Context, in net.Conn, host int, addr string) {
-	defer in.Close()
-	out, err := net.Dial("tcp", addr)
-	if err != nil {
-		return
-	}
-	defer out.Close()
-
-	from := sync.OnceValue(func() int { return n.hostOf(in) })
-	pass := func(dst, src net.Conn) {
-		defer dst.(*net.TCPConn).CloseWrite()
-		for buf := make([]byte, 16<<10); ; {
-			size, err := src.Read(buf)
+// startRelay passes the connections at the address public to the address private of a host. The end
+// of ctx ends the cuts.
+func (n *network) startRelay(ctx context.Context, host int, public, private string) (*relay.Relay, error) {
+	wrap := func(client, node net.Conn) (net.Conn, net.Conn, error) {
+		from := sync.OnceValue(func() int { return n.hostOf(client) })
+		awaitLink := func([]byte) {
 			for n.isCut(from, host) && wait.Sleep(ctx, 10*time.Millisecond) {
 			}
-			if err != nil {
-				return
-			}
-			if _, err := dst.Write(buf[:size]); err != nil {
-				return
-			}
 		}
+		return relay.Tap(client, awaitLink), relay.Tap(node, awaitLink), nil
 	}
-
-	var both sync.WaitGroup
-	both.Go(func() { pass(in, out) })
-	both.Go(func() { pass(out, in) })
-	both.Wait()
+	return relay.Start(ctx, relay.Config{Addr: public, Target: private, Wrap: wrap})
 }

@@ -2,16 +2,15 @@ package webtest
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -48,11 +47,7 @@ type Host struct {
 	addr, dir string
 	Journal   *testcluster.Process
 	Node      *testcluster.Node
-	proxy     net.Listener
-
-	mu    sync.Mutex
-	isCut bool
-	conns []net.Conn
+	Proxy     *relay.Relay
 }
 
 // StartHost starts a host, which runs until the test ends.
@@ -63,13 +58,6 @@ func StartHost(t *testing.T) *Host {
 	h.addr, err = testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
 	h.Start(t)
-	h.proxy, err = net.Listen("tcp", "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	t.Cleanup(func() {
-		h.proxy.Close()
-		h.Cut()
-	})
-	go h.forward()
 	return h
 }
 
@@ -86,15 +74,19 @@ func (h *Host) Start(t *testing.T) {
 		"-fast-writes", "-hist", "50"))
 	assert.Equal(t, nil, err)
 	t.Cleanup(node.Kill)
-	n, err := node.AwaitNode(t.Context())
+	h.Node, err = node.AwaitNode(t.Context())
 	assert.Equal(t, nil, err)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.Node = n
+
+	target := strings.Trim(strings.TrimPrefix(h.Node.Web, "http:"), "/")
+	if h.Proxy == nil {
+		h.Proxy = relay.To(t, target)
+	} else {
+		h.Proxy.MoveTo(target)
+	}
 }
 
 // URL returns the address of the proxy.
-func (h *Host) URL() string { return "http://" + h.proxy.Addr().String() }
+func (h *Host) URL() string { return "http://" + h.Proxy.Addr() }
 
 // Set writes a file, not through the proxy.
 func (h *Host) Set(t *testing.T, path, value string) {
@@ -107,47 +99,4 @@ func (h *Host) Set(t *testing.T, path, value string) {
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body)
 	assert.Equal(t, http.StatusOK, resp.StatusCode, string(body))
-}
-
-// forward connects clients with the present node.
-func (h *Host) forward() {
-	for {
-		client, err := h.proxy.Accept()
-		if err != nil {
-			return
-		}
-		h.mu.Lock()
-		node, err := net.Dial("tcp", strings.Trim(strings.TrimPrefix(h.Node.Web, "http:"), "/"))
-		if err != nil || h.isCut {
-			client.Close()
-		}
-		if err == nil {
-			h.conns = append(h.conns, client, node)
-			go pass(client, node)
-			go pass(node, client)
-		}
-		h.mu.Unlock()
-	}
-}
-
-// Cut ends the connections of clients, and refuses others.
-func (h *Host) Cut() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.isCut = true
-	for _, conn := range h.conns {
-		conn.Close()
-	}
-	h.conns = nil
-}
-
-func (h *Host) Connect() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.isCut = false
-}
-
-func pass(to, from net.Conn) {
-	_, _ = io.Copy(to, from)
-	to.Close()
 }

@@ -1,4 +1,6 @@
-module github.com/ha/doozer/internal/test/etcd
+// This path has no "internal", because etcdserver has the path of an etcd module, and could not
+// import package servers otherwise.
+module github.com/ha/doozer/etcdproof
 
 go 1.26.0
 

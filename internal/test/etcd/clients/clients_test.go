@@ -11,7 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/test/etcd/servers"
+	"github.com/ha/doozer/etcdproof/servers"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/coredns/coredns/plugin/etcd"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/ha/doozer/internal/test/etcd/servers"
+	"github.com/ha/doozer/etcdproof/servers"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/printed"
 	"github.com/ha/doozer/internal/test/kit/testcluster"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/test/etcd/servers"
+	"github.com/ha/doozer/etcdproof/servers"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 

@@ -19,7 +19,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.uber.org/zap"
 
-	"github.com/ha/doozer/internal/test/etcd/servers"
+	"github.com/ha/doozer/etcdproof/servers"
 	"github.com/ha/doozer/proto/secure"
 )
 

@@ -15,6 +15,7 @@ import (
 
 // The manual's ways to run client programs work as they are printed.
 func TestClientsUnderSystemd(t *testing.T) {
+	t.Parallel()
 	b := bootWith(t, debsIn(t, *packages, "doozer"))
 	testenv.NeedsTool(t, "nginx", "curl", "setpriv")
 	b.write("/etc/doozer/secrets", "DOOZER_RWSECRET=secret\n")

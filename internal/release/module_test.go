@@ -33,14 +33,27 @@ func publishModule(t *testing.T) (repository string) {
 		"GOPROXY": "file://" + filepath.Join(env["GOMODCACHE"], "cache", "download") + "," +
 			strings.ReplaceAll(env["GOPROXY"], "direct", "off"),
 		"GOMODCACHE": filepath.Join(dir, "modules"),
-		// with -trimpath, go reuses what was compiled from another module cache
-		"GOFLAGS":     env["GOFLAGS"] + " -modcacherw -trimpath",
+		// With -trimpath, go reuses the dependencies that it compiled from another module cache.
+		// Doozer has a new version here, and compiles faster without optimization.
+		"GOFLAGS":     env["GOFLAGS"] + " -modcacherw -trimpath '-gcflags=github.com/ha/doozer/...=-N -l -dwarf=false'",
 		"GOBIN":       filepath.Join(dir, "bin"),
 		"CGO_ENABLED": "0",
 	} {
 		t.Setenv(name, value)
 	}
 	return repository
+}
+
+// tagRelease runs tag.sh in a bare repository.
+func tagRelease(t *testing.T, repository string) {
+	t.Helper()
+	script, err := filepath.Abs("tag.sh")
+	assert.Equal(t, nil, err)
+	tag := exec.Command(script)
+	tag.Env = append(os.Environ(), "GIT_DIR="+repository, "GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t",
+		"GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t")
+	out, err := tag.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
 }
 
 // goEnv returns the settings of the go command.
@@ -50,10 +63,10 @@ func goEnv(t *testing.T) (env map[string]string) {
 	return env
 }
 
-// The repository's address is enough to install a node, and to use the client. Modules that only
-// Doozer's tests need keep their versions in the program that imports the client.
+// After tag.sh, the repository's address is enough to install the programs, and to use the client.
+// Modules that only Doozer's tests need keep their versions in the client's program.
 func TestModuleFromRepository(t *testing.T) {
-	const program = `package main
+	const source = `package main
 
 import (
 	"fmt"
@@ -64,7 +77,7 @@ import (
 func main() { fmt.Println(client.ParseURI("127.0.0.1")) }
 `
 	if *packages == "" {
-		t.Skip("make packages") // one run is enough, since it compiles doozerd again
+		t.Skip("make packages") // one run is enough, since it compiles the programs again
 	}
 	older := map[string]string{"github.com/chromedp/chromedp": "v0.9.5", "github.com/getkin/kin-openapi": "v0.128.0"}
 	dir := t.TempDir()
@@ -73,36 +86,15 @@ func main() { fmt.Println(client.ParseURI("127.0.0.1")) }
 	for module, version := range older { // through the machine's cache, which keeps them
 		says(t, "go", "-C", dir, "get", module+"@"+version)
 	}
-	publishModule(t)
+	tagRelease(t, publishModule(t))
 	says(t, "go", "-C", dir, "get", "github.com/ha/doozer/client")
-	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600))
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "main.go"), []byte(source), 0o600))
 	says(t, "go", "-C", dir, "run", ".")
 	for module, version := range older {
 		assert.Equal(t, version+"\n", says(t, "go", "-C", dir, "list", "-m", "-f", "{{.Version}}", module))
 	}
 
-	says(t, "go", "-C", dir, "install", "github.com/ha/doozer/cmd/doozerd@latest")
-	assert.T(t, strings.HasPrefix(says(t, filepath.Join(os.Getenv("GOBIN"), "doozerd"), "--version"),
-		"doozerd v"+releaseNumber(t)+"-DEV+g"))
-}
-
-// A release of tag.sh can be installed by its version, doozer-etcd too.
-func TestTaggedModules(t *testing.T) {
-	if *packages == "" {
-		t.Skip("make packages") // it compiles doozer-etcd
-	}
-	t.Setenv("GOSUMDB", "off")
-	repository := publishModule(t)
-	script, err := filepath.Abs("tag.sh")
-	assert.Equal(t, nil, err)
-	tag := exec.Command(script)
-	tag.Env = append(os.Environ(), "GIT_DIR="+repository, "GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t",
-		"GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t")
-	out, err := tag.CombinedOutput()
-	assert.Equal(t, nil, err, string(out))
-
-	dir := t.TempDir()
-	for _, program := range []string{"doozer", "doozer-etcd"} {
+	for _, program := range []string{"doozerd", "doozer", "doozer-etcd"} {
 		says(t, "go", "-C", dir, "install", "github.com/ha/doozer/cmd/"+program+"@latest")
 		version := says(t, "go", "version", "-m", filepath.Join(os.Getenv("GOBIN"), program))
 		assert.T(t, strings.Contains(version, "github.com/ha/doozer\tv"+releaseNumber(t)+"\t"), version)

@@ -227,10 +227,14 @@ func TestRPMLeavesNoFolders(t *testing.T) {
 
 // lintian finds only what is intended: the programs need no libraries, only root can read the
 // secrets, and Debian's bug tracker does not know the package.
+//
+// The spelling check of binaries is slow, and reports neither errors nor warnings.
 func TestLintian(t *testing.T) {
 	testenv.NeedsTool(t, "lintian")
+	args := []string{"--allow-root", "--fail-on", "error,warning", "--dont-check-part", "binaries/spelling",
+		"--suppress-tags", "statically-linked-binary,non-standard-file-perm,initial-upload-closes-no-bugs"}
 	for _, name := range names {
-		says(t, "lintian", "--allow-root", "--fail-on", "error,warning", "--suppress-tags",
-			"statically-linked-binary,non-standard-file-perm,initial-upload-closes-no-bugs", made(t, name, "deb"))
+		args = append(args, made(t, name, "deb"))
 	}
+	says(t, "lintian", args...)
 }

@@ -108,6 +108,7 @@ func guideCommands(t *testing.T, from, to string) (lines []string) {
 
 // The guide leads from the installed package to a user's first write in at most 8 commands.
 func TestSetupUnderSystemd(t *testing.T) {
+	t.Parallel()
 	h := bootHosts(t, 4, debsIn(t, *packages, "doozer"))
 	h.at["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
 	lines := guideCommands(t, "Start", "Backup and alerts")

@@ -4,6 +4,7 @@ package release
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -94,7 +95,7 @@ func bootWith(t *testing.T, debs []string) *booted {
 func newCgroup(t *testing.T) string {
 	t.Helper()
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
-		path := filepath.Join(root, "doozer-test-"+filepath.Base(t.TempDir())+fmt.Sprint(os.Getpid()))
+		path := filepath.Join(root, "doozer-test-"+rand.Text())
 		if _, err := os.Stat(root + "/cgroup.procs"); err != nil || os.Mkdir(path, 0o755) != nil {
 			continue
 		}
@@ -164,6 +165,7 @@ func (b *booted) until(what string, cond func() bool) {
 // older package do not set recover: then nothing is written to disk. The service may answer DNS
 // queries at port 53, which needs a capability.
 func TestUnderSystemd(t *testing.T) {
+	t.Parallel()
 	testenv.NeedsTool(t, "dig")
 	b := boot(t)
 	b.mustRun("sed", "-i", "/^data-dir/d", "/etc/doozer/doozerd.conf")
@@ -204,6 +206,7 @@ func TestUnderSystemd(t *testing.T) {
 // With the settings of a new package, the data survives the end of the only node and of its
 // journal, whether they are killed or stopped. The node ends before its journal.
 func TestRecoveryUnderSystemd(t *testing.T) {
+	t.Parallel()
 	b := boot(t)
 	for _, unit := range []string{"doozerd", "doozer-journal"} {
 		b.mustRun("mkdir", "/etc/systemd/system/"+unit+".service.d")
@@ -244,6 +247,7 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 
 // Root restores a journal with one command. The services can read it, and no setting changes.
 func TestRestoreUnderSystemd(t *testing.T) {
+	t.Parallel()
 	b := boot(t)
 	b.mustRun("systemctl", "start", "doozerd")
 	b.mustRun("doozer", "put", "/value", "kept")
@@ -259,6 +263,7 @@ func TestRestoreUnderSystemd(t *testing.T) {
 // No service starts with a line in the file of secrets that systemd ignores. The check agrees with
 // this systemd about which lines those are.
 func TestIgnoredSecretsUnderSystemd(t *testing.T) {
+	t.Parallel()
 	b := boot(t)
 	write := func(format string) { b.mustRun("sh", "-c", `printf "$0" >/etc/doozer/secrets`, format) }
 	b.mustRun("sh", "-c", `printf "$0" >/run/systemd/system/has-secret.service && systemctl daemon-reload`,
@@ -301,6 +306,7 @@ func TestIgnoredSecretsUnderSystemd(t *testing.T) {
 // The service of doozer-etcd has started when it answers. A node without settings begins a cluster
 // for it.
 func TestEtcdUnderSystemd(t *testing.T) {
+	t.Parallel()
 	testenv.NeedsTool(t, "curl")
 	b := boot(t)
 	b.mustRun("systemctl", "start", "doozerd")
@@ -341,6 +347,7 @@ func TestEtcdUnderSystemd(t *testing.T) {
 // One line in the node's settings serves etcd's clients, inside the sandbox of the node's service.
 // The node outlives its doozer-etcd.
 func TestEtcdFlagUnderSystemd(t *testing.T) {
+	t.Parallel()
 	testenv.NeedsTool(t, "curl")
 	b := boot(t)
 	b.mustRun("sh", "-c", "echo etcd = 127.0.0.1:2379 >>/etc/doozer/doozerd.conf")

@@ -13,14 +13,13 @@ func TestMembersMoveInQuickSuccession(t *testing.T) {
 		all := l.withJournals()
 		for _, moved := range []string{all, all[1:]} {
 			t.Run(fmt.Sprint(moved, " of ", all, " fast=", l.fast), func(t *testing.T) {
+				t.Parallel()
 				s := on(l, seconds(1))
 				for _, name := range moved {
 					s = s.then(moveHost.on(string(name)), start.on(string(name)), sleep(20*time.Millisecond))
 				}
 				s = s.then(expectWhole.on("")).within(100 * time.Second) // copies from the old addresses time out first
-				if o := runLogged(t, s, 0); o.failure != nil {
-					t.Fatal(describe(s, 0, o))
-				}
+				mustPass(t, s, 0)
 			})
 		}
 	}

@@ -57,6 +57,7 @@ var besideBrokenLinks = []script{
 func TestRecoveryBesideBrokenLinks(t *testing.T) {
 	for _, s := range besideBrokenLinks {
 		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
 			o := runLogged(t, s.scenario, 0)
 			if o.failure == nil && strings.Contains(o.log, "gave up the cluster") {
 				o.failure = errors.New("a node has given up a cluster that could serve")

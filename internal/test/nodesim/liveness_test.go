@@ -12,9 +12,6 @@ func TestRandomLastingFaults(t *testing.T) {
 		t.Skip("it tries fresh seeds")
 	}
 	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
-		s := drawLasting(seed)
-		if o := runLogged(t, s, seed); o.failure != nil {
-			t.Fatal(describe(s, seed, o))
-		}
+		mustPass(t, drawLasting(seed), seed)
 	})
 }

@@ -32,6 +32,7 @@ func TestRaise(t *testing.T) {
 		"with differing trees":  settled.refuseOddTree,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(firstDay))
 				r := &rivals{world: newWorld(on(layout{members: 3, ledger: true}), 0), t: t}

@@ -45,12 +45,27 @@ func runLogged(t *testing.T, s scenario, seed uint64) outcome {
 	return o
 }
 
-// runRandom runs the scenario of a seed.
-func runRandom(t *testing.T, seed uint64) {
-	s := draw(seed)
-	if o := runLogged(t, s, seed); o.failure != nil {
+// mustPass is runLogged, and ends the test after a failure.
+func mustPass(t *testing.T, s scenario, seed uint64) outcome {
+	t.Helper()
+	o := runLogged(t, s, seed)
+	if o.failure != nil {
 		t.Fatal(describe(s, seed, o))
 	}
+	return o
+}
+
+// runScript runs a scenario in a parallel subtest. One run keeps only one processor busy.
+func runScript(t *testing.T, name string, s scenario) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		mustPass(t, s, 0)
+	})
+}
+
+// runRandom runs the scenario of a seed.
+func runRandom(t *testing.T, seed uint64) {
+	mustPass(t, draw(seed), seed)
 }
 
 // A cluster keeps its promises under the faults that a seed draws, and gets over them by itself.
@@ -104,6 +119,9 @@ func TestRandomIncidents(t *testing.T) {
 func TestFixedIncidents(t *testing.T) {
 	for kind := range uint64(len(incidents)) {
 		seed := quickSeed(drawIncident, kind, uint64(len(incidents)))
-		t.Run(incidentOf(seed).name, func(t *testing.T) { runIncident(t, seed) })
+		t.Run(incidentOf(seed).name, func(t *testing.T) {
+			t.Parallel()
+			runIncident(t, seed)
+		})
 	}
 }

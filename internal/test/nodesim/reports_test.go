@@ -15,9 +15,7 @@ func TestWitnessCorrectsReportOfRecovery(t *testing.T) {
 				expectServing.on("b"), sleep(reportTime), cutPower.on("c"+backupHost), revertDisk.on("b"),
 				start.on("ab"), expectServing.on("b"), start.on(witness), expectHonesty.on("b"),
 				heal.on("c"+backupHost), expectConflict.on("b"), settleFor.on("b"))
-			if o := runLogged(t, s, 0); o.failure != nil {
-				t.Fatal(describe(s, 0, o))
-			}
+			mustPass(t, s, 0)
 		})
 	}
 }
@@ -29,9 +27,7 @@ func TestForcedQuorumWithoutWitness(t *testing.T) {
 		cutPower.on("bc"+backupHost), endWaivers.on(""), start.on("a"), forceQuorum.on("a"), expectServing.on("a"),
 		expectHonesty.on("a"), start.on("bc"), sleep(reportTime), expectNoService.on("bc"),
 		heal.on(backupHost), settleFor.on("a"))
-	if o := runLogged(t, s, 0); o.failure != nil {
-		t.Fatal(describe(s, 0, o))
-	}
+	mustPass(t, s, 0)
 }
 
 // The survivor's memory is ahead of its journal, and has no time of its own.

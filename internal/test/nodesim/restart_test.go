@@ -16,10 +16,7 @@ import (
 // passed runs a scenario, and returns its log from the first start of a service by a step.
 func passed(t *testing.T, s scenario) string {
 	t.Helper()
-	o := runLogged(t, s, 0)
-	if o.failure != nil {
-		t.Fatal(describe(s, 0, o))
-	}
+	o := mustPass(t, s, 0)
 	_, log, _ := strings.Cut(o.log, "STEP      start")
 	return log
 }

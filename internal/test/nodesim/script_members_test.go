@@ -73,11 +73,7 @@ var memberScripts = map[string]scenario{
 // Promise: shutdown-waits-for-journals
 func TestMemberScripts(t *testing.T) {
 	for name, s := range memberScripts {
-		t.Run(name, func(t *testing.T) {
-			if o := runLogged(t, s, 0); o.failure != nil {
-				t.Fatal(describe(s, 0, o))
-			}
-		})
+		runScript(t, name, s)
 	}
 }
 
@@ -91,8 +87,6 @@ func TestSlotForStartingNode(t *testing.T) {
 		l := layout{members: 3, spares: 1, shortTimeout: true, distances: distances{topology: continents}}
 		s := on(l, stopped("d")...).then(start.on("d"), sleep(time.Duration(seed%uint64(300*time.Millisecond))),
 			replaceEarly.on("d"), expectWhole.on("")).within(100 * time.Second)
-		if o := runLogged(t, s, seed); o.failure != nil {
-			t.Fatal(describe(s, seed, o))
-		}
+		mustPass(t, s, seed)
 	})
 }

@@ -34,10 +34,6 @@ var slowScripts = map[string]scenario{
 func TestSlowScripts(t *testing.T) {
 	testenv.SkipIfShort(t)
 	for name, s := range slowScripts {
-		t.Run(name, func(t *testing.T) {
-			if o := runLogged(t, s, 0); o.failure != nil {
-				t.Fatal(describe(s, 0, o))
-			}
-		})
+		runScript(t, name, s)
 	}
 }

@@ -75,12 +75,7 @@ var spareScripts = map[string]scenario{
 // If the stop of a member would cost quorum, a ready spare takes a slot first.
 func TestSpareScripts(t *testing.T) {
 	for name, s := range spareScripts {
-		t.Run(name, func(t *testing.T) {
-			o := runLogged(t, s, 0)
-			if o.failure != nil {
-				t.Fatal(describe(s, 0, o))
-			}
-		})
+		runScript(t, name, s)
 	}
 }
 
@@ -92,9 +87,7 @@ func TestSpareTakesSlotDespiteLapses(t *testing.T) {
 		s = s.then(seconds(8), isolate.on("b"), sleep(1500*time.Millisecond), reconnect.on(""))
 	}
 	s = s.then(expectJournals.on("bcd"))
-	if o := runLogged(t, s, 0); o.failure != nil {
-		t.Fatal(describe(s, 0, o))
-	}
+	mustPass(t, s, 0)
 }
 
 // A node with a new disk takes the slot of the member at its address, without a wait for
@@ -102,9 +95,7 @@ func TestSpareTakesSlotDespiteLapses(t *testing.T) {
 func TestFirstNodeReturnsWithNewDisk(t *testing.T) {
 	s := on(layout{members: 3, founderAlone: true, ledger: true}, emptyDisk.on("a"), allowSplit.on("a"),
 		start.on("a"), expectDecision.on("a"), endWaivers.on(""), settleFor.on("b"), expectWhole.on(""))
-	if o := runLogged(t, s, 0); o.failure != nil {
-		t.Fatal(describe(s, 0, o))
-	}
+	mustPass(t, s, 0)
 }
 
 // A power cut, or a stop of all nodes, at a random moment of the change needs no machine that was
@@ -119,10 +110,7 @@ func TestOutageWhileSpareTakesSlot(t *testing.T) {
 					then(slowDisk.on(hosts.left).by(30*time.Millisecond), stop.on(hosts.left[:1]), sleep(moment),
 						outage.on(hosts.left), awaitEnd.on(hosts.left)).survivesOn(hosts.left).
 					then(terminated(hosts.left[:1])...).survivesOn(hosts.left[1:])
-				o := runLogged(t, s, seed)
-				if o.failure != nil {
-					t.Fatal(describe(s, seed, o))
-				}
+				mustPass(t, s, seed)
 			})
 		}
 	}
@@ -138,9 +126,7 @@ func TestSpareCostsMemberNoHistory(t *testing.T) {
 			s := on(withSpares(3, 1), mark.on(""), isolate.on("a"), kill.on(restarts), start.on(restarts),
 				sleep(whileItAsksSpare), delayLinks.on("bc").by(100*time.Millisecond), reconnect.on(""),
 				expectServing.on("a"), expectHistory.on("a"))
-			if o := runLogged(t, s, 0); o.failure != nil {
-				t.Fatal(describe(s, 0, o))
-			}
+			mustPass(t, s, 0)
 		})
 	}
 }

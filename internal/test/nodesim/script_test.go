@@ -306,10 +306,6 @@ var scripts = []script{
 // Promise: median-timestamps
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
-		t.Run(s.name, func(t *testing.T) {
-			if o := runLogged(t, s.scenario, 0); o.failure != nil {
-				t.Fatal(describe(s.scenario, 0, o))
-			}
-		})
+		runScript(t, s.name, s.scenario)
 	}
 }

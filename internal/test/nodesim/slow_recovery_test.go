@@ -44,10 +44,6 @@ var slowRecoveries = []script{
 // Promise: connected-quorum-recovers
 func TestRecoveryOnSlowNetwork(t *testing.T) {
 	for _, s := range slowRecoveries {
-		t.Run(s.name, func(t *testing.T) {
-			if o := runLogged(t, s.scenario, 0); o.failure != nil {
-				t.Fatal(describe(s.scenario, 0, o))
-			}
-		})
+		runScript(t, s.name, s.scenario)
 	}
 }

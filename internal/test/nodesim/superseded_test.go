@@ -12,9 +12,7 @@ func TestStoppedMemberTellsItsPeers(t *testing.T) {
 	s := on(layout{members: 5, ledger: true}, allowSplit.on("abcde"), cutLink.on("ab")).then(cuts...).
 		then(sleep(reportTime), supersede.on("a"), expectLedger.on("a"), expectLedger.on("bcde"), reconnect.on("")).then(cuts...).
 		then(expectDecision.on("bcde"), reconnect.on(""), settleFor.on("a"))
-	if o := runLogged(t, s, 0); o.failure != nil {
-		t.Fatal(describe(s, 0, o))
-	}
+	mustPass(t, s, 0)
 }
 
 // splitWithClockAhead lets a supersede b and c, which serve with higher revisions until they meet it.
@@ -41,9 +39,7 @@ func TestRevisionsRiseAboveBothSides(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := on(layout{members: 3, ledger: true, founderAlone: name == "unrelated"}, steps...)
-			if o := runLogged(t, s, 0); o.failure != nil {
-				t.Fatal(describe(s, 0, o))
-			}
+			mustPass(t, s, 0)
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // zooKeeperDump has the root, a directory with a value, a file, and a node of a session.
@@ -104,6 +105,7 @@ func TestEmptyKeyAboveOthersIsDirectory(t *testing.T) {
 }
 
 func TestLimitIsForEachValue(t *testing.T) {
+	testenv.SkipIfRace(t)
 	entry := `{"key":"YQ==","create_revision":2,"value":"` + strings.Repeat("AAAA", 1<<18) + `"}`
 	entries := strings.Repeat(entry+",", 17) + entry
 	c, err := Read(strings.NewReader(`{"header":{},"kvs":[`+entries+`],"more":true,"count":9}`+"\n"+`{"path":"/b","value":""}`), "in")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -62,6 +63,7 @@ func TestExamplesAgreeWithStore(t *testing.T) {
 }
 
 func TestTooManyCombinations(t *testing.T) {
+	testenv.SkipIfRace(t)
 	paths, complete := Examples([]string{"/**a" + strings.Repeat("?", 40), "/b"})
 	assert.T(t, !complete)
 	assert.Equal(t, []string{"/b"}, paths)

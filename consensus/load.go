@@ -5,13 +5,16 @@ import "github.com/ha/doozer/consensus/internal/detector"
 // hasLoad reports whether there were writes lately.
 func (m *Machine) hasLoad() bool { return m.writes != [2]int64{} }
 
+// writesPerBeat returns the recent peak of the mutations in one heartbeat interval.
+func (m *Machine) writesPerBeat() int64 { return max(m.writes[0], m.writes[1]) }
+
 // lowLoad is the number of mutations between two heartbeats up to which members spend messages to
 // save time: about 3,600 a second at a distant member. Shared votes grow with the square of the
 // number of members, and under a higher load they would take processor time that the writes need.
 const lowLoad = 128
 
 // hasLowLoad reports whether the recent heartbeat intervals had at most lowLoad mutations each.
-func (m *Machine) hasLowLoad() bool { return max(m.writes[0], m.writes[1]) <= lowLoad }
+func (m *Machine) hasLowLoad() bool { return m.writesPerBeat() <= lowLoad }
 
 // quietPart says when a load has ended: the writes fall below this part of it.
 const quietPart = 8

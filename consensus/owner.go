@@ -81,6 +81,10 @@ func (m *Machine) skipTarget() int64 {
 // do idle ones, whose pulses are such writes. With two members it would gain nothing, because the
 // other one has to vote anyway.
 //
+// The next writes are at least those of a heartbeat interval. A member near its capacity counts as
+// quick while it has a short queue. With one SKIP for each write, that queue would delay all writes,
+// and the SKIPs would lengthen it (TestMemberNearItsCapacity in package sim).
+//
 // A far or slow member skips enough for twice the writes until its next skips arrive. If more of
 // the others would wait for it than for another one, it skips further than that one. So the latter
 // can use a slot ahead of use without waiting for the former. If a member that skips so far dies,
@@ -99,12 +103,12 @@ func (m *Machine) slotsAhead() int64 {
 		if n <= 2 || m.proposals.queue.len() > 0 || m.votedSince <= n+1 {
 			return 0
 		}
-		return n * max(1, min(2*m.votedNow-1, m.votedSince/4))
+		return n * max(1, min(max(2*m.votedNow-1, m.writesPerBeat()), m.votedSince/4))
 	case m.forwards.writesTo == m.self && (m.writesMuch() || m.proposals.queue.len() > 0):
 		return 0
 	}
 	beats := 1 + m.detector.Network().Nearest.Base/m.detector.BusyBeatInterval()
-	return max(minAhead, 2*n*beats*max(m.writes[0], m.writes[1])) * int64(m.self.AwaitedBy())
+	return max(minAhead, 2*n*beats*m.writesPerBeat()) * int64(m.self.AwaitedBy())
 }
 
 // skipUnused skips this node's unused slots up to skipTarget. Only this node could add

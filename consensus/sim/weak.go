@@ -12,8 +12,9 @@ import (
 )
 
 // In these schedules a minority of the members has a limited capacity: a narrow link, or little
-// processor time. A seed draws it above or below the load. The schedule runs a second time with
-// these members dead, and the writes of the others must be about as quick in both runs.
+// processor time. A seed draws it above or below the load, and half of the seeds close to it. The
+// schedule runs a second time with these members dead, and the writes of the others must be about as
+// quick in both runs.
 
 const (
 	weakOnset    = 3000 * ms   // the members are weak from then on
@@ -48,6 +49,8 @@ type weakCluster struct {
 	arrival  [consensus.MaxMembers][consensus.MaxMembers]int64 // of the last packet on a path
 	queued   [consensus.MaxMembers][consensus.MaxMembers]int   // bytes on a path
 	maxQueue int
+	sent     [consensus.MaxMembers]int64 // bytes
+	received [consensus.MaxMembers]int64
 	applies  [consensus.MaxMembers]int64 // writes
 	cost     int64                       // of the writes that the present step has applied
 
@@ -92,6 +95,9 @@ func (w *weakCluster) Send(from, to int, msgs []consensus.Message) int64 {
 	for i := range msgs {
 		size += messageBytes + len(msgs[i].Value)
 	}
+	w.sent[from] += int64(size)
+	w.received[to] += int64(size)
+
 	at := w.now
 	if speed := w.weaknessOf(from).outbound; speed > 0 {
 		at = max(at, w.outFree[from]) + timeFor(size, speed)
@@ -202,7 +208,37 @@ func drawWeak(seed uint64) (s weakSchedule) {
 		s.weak[i] = pick(r, weakness{inbound: link}, weakness{inbound: link, outbound: link},
 			weakness{outbound: minLinkSpeed}, weakness{writes: int64(share * float64(s.load.rate))})
 	}
+
+	// Close to its capacity a member's queue comes and goes, or grows too slowly to stand out.
+	if r.IntN(2) == 0 {
+		demand := s.demand()
+		for i := range s.weak {
+			s.weak[i] = pick(r, demand.loadedTo(span(r, 80, 130)).kinds()...)
+		}
+	}
 	return s
+}
+
+// demand returns the capacity that a member without clients uses while all are healthy.
+func (s weakSchedule) demand() weakness {
+	w := newWeakCluster(s.Params)
+	w.setLoad(s.load)
+	w.received[0], w.sent[0], w.applies[0] = 0, 0, 0
+	w.measure(1000 * ms)
+	return weakness{inbound: w.received[0], outbound: w.sent[0], writes: w.applies[0]}
+}
+
+// loadedTo returns the capacity of which the demand k is so many percent.
+func (k weakness) loadedTo(percent int64) weakness {
+	link := func(used int64) int64 { return max(minLinkSpeed, used*100/percent) }
+	return weakness{inbound: link(k.inbound), outbound: link(k.outbound), writes: k.writes * 100 / percent}
+}
+
+// kinds returns the ways in which a member can have the limits of k.
+func (k weakness) kinds() []weakness {
+	return []weakness{
+		{inbound: k.inbound}, {outbound: k.outbound}, {inbound: k.inbound, outbound: k.outbound}, {writes: k.writes},
+	}
 }
 
 // start starts the cluster and its load, and returns at the onset.
@@ -215,8 +251,10 @@ func (s weakSchedule) start() *weakCluster {
 
 // RunWeak runs the schedule of a seed with weak members. If trace is not nil, it receives the
 // schedule and its figures.
-func RunWeak(seed uint64, trace io.Writer) Result {
-	s := drawWeak(seed)
+func RunWeak(seed uint64, trace io.Writer) Result { return drawWeak(seed).check(trace) }
+
+// check compares a run with the weak members to one in which they are dead.
+func (s weakSchedule) check(trace io.Writer) Result {
 	without := s.start()
 	for i := range s.weak {
 		without.Kill(i, true)
@@ -246,7 +284,7 @@ func RunWeak(seed uint64, trace io.Writer) Result {
 
 	w.setLoad(weakLoad{})
 	w.awaitCatchUp(2*s.timeForAll() + 10_000*ms)
-	return Result{Seed: seed, Steps: w.steps, Time: w.now, Hash: w.hash, Live: w.err == nil, Tally: w.tally, Err: w.err}
+	return Result{Seed: s.Seed, Steps: w.steps, Time: w.now, Hash: w.hash, Live: w.err == nil, Tally: w.tally, Err: w.err}
 }
 
 // weakSlack is the delay that a member may cause and still count as quick: see package detector.

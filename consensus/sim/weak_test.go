@@ -142,9 +142,10 @@ func TestWeakMemberBeyondTheLog(t *testing.T) {
 // The member's skips keep arriving, each one later than the one before.
 func TestOnsetOfWeaknessCostsOnePause(t *testing.T) {
 	for _, members := range []int{3, 5} {
-		w := startWeak(Params{Members: members}, steady, narrow)
-		got := w.measure(4000 * ms)
-		assert.T(t, got.worst < 300*ms, members, got)
+		for _, load := range []weakLoad{steady, {rate: 100, bytes: 4000, nodes: 1}} {
+			got := startWeak(Params{Members: members}, load, narrow).measure(4000 * ms)
+			assert.T(t, got.worst < 300*ms, members, load, got)
+		}
 	}
 }
 
@@ -155,6 +156,24 @@ func TestWeakMemberSetsNoPace(t *testing.T) {
 	w.measure(3000 * ms)
 	got := w.measure(1000 * ms)
 	assert.T(t, got.rate > load.rate*85/100, got)
+}
+
+// The member's queue is so short that it counts as quick, at least at times.
+func TestMemberNearItsCapacity(t *testing.T) {
+	for name, s := range map[string]weakSchedule{
+		"its own skips would overload its link": {
+			Params{Seed: 1798698647479578685, Members: 5},
+			weakLoad{rate: 683, bytes: 100, nodes: 1}, []weakness{{outbound: minLinkSpeed}},
+		},
+		"a few writers would slow down to its speed": {
+			Params{Members: 3},
+			weakLoad{rate: 1200, writers: 4, bytes: 1000, nodes: 2}, []weakness{{inbound: 1_160_000}},
+		},
+	} {
+		if err := s.check(nil).Err; err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
 }
 
 // Each value takes longer on the link than a member may be silent.

@@ -95,7 +95,7 @@ func (m *Machine) forward(p *proposal, x *node) bool {
 			p.value, p.repeatable = value, true
 		}
 	}
-	if m.forwards.bytes > 0 && m.forwards.bytes+int64(len(p.value)) > m.cfg.MaxInflight {
+	if m.forwards.bytes > 0 && m.forwards.bytes+int64(len(p.value)) > m.forwardLimit() {
 		return false
 	}
 	if m.delaysOthers() {

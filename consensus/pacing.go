@@ -70,6 +70,16 @@ func (m *Machine) admitBytes(p *proposal) bool {
 	return m.proposals.inflight == 0 || bytes <= m.cfg.MaxInflight
 }
 
+// forwardLimit returns how many bytes this node may have forwarded. A weak member's queue can make a
+// paced node look partitioned for a moment. Its bridge needs the same member, and would flood it with
+// the waiting proposals. Forwards do not prolong the pace, since their answers do not raise its limit.
+func (m *Machine) forwardLimit() int64 {
+	if m.isPaced() {
+		return m.pacing.limit
+	}
+	return m.cfg.MaxInflight
+}
+
 // isTooLate reports whether p has too little time left to succeed. It is then refused. Otherwise an
 // overload would nominate each write just before its deadline.
 func (m *Machine) isTooLate(p *proposal) bool {

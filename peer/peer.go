@@ -172,6 +172,14 @@ func openInstance(
 	n := in.node
 	n.unconfirmed.Store(in.start.Unconfirmed)
 	in.past = past.New(n.st, cfg.OldFiles)
+	in.server, err = server.New(in.serverConfig(&cfg, me.Journal))
+	started.Store(in.server)
+	return in, err
+}
+
+// serverConfig returns the settings of the server for the instance's node, whose journal has that id.
+func (in *instance) serverConfig(cfg *Config, journal string) server.Config {
+	n := in.node
 	srv := server.Config{
 		Node:    n,
 		Store:   n.st,
@@ -188,7 +196,7 @@ func openInstance(
 		Status:   n.Status,
 		Sync:     n.CatchUp,
 		Closed:   n.reasonClosed,
-		Journal:  me.Journal,
+		Journal:  journal,
 		Secrets:  cfg.Secrets,
 		Users:    &n.users,
 		Counts:   &n.counts,
@@ -203,9 +211,7 @@ func openInstance(
 	}
 
 	cfg.limitConns(&srv)
-	in.server, err = server.New(srv)
-	started.Store(in.server)
-	return in, err
+	return srv
 }
 
 // dialableAddr returns the address at which others reach a node: the advertised one, or the

@@ -94,25 +94,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	a.failover.fill(m, s, r.err)
 	m.Flags = &a.flags
 	if r.err != nil {
-		a.flags = valid | done
-		p, reason := api.Describe(r.err)
-		a.code, a.detail, a.reason = p.Code, p.Detail, string(reason)
-		m.ErrCode = &a.code
-		if a.detail != "" {
-			m.ErrDetail = &a.detail
-		}
-		if a.reason != "" {
-			m.Reason = &a.reason
-		}
-		if a.at = a.revOfError(s, r); r.applied {
-			a.rev = r.rev
-			m.Rev = &a.rev
-		} else if a.at > 0 {
-			m.At = &a.at
-		}
-		if r.namesCluster {
-			m.Value = append(m.Value, lineage.Of(a.store.View()).Root...)
-		}
+		a.fillError(s, r)
 		return m
 	}
 
@@ -151,6 +133,30 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 		m.Previous = messageOf(r.previous)
 	}
 	return m
+}
+
+// fillError sets the fields of the response to a request that has failed.
+func (a *scratch) fillError(s *request, r *reply) {
+	m := &a.msg
+	a.flags = valid | done
+	p, reason := api.Describe(r.err)
+	a.code, a.detail, a.reason = p.Code, p.Detail, string(reason)
+	m.ErrCode = &a.code
+	if a.detail != "" {
+		m.ErrDetail = &a.detail
+	}
+	if a.reason != "" {
+		m.Reason = &a.reason
+	}
+	if a.at = a.revOfError(s, r); r.applied {
+		a.rev = r.rev
+		m.Rev = &a.rev
+	} else if a.at > 0 {
+		m.At = &a.at
+	}
+	if r.namesCluster {
+		m.Value = append(m.Value, lineage.Of(a.store.View()).Root...)
+	}
 }
 
 // revOfError returns the revision at which a write failed, or the lowest one that is not too late

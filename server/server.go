@@ -28,7 +28,7 @@ import (
 // ErrServerClosed is returned by Serve after Shutdown.
 var ErrServerClosed = errors.New("server closed")
 
-// The default limits of a node. doc/bench-appendix.md has the memory of an idle connection.
+// The default limits of a node. doc/dev/bench-appendix.md has the memory of an idle connection.
 const (
 	DefaultMaxClients = 50_000
 	DefaultMaxStreams = 200_000 // watches and other streams

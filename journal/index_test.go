@@ -85,3 +85,15 @@ func TestValueThatChangesOnDiskReachesNoSnapshot(t *testing.T) {
 		require.ErrorIs(t, err, os.ErrNotExist, name)
 	}
 }
+
+func TestStreamSkipsSnapshotWithInvalidFile(t *testing.T) {
+	a, last := largeValues(t, 12)
+	want := streamedTree(t, a, last)
+	head, err := a.Snapshots[1].Head()
+	assert.Equal(t, nil, err)
+	b := appendFrame(nil, place{}, kindHead, head)
+	b = appendFrame(b, place{offset: int64(len(b))}, kindFile, &File{Path: "no path", Rev: 1})
+	mustWrite(t, a.Snapshots[1].Path, appendFrame(b, place{offset: int64(len(b))}, kindFoot, &Foot{Files: 1}))
+
+	assert.Equal(t, want.Files, streamedTree(t, a, last).Files)
+}

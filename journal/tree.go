@@ -44,6 +44,11 @@ func (d Disk) loadSnapshot(path string, t partOfTree, p Progress) (*partOfTree, 
 	t.Head, t.Files, t.places = s.Head, make(map[string]store.File), make(map[string]valuePlace)
 	s.borrows, t.from = t.isIndex, &s.sc.last
 	for f, err := range s.Files() {
+		if err == nil && s.borrows {
+			if why := checkFile(f.Path, f.Value, f.Fields); why != nil {
+				err = s.sc.frameDamage(s.sc.last.msg, why)
+			}
+		}
 		if isDamage(err) {
 			err = notWhole(err)
 		}

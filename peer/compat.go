@@ -17,8 +17,9 @@ func (k *link) asksForNews() bool { return k.version >= handshake.VersionAwaits 
 // learnsByVote reports whether the node at the other end learns values by its own votes.
 func (k *link) learnsByVote() bool { return k.version >= handshake.VersionAwaits }
 
-// mayChangeRegistration reports whether a mutation may complete or end the registration of a node,
-// or name its journal. Older releases write and delete the files of a registration one by one.
+// mayChangeRegistration reports whether changes of these paths may complete or end the registration
+// of a node, or name its journal. Older releases write and delete the files of a registration one by
+// one.
 func mayChangeRegistration(paths []byte) bool {
 	return mentions(paths, "/"+ctl.Hostname) || mentions(paths, "/"+ctl.Journal)
 }

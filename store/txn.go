@@ -237,7 +237,7 @@ const fewSteps = 4
 // a user is after its checks. The log of consensus and the tree then share one value.
 func copyChanges(steps []op, size int) {
 	for i := range steps {
-		if o := &steps[i]; o.rec.kind() != kindCheck && len(o.rec) < size-size/8 {
+		if o := &steps[i]; o.rec.kind() != kindCheck && len(o.rec)+len(o.rec)/10 < size {
 			o.rec = slices.Clip(slices.Clone(o.rec))
 			o.path = o.rec.path()
 		}

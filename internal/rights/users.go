@@ -128,7 +128,7 @@ func ChangedBy(mutation []byte) (names []string) {
 	}
 	for i := range steps {
 		if isUserFile(steps[i].Path) && !steps[i].Kind.IsCheck() {
-			names = append(names, steps[i].Path[len(FilePath("")):])
+			names = append(names, strings.Clone(steps[i].Path[len(FilePath("")):])) // or a user would keep the mutation
 		}
 	}
 	return names

@@ -43,9 +43,9 @@ func TestMemoryIsReleasedOnceAfterBurst(t *testing.T) {
 		{"a steady load", 100 * mib, seconds(90, 50*mib), nil},
 		{"short pauses", 100 * mib, seconds(20, 50*mib, 0, 0, 0, 0), nil},
 		{"an idle process", mib, seconds(200, mib/4, 0, 0, 0, 0, 0, 0), nil},
-		{"a small burst in a large heap", 1000 * mib, append(seconds(1, 50*mib), seconds(90, 0)...), nil},
+		{"a small burst in a large heap", 1000 * mib, append(seconds(1, 400*mib), seconds(90, 0)...), nil},
 	} {
-		p, s := pacer{percent: usualPercent}, sample{live: c.live}
+		p, s := pacer{percent: usualPercent}, sample{live: c.live, scanned: c.live / 8}
 		var got []int
 		for i, rate := range c.rates {
 			s.allocated += rate

@@ -16,6 +16,9 @@ type sample struct {
 	allocated uint64 // since the process began
 }
 
+// headroom returns how many allocated bytes justify a collection.
+func (s sample) headroom() uint64 { return min(max(4*s.scanned, s.live/4), s.live) }
+
 // pacer makes the decisions of Pace from one sample a second.
 type pacer struct {
 	percent int // for debug.SetGCPercent
@@ -38,7 +41,7 @@ func (p *pacer) addSample(s sample) (release bool) {
 		p.quiet = 0
 	}
 
-	release = p.quiet >= quietSeconds && p.peak >= leastBurst && p.burst >= max(leastGarbage, s.live/8)
+	release = p.quiet >= quietSeconds && p.peak >= leastBurst && p.burst >= max(leastGarbage, s.headroom())
 	if release {
 		p.burst, p.peak, p.quiet = 0, 0, 0
 	}
@@ -53,8 +56,6 @@ func (p *pacer) addSample(s sample) (release bool) {
 // percentFor returns by how much the heap may grow between two collections, if the process
 // allocates rate bytes a second.
 func percentFor(s sample, rate uint64) int {
-	live := max(s.live, leastHeap)
-	headroom := min(max(4*s.scanned, live/4), live)
-	headroom = max(headroom, leastHeap, min(rate/2, busyHeadroom))
-	return int(100 * headroom / live)
+	headroom := max(s.headroom(), leastHeap, min(rate/2, busyHeadroom))
+	return int(100 * headroom / max(s.live, leastHeap))
 }

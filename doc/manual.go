@@ -34,12 +34,13 @@ func Outside() map[string]string {
 // and operators' notes still name them. A page whose place has no anchor has kept its sections.
 func Moved() map[string]string {
 	moved := map[string]string{
-		"design.md":       "dev/design.md",
-		"diskless.md":     "durability.md#diskless-clusters",
-		"drills.md":       "try.md#drills",
-		"etcd-checker.md": "dev/testing.md#etcds-checker",
-		"etcd-move.md":    "moving.md#from-etcd",
-		"fast-mode.md":    "durability.md#fast-mode",
+		"design.md":         "dev/design.md",
+		"bench-appendix.md": "dev/bench-appendix.md",
+		"diskless.md":       "durability.md#diskless-clusters",
+		"drills.md":         "try.md#drills",
+		"etcd-checker.md":   "dev/testing.md#etcds-checker",
+		"etcd-move.md":      "moving.md#from-etcd",
+		"fast-mode.md":      "durability.md#fast-mode",
 
 		"hacking.md#release": "dev/release.md",
 	}

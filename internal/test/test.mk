@@ -242,7 +242,7 @@ outages: product chaos-program
 	./bin/chaos -recoveries 200 $(CHAOS)
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 
-# Measure the tables of doc/bench-appendix.md, and derive those of doc/bench.md and the README. A simulated network needs
+# Measure the tables of doc/dev/bench-appendix.md, and derive those of doc/bench.md and the README. A simulated network needs
 # root: BENCHFLAGS='-without failover,sick,regions' leaves those tables out. BENCHFLAGS='-only NAME' measures one table.
 bench: build
 	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
@@ -259,6 +259,6 @@ bench-regions: build
 profile: build
 	./bin/doozer-bench -profile cmd/doozerd/default.pgo
 
-# Measure operations in small and in large stores, and write the table in doc/bench-appendix.md.
+# Measure operations in small and in large stores, and write the table in doc/dev/bench-appendix.md.
 scale: build
 	./bin/doozer-bench -only growth -o doc/bench.md

@@ -18,7 +18,6 @@ require (
 	github.com/dustin/go-humanize v1.1.0
 	github.com/evanw/esbuild v0.28.2
 	github.com/getkin/kin-openapi v0.154.0
-	github.com/go-zookeeper/zk v1.0.4
 	github.com/google/pprof v0.0.0-20261207092506-5fc685c84086
 	github.com/ha/doozer v0.0.0
 	github.com/oapi-codegen/runtime v1.9.1

@@ -4,11 +4,8 @@ package kubernetes_test
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
-	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,9 +15,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/apiserver"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
-	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 
@@ -74,7 +71,6 @@ func trackChart(t *testing.T) {
 
 // startAPIServer starts a kube-apiserver on an etcd, and returns the path of a kubeconfig for it.
 func startAPIServer(t *testing.T) string {
-	const token = "the-token-of-the-test"
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
 	dir := t.TempDir()
@@ -82,45 +78,16 @@ func startAPIServer(t *testing.T) string {
 	assert.Equal(t, nil, err)
 	t.Cleanup(etcd.Kill)
 
-	addr, err := testcluster.FreeAddr()
-	assert.Equal(t, nil, err)
-	host, port, err := net.SplitHostPort(addr)
-	assert.Equal(t, nil, err)
 	files := securetest.New(t, "kubernetes").Node(t)
-	writeFile(t, dir+"/tokens", token+",test,test,system:masters\n", 0o600)
-	writeFile(t, dir+"/config", fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
-		"clusters": [{"name": "test", "cluster": {"server": "https://%s", "certificate-authority": %q}}],
-		"users": [{"name": "test", "user": {"token": %q}}],
-		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, addr, files.CA, token), 0o600)
-
-	roots, err := secure.ReadAuthorities(files.CA)
-	assert.Equal(t, nil, err)
-	web := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-	defer web.CloseIdleConnections()
-	isReady := func() bool {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr+"/readyz", nil)
-		assert.Equal(t, nil, err)
-		req.Header.Set("Authorization", "Bearer "+token)
-		resp, err := web.Do(req)
-		if err != nil {
-			return false
-		}
-		resp.Body.Close()
-		return resp.StatusCode == http.StatusOK
-	}
-
-	cmd := exec.Command("kube-apiserver", "--etcd-servers=http://"+etcdAddr,
-		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port,
-		"--tls-cert-file="+files.Cert, "--tls-private-key-file="+files.Key, "--token-auth-file="+dir+"/tokens",
-		"--service-account-key-file="+files.Cert, "--service-account-signing-key-file="+files.Key,
-		"--service-account-issuer=https://"+addr, "--service-cluster-ip-range=10.96.0.0/16",
-		"--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false", "--request-timeout=5m",
-		"--disable-admission-plugins=ServiceAccount") // no controller creates the accounts
-	cmd.Env = []string{"GOGC=400"}
-	server, err := testcluster.Start("kube-apiserver", cmd)
+	server, err := apiserver.Start(ctx, dir, files, "--etcd-servers=http://"+etcdAddr,
+		"--enable-priority-and-fairness=false", "--request-timeout=5m")
 	assert.Equal(t, nil, err)
 	t.Cleanup(server.Kill)
-	assert.Equal(t, nil, server.Await(ctx, "it is ready", isReady))
+	writeFile(t, dir+"/config", fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
+		"clusters": [{"name": "test", "cluster": {"server": %q, "certificate-authority": %q}}],
+		"users": [{"name": "test", "user": {"token": %q}}],
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`,
+		server.URL, files.CA, server.Token), 0o600)
 	return dir + "/config"
 }
 

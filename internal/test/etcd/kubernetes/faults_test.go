@@ -68,7 +68,7 @@ func TestAPIServer(t *testing.T) {
 	stop()
 
 	load.await(t, "the watch has all changes", func() bool { return maps.Equal(load.written, load.watched) })
-	s.awaitReady()
+	assert.Equal(t, nil, s.AwaitReady(patientContext(t)))
 	assert.Equal(t, lists, s.cacheLists())
 	t.Logf("%d writes, %d repeated, %d objects", load.writes.Load(), load.repeats.Load(), len(load.written))
 
@@ -136,7 +136,7 @@ type workload struct {
 
 // start begins the watch and the writes. stop returns after the last write.
 func (w *workload) start(t *testing.T) (stop func()) {
-	answer, err := w.server.send(http.MethodGet, configMaps+"?watch=1", nil)
+	answer, err := w.server.Send(w.server.t.Context(), http.MethodGet, configMaps+"?watch=1", nil)
 	assert.Equal(t, nil, err)
 	go func() {
 		defer answer.Body.Close()
@@ -211,7 +211,7 @@ func (w *workload) write(method, path string, applied int, object any) error {
 	ctx, cancel := context.WithTimeout(w.server.t.Context(), patience)
 	defer cancel()
 	for isRepeat := false; ; isRepeat = true {
-		status, body := w.server.call(method, path, object)
+		status, body := w.server.Call(w.server.t.Context(), method, path, object)
 		switch {
 		case status/100 == 2, isRepeat && status == applied:
 			w.writes.Add(1)

@@ -24,7 +24,7 @@ func (b *bench) runAgainst(ctx context.Context) error {
 		return tables.runPlan(ctx)
 	}
 	tables.only = slices.DeleteFunc(slices.Clone(b.only), func(name string) bool {
-		return slices.Contains([]string{"set", "get", "durable", "mixed", "sessions", restTable}, name)
+		return slices.Contains([]string{"set", "get", "durable", "sessions"}, name)
 	})
 	if err := b.compareLoads(ctx); err != nil || len(tables.only) == 0 {
 		return err
@@ -43,14 +43,8 @@ func (b *bench) compareLoads(ctx context.Context) (err error) {
 	if err == nil && slices.Contains(b.only, "durable") {
 		err = c.compareDurable(ctx)
 	}
-	if err == nil && slices.Contains(b.only, "mixed") {
-		err = c.compareMixed(ctx)
-	}
 	if err == nil && slices.Contains(b.only, "sessions") {
 		err = c.compareSessions(ctx)
-	}
-	if err == nil && slices.Contains(b.only, restTable) {
-		err = b.compareRest(ctx)
 	}
 	if len(c.table.rows) == 0 {
 		return err
@@ -114,34 +108,6 @@ func (c comparison) compareDurable(ctx context.Context) error {
 	return errors.Join(c.compareLevels(ctx, sides, writes, state), c.compareLevels(ctx, sides, reads, state))
 }
 
-// compareMixed compares reads beside writes, in the durable mode and with the Go client.
-func (c comparison) compareMixed(ctx context.Context) error {
-	sides, err := startSystems(ctx, c.disk, c.old.journaled(true), c.journaled(true))
-	if err != nil {
-		return err
-	}
-	defer sides.kill()
-
-	for _, at := range []level{{some, 3}, {some, 48}} {
-		err := c.byTurns(func(side, round int, add func(string, sample)) error {
-			got, err := c.measureSustained(ctx, sides[side], mixed, at, round)
-			add(fmt.Sprintf("%ss, %v", mixed, at), got)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return c.byTurns(func(side, round int, add func(string, sample)) error {
-		burst := load{on: sides[side].byFrames(), kind: writes, level: level{1024, 12}, time: c.round}
-		got, err := sides[side].readAroundBurst(ctx, burst, round)
-		for p := range burstPhases {
-			add(p.row(), got[p])
-		}
-		return err
-	})
-}
-
 // compareSessions compares clusters in the fast mode. Each runs for one round: the renewals of a
 // second one would take much of a small machine.
 func (c comparison) compareSessions(ctx context.Context) error {
@@ -174,7 +140,7 @@ func (c comparison) compareLevels(ctx context.Context, sides systems, k kind, st
 }
 
 // measureLevels measures writes and reads with few and with many requests outstanding. row is a
-// format for the kind and the level. compareMixed has reads right after writes.
+// format for the kind and the level.
 func (b *bench) measureLevels(ctx context.Context, s *system, row string, round int, add func(string, sample)) error {
 	for _, k := range []kind{reads, writes} {
 		for _, at := range []level{lone, {64, 16}, busy} {

@@ -27,8 +27,6 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 		return []step{func(s *system, add record) error { return b.measureWatchers(ctx, s, add) }}
 	case "kill":
 		return []step{func(s *system, add record) error { return s.killNode(ctx, add) }}
-	case "mixed":
-		return []step{b.burstStep(ctx, round)}
 	}
 
 	k, concurrent := kindOfPart[part], rival(b, []int{some}, []int{some, many})

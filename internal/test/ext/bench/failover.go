@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -102,42 +103,58 @@ func (b *bench) measureOnsets(ctx context.Context, t *table) error {
 
 	t.goals = onsetGoals()
 	for round := range b.rounds {
-		runs, stages := b.planOnsetRound(scripts)
-		for _, stage := range stages {
-			running := newGroup(ctx)
-			for _, r := range stage {
+		for _, a := range failures() {
+			runs, running := b.planOnset(a, scripts), newGroup(ctx)
+			for _, r := range runs {
 				running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.measureOnset) })
+				if b.hasOld() { // two sets of programs in three languages would saturate two cores
+					running.running.Wait()
+				}
 			}
 			if err := running.wait(); err != nil {
 				return err
 			}
-		}
-		for _, r := range runs {
-			r.addCalls(t)
+			for _, r := range runs {
+				r.addCalls(t)
+			}
 		}
 		b.printProgress("%s, after round %d of %d:\n\n%s", failoverSection, round+1, b.rounds, t)
 	}
 	return nil
 }
 
-// planOnsetRound returns the runs of a round in the order of the table, and in stages. Doozer has
-// programs in three languages, and runs alone. etcd has only those in Go, so up to four of its
-// clusters run at once. They come first, while the idle clusters restart.
-func (b *bench) planOnsetRound(scripts map[string][]string) (runs []*onsetRun, stages [][]*onsetRun) {
-	var etcd []*onsetRun
-	for _, a := range failures() {
-		for _, column := range b.sickColumns(failoverMembers) {
-			r := &onsetRun{sickRun: b.newSickRun(column.system, failoverMembers, column.sickSite)}
-			r.ailment, r.calls, runs = a, make(map[string][]call), append(runs, r)
-			if _, isDoozer := r.system.(spreadDoozer); isDoozer {
-				r.scripts, stages = scripts, append(stages, []*onsetRun{r})
-			} else {
-				r.etcdOptions, etcd = etcdKeepalive(), append(etcd, r)
-			}
+// planOnset returns the runs of a failure, in the order of the columns. Those of Doozer and etcd run
+// at the same time. Their members fail together, so that no start disturbs another cluster's onset.
+func (b *bench) planOnset(a ailment, scripts map[string][]string) (runs []*onsetRun) {
+	columns := b.sickColumns(failoverMembers)
+	ready := newBarrier(rival(b, len(columns), 1))
+	for _, column := range columns {
+		r := &onsetRun{sickRun: b.newSickRun(column.system, failoverMembers, column.sickSite), ready: ready}
+		r.ailment, r.calls, runs = a, make(map[string][]call), append(runs, r)
+		if _, isDoozer := r.system.(spreadDoozer); isDoozer {
+			r.scripts = scripts
+		} else {
+			r.etcdOptions = etcdKeepalive()
 		}
 	}
-	slices.Reverse(etcd) // the kills, after which etcd can be quick, get the last and smallest stage
-	return runs, append(slices.Collect(slices.Chunk(etcd, 4)), stages...)
+	return runs
+}
+
+// newBarrier returns a function that waits until it has been called some times.
+func newBarrier(calls int) func(context.Context) error {
+	var arrived atomic.Int64
+	open := make(chan struct{})
+	return func(ctx context.Context) error {
+		if arrived.Add(1) == int64(calls) {
+			close(open)
+		}
+		select {
+		case <-open:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // onsetGoals returns the goals for the first columns, which are those of clientLanguages.

@@ -21,6 +21,8 @@ const (
 // onsetRun is a new cluster of which one member fails.
 type onsetRun struct {
 	*sickRun
+	scripts  map[string][]string         // see scriptCommands; nil for etcd
+	ready    func(context.Context) error // waits for the other clusters of its stage
 	onset    time.Time
 	calls    map[string][]call // by language; under mu
 	happened map[string]int    // by value
@@ -113,6 +115,9 @@ func (r *onsetRun) runPrograms(ctx context.Context) error {
 		programs, streams = append(programs, c), append(streams, r.callsInGo(c, i)...)
 	}
 
+	if err := r.ready(ctx); err != nil {
+		return err
+	}
 	delayed := r.ailment
 	delayed.cause = func(ctx context.Context, _ *sickRun) error {
 		if err := pauseFor(ctx, regionWarm); err != nil {

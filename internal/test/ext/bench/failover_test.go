@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,8 +14,21 @@ import (
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
-func planTestOnsets() (runs []*onsetRun, stages [][]*onsetRun) {
-	return (&bench{build: build{name: doozerColumn}, progress: io.Discard}).planOnsetRound(nil)
+func planTestOnsets() (runs []*onsetRun) {
+	for _, a := range failures() {
+		runs = append(runs, (&bench{build: build{name: doozerColumn}, progress: io.Discard}).planOnset(a, nil)...)
+	}
+	return runs
+}
+
+func TestMembersOfOneStageFailTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		runs, begun := planTestOnsets(), time.Now()
+		time.AfterFunc(time.Second, func() { _ = runs[1].ready(t.Context()) })
+		time.AfterFunc(time.Minute, func() { _ = runs[2].ready(t.Context()) })
+		assert.Equal(t, nil, runs[0].ready(t.Context()))
+		assert.Equal(t, time.Minute, time.Since(begun))
+	})
 }
 
 func TestFailuresHitTheirLinksAndEnd(t *testing.T) {
@@ -37,9 +49,7 @@ func TestFailuresHitTheirLinksAndEnd(t *testing.T) {
 }
 
 func TestOnsetCountsCallsAndRepeatedWrites(t *testing.T) {
-	runs, stages := planTestOnsets()
-	assert.Equal(t, len(runs), len(slices.Concat(stages...)))
-	r, figures := runs[0], &table{columns: []string{onsetTitle}, goals: onsetGoals()}
+	r, figures := planTestOnsets()[0], &table{columns: []string{onsetTitle}, goals: onsetGoals()}
 	r.onset = time.UnixMilli(1000)
 	r.calls["Go"] = []call{{999, 900, "a", ""}, {1001, 5, "b", ""}, {2000, 500, "c", "outcome unknown"}}
 	r.calls["Python"] = []call{{2000, 500, "", ""}}

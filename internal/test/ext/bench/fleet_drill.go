@@ -22,7 +22,7 @@ const (
 )
 
 const (
-	fleetLease      = proto.DefaultLease // at all systems
+	fleetLease      = proto.DefaultLease
 	fleetProcesses  = 4
 	startsPerSecond = 1000             // of all processes together
 	fleetStepTime   = 90 * time.Second // limits the start of the programs, and each fault
@@ -33,14 +33,13 @@ const staleAfter = 15 * time.Second
 
 // drill is a cluster and its fleet.
 type drill struct {
-	kind     fleetKind
-	programs int
-	add      record
+	fleetPlan
+	add record
 
 	nodes      *system
-	cluster    fleetCluster
-	fleet      *system  // the processes of the programs
-	handshakes counters // nil: the table has no rows for them
+	cluster    *operator
+	fleet      *system // the processes of the programs
+	handshakes counters
 
 	step     string    // the title of the present one
 	version  int       // the latest one
@@ -50,15 +49,16 @@ type drill struct {
 
 // run starts a cluster and a fleet, and takes them through the faults. It ends early when most
 // services are gone, since the rest would measure a smaller fleet.
-func (d *drill) run(ctx context.Context, folder string, faults []fleetFault) error {
-	all, err := startSystems(ctx, folder, d.kind.start)
+func (d *drill) run(ctx context.Context, folder string, start starter) error {
+	all, err := startSystems(ctx, folder, start)
 	if err != nil {
 		return err
 	}
 	d.nodes, d.fleet = all[0], new(system)
 	defer systems{d.fleet, d.nodes}.kill()
+	faults := d.faults
 	defer func() { d.add(unfinishedRow, float64(len(faults))) }()
-	if d.cluster, err = d.kind.dial(ctx, d.nodes); err != nil {
+	if d.cluster, err = dialOperator(ctx, d.nodes); err != nil {
 		return err
 	}
 	defer d.cluster.Close()
@@ -76,9 +76,7 @@ func (d *drill) run(ctx context.Context, folder string, faults []fleetFault) err
 			return err
 		}
 	}
-	if d.kind.isDoozer {
-		d.add(rereadsRow, float64(d.report().Rereads))
-	}
+	d.add(rereadsRow, float64(d.report().Rereads))
 	return nil
 }
 
@@ -129,9 +127,6 @@ func (d *drill) addCounts(ctx context.Context, dials int) error {
 	if d.step != startStep {
 		d.add(dialsRow(d.step), float64(dials))
 	}
-	if d.handshakes == nil {
-		return nil
-	}
 
 	values, err := d.nodes.readSeries(ctx, completedSeries, failedSeries)
 	if err != nil {
@@ -169,9 +164,9 @@ func (d *drill) startFleet(ctx context.Context) error {
 		return err
 	}
 
-	begun, part := time.Now(), fleetPart{Kind: d.kind.name, fleetTarget: fleetTarget{d.nodes.addrs, d.nodes.user}}
+	begun, part := time.Now(), fleetPart{Kind: d.protocol, fleetTarget: fleetTarget{d.nodes.addrs, d.nodes.user}}
 	part.StartTime = time.Duration(d.programs) * time.Second / startsPerSecond
-	if d.kind.name == fleetOverHTTP {
+	if d.protocol == fleetOverHTTP {
 		part.Addrs = d.nodes.httpAddrs
 	}
 	for i := range fleetProcesses {
@@ -191,15 +186,12 @@ func (d *drill) startFleet(ctx context.Context) error {
 	return err
 }
 
-func setFile(ctx context.Context, c fleetCluster, path, value string) error {
+func setFile(ctx context.Context, c *operator, path, value string) error {
 	return untilDone(ctx, func(ctx context.Context) error { return c.set(ctx, path, []byte(value)) })
 }
 
-// measureRest measures the processor time for a lease, once Java has compiled its busy code.
+// measureRest measures the processor time for a lease.
 func (d *drill) measureRest(ctx context.Context) error {
-	if d.kind.name == fleetAtZooKeeper {
-		_ = pauseFor(ctx, 3*fleetLease) // the next pause reports the error
-	}
 	nodes, fleet, begun := d.nodes.cpuTime(), d.fleet.cpuTime(), time.Now()
 	if err := pauseFor(ctx, fleetLease); err != nil {
 		return err
@@ -211,12 +203,12 @@ func (d *drill) measureRest(ctx context.Context) error {
 }
 
 func (d *drill) awaitNode(ctx context.Context, node int) error {
-	return untilDone(ctx, func(ctx context.Context) error { return d.cluster.checkNode(ctx, node) })
+	return untilDone(ctx, func(ctx context.Context) error { return d.nodes.awaitMember(ctx, node) })
 }
 
 // measureUpdate changes the configuration, and waits until all programs have the change. The time
 // includes that until the cluster takes the write.
-func (d *drill) measureUpdate(ctx context.Context, writer fleetCluster) error {
+func (d *drill) measureUpdate(ctx context.Context, writer *operator) error {
 	begun := time.Now()
 	d.version++
 	if err := setFile(ctx, writer, versionFile, strconv.Itoa(d.version)); err != nil {

@@ -42,20 +42,16 @@ func fleetFaults() []fleetFault {
 	}
 }
 
-// chooseVictim returns the leader, or Doozer's node with the most clients. It also returns a client
+// chooseVictim returns the node with the most clients. It also returns a client
 // of the other nodes, so that the operator's own failover does not count. The caller closes it.
-func (d *drill) chooseVictim(ctx context.Context) (node int, others fleetCluster, err error) {
-	find := d.nodes.findLeader
-	if d.kind.isDoozer {
-		find = d.nodes.findBusiest
-	}
+func (d *drill) chooseVictim(ctx context.Context) (node int, others *operator, err error) {
 	if err := untilDone(ctx, func(ctx context.Context) (err error) {
-		node, err = find(ctx)
+		node, err = d.nodes.findBusiest(ctx)
 		return err
 	}); err != nil {
 		return 0, nil, err
 	}
-	others, err = d.kind.dial(ctx, d.nodes.at(slices.Delete(slices.Clone(d.nodes.addrs), node, node+1)...))
+	others, err = dialOperator(ctx, d.nodes.at(slices.Delete(slices.Clone(d.nodes.addrs), node, node+1)...))
 	return node, others, err
 }
 

@@ -179,11 +179,8 @@ func runFleet(arg string) error {
 	debug.SetGCPercent(400)
 	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/fleetProcesses)) // idle threads would spin on the nodes' cores
 	run := runGoProgram
-	switch part.Kind {
-	case fleetOverHTTP:
+	if part.Kind == fleetOverHTTP {
 		run = runHTTPProgram
-	case fleetAtZooKeeper:
-		run = runZooKeeperProgram
 	}
 
 	tally, programs := newFleetTally(part.Count), newGroup(context.Background())

@@ -61,15 +61,13 @@ func TestFleetFlagsChooseGoals(t *testing.T) {
 	b, flags := &bench{programs: 3000, only: only{"fleet"}}, flag.NewFlagSet("", flag.ContinueOnError)
 	b.addFleetFlags(flags)
 	assert.NotEqual(t, nil, flags.Set("faults", "flood"))
-	assert.Equal(t, nil, flags.Parse([]string{"-systems", "zookeeper,tcp", "-faults", "pause"}))
+	assert.Equal(t, nil, flags.Parse([]string{"-faults", "pause"}))
 	sections, err := b.selectSections()
 	assert.Equal(t, nil, err)
 	for g, want := range map[goal]bool{
 		{row: handshakesRow(pauseFault), most: 1500}: true,
-		{row: staleRow(pauseFault), column: 1}:       true,
-		{row: restRow, to: 2, most: 1}:               true,
-		{row: staleRow(pauseFault), column: 2}:       false,
-		{row: staleRow(killFault), column: 1}:        false,
+		{row: staleRow(pauseFault)}:                  true,
+		{row: staleRow(killFault)}:                   false,
 	} {
 		assert.Equal(t, want, slices.Contains(sections[0].goals, g), g)
 	}

@@ -125,12 +125,6 @@ func (s *share) checkAnswer(msg []byte, open []sent) (int, error) {
 	}
 	file := open[i].file
 	want := s.requests[file]
-	if s.on.echoes {
-		if !bytes.Equal(msg[3:], want.frame[tagAt+2:]) {
-			return 0, fmt.Errorf("%w: the echo is not what was sent", errWrong)
-		}
-		return i, nil
-	}
 
 	var a proto.Answer
 	if err := a.Decode(msg); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -64,7 +63,7 @@ func (l library) request(ctx context.Context, s *share, file int) error {
 	}
 
 	path, want := s.requests[file].path, s.requests[file].value
-	if s.kind == writes || s.kind == mixed && rand.IntN(10) == 0 {
+	if s.kind == writes {
 		return l.set(ctx, path, want)
 	}
 

@@ -21,7 +21,6 @@ type kind string
 const (
 	writes kind = "write"
 	reads  kind = "read"
-	mixed  kind = "mixed request" // a random tenth are writes; only with a client library
 )
 
 // load keeps requests outstanding on a system for some time, and measures the answers.
@@ -33,7 +32,6 @@ type load struct {
 	warm, time time.Duration // before answers count, and while they do
 	traced     bool          // the sample has the time of each answer
 	patience   time.Duration // not 0: a request that fails, or takes longer, does not end the load
-	onEdge     func()        // if not nil, called before the first request and after the last answer
 
 	requests []request // for each file
 }
@@ -109,7 +107,6 @@ func (l load) measure(ctx context.Context) (result sample, err error) {
 	defer cancel()
 	g := newGroup(ctx)
 	defer context.AfterFunc(g.ctx, closeAll)() // not all clients heed contexts
-	l.noteEdge()
 	for _, s := range shares {
 		s.begin, s.end = begin, end
 		g.start(func(ctx context.Context) error { return s.conn.keepBusy(ctx, s) })
@@ -117,14 +114,7 @@ func (l load) measure(ctx context.Context) (result sample, err error) {
 	if err := g.wait(); err != nil {
 		return result, err
 	}
-	l.noteEdge()
 	return l.summarize(shares, l.on.cpuTime()-before), nil
-}
-
-func (l load) noteEdge() {
-	if l.onEdge != nil {
-		l.onEdge()
-	}
 }
 
 // connect makes the connections, and divides the load over them.

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -31,16 +34,32 @@ func listenIn(ctx context.Context, t *testing.T, serve func(net.Conn)) *system {
 			go serve(c)
 		}
 	}()
-	return &system{addrs: []string{l.Addr().String()}, echoes: true}
+	return &system{addrs: []string{l.Addr().String()}}
 }
 
-// The load counts the echoes of all its requests, which are a multiple of those outstanding at the
+// acknowledge returns a server that answers each write some times.
+func acknowledge(times int) func(net.Conn) {
+	return func(c net.Conn) {
+		defer c.Close()
+		done := int32(proto.Response_VALID | proto.Response_DONE)
+		for frame := encodeRequests(writes)[0].frame; ; { // all have the same length
+			if _, err := io.ReadFull(c, frame); err != nil {
+				return
+			}
+			tag, _ := binary.Uvarint(frame[tagAt:])
+			answer := proto.AppendFrame(nil, &proto.Response{Tag: new(int32(tag)), Flags: &done, Rev: new(int64(1))})
+			c.Write(bytes.Repeat(answer, times))
+		}
+	}
+}
+
+// The load counts the answers to all its requests, which are a multiple of those outstanding at the
 // start.
 func TestFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := netenv.With(t.Context(), new(memnet.Network))
 		l := load{
-			on: listenIn(ctx, t, serveEcho), kind: writes, level: level{300, 7},
+			on: listenIn(ctx, t, acknowledge(1)), kind: writes, level: level{300, 7},
 			warm: time.Millisecond, time: 10 * time.Millisecond, traced: true,
 		}
 		got, err := l.measure(ctx)
@@ -69,12 +88,7 @@ func testFramesFail(t *testing.T) {
 				c.Write([]byte{0, 0, 0, 4, 8, 128, 1, 9})
 			}
 		},
-		"an answer too many": func(c net.Conn) {
-			buf := make([]byte, 1<<16)
-			n, _ := c.Read(buf)
-			c.Write(buf[:n])
-			c.Write(buf[:n])
-		},
+		"an answer too many": acknowledge(2),
 	} {
 		l := load{on: listenIn(ctx, t, serve), kind: writes, level: level{1, 1}, time: time.Minute}
 		_, err := l.measure(ctx)

@@ -6,7 +6,7 @@
 // doozerd with an older build (against.go). -profile writes a profile for the compiler (profile.go).
 //
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
-// client library (library.go). doozer.go, etcd.go and echo.go start systems, and doozer_secure.go
+// client library (library.go). doozer.go and etcd.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
 // nodes far apart, sick.go gives one an ailment, and failover.go lets one fail. script_clients.go
@@ -41,10 +41,10 @@ type bench struct {
 	profile  string // the file for a profile of the nodes; empty: none
 	only     only
 	without  only
-	systems  only // of a fleet
 	faults   only // of a fleet
 	sick     sickOptions
 	peers    bool
+	alone    bool   // without etcd
 	temp     string // a folder for data that need no disk
 	disk     string // a folder for data that do
 	round    time.Duration
@@ -72,8 +72,6 @@ func (b *bench) printResult(format string, args ...any) {
 func main() {
 	if len(os.Args) == 3 { // as a server or a fleet, in a process of its own
 		switch os.Args[1] {
-		case echoCommand:
-			exitWith(runEcho(os.Args[2]))
 		case carelessCommand:
 			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
@@ -105,8 +103,9 @@ func main() {
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 0,
 		"how long to count answers at least, for each figure of a round (default 2s; for the ratios of -against 400ms)")
-	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 3; for the ratios of -against 5)")
+	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default: 3 or 1, by table)")
 	flag.IntVar(&b.programs, "programs", 3000, "how many programs a fleet has")
+	flag.BoolVar(&b.alone, "alone", false, "measure the tables values, failover and sick without etcd")
 	b.addFleetFlags(flag.CommandLine)
 	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
@@ -161,28 +160,43 @@ func (b *bench) runPlan(ctx context.Context) (err error) {
 	}
 
 	var errs []error
+	times := &table{columns: []string{"table", "minutes"}}
 	for _, s := range sections {
 		if ctx.Err() != nil {
 			break
 		}
+		begun, outcome := time.Now(), s.name
 		if err := s.run(ctx); err != nil {
+			outcome += " (failed)"
 			b.printProgress("%s has failed: %v", s.name, err)
 			errs = append(errs, fmt.Errorf("%s: %w", s.name, err))
 		}
+		times.add(outcome, 1, time.Since(begun).Minutes())
+		b.printProgress("%s took %.1f minutes", outcome, time.Since(begun).Minutes())
+	}
+	if len(sections) > 1 {
+		b.printProgress("\n%s", times)
 	}
 	return errors.Join(append(errs, context.Cause(ctx))...)
 }
+
+// longestRound keeps a table that hangs from blocking the later ones.
+const longestRound = 10 * time.Minute
 
 // run measures a section, and publishes its table.
 func (s selection) run(ctx context.Context) error {
 	if s.bench.hasOld() {
 		return s.compareBuilds(ctx)
 	}
-	begun, t := time.Now(), &table{columns: []string{s.title}, goals: s.goals}
+	if s.bench.out != "" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(s.bench.rounds)*longestRound)
+		defer cancel()
+	}
+	t := &table{columns: []string{s.title}, goals: s.goals}
 	if err := s.measure(ctx, t); err != nil {
 		return err
 	}
-	s.bench.printProgress("%s done, in %v", s.name, time.Since(begun).Round(time.Second))
 	err := s.bench.publishTable(s.name, t)
 	if err == nil && s.bench.out != "" {
 		err = s.bench.publishSummaries()

@@ -22,8 +22,18 @@ type section struct {
 	goals   []goal
 }
 
-// leastRounds is how many rounds a table needs to be published, and the default.
-const leastRounds = 3
+// usualRounds is how many rounds a table has, unless it is long and only in the appendix.
+const usualRounds = 3
+
+// leastRounds returns how many rounds the table needs to be published, which is also the default.
+// All tables together have to fit into an hour, so that each release can repeat them.
+func (s section) leastRounds() int {
+	switch s.name {
+	case "slow", "neighbours", "httpwatch", "members", "fleet", "fleethttp", "restart100mb", "restart1gb":
+		return 1
+	}
+	return usualRounds
+}
 
 // Rows that have goals.
 const (
@@ -46,7 +56,7 @@ const secureTitle = "three nodes, on disk, with TLS and a user"
 // plan returns all sections. Nodes have journals and are in the durable mode, and etcd has its
 // defaults.
 func (b *bench) plan() []section {
-	requests, headline := []string{"set", "get"}, []string{"set", "get", "kill"}
+	headline := []string{"set", "get", "kill"}
 	plain := []starter{b.settled(3), rival(b, startEtcd, b.old.settled(3))}
 	secure := append([]starter{afterSettling(b.shipped())},
 		rival(b, []starter{b.startEtcdAPI, startSecureEtcd}, []starter{afterSettling(b.old.shipped())})...)
@@ -67,7 +77,6 @@ func (b *bench) plan() []section {
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
 		{"slow", nil, true, secureTitle, b.measureSlowFollowers(shipped), []goal{{row: slowShareRow, least: 0.85}}},
-		{"mixed", nil, true, "three nodes, on disk", b.compare([]string{"mixed"}, plain...), mixedGoals()},
 		{"watch", nil, true, "three nodes, on disk", b.compare([]string{"watch"}, plain...), []goal{
 			{row: watchRow, to: 2, least: 3},
 		}},
@@ -82,7 +91,6 @@ func (b *bench) plan() []section {
 			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
 		{"restart1gb", nil, true, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
-		{"requests", requests, false, "concurrent requests", b.measureRequests, nil},
 		{"members", []string{"sessions", "sizes"}, false, "a cluster", b.measureMembers, []goal{
 			{row: "of 5 members", to: 2, least: 0.7},
 			{row: "of 7 members", to: 2, least: 0.5},
@@ -90,7 +98,6 @@ func (b *bench) plan() []section {
 	}, b.fleetSections(), []section{
 		{"memory", nil, false, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, "operation", b.measureGrowth, nil},
-		{restTable, nil, false, restTitle, b.measureRest, nil},
 	}, rival(b, nil, b.unpublishedSections()))
 }
 
@@ -138,7 +145,6 @@ type selection struct {
 }
 
 // selectedParts returns the parts of a section that are selected, and whether to measure it at all.
-// The parts "set" and "get" are in tables with etcd and in one without. -peers chooses.
 func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 	switch {
 	case slices.Contains(b.without, s.name), b.peers && !s.peers:
@@ -147,19 +153,16 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 		return s.parts, true
 	}
 	parts = b.only.selected(s.parts...)
-	if s.peers && !b.peers {
-		parts = slices.DeleteFunc(parts, func(part string) bool { return kindOfPart[part] != "" })
-	}
 	return parts, len(parts) > 0
 }
 
 // selectSections returns the selected sections. If there is a page, its appendix needs a place for the
 // table of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []selection, err error) {
-	if b.out != "" && len(b.systems)+len(b.faults) > 0 {
-		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -systems and -faults", b.out)
+	if b.out != "" && len(b.faults) > 0 {
+		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults", b.out)
 	}
-	if b.out != "" && !b.sick.isPublishable() {
+	if b.out != "" && (b.alone || !b.sick.isPublishable()) {
 		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -alone and a -span below %v",
 			b.out, sickWarm)
 	}
@@ -187,7 +190,7 @@ func (b *bench) selectSections() (sections []selection, err error) {
 			continue
 		}
 		own := *b
-		own.only, own.rounds = parts, cmp.Or(b.rounds, leastRounds)
+		own.only, own.rounds = parts, cmp.Or(b.rounds, rival(b, s.leastRounds(), usualRounds))
 		sections = append(sections, selection{own.plan()[i], &own})
 
 		switch {
@@ -195,8 +198,8 @@ func (b *bench) selectSections() (sections []selection, err error) {
 			continue
 		case len(parts) < len(s.parts):
 			return nil, fmt.Errorf("only a whole table can replace that in %s: use -only %s", b.out, s.name)
-		case own.rounds < leastRounds:
-			return nil, fmt.Errorf("the table %s needs at least %d rounds to replace that in %s", s.name, leastRounds, b.out)
+		case own.rounds < s.leastRounds():
+			return nil, fmt.Errorf("the table %s needs at least %d rounds to replace that in %s", s.name, s.leastRounds(), b.out)
 		}
 		if _, err := pageWith(b.appendixPath(), s.name, ""); err != nil {
 			return nil, err

@@ -76,7 +76,9 @@ func formatRatio(ratio float64) string {
 	return strconv.FormatFloat(ratio, 'f', 1, 64) + "×"
 }
 
-func (b *bench) appendixPath() string { return strings.TrimSuffix(b.out, ".md") + "-appendix.md" }
+func (b *bench) appendixPath() string {
+	return filepath.Join(filepath.Dir(b.out), "dev", "bench-appendix.md")
+}
 
 // checkSummaryMarkers returns an error unless each summary has its place.
 func (b *bench) checkSummaryMarkers() error {

@@ -32,6 +32,7 @@ func publishInCopy(t *testing.T, name string, figures *table) (page, readme, cha
 	t.Helper()
 	dir, from := t.TempDir(), realPages()
 	b := &bench{out: dir + "/bench.md", readme: dir + "/README.md", version: "v9.8.7", rounds: 3, stdout: io.Discard}
+	assert.Equal(t, nil, os.Mkdir(filepath.Dir(b.appendixPath()), 0o700))
 	for path, text := range map[string]string{
 		b.out: readText(t, from.out), b.readme: readText(t, from.readme),
 		b.appendixPath(): "<!-- " + name + " --><!-- end of " + name + " -->",
@@ -78,8 +79,7 @@ func TestSickSummary(t *testing.T) {
 func TestFailoverSummary(t *testing.T) {
 	onsets, rolled := &table{columns: []string{onsetTitle}}, &table{columns: []string{rebalanceTitle, doozerColumn}}
 	rolled.add(fewestRow, 1, 11)
-	runs, _ := planTestOnsets()
-	for i, r := range runs {
+	for i, r := range planTestOnsets() {
 		r.calls["Go"] = []call{{Millis: float64(100 - i)}}
 		if r.etcdOptions == nil {
 			r.calls["Python"], r.calls["TypeScript"] = []call{{Millis: 1200}}, []call{{Millis: 3, Error: "late"}}
@@ -95,13 +95,13 @@ func TestFailoverSummary(t *testing.T) {
 
 func TestRegionsSummary(t *testing.T) {
 	figures, doozer := new(table), spreadDoozer{build{name: doozerColumn}}
-	for i, on := range []*topology{zones, continent, world, world5} {
+	for i, on := range []*topology{zones, continent, world} {
 		round := regionRound{evenSpread(on, doozer, time.Duration(1+i)*ms), evenSpread(on, spreadEtcd{}, 9*ms)}
 		figures.parts = append(figures.parts, regionTable(round))
 	}
 	figures.parts[1].note = describeLateness(time.Second, time.Second)
 	page, _, chart := publishInCopy(t, regionsSection, figures)
-	assert.Equal(t, 9, strings.Count(page, " | 1 / 9 | 2 / 9 | 3 / 9 | 4 / 9 |\n"), page)
+	assert.Equal(t, 9, strings.Count(page, " | 1 / 9 | 2 / 9 | 3 / 9 |\n"), page)
 	require.Contains(t, page, busyWarning)
 	assert.Equal(t, 3, strings.Count(chart, ">4.5×<"))
 }
@@ -122,7 +122,7 @@ func TestFewRoundsAreNotPublished(t *testing.T) {
 
 // Readers compare the tables of the page with each other.
 func TestPageIsFromOneBuild(t *testing.T) {
-	const repair = "run sudo make bench BENCHFLAGS='-only secure,failover,sick,regions'"
+	const repair = "run sudo make bench"
 	page := published(readText(t, realPages().out))
 	appendix := published(readText(t, realPages().appendixPath()))
 	setting := appendix.setting(secureSection)

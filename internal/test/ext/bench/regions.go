@@ -17,12 +17,12 @@ import (
 
 // The section "regions" measures what clients next to each node see when the nodes are far apart.
 // sites.go has the distances, and wan.go simulates them. regions_systems.go starts Doozer and etcd
-// there, regions_phases.go and regions_clients.go measure, and regions_table.go has the goals.
+// there, regions_phases.go measures, and regions_table.go has the goals.
 
 // regionStages returns the topologies in the order of their measurement. Those of one stage run at
 // the same time, since their nodes mostly wait. Zones run alone, because there the wait for a
 // processor would count.
-func regionStages() [][]*topology { return [][]*topology{{zones}, {continent, world}, {world5}} }
+func regionStages() [][]*topology { return [][]*topology{{zones}, {continent, world}} }
 
 // regionParts returns the names of the topologies.
 func regionParts() (parts []string) {
@@ -38,16 +38,6 @@ func regionParts() (parts []string) {
 // sites of its own, so that both have the same machine.
 func (b *bench) measureRegions(ctx context.Context, t *table) error {
 	t.counted = true
-	dir, err := os.MkdirTemp(b.temp, "doozer-bench-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	scripts, err := scriptCommands(ctx, b.clients, dir, nearInPython, nearInTypeScript)
-	if err != nil {
-		return err
-	}
-
 	other := rival[spreadSystem](b, spreadEtcd{}, spreadDoozer{b.old})
 	for _, stage := range regionStages() {
 		stage = slices.DeleteFunc(stage, func(places *topology) bool { return !b.only.selects(places.part) })
@@ -57,7 +47,6 @@ func (b *bench) measureRegions(ctx context.Context, t *table) error {
 			for i, places := range stage {
 				pair := regionRound{b.newSpread(spreadDoozer{b.build}, places), b.newSpread(other, places)}
 				for _, s := range pair {
-					s.scripts = scripts
 					running.start(s.measure)
 				}
 				rounds[i] = append(rounds[i], pair)
@@ -81,7 +70,6 @@ type spread struct {
 	*wan
 	bench   *bench
 	system  spreadSystem
-	scripts map[string][]string // see scriptCommands
 	dir     string
 	nodes   []*testcluster.Process // by site
 	clients []siteClient           // by site; nil: its node is down
@@ -90,7 +78,6 @@ type spread struct {
 	timings     map[string][][]timing // by row and site
 	failed      map[string]int        // requests, by row
 	failedEarly int                   // those of all rows that began during a warm-up
-	near        map[string]float64    // by language: the percentage of clients that use the node at their site
 }
 
 // timing is how long something took, and what the distances allow.
@@ -100,7 +87,7 @@ func (b *bench) newSpread(system spreadSystem, t *topology) *spread {
 	return &spread{
 		wan: newWAN(t), bench: b, system: system,
 		nodes: make([]*testcluster.Process, t.sites()), clients: make([]siteClient, t.sites()),
-		timings: make(map[string][][]timing), failed: make(map[string]int), near: make(map[string]float64),
+		timings: make(map[string][][]timing), failed: make(map[string]int),
 	}
 }
 
@@ -129,7 +116,6 @@ func (s *spread) measure(ctx context.Context) error {
 		{"a lossy link", s.measureBadLine},
 		{"deaths", s.measureDeaths},
 		{"locks", s.measureLocks}, // late, because the renewals of sessions are writes
-		{"near nodes", s.measureNearness},
 	})
 }
 

@@ -23,11 +23,11 @@ const (
 // The lengths of the phases.
 const (
 	regionWarm    = 2 * time.Second // before each load counts
-	regionSpan    = 8 * time.Second
-	badLineSpan   = 30 * time.Second // a percentile needs more requests than a mean
+	regionSpan    = 5 * time.Second
+	badLineSpan   = 20 * time.Second // a percentile needs more requests than a mean
 	regionTimeout = 8 * time.Second  // a request that takes longer has failed
-	loneWrites    = 15               // at each site
-	lockPasses    = 5                // to each site
+	loneWrites    = 8                // at each site
+	lockPasses    = 3                // to each site
 	deadTime      = 4 * time.Second  // longer than an election of etcd
 )
 
@@ -124,7 +124,7 @@ func (s *spread) readers(row, file string, acknowledged *atomic.Int64) (all []st
 	return all
 }
 
-// measureLoads measures writes alone, reads alone, and both together.
+// measureLoads measures reads of a changing file, and then reads next to writes of another file.
 func (s *spread) measureLoads(ctx context.Context) error {
 	var never, counted atomic.Int64
 	var inOrder sync.Mutex
@@ -142,8 +142,6 @@ func (s *spread) measureLoads(ctx context.Context) error {
 	}
 
 	for _, streams := range [][]stream{
-		s.writers(allWriteRow, 20),
-		s.readers(idleReadRow, coldFile, &never),
 		append(s.readers(changingReadRow, countedFile, &counted), count),
 		append(s.readers(mixedReadRow, coldFile, &never), s.writers(mixedWriteRow, 10)...),
 	} {

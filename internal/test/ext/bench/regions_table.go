@@ -9,9 +9,7 @@ import (
 // The rows of the means.
 const (
 	loneWriteRow      = "a sequential write, ms"
-	allWriteRow       = "a write, while all sites write, ms"
 	mixedWriteRow     = "a write, while all sites read and write, ms"
-	idleReadRow       = "a read, no writes, ms"
 	changingReadRow   = "a read of a file that the first site writes, ms"
 	mixedReadRow      = "a read, while all sites write another file, ms"
 	watchElsewhereRow = "from a write to a watcher at another site, ms"
@@ -21,7 +19,7 @@ const (
 
 // The other rows.
 const (
-	nearReadRow     = "a read, no writes, at the slower of the first two sites, median, ms"
+	nearReadRow     = "a read of an unchanged file, at the slower of the first two sites, median, ms"
 	firstDeathRow   = "longest pause when the first site dies, ms"
 	otherDeathRow   = "longest pause when another site dies, ms"
 	returnRow       = "longest pause when a site returns, ms"
@@ -30,8 +28,6 @@ const (
 	badLineFailsRow = "most requests that fail on a lossy link"
 	failsRow        = "most requests that fail on a healthy link"
 )
-
-func nearRow(language string) string { return language + " clients that use the node at their site, %" }
 
 // regionTable returns the figures and goals of a topology.
 func regionTable(rounds ...regionRound) *table {
@@ -47,7 +43,7 @@ func regionTable(rounds ...regionRound) *table {
 			median = max(median, time.Duration(s.late.ValueAtPercentile(50))*time.Microsecond)
 			p99 = max(p99, time.Duration(s.late.ValueAtPercentile(99))*time.Microsecond)
 		}
-		for _, row := range []string{loneWriteRow, allWriteRow, mixedWriteRow, watchElsewhereRow, lockRow} {
+		for _, row := range []string{loneWriteRow, mixedWriteRow, watchElsewhereRow, lockRow} {
 			t.add(row, 3, meanOfSites(round[0].timings[row]).limit.Seconds()*1e3)
 		}
 	}
@@ -58,10 +54,10 @@ func regionTable(rounds ...regionRound) *table {
 // addFigures adds a figure to each row that was measured.
 func (s *spread) addFigures(add record) {
 	addTime := func(row string, d time.Duration) { add(row, d.Seconds()*1e3) }
-	for _, row := range []string{loneWriteRow, allWriteRow, mixedWriteRow, idleReadRow} {
+	for _, row := range []string{loneWriteRow, mixedWriteRow} {
 		addTime(row, meanOfSites(s.timings[row]).took)
 	}
-	if reads := s.timings[idleReadRow]; reads != nil {
+	if reads := s.timings[mixedReadRow]; reads != nil {
 		addTime(nearReadRow, max(percentileOf(reads[:1], 50), percentileOf(reads[1:2], 50)))
 	}
 	for _, row := range []string{changingReadRow, mixedReadRow, watchElsewhereRow, lockRow, lastDeathRow} {
@@ -81,11 +77,6 @@ func (s *spread) addFigures(add record) {
 	add("on a lossy link: packets lost", float64(s.lost))
 	addTime(badLineWriteRow, percentileOf(s.timings[badLineWriteRow], 99))
 	addTime(badLineReadRow, percentileOf(s.timings[badLineReadRow], 99))
-	for _, language := range clientLanguages() {
-		if share, measured := s.near[language]; measured {
-			add(nearRow(language), share)
-		}
-	}
 }
 
 // meanOf returns the mean of some timings. Without any, no request has been answered in time.
@@ -150,18 +141,13 @@ func regionGoals(t *topology) (goals []goal) {
 		}
 	}
 
-	atMost(1, 2, loneWriteRow, idleReadRow, changingReadRow, mixedReadRow)
-	if t == world5 {
-		atMost(1.15, 2, allWriteRow, mixedWriteRow)
-	} else {
-		atMost(1, 2, allWriteRow, mixedWriteRow, watchElsewhereRow, lockRow)
-	}
+	atMost(1, 2, loneWriteRow, mixedWriteRow, changingReadRow, mixedReadRow, watchElsewhereRow, lockRow)
 
 	switch t {
 	case zones: // as on one machine
 		atMost(killPauseGoal, 0, lastDeathRow, firstDeathRow, otherDeathRow, returnRow)
 	case continent, world:
-		atMost(1.4, 3, loneWriteRow, allWriteRow, mixedWriteRow)
+		atMost(1.4, 3, loneWriteRow, mixedWriteRow)
 		atMost(2, 0, nearReadRow) // from memory: a round trip takes ten times that
 		atMost(1, 2, lastDeathRow)
 		// The death of etcd's leader usually costs twice this. A single election is too random to
@@ -171,8 +157,5 @@ func regionGoals(t *topology) (goals []goal) {
 
 	atMost(0, 0, failsRow, badLineFailsRow)
 	atMost(1, 2, badLineWriteRow)
-	for _, language := range clientLanguages() {
-		goals = append(goals, goal{row: nearRow(language), least: 100})
-	}
 	return goals
 }

@@ -14,7 +14,7 @@ import (
 
 const ms = time.Millisecond
 
-// A write needs the nearest majority, and a watcher can learn of it by way of a third site.
+// A write needs the nearest majority, and a watcher the way from the writer.
 func TestLimits(t *testing.T) {
 	for _, c := range []struct {
 		on       *topology
@@ -23,7 +23,6 @@ func TestLimits(t *testing.T) {
 	}{
 		{zones, 0, 0, 2 * ms}, {zones, 0, 1, ms},
 		{continent, 0, 0, 20 * ms}, {continent, 2, 2, 70 * ms}, {continent, 1, 2, 40 * ms},
-		{world5, 0, 0, 65 * ms}, {world5, 4, 4, 135 * ms}, {world5, 0, 1, 57500 * time.Microsecond},
 	} {
 		assert.Equal(t, c.want, c.on.limit(c.from, c.to), c)
 	}
@@ -93,10 +92,10 @@ func TestStreams(t *testing.T) {
 		s.clients = []siteClient{good, good, memoryClient{err: errors.New("failed")}}
 		var acknowledged atomic.Int64
 		acknowledged.Store(5)
-		reads := s.readers(idleReadRow, coldFile, &acknowledged)
+		reads := s.readers(mixedReadRow, coldFile, &acknowledged)
 		assert.Equal(t, nil, s.runStreams(t.Context(), regionWarm, regionSpan, reads))
-		assert.Equal(t, 3*ms, meanOfSites(s.timings[idleReadRow]).took)
-		assert.T(t, len(s.timings[idleReadRow][2]) == 0 && s.failed[idleReadRow] > 0, s.failed)
+		assert.Equal(t, 3*ms, meanOfSites(s.timings[mixedReadRow]).took)
+		assert.T(t, len(s.timings[mixedReadRow][2]) == 0 && s.failed[mixedReadRow] > 0, s.failed)
 
 		acknowledged.Store(6)
 		err := s.runStreams(t.Context(), regionWarm, regionSpan, reads)
@@ -126,7 +125,7 @@ func TestFailuresOfWarmUpCountApart(t *testing.T) {
 func evenSpread(on *topology, system spreadSystem, took time.Duration) *spread {
 	s := new(bench).newSpread(system, on)
 	for _, row := range []string{
-		loneWriteRow, allWriteRow, mixedWriteRow, idleReadRow, changingReadRow, mixedReadRow, watchElsewhereRow,
+		loneWriteRow, mixedWriteRow, changingReadRow, mixedReadRow, watchElsewhereRow,
 		lockRow, lastDeathRow, firstDeathRow, otherDeathRow, returnRow, badLineWriteRow, badLineReadRow,
 	} {
 		for site := range on.sites() {
@@ -138,13 +137,10 @@ func evenSpread(on *topology, system spreadSystem, took time.Duration) *spread {
 
 // Each goal has a figure, is met by a quick cluster, and is missed by a slow one.
 func TestRegionGoals(t *testing.T) {
-	for _, on := range []*topology{zones, continent, world, world5} {
+	for _, on := range []*topology{zones, continent, world} {
 		etcd := evenSpread(on, spreadEtcd{}, 100*ms)
 		quick, slow := evenSpread(on, spreadDoozer{}, ms), evenSpread(on, spreadDoozer{}, time.Second)
 		slow.failed[loneWriteRow], slow.failed[badLineReadRow] = 1, 1
-		for _, language := range clientLanguages() {
-			quick.near[language], slow.near[language] = 100, 99
-		}
 		for verdict, s := range map[string]*spread{"goal met": quick, "goal MISSED": slow} {
 			got := (&table{parts: []*table{regionTable(regionRound{s, etcd}, regionRound{s, etcd})}}).checkGoals()
 			assert.Equal(t, len(regionGoals(on)), strings.Count(got, verdict), got)
@@ -169,13 +165,4 @@ func TestBusyMachineIsNamed(t *testing.T) {
 		return strings.Contains(describeLateness(median, p99), "too busy")
 	}
 	assert.T(t, !busy(ms/10, 2*ms) && busy(ms, 2*ms) && busy(ms/10, 6*ms))
-}
-
-func TestCountQuicker(t *testing.T) {
-	count, err := countQuicker("0.9\n19.9\n20.5\n1\n70\n", 20*ms)
-	assert.T(t, count == 3 && err == nil, count, err)
-	for _, output := range []string{"", "1 1 1 1", "1 1 1 1 Traceback"} {
-		_, err = countQuicker(output, 20*ms)
-		assert.NotEqual(t, nil, err, output)
-	}
 }

@@ -265,3 +265,5 @@ func readFigure(output *bufio.Reader) (float64, error) {
 	}
 	return strconv.ParseFloat(strings.TrimSpace(line), 64)
 }
+
+func clientLanguages() []string { return []string{"Go", "Python", "TypeScript"} }

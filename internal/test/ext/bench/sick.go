@@ -34,8 +34,6 @@ type sickOptions struct {
 	ailments only
 	members  int
 	span     time.Duration
-	alone    bool
-	together bool
 }
 
 func (o *sickOptions) addFlags(flags *flag.FlagSet) {
@@ -46,27 +44,15 @@ func (o *sickOptions) addFlags(flags *flag.FlagSet) {
 	flags.Func("ailments", "the `names` of the ailments in the table sick (default: the published ones): "+
 		strings.Join(names, ", "), func(list string) error { return o.ailments.addNames(list, names) })
 	flags.IntVar(&o.members, "members", 0, "how many members the table sick has (default 3)")
-	flags.DurationVar(&o.span, "span", 0, "how long the table sick measures an ailment (default 30s)")
-	flags.BoolVar(&o.alone, "alone", false, "measure the tables sick and failover without etcd")
-	flags.BoolVar(&o.together, "together", false,
-		"run the lightly loaded clusters of an ailment at the same time: quicker, but they share the processors")
+	flags.DurationVar(&o.span, "span", 0, "how long the table sick measures an ailment (default 10s)")
 }
 
 // isPublishable reports whether the table has the rows, columns and warm-up that the page describes.
 func (o sickOptions) isPublishable() bool {
-	return len(o.ailments) == 0 && o.members == 0 && o.measuredSpan() >= sickWarm && !o.alone
+	return len(o.ailments) == 0 && o.members == 0 && o.measuredSpan() >= sickWarm
 }
 
-func (o sickOptions) measuredSpan() time.Duration { return cmp.Or(o.span, 30*time.Second) }
-
-// describeMethod returns the table's method.
-func (o sickOptions) describeMethod() string {
-	text := fmt.Sprint(" of ", o.measuredSpan())
-	if o.together {
-		text += "; under the light load, the clusters of a row ran at the same time"
-	}
-	return text
-}
+func (o sickOptions) measuredSpan() time.Duration { return cmp.Or(o.span, sickWarm) }
 
 func (o sickOptions) selects(a ailment) bool {
 	if len(o.ailments) == 0 {
@@ -85,7 +71,7 @@ type sickColumn struct {
 func (b *bench) sickColumns(members int) []sickColumn {
 	last := members - 1
 	own := []sickColumn{{b.name, spreadDoozer{b.build}, last}}
-	if b.sick.alone && !b.hasOld() {
+	if b.alone && !b.hasOld() {
 		return own
 	}
 	etcd := []sickColumn{{sickFollower, spreadEtcd{}, last}, {sickLeader, spreadEtcd{}, 0}}
@@ -93,9 +79,9 @@ func (b *bench) sickColumns(members int) []sickColumn {
 }
 
 // planSickRound returns the runs of a round, by ailment and column, and in stages. Those of one
-// stage run at the same time. A cluster that can answer in a few milliseconds runs alone, since a
-// wait for a processor would count. Clusters whose clients all wait for the ailment run in pairs,
-// unless their load is heavy. With -together, a row with a light load is one stage.
+// stage run at the same time. A row with a light load is one stage. A cluster with a heavy load runs
+// alone, since a wait for a processor would count. The last stage has the clusters whose clients
+// wait for seconds anyway.
 func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages [][]*sickRun) {
 	var waiting []*sickRun
 	for _, a := range ailments {
@@ -107,19 +93,18 @@ func (b *bench) planSickRound(ailments []ailment, members int) (cells, stages []
 			}
 			r := b.newSickRun(column.system, members, column.sickSite)
 			r.ailment, row = a, append(row, r)
-			switch isLight := !a.hasHeavyLoad(); {
-			case isLight && b.sick.together && i > 0:
-				stages[len(stages)-1] = append(stages[len(stages)-1], r)
-			case isLight && !b.sick.together && (column.title == sickLeader || a.slowsAllClients()):
+			switch {
+			case a.name == congestion, a.name == narrowLink && column.title == sickLeader:
 				waiting = append(waiting, r)
+			case !a.hasHeavyLoad() && i > 0:
+				stages[len(stages)-1] = append(stages[len(stages)-1], r)
 			default:
 				stages = append(stages, []*sickRun{r})
 			}
 		}
 		cells = append(cells, row)
 	}
-	slices.Reverse(waiting) // an odd number leaves the throttled leader alone, which is short of processor time
-	return cells, slices.AppendSeq(stages, slices.Chunk(waiting, 2))
+	return cells, append(stages, waiting)
 }
 
 // measureSickMember measures each selected ailment on new clusters.
@@ -130,7 +115,7 @@ func (b *bench) measureSickMember(ctx context.Context, t *table) error {
 	}
 	figures := newSickTable(b.sickColumns(members))
 	t.counted, t.parts = true, []*table{figures.pinned, figures.programs, figures.losses}
-	t.method = b.sick.describeMethod()
+	t.method = fmt.Sprint(" of ", span)
 	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return !b.sick.selects(a) })
 
 	for round := range b.rounds {

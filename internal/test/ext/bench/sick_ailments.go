@@ -44,16 +44,12 @@ func (a ailment) killsMember() bool { return a.name == deadMember || a.name == k
 
 func (a ailment) hasSickMember() bool { return a.name != noAilment && a.name != congestion }
 
-func (a ailment) slowsAllClients() bool {
-	return a.name != noAilment && len(a.hiddenFrom) == 0
-}
-
 func allAilments() []ailment {
 	const ms = time.Millisecond
 	all := []string{pinnedGroup, programsGroup}
 	return []ailment{
 		{noAilment, "no fault", nil, func(context.Context, *sickRun) error { return nil }},
-		{"throttled", "stopped for 80 ms of each 100", all, stopRegularly(80*ms, 100*ms)},
+		{"throttled", "", all, stopRegularly(80*ms, 100*ms)},
 		{"stutters", "", all, stopRegularly(50*ms, 250*ms)},
 		{"stalls", "stopped for 0.3 s of each 1.5", all, stopRegularly(300*ms, 1500*ms)},
 		{"slow-disk", "", all, delaySyncs(200 * ms)},
@@ -62,12 +58,12 @@ func allAilments() []ailment {
 		// A steady delay is distance, so programs may stay at that member.
 		{"delay", "", []string{pinnedGroup}, delayPackets(func() time.Duration { return 25 * ms })},
 		{"jitter", "", all, delayPackets(func() time.Duration { return rand.N(60 * ms) })},
-		{"flaps", "cut off for 1 s of each 3", all,
+		{"flaps", "", all,
 			losePackets(func(p sickPacket) bool { return p.sinceOnset%(3*time.Second) < time.Second })},
 		{"one-link", "", all, losePackets(func(p sickPacket) bool { return p.otherSite == 1 })},
 		{"deaf", "", all, losePackets(func(p sickPacket) bool { return p.isInbound })},
-		{deadMember, "killed, under 400 more writes of 1 kB a second", nil, killMember},
-		{narrowLink, "its link carries 1 Mbit/s, under the same load", []string{pinnedGroup}, narrowLinkTo(1e6 / 8)},
+		{deadMember, "", nil, killMember},
+		{narrowLink, "its link carries 1 Mbit/s, under 400 more writes of 1 kB a second", []string{pinnedGroup}, narrowLinkTo(1e6 / 8)},
 		{congestion, "each packet between members takes 50 to 350 ms", nil, congestNetwork(false)},
 		{"congested-1-down", "", nil, congestNetwork(true)},
 	}

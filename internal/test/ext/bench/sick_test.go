@@ -70,7 +70,7 @@ func TestSickGoals(t *testing.T) {
 	require.Contains(t, figures.losses.checkGoals(), "afterwards: flaps, Doozer: at most 0, and it is 3")
 }
 
-// Each cluster runs once, and etcd with a sick follower has the machine to itself, as Doozer does.
+// Each cluster runs once, and etcd with a sick follower has as much of the machine as Doozer.
 func TestSickStagesAreFair(t *testing.T) {
 	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return a.label == "" })
 	cells, stages := new(bench).planSickRound(ailments, 3)
@@ -84,19 +84,8 @@ func TestSickStagesAreFair(t *testing.T) {
 		}
 		got = append(got, sizes)
 	}
-	const want = "healthy 111, throttled 111, stalls 112, loss-2 112, loss-10 112, flaps 112, " +
-		"dead 111, narrow 111, congested 222"
+	const want = "healthy 222, stalls 333, loss-2 333, loss-10 333, narrow 113, congested 333"
 	assert.Equal(t, want, strings.Join(got, ", "))
-}
-
-// A shorter measurement may be published, and the line below the table says how it was made.
-func TestShortSickTableNamesItsMethod(t *testing.T) {
-	b := &bench{sick: sickOptions{span: 10 * time.Second, together: true}}
-	cells, stages := b.planSickRound([]ailment{findAilment("flaps"), findAilment(narrowLink)}, 3)
-	assert.T(t, len(stages) == 4 && slices.Equal(cells[0], stages[0]))
-	assert.T(t, b.sick.isPublishable() && !sickOptions{span: 9 * time.Second}.isPublishable())
-	page, _, _ := publishInCopy(t, sickSection, &table{columns: []string{"a"}, counted: true, method: b.sick.describeMethod()})
-	require.Contains(t, page, "3 rounds of 10s; under the light load, the clusters of a row ran at the same time. Doozer")
 }
 
 // A narrow link carries its capacity to the member, from all sites together, and drops the excess.

@@ -14,13 +14,11 @@ type topology struct {
 	trips [][]float64 // trips[i][j], j < i: the round trip in milliseconds
 }
 
-// The topologies. The five regions are about Virginia, Ohio, Oregon, Ireland and Tokyo.
+// The topologies.
 var (
 	zones     = &topology{"zones", "three zones, 2 ms apart", [][]float64{{}, {2}, {2, 2}}}
 	continent = &topology{"continent", "three regions, 20, 70 and 80 ms apart", [][]float64{{}, {20}, {70, 80}}}
 	world     = &topology{"world", "three regions, 70, 140 and 200 ms apart", [][]float64{{}, {70}, {140, 200}}}
-	world5    = &topology{"world5", "five regions, 12 to 200 ms apart",
-		[][]float64{{}, {12}, {65, 50}, {70, 80, 120}, {145, 135, 100, 200}}}
 )
 
 // lanOf returns sites that are 0.5 ms apart.

@@ -27,6 +27,7 @@ type summary struct {
 func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, secureSection, published.secureSummary},
+		{b.out, valuesSection, published.valuesSummary},
 		{b.out, failoverSection, published.failoverSummary},
 		{b.out, sickSection, published.sickSummary},
 		{b.out, regionsSection, published.regionsSummary},
@@ -43,9 +44,8 @@ func (p published) summaryFooter(name string) string {
 	return text + "\n"
 }
 
-// secureRows returns a table with some rows of the secure cluster.
-func (p published) secureRows(title string, rows ...string) string {
-	text := formatHeader(title, doozerColumn, gatewayColumn, etcdColumn)
+// secureRows returns some rows of the secure cluster.
+func (p published) secureRows(rows ...string) (text string) {
 	for _, name := range rows {
 		row := p.findRow(secureSection, secureTitle, name)
 		text += formatRow(name, row.figures(doozerColumn), row.figures(gatewayColumn), row.figures(etcdColumn))
@@ -54,9 +54,23 @@ func (p published) secureRows(title string, rows ...string) string {
 }
 
 func (p published) secureSummary() string {
-	return p.secureRows(secureTitle, someWritesRow, loneWriteMicrosRow, "a sequential write, p99, µs",
-		someReadsRow, "a sequential read, median, µs", "a sequential read, p99, µs", writePause, readPause) +
+	return formatHeader(secureTitle, doozerColumn, gatewayColumn, etcdColumn) +
+		p.secureRows(someWritesRow, loneWriteMicrosRow, "a sequential write, p99, µs",
+			someReadsRow, "a sequential read, median, µs", "a sequential read, p99, µs", writePause, readPause) +
 		p.summaryFooter(secureSection)
+}
+
+// valuesSummary has the rows that have goals.
+func (p published) valuesSummary() string {
+	if p.between(valuesSection) == "" {
+		return "`make bench` has not measured this table yet.\n"
+	}
+	text := formatHeader(secureTitle, doozerColumn, etcdColumn)
+	for _, g := range valuesGoals() {
+		row := p.findRow(valuesSection, secureTitle, g.row)
+		text += formatRow(g.row, row.figures(doozerColumn), row.figures(etcdColumn))
+	}
+	return text + p.summaryFooter(valuesSection)
 }
 
 // doozerLanguages returns Doozer's columns in the table "failover".
@@ -146,11 +160,12 @@ func (p published) headline() string {
 		return formatRow(label, p.worstFailure(rowOf, doozerLanguages()...), "-",
 			fmt.Sprintf("follower: %s, leader: %s", p.worstFailure(rowOf, failedFollower), p.worstFailure(rowOf, failedLeader)))
 	}
-	settings := slices.Compact([]string{p.setting(secureSection), p.setting(failoverSection), p.setting(sickSection)})
-	return p.secureRows("three nodes", someWritesRow, someReadsRow, loneWriteMicrosRow) +
+	settings := slices.Compact([]string{p.setting(failoverSection), p.setting(sickSection), p.setting(secureSection)})
+	return formatHeader("three nodes", doozerColumn, gatewayColumn, etcdColumn) +
 		failure("failed calls when a member fails", ailment.failedCallsRow) +
 		failure("the slowest call then, ms", ailment.slowestCallRow) +
 		sick("a write while one member stalls, p99, ms", programsTitle) +
 		sick("the same, for clients of only the healthy members", pinnedTitle) +
+		p.secureRows(someWritesRow, someReadsRow, loneWriteMicrosRow) +
 		"\n" + strings.Join(settings, " Later rows: ") + "\n"
 }

@@ -17,15 +17,14 @@ import (
 // startTime limits the start of a system.
 const startTime = 30 * time.Second
 
-// system is a cluster, or another server, that loads are sent to.
+// system is a cluster that loads are sent to.
 type system struct {
-	name   string
-	dir    string                 // for its files
-	env    []string               // of its processes, apart from the environment of this one
-	procs  []*testcluster.Process // their processor time counts
-	addrs  []string
-	dial   func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
-	echoes bool                                                          // it answers with what it receives
+	name  string
+	dir   string                 // for its files
+	env   []string               // of its processes, apart from the environment of this one
+	procs []*testcluster.Process // their processor time counts
+	addrs []string
+	dial  func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
 
 	httpAddrs []string // of the nodes, if they serve HTTP
 	journals  []string // the folders of Doozer's journals

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"os"
 	"regexp"
@@ -46,11 +45,6 @@ func (t *table) add(row string, column int, values ...float64) {
 		at := cell{row, column + i}
 		t.cells[at] = append(t.cells[at], value)
 	}
-}
-
-// dropSingleRounds empties the cells of a column that only one round has reached.
-func (t *table) dropSingleRounds(column int) {
-	maps.DeleteFunc(t.cells, func(at cell, values []float64) bool { return at.column == column && len(values) == 1 })
 }
 
 // column returns a function that adds values to a column.

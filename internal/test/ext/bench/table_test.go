@@ -44,11 +44,11 @@ func TestGoalWithoutAnswers(t *testing.T) {
 // A name selects its whole table, and a part only itself.
 func TestSelection(t *testing.T) {
 	for want, b := range map[string]*bench{
-		"secure set,get,kill; requests get": {only: only{"secure", "get"}},
-		"secure get":                        {only: only{"get"}, peers: true},
-		"secure kill; regions world":        {only: only{"kill", "world"}},
-		"memory ":                           {only: only{"memory", "regions"}, without: only{"regions"}},
-		"":                                  {only: only{"memory"}, peers: true},
+		"secure set,get,kill":        {only: only{"secure", "get"}},
+		"secure get":                 {only: only{"get"}, peers: true},
+		"secure kill; regions world": {only: only{"kill", "world"}},
+		"memory ":                    {only: only{"memory", "regions"}, without: only{"regions"}},
+		"":                           {only: only{"memory"}, peers: true},
 	} {
 		sections, err := b.selectSections()
 		var got []string
@@ -64,15 +64,6 @@ func TestSelection(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "needs -against"), err)
 }
 
-func TestDropSingleRounds(t *testing.T) {
-	tab := &table{columns: []string{"of", "a", "b"}}
-	tab.add("twice", 1, 1, 2)
-	tab.add("twice", 1, 1, 2)
-	tab.add("once", 1, 3, 4)
-	tab.dropSingleRounds(2)
-	assert.T(t, strings.HasSuffix(tab.String(), "| twice | 1 | 2 |\n| once | 3 | - |\n"), tab)
-}
-
 // The pages have a place for each table, and only a complete table replaces the old one.
 func TestPage(t *testing.T) {
 	b := realPages()
@@ -81,10 +72,11 @@ func TestPage(t *testing.T) {
 	assert.Equal(t, len(b.plan()), len(sections))
 	b.only = only{"set"}
 	_, err = b.selectSections()
-	assert.T(t, err != nil && strings.Contains(err.Error(), "-only requests"), err)
+	assert.T(t, err != nil && strings.Contains(err.Error(), "-only secure"), err)
 	assert.NotEqual(t, nil, b.only.Set("set,nothing"))
 
 	b.out = filepath.Join(t.TempDir(), "page.md")
+	assert.Equal(t, nil, os.Mkdir(filepath.Dir(b.appendixPath()), 0o700))
 	assert.Equal(t, nil, os.WriteFile(b.appendixPath(), []byte("before\n<!-- a -->old<!-- end of a -->\nafter\n"), 0o600))
 	b.stdout = new(strings.Builder)
 	assert.Equal(t, nil, b.publishTable("a", &table{columns: []string{"of", "kB"}}))

@@ -51,6 +51,15 @@ func (v valueSize) rateRow() string {
 	return fmt.Sprintf("writes of %s per second, %d concurrent", v.label, valueWriters)
 }
 
+func valuesGoals() (goals []goal) {
+	for _, size := range valueSizes() {
+		goals = append(goals, goal{row: size.rateRow(), to: 2, least: size.lead})
+	}
+	return append(goals, goal{row: fillCPURow, to: 2, most: 1},
+		goal{row: afterFill + atOnceSuffix, to: 2, most: 1}, goal{row: afterFill + restedSuffix, to: 2, most: 1},
+		goal{row: underKube + atOnceSuffix, to: 2, most: 1.2}, goal{row: underKube + restedSuffix, to: 2, most: 1.2})
+}
+
 // valuesLoad is a part of the table.
 type valuesLoad struct {
 	part    string
@@ -59,10 +68,9 @@ type valuesLoad struct {
 }
 
 func (b *bench) valuesSection() section {
-	s := section{name: valuesSection, peers: true, title: secureTitle}
+	s := section{name: valuesSection, peers: true, title: secureTitle, goals: valuesGoals()}
 	var loads []valuesLoad
 	for _, size := range valueSizes() {
-		s.goals = append(s.goals, goal{row: size.rateRow(), to: 2, least: size.lead})
 		loads = append(loads, valuesLoad{size.part, func(b build) starter { return b.shipped() },
 			func(ctx context.Context, s *system, add record) error {
 				got, err := s.writeValues(ctx, size.bytes, b.round/2, 2*b.round)
@@ -74,10 +82,6 @@ func (b *bench) valuesSection() section {
 	loads = append(loads,
 		valuesLoad{"fill", func(b build) starter { return b.startGateways }, measureFill},
 		valuesLoad{"kubernetes", build.forKubernetes, measureKubernetes})
-	s.goals = append(s.goals, goal{row: fillCPURow, to: 2, most: 1})
-	for _, when := range []string{atOnceSuffix, restedSuffix} {
-		s.goals = append(s.goals, goal{row: afterFill + when, to: 2, most: 1}, goal{row: underKube + when, to: 2, most: 1.2})
-	}
 	for _, l := range loads {
 		s.parts = append(s.parts, l.part)
 	}
@@ -88,7 +92,7 @@ func (b *bench) valuesSection() section {
 // compareValues measures each load on a new cluster, while no other one runs.
 func (b *bench) compareValues(ctx context.Context, t *table, loads []valuesLoad) error {
 	t.columns, t.counted = append(t.columns, b.name), true
-	if !b.sick.alone {
+	if !b.alone {
 		t.columns = append(t.columns, rival(b, etcdColumn, b.old.name))
 	}
 	for round := range b.rounds {

@@ -81,7 +81,7 @@ func measureKubernetes(ctx context.Context, s *system, add record) error {
 	}
 	server, err := apiserver.Start(ctx, dir, issued[0], "--etcd-servers=https://"+strings.Join(s.addrs, ",https://"),
 		"--etcd-cafile="+s.user.TLS.CA, "--etcd-certfile="+s.user.TLS.Cert, "--etcd-keyfile="+s.user.TLS.Key,
-		"--etcd-prefix="+filesDir+"/registry",
+		"--etcd-prefix="+filesDir+"/registry", "--request-timeout="+valuesTime.String(),
 		"--etcd-compaction-interval=0") // its key is outside of the prefix, and no load lasts until the first one
 	if err != nil {
 		return err

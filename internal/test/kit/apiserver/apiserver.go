@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/secure"
@@ -70,6 +71,7 @@ func Start(ctx context.Context, dir string, files secure.Files, flags ...string)
 // AwaitReady waits until the server passes its readiness checks.
 func (s *Server) AwaitReady(ctx context.Context) error {
 	return s.Await(ctx, "it is ready", func() bool {
+		time.Sleep(100 * time.Millisecond) // each check takes processor time from the start
 		status, _ := s.Call(ctx, http.MethodGet, "/readyz", nil)
 		return status == http.StatusOK
 	})

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
 	"strings"
 	"sync"
 	"time"
@@ -10,27 +9,16 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// fleetCluster is the operator's client in a drill. It redials quickly, so that its own pauses do
-// not count for the cluster.
-type fleetCluster interface {
-	set(ctx context.Context, path string, value []byte) error
-	// countMissing returns how many of all programs have been missing at some time.
-	countMissing(ctx context.Context, programs int) (int, error)
-	// checkNode returns an error unless a node serves, or soon does.
-	checkNode(ctx context.Context, node int) error
-	io.Closer
-}
-
 const operatorBackoff = 200 * time.Millisecond
 
 // uriOf returns the URI of a cluster.
 func uriOf(addrs []string) string { return "doozer:?ca=" + strings.Join(addrs, "&ca=") }
 
-// doozerCluster is a fleetCluster. A registration replaces a lost session, so the number of files
-// would hide a loss. A watch sees each deletion.
-type doozerCluster struct {
+// operator is the drill's own client. It redials quickly, so that its pauses do not count for the
+// cluster. A registration replaces a lost session, so the number of files would hide a loss. A watch
+// sees each deletion.
+type operator struct {
 	doozerClient
-	nodes *system
 
 	mu      sync.Mutex
 	deleted map[string]bool
@@ -41,7 +29,7 @@ type doozerCluster struct {
 // markFile is written to learn that the watch has caught up.
 const markFile = programsDir + "/mark"
 
-func dialDoozerCluster(ctx context.Context, s *system) (fleetCluster, error) {
+func dialOperator(ctx context.Context, s *system) (*operator, error) {
 	cfg := s.user.doozerConfig()
 	cfg.MaxBackoff, cfg.Patient = operatorBackoff, true
 	c, err := cfg.Dial(ctx, uriOf(s.addrs))
@@ -53,13 +41,13 @@ func dialDoozerCluster(ctx context.Context, s *system) (fleetCluster, error) {
 		c.Close()
 		return nil, err
 	}
-	d := &doozerCluster{doozerClient: doozerClient{c}, nodes: s, deleted: make(map[string]bool)}
+	d := &operator{doozerClient: doozerClient{c}, deleted: make(map[string]bool)}
 	go d.followDeletions(w)
 	return d, nil
 }
 
 // followDeletions returns when the client is closed, or the watch fails.
-func (c *doozerCluster) followDeletions(w *client.Watch) {
+func (c *operator) followDeletions(w *client.Watch) {
 	for {
 		e, err := w.Next()
 		c.mu.Lock()
@@ -74,7 +62,8 @@ func (c *doozerCluster) followDeletions(w *client.Watch) {
 	}
 }
 
-func (c *doozerCluster) countMissing(ctx context.Context, programs int) (int, error) {
+// countMissing returns how many of all programs have been missing at some time.
+func (c *operator) countMissing(ctx context.Context, programs int) (int, error) {
 	mark, err := c.Set(ctx, markFile, client.Clobber, nil)
 	if err != nil {
 		return 0, err
@@ -89,8 +78,4 @@ func (c *doozerCluster) countMissing(ctx context.Context, programs int) (int, er
 		}
 	}
 	return 0, err
-}
-
-func (c *doozerCluster) checkNode(ctx context.Context, node int) error {
-	return c.nodes.awaitMember(ctx, node)
 }

@@ -71,8 +71,8 @@ func TestSickSummary(t *testing.T) {
 	parts := []*table{figures.pinned, figures.programs, figures.losses}
 	page, readme, chart := publishInCopy(t, sickSection, &table{parts: parts})
 	require.Contains(t, page, stalls.label+" | 4 / 5 / 6 | 1 / 2 / 3 | 0 / 1 / 2 | 9 / 8 / 7 |\n")
-	require.Contains(t, readme, "p99, ms | 4 | - | follower: 5, leader: 6 |\n")
-	require.Contains(t, readme, "healthy members | 1 | - | follower: 2, leader: 3 |\n")
+	require.Contains(t, readme, "p99, ms | 4 | - | non-leader: 5, leader: 6 |\n")
+	require.Contains(t, readme, "healthy members | 1 | - | non-leader: 2, leader: 3 |\n")
 	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
 }
 
@@ -89,8 +89,8 @@ func TestFailoverSummary(t *testing.T) {
 	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, rolled}})
 	require.Contains(t, page, "is killed | 100 / 1,200 / 3 (99 / 98) | 0 / 0 / 1 (0 / 0) | 0 / 0 / 0 (0 / 0) |\n")
 	require.Contains(t, page, "has 11 of 48 clients")
-	require.Contains(t, readme, "a member fails | 1 | - | follower: 0, leader: 0 |\n")
-	require.Contains(t, readme, "then, ms | 1,200 | - | follower: 99, leader: 98 |\n")
+	require.Contains(t, readme, "a member fails | 1 | - | non-leader: 0, leader: 0 |\n")
+	require.Contains(t, readme, "then, ms | 1,200 | - | non-leader: 99, leader: 98 |\n")
 }
 
 func TestRegionsSummary(t *testing.T) {

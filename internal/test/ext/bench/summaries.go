@@ -154,11 +154,11 @@ func (p published) headline() string {
 	sick := func(label, title string) string {
 		row := p.findRow(sickSection, title, sickRow(headlineAilment, writes))
 		return formatRow(label, row.figures(doozerColumn), "-",
-			fmt.Sprintf("follower: %s, leader: %s", row.figures(sickFollower), row.figures(sickLeader)))
+			fmt.Sprintf("non-leader: %s, leader: %s", row.figures(sickFollower), row.figures(sickLeader)))
 	}
 	failure := func(label string, rowOf func(ailment) string) string {
 		return formatRow(label, p.worstFailure(rowOf, doozerLanguages()...), "-",
-			fmt.Sprintf("follower: %s, leader: %s", p.worstFailure(rowOf, failedFollower), p.worstFailure(rowOf, failedLeader)))
+			fmt.Sprintf("non-leader: %s, leader: %s", p.worstFailure(rowOf, failedFollower), p.worstFailure(rowOf, failedLeader)))
 	}
 	settings := slices.Compact([]string{p.setting(failoverSection), p.setting(sickSection), p.setting(secureSection)})
 	return formatHeader("three nodes", doozerColumn, gatewayColumn, etcdColumn) +

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -31,6 +33,7 @@ const (
 const (
 	fillCPURow   = "a fill with 30,000 keys of 3 kB: CPU, s"
 	afterFill    = "memory after the fill"
+	afterReads   = "memory after reading all keys at each member"
 	underKube    = "memory under kube-apiserver"
 	atOnceSuffix = ", MB"
 	restedSuffix = ", 10 s later, MB"
@@ -57,6 +60,7 @@ func valuesGoals() (goals []goal) {
 	}
 	return append(goals, goal{row: fillCPURow, to: 2, most: 1},
 		goal{row: afterFill + atOnceSuffix, to: 2, most: 1}, goal{row: afterFill + restedSuffix, to: 2, most: 1},
+		goal{row: afterReads + atOnceSuffix, to: 2, most: 1}, goal{row: afterReads + restedSuffix, to: 2, most: 1},
 		goal{row: underKube + atOnceSuffix, to: 2, most: 1.2}, goal{row: underKube + restedSuffix, to: 2, most: 1.2})
 }
 
@@ -177,14 +181,13 @@ func (w *writers) write(ctx context.Context, continues func(next int) bool) erro
 	return g.wait()
 }
 
-// check reads every nth file, and compares it with its last write.
-func (w *writers) check(ctx context.Context, nth int) error {
-	return forEach(ctx, len(w.last)/nth, func(i int) error {
-		file := i * nth
+// check reads each file, and compares it with its last write.
+func (w *writers) check(ctx context.Context) error {
+	return forEach(ctx, len(w.last), func(file int) error {
 		if w.last[file] == 0 {
 			return nil
 		}
-		got, err := w.conns[i%len(w.conns)].get(ctx, filePath(file))
+		got, err := w.conns[file%len(w.conns)].get(ctx, filePath(file))
 		if err == nil && !bytes.Equal(got, randomize(make([]byte, w.size), w.last[file]-1)) {
 			err = fmt.Errorf("%w: %s lacks its last value", errWrong, filePath(file))
 		}
@@ -212,7 +215,7 @@ func (s *system) writeValues(ctx context.Context, size int, warm, span time.Dura
 		return sample{}, err
 	}
 	cpu := inMicros(s.cpuTime()-before) / float64(answers.Load())
-	return sample{rate: float64(counted.Load()) / span.Seconds(), cpu: cpu}, w.check(ctx, 1)
+	return sample{rate: float64(counted.Load()) / span.Seconds(), cpu: cpu}, w.check(ctx)
 }
 
 func measureFill(ctx context.Context, s *system, add record) error {
@@ -229,7 +232,31 @@ func measureFill(ctx context.Context, s *system, add record) error {
 	if err := s.recordMemory(ctx, afterFill, add); err != nil {
 		return err
 	}
-	return w.check(ctx, 11)
+	for _, c := range w.conns { // etcd's database is mapped, and becomes resident only as it is read
+		if err := checkFill(ctx, c.(etcdClient)); err != nil {
+			return err
+		}
+	}
+	return s.recordMemory(ctx, afterReads, add)
+}
+
+// checkFill reads all keys of the fill in pages, as Kubernetes does, and compares their values.
+func checkFill(ctx context.Context, c etcdClient) error {
+	const page = 500
+	want := make([]byte, fillSize)
+	for first := 0; first < fillKeys; first += page {
+		count := min(page, fillKeys-first)
+		got, err := c.Get(ctx, filePath(first), clientv3.WithRange(filePath(first+count)))
+		if err != nil {
+			return fmt.Errorf("read from %s: %w", filePath(first), err)
+		}
+		for i := range count {
+			if len(got.Kvs) != count || !bytes.Equal(got.Kvs[i].Value, randomize(want, first+i)) {
+				return fmt.Errorf("%w: the page with %s differs from the fill", errWrong, filePath(first+i))
+			}
+		}
+	}
+	return nil
 }
 
 // recordMemory records the resident memory now, and after a rest.

@@ -32,9 +32,9 @@ func TestWritersNoticeAnOlderValue(t *testing.T) {
 	c := new(mapClient)
 	w := &writers{conns: []libraryClient{c}, size: 100, last: make([]int, 2*valueWriters)}
 	assert.Equal(t, nil, w.write(t.Context(), func(next int) bool { return next < 100 }))
-	assert.Equal(t, nil, w.check(t.Context(), 1))
+	assert.Equal(t, nil, w.check(t.Context()))
 	c.files.Store(filePath(7), randomize(make([]byte, w.size), 7))
-	require.ErrorIs(t, w.check(t.Context(), 1), errWrong)
+	require.ErrorIs(t, w.check(t.Context()), errWrong)
 }
 
 func TestValuesAreIncompressible(t *testing.T) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -72,19 +73,20 @@ func (a ailment) twiceRow() string { return "most writes that happened twice: " 
 
 func languageColumn(system, language string) string { return system + ", " + language }
 
-// measureFailover runs both parts at the same time, since the clusters of the second one are idle.
+// measureFailover measures the onsets while the clusters of the other part are idle, after their
+// rolling restarts.
 func (b *bench) measureFailover(ctx context.Context, t *table) error {
 	t.counted = true
-	running := newGroup(ctx)
-	for _, s := range []section{
-		{name: onsetPart, title: onsetTitle, measure: b.measureOnsets},
-		{name: rebalancePart, title: rebalanceTitle, measure: b.measureRebalance},
-	} {
-		if b.only.selects(s.name) {
-			part := &table{columns: []string{s.title}}
-			t.parts = append(t.parts, part)
-			running.start(func(ctx context.Context) error { return s.measure(ctx, part) })
-		}
+	running, rolled := newGroup(ctx), newBarrier(1)
+	if b.only.selects(rebalancePart) {
+		part := &table{columns: []string{rebalanceTitle}}
+		t.parts, rolled = []*table{part}, newBarrier(1+b.rounds*rival(b, 1, 2))
+		running.start(func(ctx context.Context) error { return b.measureRebalance(ctx, part, rolled) })
+	}
+	if rolled(running.ctx) == nil && b.only.selects(onsetPart) {
+		part := &table{columns: []string{onsetTitle}}
+		t.parts = slices.Insert(t.parts, 0, part)
+		running.start(func(ctx context.Context) error { return b.measureOnsets(ctx, part) })
 	}
 	return running.wait()
 }
@@ -140,8 +142,10 @@ func (b *bench) planOnset(a ailment, scripts map[string][]string) (runs []*onset
 	return runs
 }
 
-// newBarrier returns a function that waits until it has been called some times.
-func newBarrier(calls int) func(context.Context) error {
+// barrier waits until it has been called a number of times.
+type barrier func(context.Context) error
+
+func newBarrier(calls int) barrier {
 	var arrived atomic.Int64
 	open := make(chan struct{})
 	return func(ctx context.Context) error {
@@ -170,7 +174,7 @@ func onsetGoals() (goals []goal) {
 
 // measureRebalance runs all rounds at the same time. etcd has no column, because its client
 // connects to all members.
-func (b *bench) measureRebalance(ctx context.Context, t *table) error {
+func (b *bench) measureRebalance(ctx context.Context, t *table, rolled barrier) error {
 	builds := rival(b, []build{b.build}, []build{b.build, b.old})
 	fewest, running := make([]int, b.rounds*len(builds)), newGroup(ctx)
 	for i := range fewest {
@@ -178,7 +182,7 @@ func (b *bench) measureRebalance(ctx context.Context, t *table) error {
 		r.ailment.name = rebalancePart
 		running.start(func(ctx context.Context) error {
 			return r.runOnCluster(ctx, func(ctx context.Context) (err error) {
-				fewest[i], err = r.countFewestAfterRoll(ctx)
+				fewest[i], err = r.countFewestAfterRoll(ctx, rolled)
 				return err
 			})
 		})
@@ -199,7 +203,7 @@ func (b *bench) measureRebalance(ctx context.Context, t *table) error {
 
 // countFewestAfterRoll restarts each member under programs that only keep a session. It returns the
 // fewest programs at a member, rebalanceTime later.
-func (r *sickRun) countFewestAfterRoll(ctx context.Context) (int, error) {
+func (r *sickRun) countFewestAfterRoll(ctx context.Context, rolled barrier) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, rebalanceTime+3*triesTime)
 	defer cancel()
 	var programs []libraryClient
@@ -226,7 +230,8 @@ func (r *sickRun) countFewestAfterRoll(ctx context.Context) (int, error) {
 	}
 	r.cluster.HTTPClient().CloseIdleConnections()
 	before := countAll()
-	err := pauseFor(ctx, rebalanceTime)
+	rested := time.Now().Add(rebalanceTime)
+	err := errors.Join(rolled(ctx), pauseFor(ctx, time.Until(rested)))
 	after := countAll()
 	r.bench.printProgress("%s, %v: the members had %v programs, and have %v", rebalancePart, r.system, before, after)
 	return slices.Min(after), err

@@ -21,8 +21,8 @@ const (
 // onsetRun is a new cluster of which one member fails.
 type onsetRun struct {
 	*sickRun
-	scripts  map[string][]string         // see scriptCommands; nil for etcd
-	ready    func(context.Context) error // waits for the other clusters of its stage
+	scripts  map[string][]string // see scriptCommands; nil for etcd
+	ready    barrier             // waits for the other clusters of its stage
 	onset    time.Time
 	calls    map[string][]call // by language; under mu
 	happened map[string]int    // by value

@@ -27,7 +27,7 @@ func chartGroups() []barGroup {
 	}
 	stalls := []bar{
 		{"p99 of writes (etcd's leader)", sickRow(headlineAilment, writes), sickLeader},
-		{"p99 of writes (a follower)", sickRow(headlineAilment, writes), sickFollower},
+		{"p99 of writes (a non-leader)", sickRow(headlineAilment, writes), sickFollower},
 	}
 	return []barGroup{
 		{"Own clients, with TLS and a user", secureSection, secureTitle, doozerColumn,
@@ -38,7 +38,7 @@ func chartGroups() []barGroup {
 		{"Three regions, 20 to 80 ms apart", regionsSection, continent.title, doozerColumn, []bar{
 			{"latency of a write", loneWriteRow, etcdColumn},
 			{"pause if etcd's leader dies", firstDeathRow, etcdColumn},
-			{"pause if a near follower dies", otherDeathRow, etcdColumn},
+			{"pause if a near non-leader dies", otherDeathRow, etcdColumn},
 		}},
 	}
 }

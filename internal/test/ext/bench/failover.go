@@ -34,9 +34,9 @@ const (
 
 // The titles of the table's parts, of etcd's columns, and the row of the second part.
 const (
-	onsetTitle     = "18 programs, from the onset"
+	onsetTitle     = "18 programs"
 	rebalanceTitle = "five minutes after a rolling restart"
-	failedFollower = "etcd, a follower"
+	failedFollower = "etcd, a non-leader"
 	failedLeader   = "etcd, the leader"
 	fewestRow      = "the fewest of 48 clients at a node"
 )

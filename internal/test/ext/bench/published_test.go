@@ -87,8 +87,9 @@ func TestFailoverSummary(t *testing.T) {
 		r.addCalls(onsets)
 	}
 	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, rolled}})
-	require.Contains(t, page, "is killed | 100 / 1,200 / 3 (99 / 98) | 0 / 0 / 1 (0 / 0) | 0 / 0 / 0 (0 / 0) |\n")
-	require.Contains(t, page, "has 11 of 48 clients")
+	require.Contains(t, page, "killed:** the slowest call, ms | 100 | 1,200 | 3 | 99 | 98 |\n"+
+		"| most failed calls | 0 | 0 | 1 | 0 | 0 |\n")
+	require.Contains(t, page, "at least 11 of 48 clients")
 	require.Contains(t, readme, "a member fails | 1 | - | non-leader: 0, leader: 0 |\n")
 	require.Contains(t, readme, "then, ms | 1,200 | - | non-leader: 99, leader: 98 |\n")
 }

@@ -14,14 +14,14 @@ const (
 	mixedReadRow      = "a read, while all sites write another file, ms"
 	watchElsewhereRow = "from a write to a watcher at another site, ms"
 	lockRow           = "a lock is passed on, ms"
-	lastDeathRow      = "pause when the last site dies, ms"
+	lastDeathRow      = "pause when the third site dies, ms"
 )
 
 // The other rows.
 const (
 	nearReadRow     = "a read of an unchanged file, at the slower of the first two sites, median, ms"
 	firstDeathRow   = "longest pause when the first site dies, ms"
-	otherDeathRow   = "longest pause when another site dies, ms"
+	otherDeathRow   = "longest pause when the second site dies, ms"
 	returnRow       = "longest pause when a site returns, ms"
 	badLineWriteRow = "on a lossy link: a write, p99, ms"
 	badLineReadRow  = "on a lossy link: a read, p99, ms"

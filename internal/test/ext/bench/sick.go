@@ -25,7 +25,7 @@ const (
 	pinnedTitle   = pinnedGroup + ", p99, ms"
 	programsTitle = programsGroup + ", p99, ms"
 	lossesTitle   = "all clients"
-	sickFollower  = "etcd, sick follower"
+	sickFollower  = "etcd, sick non-leader"
 	sickLeader    = "etcd, sick leader"
 )
 
@@ -160,7 +160,7 @@ func newSickTable(columns []sickColumn) *sickTable {
 
 func sickRow(subject string, k kind) string { return fmt.Sprintf("%s: %ss", subject, k) }
 
-func (a ailment) onsetRow() string { return "most failed requests at the onset: " + a.name }
+func (a ailment) onsetRow() string { return "most failed requests in the first 10 s: " + a.name }
 
 func (a ailment) failedRow() string { return "most failed requests afterwards: " + a.name }
 

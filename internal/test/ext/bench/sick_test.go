@@ -65,12 +65,12 @@ func TestSickGoals(t *testing.T) {
 	figures.addGoals(ailments)
 	assert.Equal(t, 2, strings.Count(figures.pinned.checkGoals(), "goal MISSED"))
 	assert.Equal(t, 2, strings.Count(figures.programs.checkGoals(), "goal met"))
-	require.Contains(t, figures.losses.String(), "at the onset: flaps | 1 |")
+	require.Contains(t, figures.losses.String(), "in the first 10 s: flaps | 1 |")
 	assert.Equal(t, 1, strings.Count(figures.losses.checkGoals(), "goal MISSED"))
 	require.Contains(t, figures.losses.checkGoals(), "afterwards: flaps, Doozer: at most 0, and it is 3")
 }
 
-// Each cluster runs once, and etcd with a sick follower has as much of the machine as Doozer.
+// Each cluster runs once, and etcd with a sick non-leader has as much of the machine as Doozer.
 func TestSickStagesAreFair(t *testing.T) {
 	ailments := slices.DeleteFunc(allAilments(), func(a ailment) bool { return a.label == "" })
 	cells, stages := new(bench).planSickRound(ailments, 3)

@@ -134,7 +134,7 @@ func (b *bench) measureSlowFollower(ctx context.Context, start starter, add reco
 	if s.journals != nil { // a load lasts until each journal has a new snapshot, which a weak one may never write
 		s.journals = slices.Delete(s.journals, other, other+1)
 	}
-	if err := s.whileSlow(ctx, other, func() error { return measure(", while a follower is slow") }); err != nil {
+	if err := s.whileSlow(ctx, other, func() error { return measure(", while a non-leader is slow") }); err != nil {
 		return err
 	}
 	_, later, err := s.findLeaderAndTerm(ctx)
@@ -148,7 +148,7 @@ func (b *bench) measureSlowFollower(ctx context.Context, start starter, add reco
 	if err := errors.Join(endNodes(ctx, s.procs[other:other+1], syscall.SIGKILL), pauseFor(ctx, slowNotice)); err != nil {
 		return err
 	}
-	if err := measure(", while that follower is dead"); err != nil {
+	if err := measure(", while that non-leader is dead"); err != nil {
 		return err
 	}
 	add(slowShareRow, rates[1]/rates[2])

@@ -81,18 +81,27 @@ func doozerLanguages() (columns []string) {
 	return columns
 }
 
-// failoverSummary has a row for each failure, and a sentence about the rolling restart.
+// failoverSummary has two rows for each failure, and a sentence about the rolling restart.
 func (p published) failoverSummary() string {
-	text := formatHeader("Go / Python / TypeScript (etcd: a follower / the leader)",
-		"the slowest call, ms", "most failed calls", "most writes that happened twice")
-	cell := func(name string) string {
-		row := p.findRow(failoverSection, onsetTitle, name)
-		return row.figures(doozerLanguages()...) + " (" + row.figures(failedFollower, failedLeader) + ")"
+	columns := append(doozerLanguages(), failedFollower, failedLeader)
+	text := formatHeader(append([]string{"a member"}, columns...)...)
+	addRow := func(label string, figure func(column string) string) {
+		cells := []string{label}
+		for _, column := range columns {
+			cells = append(cells, figure(column))
+		}
+		text += formatRow(cells...)
+	}
+	copyRow := func(label, row string) {
+		addRow(label, func(column string) string { return p.findRow(failoverSection, onsetTitle, row).figures(column) })
 	}
 	for _, a := range failures() {
-		text += formatRow("a member "+a.label, cell(a.slowestCallRow()), cell(a.failedCallsRow()), cell(a.twiceRow()))
+		copyRow("**"+a.label+":** the slowest call, ms", a.slowestCallRow())
+		copyRow("most failed calls", a.failedCallsRow())
 	}
-	text += fmt.Sprintf("\nFive minutes after a rolling restart, the emptiest member has %s of %d clients.\n",
+	addRow("**in any of these:** most writes that happened twice",
+		func(column string) string { return p.worstFailure(ailment.twiceRow, column) })
+	text += fmt.Sprintf("\nFive minutes after a rolling restart, each member has at least %s of %d clients again.\n",
 		p.findRow(failoverSection, rebalanceTitle, fewestRow).figures(doozerColumn), rebalanceClients)
 	return text + p.summaryFooter(failoverSection)
 }
@@ -114,7 +123,7 @@ func (p published) worstFailure(rowOf func(ailment) string, columns ...string) s
 
 // sickSummary has a row for each published ailment that the appendix has.
 func (p published) sickSummary() string {
-	text := formatHeader("Doozer / etcd with a sick follower / with a sick leader",
+	text := formatHeader("Doozer / etcd with a sick non-leader / with a sick leader",
 		"programs: a write, p99, ms", "at the healthy members: a write, p99, ms",
 		"most failed requests in the first 10 s", "most failed requests afterwards")
 	cell := func(title, row string) string {

@@ -73,7 +73,7 @@
 //
 // The client uses a near node, and a random one of those that are equally near. While its node is
 // far, it looks for a nearer one at least every 30 s. It leaves a node that the members call sick,
-// or that has too many clients, if a healthy one is about as near. doc/design.md has the rules.
+// or that has too many clients, if a healthy one is about as near.
 //
 // A call is late after 0.15 s without an answer, or four times the recent latency. The client then
 // repeats it at one more node, and moves there if that node answers first. Large values get more

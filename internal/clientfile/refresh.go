@@ -39,6 +39,12 @@ func (c Cluster) Addresses() (nodes, urls []string) {
 }
 
 // Refresh returns f with the present addresses and CAs. It never turns TLS on or off.
+//
+// It must not cut off a client that uses a proxy, so it keeps:
+//   - a single working address that is not a member's, and then adds no members
+//   - a single URL whose host is not a node's, even if it does not answer, and then all CAs except
+//     those from init and rotate
+//   - any other CA that a working address needs, with a warning
 func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
 	if len(f.URLs) == 1 && !hasHostOf(f.URLs[0], c.machinesOf(f)) {
 		return c.refreshExcept(f, f.URLs)

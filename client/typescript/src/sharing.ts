@@ -1,4 +1,16 @@
-// The stream that carries all watches of a client. doc/design.md has the reasons for its rules.
+// The stream that carries all watches of a client. Python's _sharing.py has the same rules:
+//
+// - The client keeps all positions, and reopens the stream to add a watch, because a proxy can send each request to another node.
+//   The node keeps idle positions in the newest quarter of its history, so that a reopening finds them there.
+// - A watch that the program reads begins alone, so a short one neither waits for a reopening nor causes one. After `aloneTime` it
+//   joins behind the last event that its reader took. Its own connection closes only when the stream has accepted that position.
+// - A short request checks each other watch, so that the call has its position or its error before the next reopening.
+// - The stream never waits for a reader. A watch that the stream cannot carry continues alone, with TCP's flow control and its own
+//   failover, until it has caught up. That one path handles slow readers, short histories, and full or older nodes.
+// - If a proxy buffers or drops the route, the client stops sharing for good, since each try would delay its changes again.
+// - The stream follows the client to another node. In a crowd it does not follow a late renewal, since the cause is often a load
+//   that handshakes would add to.
+// - The stream also watches held locks. Without it, a session reads its locks in turn.
 import { Budget } from "./budget.js";
 import { Unavailable } from "./errors.js";
 import type { Event, Stream } from "./exchange.js";

@@ -1,4 +1,5 @@
-// Finds a near node. doc/design.md describes the rule, and testdata/near.json tests it for all languages.
+// Finds the nearest working node, or a random one that is at most `near` farther. A node's best time counts, so load does not make it
+// look far. testdata/near.json tests the rule for all languages.
 import { within } from "./time.js";
 
 /** A measurement of the distance to a node. */

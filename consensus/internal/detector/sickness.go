@@ -8,9 +8,14 @@ import (
 // A member that stalls for a fifth of the time has a healthy median, and still sets the p99 of all
 // writes. So each member adds up the time for which it waited for late answers of each other one.
 // It complains about a member that costs far more of that time than its most prompt quorum does. A
-// member is sick while a quorum complains about it.
+// member is sick while a quorum complains about it, since one complaint may come from a bad link.
+// Within the last 9 s, a complaint needs
+//
+//	late(member) > lateFactor*late(quorum) + lostPackets*baseRTT + fill
 //
 // Only an answer adds late time, so a dead member is not sick, and a restarted one has a new id.
+// The rule also misses a member that the quorum needs, one whose stalls are more than 9 s apart,
+// and one whose stalls are too short for a quorum in other regions to measure.
 
 const (
 	latePeriods = 8 // of CalmFills each: the late time of the last 9 s counts

@@ -1,4 +1,4 @@
-"""The addresses of names, also while no name server answers. doc/design.md has the rules."""
+"""The addresses of names, also while no name server answers. Go's internal/sys/lookup has the rules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The stream that carries all watches of a client. doc/design.md has the reasons for its rules."""
+"""The stream that carries all watches of a client. TypeScript's sharing.ts has the reasons for its rules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds a near node. doc/design.md describes the rule, and testdata/near.json tests it for all languages."""
+"""Finds a near node. TypeScript's survey.ts describes the rule, and testdata/near.json tests it for all languages."""
 
 from __future__ import annotations
 

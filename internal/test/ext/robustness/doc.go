@@ -10,5 +10,5 @@
 //     n+1, in all requests, answers and events.
 //  4. The checker validates the history.
 //
-// "make etcd-robustness" repeats that. doc/hacking.md says what a pass means.
+// "make etcd-robustness" repeats that. doc/dev/testing.md says what a pass means.
 package robustness

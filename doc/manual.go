@@ -54,6 +54,7 @@ func Moved() map[string]string {
 		tests-of-the-manual client-conformance-tests allocations screenshots search-for-bugs
 		the-simulator-of-consensus the-simulation-of-whole-nodes the-simulation-of-a-fleet
 		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
+	moveSections("hacking.md", "dev/benchmarks.md", "compare-two-builds publish-benchmarks")
 	moveSections("recover.md", "recover-rare.md", `two-clusters-have-met raise-the-revisions
 		if-the-lost-members-return the-addresses-lead-to-different-clusters the-trees-differ
 		a-node-has-given-up-its-tree a-log-entry-has-two-values acknowledged-writes-are-missing

@@ -50,14 +50,13 @@ var (
 	// releaseNumber matches 1.2.3 and v1.2.3, but no part of an IP address, and no version of Go.
 	releaseNumber = regexp.MustCompile(`(?:^|[^\w.])v?(\d+\.\d+\.\d+)(?:$|[^\d.]|\.(?:$|\D))`)
 
-	// generatedVersion matches the build in a benchmark's caption, and the git tag that "make version"
-	// writes into a client's page.
-	generatedVersion = regexp.MustCompile(`Doozer \S+, etcd | install "git\+\S+`)
+	// benchmarkCaption matches the build that a table was measured with.
+	benchmarkCaption = regexp.MustCompile(`Doozer \S+, etcd `)
 )
 
 // namedRelease returns the first of the changelog's releases that a line names, or "".
 func namedRelease(line, changelog string) string {
-	for _, m := range releaseNumber.FindAllStringSubmatch(generatedVersion.ReplaceAllString(line, ""), -1) {
+	for _, m := range releaseNumber.FindAllStringSubmatch(benchmarkCaption.ReplaceAllString(line, ""), -1) {
 		if strings.Contains(changelog, "\n## "+m[1]+"\n") {
 			return m[1]
 		}
@@ -66,16 +65,17 @@ func namedRelease(line, changelog string) string {
 }
 
 // A clause about an older release concerns few readers, and would stay in its page for good.
+// Commands and their outputs may have a version.
 func TestOnlyUpgradeNotesNameReleases(t *testing.T) {
 	pages := currentPages(t)
 	for path, text := range pages {
 		if path == "CHANGELOG.md" || path == "doc/upgrade-notes.md" {
 			continue
 		}
-		for i, line := range strings.Split(text, "\n") {
+		for line := range strings.Lines(withoutCode(text)) {
 			if release := namedRelease(line, pages["CHANGELOG.md"]); release != "" {
-				t.Errorf("%s:%d names release %s, but a page describes only the present product: "+
-					"move that clause to doc/upgrade-notes.md or CHANGELOG.md", path, i+1, release)
+				t.Errorf("%s names release %s, but a page describes only the present product: "+
+					"move that clause to doc/upgrade-notes.md or CHANGELOG.md:\n%s", path, release, line)
 			}
 		}
 	}
@@ -83,11 +83,10 @@ func TestOnlyUpgradeNotesNameReleases(t *testing.T) {
 
 func TestNamedRelease(t *testing.T) {
 	for line, want := range map[string]string{
-		"nodes of 1.3.0 or older":                "1.3.0",
-		"etcd 3.7.3 needs v1.3.0.":               "1.3.0",
-		"Doozer v1.3.0, etcd 3.7.3, 2 cores.":    "",
-		"10.1.3.0, 1.3.0.9 and go1.3.0":          "",
-		`npm install "git+https://x#npm-v1.3.0"`: "",
+		"nodes of 1.3.0 or older":             "1.3.0",
+		"etcd 3.7.3 needs v1.3.0.":            "1.3.0",
+		"Doozer v1.3.0, etcd 3.7.3, 2 cores.": "",
+		"10.1.3.0, 1.3.0.9 and go1.3.0":       "",
 	} {
 		assert.Equal(t, want, namedRelease(line, "# Changelog\n\n## 1.3.0\n"), line)
 	}

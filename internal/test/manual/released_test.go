@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.4.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.5.0 name these pages and sections,
 // and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
 // each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
@@ -15,8 +15,10 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"backup":              "copy-the-backup-off-site damage when-the-backup-fails",
 		"bench":               "",
 		"clients":             "",
+		"commands/doozer":     "doozer-undo",
 		"data-model":          "history",
-		"etcd":                "a-separate-doozer-etcd",
+		"durability":          "add-data-directories",
+		"etcd":                "a-separate-doozer-etcd certificates when-the-port-does-not-work",
 		"etcd-api":            "limits",
 		"etcd-move":           "",
 		"guarantees":          "",
@@ -26,7 +28,7 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"hacking":             "",
 		"http":                "",
 		"kubernetes":          "change-the-number-of-nodes",
-		"maintenance":         "another-data-directory replace-all-machines rolling-restart",
+		"maintenance":         "another-data-directory change-a-setting replace-all-machines rolling-restart",
 		"mirrors":             "a-saved-copy",
 		"moving":              "",
 		"operations":          "prometheus-and-grafana",
@@ -39,11 +41,12 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 			a-certificate-expires force-a-new-quorum quorum-is-lost restore-from-a-backup two-clusters-have-met
 			a-member-keeps-restarting a-rotation-is-unfinished acknowledged-writes-are-missing
 			the-addresses-lead-to-different-clusters a-log-entry-has-two-values a-node-has-given-up-its-tree
-			raise-the-revisions the-network-is-slow the-trees-differ`,
-		"regions":         "",
-		"security":        "client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates",
+			raise-the-revisions the-network-is-slow the-trees-differ a-member-has-a-new-journal`,
+		"regions": "",
+		"security": `client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates
+			rotate-the-secrets-and-the-ca`,
 		"services":        "",
-		"sessions":        "lock-delay",
+		"sessions":        "lock-delay lock-failover",
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
 	} {
 		t.Run(name, func(t *testing.T) {

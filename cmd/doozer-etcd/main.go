@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/grpc/experimental"
+
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
@@ -22,6 +24,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/heap"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/text/etcdkey"
@@ -32,10 +35,12 @@ import (
 
 func main() {
 	proc.Reap()
+	experimental.SetDefaultBufferPool(newBufferPool()) // before any use of gRPC
 	ctx, stop := proc.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	ctx, endLookups := lookup.Ensure(ctx)
 	defer endLookups()
+	go heap.Pace(ctx)
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	_ "google.golang.org/grpc/encoding/gzip" // clients may compress their calls
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/ha/doozer/client"
@@ -39,12 +39,22 @@ const (
 	idleWithin = 2 * time.Minute // how long an HTTP connection may wait for the next request
 	callBuffer = 64 << 10        // bytes that a call by HTTP can be ahead of the gRPC server
 
-	// ballast is bytes that are never used. The garbage collector runs less often with them, since
-	// it waits until the heap has doubled.
-	ballast = 32 << 20
+	// connWindow is the largest flow-control window that gRPC would choose itself. To find the size,
+	// it would send a ping after most requests. Only the windows of streams hold memory.
+	connWindow = 16 << 20
 
 	callWorkers = 64 // goroutines that are used again for further calls. New ones have to grow their stacks first
 )
+
+// newBufferPool returns a pool for encoded messages with a size for each power of two. The default
+// one takes and clears 1 MiB for each message above 32 KiB.
+func newBufferPool() mem.BufferPool {
+	var sizes []int
+	for size := 256; size <= maxRequest; size *= 2 {
+		sizes = append(sizes, size)
+	}
+	return mem.NewTieredBufferPool(sizes...)
+}
 
 // serve serves etcd's clients until ctx ends.
 func serve(ctx context.Context, opt *options, log *slog.Logger) error {
@@ -65,7 +75,6 @@ func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready fun
 		return err
 	}
 
-	defer runtime.KeepAlive(make([]byte, fitMemory(ballast)))
 	s, err := newServer(ctx, clientListener{l, newProcessors()}, opt, log)
 	if err != nil && ctx.Err() != nil {
 		return nil // a signal has ended the wait for the cluster
@@ -228,6 +237,8 @@ func (s *server) open(ctx context.Context) error {
 	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client, "")
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxRequest),
+		grpc.StaticConnWindowSize(connWindow),
+		grpc.StaticStreamWindowSize(maxRequest),
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing}),
 		grpc.UnknownServiceHandler(s.answerUnknown))

@@ -52,6 +52,10 @@ type feed struct {
 	floor   int64 // all changes after this revision are kept
 	began   int64 // the revision of the cluster after which the feed has watched it
 	rev     int64 // the latest change
+
+	stubs     int  // changes[:stubs] are stubs, and end with a whole revision: see feed_stubs.go
+	stubBytes int  // their part of bytes
+	trimDue   bool // a timer will call trimValues
 }
 
 // feedRun is one run of a feed.
@@ -70,11 +74,12 @@ const maxOlder = 64
 
 // change is the change of one key.
 type change struct {
-	key    string
-	event  *mvccpb.Event    // without the previous key
-	before *mvccpb.KeyValue // nil: none
-	rev    int64
-	cost   int
+	key     string
+	event   *mvccpb.Event    // without the previous key; nil in a stub
+	before  *mvccpb.KeyValue // nil: none
+	rev     int64
+	cost    int
+	deleted bool
 }
 
 func newFeed(keys *keyStore, memory *feedMemory) *feed {
@@ -207,6 +212,7 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 		}
 		f.add(ctx, batch[:complete])
 		part = append(batch[:0], batch[complete:]...)
+		clear(batch[len(part):]) // or their values would stay in memory
 	}
 }
 
@@ -238,7 +244,7 @@ func (d keyDir) newChange(ev *client.Event) *change {
 		return nil
 	}
 
-	c := &change{key: string(kv.Key), rev: ev.Rev, cost: changeCost + 2*len(kv.Key) + len(kv.Value)}
+	c := &change{key: string(kv.Key), rev: ev.Rev, deleted: ev.Del, cost: changeCost + 2*len(kv.Key) + len(kv.Value)}
 	if ev.Del {
 		c.event = &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: kv.Key, ModRevision: ev.Rev}}
 	} else {
@@ -280,6 +286,7 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 	}
 
 	f.dropOldest()
+	f.scheduleTrim(trimDelay)
 	for ws := range f.asking { // they may be able to report their progress now
 		ws.wakeUp()
 	}
@@ -288,7 +295,7 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 // dropAll drops all changes. Their numbers are not used again.
 func (f *feed) dropAll() {
 	f.first += int64(len(f.changes))
-	f.changes, f.bytes = nil, 0
+	f.changes, f.bytes, f.stubs, f.stubBytes = nil, 0, 0, 0
 }
 
 // dropOldest drops whole revisions until the limits are met.
@@ -298,6 +305,10 @@ func (f *feed) dropOldest() {
 		(len(f.changes)-n > maxChanges || f.bytes > share || n > 0 && f.changes[n].rev == f.floor) {
 		f.bytes -= f.changes[n].cost
 		f.floor = f.changes[n].rev
+		if f.stubs > 0 {
+			f.stubs--
+			f.stubBytes -= f.changes[n].cost
+		}
 		n++
 	}
 	clear(f.changes[:n])

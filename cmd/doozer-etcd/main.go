@@ -33,6 +33,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
+// busyGarbage is the collector's headroom under load, in bytes. gRPC allocates kilobytes for each
+// call, and each collection shrinks the stacks of its workers.
+const busyGarbage = 32 << 20
+
 func main() {
 	proc.Reap()
 	experimental.SetDefaultBufferPool(newBufferPool()) // before any use of gRPC
@@ -40,7 +44,7 @@ func main() {
 	defer stop()
 	ctx, endLookups := lookup.Ensure(ctx)
 	defer endLookups()
-	go heap.Pace(ctx)
+	go heap.PaceRarely(ctx, busyGarbage)
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

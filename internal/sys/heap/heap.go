@@ -20,13 +20,19 @@ import (
 
 // Pace adjusts the garbage collector of the process each second, until ctx ends. It does nothing if
 // an operator has set GOGC. A memory limit applies in addition.
-func Pace(ctx context.Context) {
+func Pace(ctx context.Context) { pace(ctx, 0) }
+
+// PaceRarely is Pace for a process that allocates much and keeps little. Under load it allows up to
+// headroom bytes of garbage, in order to collect only every few seconds.
+func PaceRarely(ctx context.Context, headroom uint64) { pace(ctx, headroom) }
+
+func pace(ctx context.Context, rareHeadroom uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	defer debug.SetGCPercent(usualPercent)
 
-	p := pacer{percent: usualPercent}
+	p := pacer{percent: usualPercent, rareHeadroom: rareHeadroom}
 	for wait.Sleep(ctx, time.Second) {
 		before := p.percent
 		release := p.addSample(readSample())

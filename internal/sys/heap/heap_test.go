@@ -59,6 +59,19 @@ func TestMemoryIsReleasedOnceAfterBurst(t *testing.T) {
 	}
 }
 
+func TestRareCollectionsEndWithLoad(t *testing.T) {
+	p, s := pacer{percent: usualPercent, rareHeadroom: 32 * mib}, sample{live: 4 * mib, allocated: 10 * mib}
+	if p.addSample(s); p.percent != 800 {
+		t.Errorf("under load: %d %%", p.percent)
+	}
+	for range quietSeconds {
+		p.addSample(s)
+	}
+	if p.percent != usualPercent {
+		t.Errorf("after it: %d %%", p.percent)
+	}
+}
+
 func TestPaceLeavesOperatorsSettingAlone(t *testing.T) {
 	for gogc, want := range map[string]uint32{"": 2, "100": 0} {
 		t.Setenv("GOGC", gogc)

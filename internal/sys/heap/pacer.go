@@ -7,6 +7,7 @@ const (
 	leastBurst   = 1 << 20  // bytes a second
 	leastGarbage = 8 << 20  // less is not worth a collection
 	quietSeconds = 5        // after so many, a burst is over
+	rareSeconds  = 4        // between two collections of PaceRarely
 )
 
 // sample is the state of the heap, in bytes.
@@ -21,7 +22,8 @@ func (s sample) headroom() uint64 { return min(max(4*s.scanned, s.live/4), s.liv
 
 // pacer makes the decisions of Pace from one sample a second.
 type pacer struct {
-	percent int // for debug.SetGCPercent
+	percent      int    // for debug.SetGCPercent
+	rareHeadroom uint64 // see PaceRarely
 
 	allocated uint64 // of the last sample
 	burst     uint64 // bytes that were allocated since the last release
@@ -46,8 +48,10 @@ func (p *pacer) addSample(s sample) (release bool) {
 		p.burst, p.peak, p.quiet = 0, 0, 0
 	}
 
+	rare := int(100 * min(rareSeconds*p.peak, p.rareHeadroom) / max(s.live, leastHeap))
+
 	// Each change stops all goroutines for a moment, so small ones are left out.
-	if want := percentFor(s, p.peak); max(want-p.percent, p.percent-want) > p.percent/8 {
+	if want := max(percentFor(s, p.peak), rare); max(want-p.percent, p.percent-want) > p.percent/8 {
 		p.percent = want
 	}
 	return release

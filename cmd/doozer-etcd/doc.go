@@ -54,7 +54,7 @@
 //   - main.go, server.go, services.go: the start, and etcd's gRPC services.
 //   - keys.go, view.go, range_stream.go: keys as files, and reads.
 //   - kv.go, validation.go, proposal.go, evaluation.go: a transaction, from request to answer.
-//   - feed*.go, watch*.go: watches.
+//   - feed.go, watch*.go: watches.
 //   - lease*.go: leases.
 //   - logins.go, tokens.go, user*.go, range_rights.go: authentication and permissions.
 //   - connections.go, admission.go, sender.go, gateway*.go: connections, limits and the JSON API.

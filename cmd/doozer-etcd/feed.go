@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -53,9 +54,7 @@ type feed struct {
 	began   int64 // the revision of the cluster after which the feed has watched it
 	rev     int64 // the latest change
 
-	stubs     int  // changes[:stubs] are stubs, and end with a whole revision: see feed_stubs.go
-	stubBytes int  // their part of bytes
-	trimDue   bool // a timer will call trimValues
+	large map[string]*change // by key: its latest change, if that is kept and has a large value
 }
 
 // feedRun is one run of a feed.
@@ -74,12 +73,11 @@ const maxOlder = 64
 
 // change is the change of one key.
 type change struct {
-	key     string
-	event   *mvccpb.Event    // without the previous key; nil in a stub
-	before  *mvccpb.KeyValue // nil: none
-	rev     int64
-	cost    int
-	deleted bool
+	key    string
+	event  *mvccpb.Event    // without the previous key
+	before *mvccpb.KeyValue // nil: none
+	rev    int64
+	cost   int
 }
 
 func newFeed(keys *keyStore, memory *feedMemory) *feed {
@@ -244,7 +242,7 @@ func (d keyDir) newChange(ev *client.Event) *change {
 		return nil
 	}
 
-	c := &change{key: string(kv.Key), rev: ev.Rev, deleted: ev.Del, cost: changeCost + 2*len(kv.Key) + len(kv.Value)}
+	c := &change{key: string(kv.Key), rev: ev.Rev, cost: changeCost + 2*len(kv.Key) + len(kv.Value)}
 	if ev.Del {
 		c.event = &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: kv.Key, ModRevision: ev.Rev}}
 	} else {
@@ -280,22 +278,41 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 
 	for _, c := range changes {
 		n := f.first + int64(len(f.changes))
+		f.shareValue(c)
 		f.changes = append(f.changes, c)
 		f.bytes += c.cost
 		f.index.each(c.key, func(w *watch) { w.note(n, c) })
 	}
 
 	f.dropOldest()
-	f.scheduleTrim(trimDelay)
 	for ws := range f.asking { // they may be able to report their progress now
 		ws.wakeUp()
+	}
+}
+
+// sharedFrom is the length from which a value is worth an entry in feed.large.
+const sharedFrom = 512
+
+// shareValue lets a new change use the value that an earlier one has set, in place of its own copy of
+// the previous value. The cost stays, since the earlier change is dropped first.
+func (f *feed) shareValue(c *change) {
+	if earlier := f.large[c.key]; earlier != nil && bytes.Equal(earlier.event.Kv.Value, c.before.GetValue()) {
+		c.before.Value = earlier.event.Kv.Value
+	}
+	switch {
+	case len(c.event.Kv.Value) < sharedFrom:
+		delete(f.large, c.key)
+	case f.large == nil:
+		f.large = map[string]*change{c.key: c}
+	default:
+		f.large[c.key] = c
 	}
 }
 
 // dropAll drops all changes. Their numbers are not used again.
 func (f *feed) dropAll() {
 	f.first += int64(len(f.changes))
-	f.changes, f.bytes, f.stubs, f.stubBytes = nil, 0, 0, 0
+	f.changes, f.bytes, f.large = nil, 0, nil
 }
 
 // dropOldest drops whole revisions until the limits are met.
@@ -303,11 +320,11 @@ func (f *feed) dropOldest() {
 	n, share := 0, f.memory.share()
 	for n < len(f.changes) &&
 		(len(f.changes)-n > maxChanges || f.bytes > share || n > 0 && f.changes[n].rev == f.floor) {
-		f.bytes -= f.changes[n].cost
-		f.floor = f.changes[n].rev
-		if f.stubs > 0 {
-			f.stubs--
-			f.stubBytes -= f.changes[n].cost
+		c := f.changes[n]
+		f.bytes -= c.cost
+		f.floor = c.rev
+		if f.large[c.key] == c {
+			delete(f.large, c.key)
 		}
 		n++
 	}

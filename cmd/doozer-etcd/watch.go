@@ -44,7 +44,7 @@ type watch struct {
 // wants reports whether the client wants to see a change of one of its keys.
 func (w *watch) wants(c *change) bool {
 	without := pb.WatchCreateRequest_NOPUT
-	if c.deleted {
+	if c.event.Type == mvccpb.Event_DELETE {
 		without = pb.WatchCreateRequest_NODELETE
 	}
 	return c.rev >= w.from && !slices.Contains(w.q.Filters, without)
@@ -90,7 +90,7 @@ func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 	if w.reading { // it was queued again before it began with that
 		return nil, nil
 	}
-	if w.live && len(w.noted) > 0 && w.noted[0] < f.first+int64(f.stubs) {
+	if w.live && len(w.noted) > 0 && w.noted[0] < f.first {
 		w.fallBehind(w.next)
 	}
 
@@ -102,7 +102,8 @@ func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 	case w.lost:
 		return nil, &pb.WatchResponse{CompactRevision: f.began}
 	case f.needsCluster(w.next):
-		w.beginOlder()
+		w.reading = true
+		w.running.Go(w.readOlder)
 		return nil, nil
 	}
 	return f.search(w), nil
@@ -141,15 +142,9 @@ func (f *feed) search(w *watch) (changes []*change) {
 			w.queue()
 			return changes
 		}
-		if !w.keys.contains(c.key) || !w.wants(c) {
-			continue
+		if w.keys.contains(c.key) && w.wants(c) {
+			changes, size = append(changes, c), size+c.cost
 		}
-		if i < f.stubs { // stubs come first, so it has found nothing else
-			w.next = c.rev
-			w.beginOlder()
-			return nil
-		}
-		changes, size = append(changes, c), size+c.cost
 	}
 	w.live, w.spoke = true, w.spoke || len(changes) > 0
 	return changes

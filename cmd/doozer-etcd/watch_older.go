@@ -25,12 +25,6 @@ func (f *feed) needsCluster(next int64) bool {
 	return next <= f.floor || next > f.floor+1 && next <= f.began
 }
 
-// beginOlder starts readOlder. The caller holds feed.mu.
-func (w *watch) beginOlder() {
-	w.reading = true
-	w.running.Go(w.readOlder)
-}
-
 // readOlder sends the changes that the feed does not keep. Then the watch continues with those of
 // the feed.
 func (w *watch) readOlder() {
@@ -43,9 +37,6 @@ func (w *watch) readOlder() {
 	defer f.older.Release(weight)
 	f.mu.Lock()
 	next, floor, until := w.next, f.floor, max(f.rev, f.began)
-	if next > f.began && f.stubs > 0 { // for this watch, the stubs count as dropped
-		floor = f.changes[f.stubs-1].rev
-	}
 	if next > floor { // no key has changed between the floor and the beginning of the feed
 		until = max(f.began, next-1)
 	}

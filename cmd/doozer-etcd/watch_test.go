@@ -148,7 +148,6 @@ func TestFeedsShareMemory(t *testing.T) {
 	var feeds []*feed
 	for n := 1; n <= 5; n++ {
 		f := newFeed(keys, memory)
-		f.index.add(&watch{watchStream: new(watchStream)}) // it is behind, so the feed keeps all values
 		assert.Equal(t, nil, f.join(ctx))
 		assert.T(t, memory.used() <= most, n, memory.used())
 		feeds = append(feeds, f)

@@ -35,8 +35,8 @@ func TestDivide(t *testing.T) {
 		assert.T(t, bytes.Contains(text, []byte(row)), path, "lacks", row)
 	}
 
-	assert.T(t, bytes.Contains(text, []byte("4.5 times the size of the tree, and 512 MiB more")))
-	assert.T(t, bytes.Contains(text, []byte("3 times and 512 MiB are enough")))
+	assert.T(t, bytes.Contains(text, []byte("`4.5 * tree + 512 MiB`")))
+	assert.T(t, bytes.Contains(text, []byte("`3 * tree + 512 MiB`")))
 	for tree := int64(0); tree <= maxTree; tree += 10e6 {
 		shared, _ := trees(tree*9/2 + 512<<20)
 		_, own := trees(tree*3 + 512<<20)

@@ -60,19 +60,23 @@ func TestFutureMemberFollows(t *testing.T) {
 }
 
 // TestFollowerWithoutMembers: a follower catches up with the others although it knows no living
-// member, and its window holds nothing but nops.
+// member, and its window holds nothing but nops. One heartbeat suffices, although it counts as use
+// for only two windows.
 func TestFollowerWithoutMembers(t *testing.T) {
 	m, err := New(Config{Self: "f", Alpha: 64}, State{Configs: []Membership{{From: 1, Members: []ID{"dead", "gone"}}}})
 	assert.Equal(t, nil, err)
 	m.LinkUp(1, "a")
 	m.Vouch("a", true)
-	m.Step(2, "a", []Message{{Kind: Beat, Lo: 100, Hi: 100}})
+	m.Step(2, "a", []Message{{Kind: Beat, Lo: 200, Hi: 200}})
 	m.Tick(3)
-	m.Step(4, "a", []Message{{Kind: Value, Lo: 1, Hi: 65}})
-	entries, to, ok := m.Entries()
-	assert.T(t, ok)
-	assert.Equal(t, 0, len(entries))
-	assert.Equal(t, int64(64), to)
+	for lo := int64(1); lo < 3*64; lo += 64 {
+		m.Step(4, "a", []Message{{Kind: Value, Lo: lo, Hi: lo + 64}})
+		entries, to, ok := m.Entries()
+		assert.T(t, ok, lo)
+		assert.Equal(t, 0, len(entries))
+		assert.Equal(t, lo+63, to)
+		m.Applied(4, nil, nil)
+	}
 }
 
 // TestFollowersSpread: the followers choose different members as their sources.

@@ -101,13 +101,13 @@ func TestOwnerHearsOfFilledSlots(t *testing.T) {
 	assert.T(t, attempts <= 3, attempts)
 }
 
-// TestFilledSlotsShareALearn: the slots of e are filled beside those of d, which were filled
-// before. They need few messages.
+// TestFilledSlotsShareALearn: b fills the slots of a beside those of e, which a has filled and
+// announced before. They need few messages.
 func TestFilledSlotsShareALearn(t *testing.T) {
 	c := newCluster(t, 1024, "a", "b", "c", "d", "e")
 	c.propose("a", 1)
 	c.run()
-	c.kill("d")
+	c.kill("e")
 	c.pass(2 * DefaultFill)
 	learns := 0
 	c.drop = func(_, _ ID, msg *Message) bool {
@@ -117,10 +117,10 @@ func TestFilledSlotsShareALearn(t *testing.T) {
 		return false
 	}
 
-	c.kill("e")
+	c.kill("a")
 	c.pass(2 * DefaultFill)
 	m, filled := c.ms["b"], 0
-	for s := range m.namedSeqns(m.win.lo, m.win.hi, 1, m.nodeByID("e")) {
+	for s := range m.namedSeqns(m.win.lo, m.win.hi, 1, m.nodeByID("a")) {
 		if m.win.isLearned(s) {
 			filled++
 		}

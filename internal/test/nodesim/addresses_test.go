@@ -1,7 +1,9 @@
 package nodesim
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -22,5 +24,20 @@ func TestMembersMoveInQuickSuccession(t *testing.T) {
 				mustPass(t, s, 0)
 			})
 		}
+	}
+}
+
+// The new node on a is registered and has no slot yet, when b moves and c fails. Nodes do not announce
+// themselves to a registered one. So only b's request for a newer tree shows that its member has ended.
+// In the fast mode, no node gives up the cluster without that proof.
+func TestRequestForTreeShowsEndOfMember(t *testing.T) {
+	s := on(layout{members: 3, fast: true}, seconds(1), moveHost.on("a"), start.on("a"), seconds(3),
+		moveHost.on("b"), start.on("b"), sleep(20*time.Millisecond), cutPower.on("c"), seconds(15),
+		start.on("c"), expectWhole.on("")).within(100 * time.Second)
+	o := mustPass(t, s, 0)
+	withoutC := o.log[:strings.LastIndex(o.log, "STEP      start c")]
+	if !strings.Contains(withoutC, "a majority of its members has ended") {
+		o.failure = errors.New("no node has noticed that a majority has ended")
+		t.Fatal(describe(s, 0, o))
 	}
 }

@@ -34,6 +34,10 @@ func TestRevisionsRiseAboveBothSides(t *testing.T) {
 			raiseRevisions.on("b"), start.on("a"), settleFor.on("b")},
 		"idle": slices.Concat([]step{keepClientsFrom.on("abc"), sleep(time.Second)}, split,
 			[]step{sleep(meetingTime), expectLedger.on("abc"), raiseRevisions.on("a")}),
+		// The winner never sees the other side serve, so only that side knows its revisions.
+		"idle and stopped": slices.Concat([]step{keepClientsFrom.on("abc"), sleep(time.Second)}, split[:len(split)-1],
+			[]step{kill.on("bc"), reconnect.on(""), start.on("bc"), sleep(meetingTime), expectLedger.on("abc"),
+				raiseRevisions.on("a")}),
 		"erased": slices.Concat(split, waits, []step{emptyDisk.on("bc"), start.on("bc"), expectLedger.on("abc"),
 			sleep(reportTime), raiseRevisions.on("b")}),
 	} {

@@ -27,9 +27,9 @@ func TestMembersMoveInQuickSuccession(t *testing.T) {
 	}
 }
 
-// The new node on a is registered and has no slot yet, when b moves and c fails. Nodes do not announce
-// themselves to a registered one. So only b's request for a newer tree shows that its member has ended.
-// In the fast mode, no node gives up the cluster without that proof.
+// The new node on a is registered and has no slot yet, when b moves and c fails. Only b's
+// announcement, or its request for a newer tree, shows that its member has ended. Older releases make
+// only the request. In the fast mode, no node gives up the cluster without that proof.
 func TestRequestForTreeShowsEndOfMember(t *testing.T) {
 	s := on(layout{members: 3, fast: true}, seconds(1), moveHost.on("a"), start.on("a"), seconds(3),
 		moveHost.on("b"), start.on("b"), sleep(20*time.Millisecond), cutPower.on("c"), seconds(15),
@@ -40,4 +40,11 @@ func TestRequestForTreeShowsEndOfMember(t *testing.T) {
 		o.failure = errors.New("no node has noticed that a majority has ended")
 		t.Fatal(describe(s, 0, o))
 	}
+}
+
+// a has registered its new address, and has no slot yet. Only b knows the addresses of both.
+func TestMemberMovesBesideRegisteredNode(t *testing.T) {
+	s := on(layout{members: 3}, seconds(1), moveHost.on("a"), start.on("a"), seconds(3),
+		moveHost.on("b"), start.on("b"), sleep(20*time.Millisecond), cutPower.on("c"), expectServing.on("ab"))
+	mustPass(t, s.within(100*time.Second), 0)
 }

@@ -44,7 +44,10 @@ func (cfg *Config) KeepAnnouncing(
 		if len(others) == 0 || hearsMajority(info(ctx)) {
 			break
 		}
-		announceTo(ctx, me, append(others, unregisteredSeeds(st.View(), cfg.seeds())...)) // all members may have moved
+		// All members may have moved. One that has registered its new address may have no slot yet.
+		addrs := append(others, cfg.seeds()...)
+		slices.Sort(addrs)
+		announceTo(ctx, me, slices.Compact(addrs))
 		if !wait.Sleep(ctx, announceEvery) {
 			return
 		}

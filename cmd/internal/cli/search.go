@@ -191,7 +191,7 @@ func (p *Program) printMatches(out io.Writer, words string) error {
 	}
 	unknown := p.unknownVerb(words)
 	if list != "" && p.Others[words] == "" {
-		unknown.Hint = p.Name + " help <name> prints a match"
+		unknown.Hint = p.Name + " help takes each name listed above"
 	}
 	return unknown
 }

@@ -170,6 +170,9 @@ func reserveAddr(env *testscript.Env, name string) error {
 func fails(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
 	line := ts.ReadFile("stderr")
+	if notice, rest, _ := strings.Cut(line, "\n"); args[0] == "124" && strings.HasSuffix(notice, "i/o timeout; waiting") {
+		line = rest // on a busy machine, a limit of milliseconds can end during the dial
+	}
 	if !strings.HasPrefix(line, "doozer: ") || strings.Index(line, "\n") != len(line)-1 {
 		ts.Fatalf("standard error is not one line: %q", line)
 	}

@@ -267,11 +267,18 @@ func (m *monitored) get(path, secret string) string {
 // await waits for conditions that take more than a minute.
 func (m *monitored) await(what string, try func() error) {
 	m.t.Helper()
-	poll.Limit(90*time.Second+patience).UntilNil(m.t, what, try)
+	poll.Limit(90*time.Second+patience).UntilNil(m.t, what, func() error {
+		err := try()
+		if err != nil {
+			pause(200 * time.Millisecond) // alerts change only once a second
+		}
+		return err
+	})
 }
 
-// findEverywhere returns the first node's finding with a cause, if all places show its words.
-func (m *monitored) findEverywhere(cause string) (found health.Finding, err error) {
+// findEverywhere returns the first node's finding with a cause, if it passes a check and all places
+// show its words. The check comes first, since to ask all places starts a program.
+func (m *monitored) findEverywhere(cause string, check func(health.Finding) error) (found health.Finding, err error) {
 	var answer struct{ Findings []health.Finding }
 	text := m.get("/v1/health", monitoredRO)  // the source of the page's banner
 	_ = json.Unmarshal([]byte(text), &answer) // an error has no findings
@@ -281,6 +288,9 @@ func (m *monitored) findEverywhere(cause string) (found health.Finding, err erro
 	}
 
 	found = answer.Findings[i]
+	if err := check(found); err != nil {
+		return found, err
+	}
 	for place, text := range map[string]string{
 		"/readyz?verbose":     m.get("/readyz?verbose", monitoredRO),
 		"the service manager": m.serviceLine.Load().(string),
@@ -301,16 +311,17 @@ func (m *monitored) findEverywhere(cause string) (found health.Finding, err erro
 // expect waits until all places show a finding, and an alert fires with its words.
 func (m *monitored) expect(cause, alert, severity string) (found health.Finding) {
 	m.t.Helper()
-	m.await(cause, func() (err error) {
-		if found, err = m.findEverywhere(cause); err != nil {
-			return err
-		}
+	fires := func(found health.Finding) error {
 		// The JSON of a finding lacks its section.
 		label := regexp.MustCompile(`cause="` + cause + `".*section="(.+?)"`).FindStringSubmatch(m.get("/metrics", monitoredRO))
 		if label == nil {
 			return fmt.Errorf("/metrics has no section for %s", cause)
 		}
 		return m.findAlert(alert, severity, found, "doozer help doc/"+label[1])
+	}
+	m.await(cause, func() (err error) {
+		found, err = m.findEverywhere(cause, fires)
+		return err
 	})
 	m.t.Logf("%s: %s", alert, found)
 	return found
@@ -320,10 +331,9 @@ func (m *monitored) expect(cause, alert, severity string) (found health.Finding)
 // contradicts them.
 func (m *monitored) expectWell() {
 	m.t.Helper()
-	m.await("well", func() error {
-		found, err := m.findEverywhere("none")
-		if err != nil || !strings.Contains(found.Why, "the backup is up to date") {
-			return fmt.Errorf("%s: %v", found, err)
+	isWell := func(found health.Finding) error {
+		if !strings.Contains(found.Why, "the backup is up to date") {
+			return fmt.Errorf("the finding is %s", found)
 		}
 		alerts, err := m.firingAlerts()
 		for _, a := range alerts {
@@ -331,6 +341,10 @@ func (m *monitored) expectWell() {
 				return fmt.Errorf("%v fires", a)
 			}
 		}
+		return err
+	}
+	m.await("well", func() error {
+		_, err := m.findEverywhere("none", isWell)
 		return err
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,18 +21,20 @@ func TestProgramsOnExamplesPage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "A")
 	extendLeases(t, n.c)
+	dir := t.TempDir()
 
-	assert.Equal(t, strings.TrimSpace(printed.Block(t, examplesPage, "read hello")), runExample(t, n.addr, "w.Next()"))
+	assert.Equal(t, strings.TrimSpace(printed.Block(t, examplesPage, "read hello")), runExample(t, dir, n.addr, "w.Next()"))
 
-	out := runExample(t, n.addr, "/locks/import")
+	out := runExample(t, dir, n.addr, "/locks/import")
 	_, rev := get(t, n.c, "/imported")
 	assert.Equal(t, fmt.Sprint("imported at ", rev), out)
 }
 
 const examplesPage = "examples/README.md"
 
-// runExample runs the program that contains marker in a new module, and returns its output.
-func runExample(t *testing.T, addr, marker string) string {
+// runExample runs the program that contains marker in dir, and returns its output. The first call
+// creates the module.
+func runExample(t *testing.T, dir, addr, marker string) string {
 	t.Helper()
 	root, err := filepath.Abs("../../..")
 	assert.Equal(t, nil, err)
@@ -40,7 +43,11 @@ func runExample(t *testing.T, addr, marker string) string {
 	commands := regexp.MustCompile(`    go mod init.*\n(    .*\n)+`).Find(text)
 	assert.T(t, commands != nil, "the page has no commands")
 
-	dir := t.TempDir()
+	lines := slices.Collect(strings.Lines(string(commands)))
+	if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+		lines = lines[len(lines)-1:]
+	}
+
 	program := printed.Block(t, examplesPage, marker)
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o644))
 	sums, err := os.ReadFile(filepath.Join(root, "go.sum")) // otherwise Go asks the network for them
@@ -48,7 +55,7 @@ func runExample(t *testing.T, addr, marker string) string {
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644))
 
 	var out []byte
-	for line := range strings.Lines(string(commands)) {
+	for _, line := range lines {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(line, "/path/to/the/clone", root))
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DOOZER_URI="+addr)
 		if out, err = cmd.CombinedOutput(); err != nil {

@@ -152,14 +152,17 @@ func after(t *testing.T, shown, command string, n int) string {
 // These scripts wait on a machine that is slower than the manual assumes, as a person would by
 // looking again.
 const (
-	clusterReads = `until doozer rev >rev 2>&1; do sleep 0.1; done`
-	backupIsWell = `until doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
+	clusterReads = `until doozer rev >rev 2>&1; do sleep 0.3; done`
+	backupIsWell = `until doozer-backup status -d backup >status 2>&1; do sleep 0.3; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
 
 	// showMembers prints the list that ended the wait. The next one can have a late node again.
 	showMembers = `until doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
-		`do sleep 0.1; done; cat members`
+		`do sleep 0.3; done; cat members`
 )
+
+// awaited matches commands that need no sleep before them, since typeDrill waits for a condition.
+var awaited = regexp.MustCompile(`^doozer get /config/| -force-quorum `)
 
 // typeDrill adds all commands of the drill. Three nodes are started, killed and restarted. With a
 // backup, two of them fail permanently, and then all three.
@@ -178,6 +181,8 @@ func typeDrill(t *testing.T, y *typist) {
 			switch {
 			case strings.HasPrefix(line, "doozerd join "):
 				line = strings.Replace(line, " -dir ", " -http "+freeAddr(t)+" -dir ", 1)
+			case strings.HasPrefix(line, "sleep ") && i+1 < len(lines) && awaited.MatchString(lines[i+1]):
+				continue
 			case line == "doozer members":
 				line = showMembers
 			case strings.HasPrefix(line, "doozer get ") && i > 0 && strings.HasPrefix(lines[i-1], "sleep "):
@@ -188,7 +193,7 @@ func typeDrill(t *testing.T, y *typist) {
 				y.lines = append(y.lines,
 					"sh idle.sh "+strings.Join(regexp.MustCompile(`node\d/data`).FindAllString(line, -1), " "))
 			case strings.Contains(line, " -force-quorum "):
-				y.lines = append(y.lines, "until grep -q 'has data from which' drill.log; do sleep 0.1; done")
+				y.lines = append(y.lines, "until grep -q 'has data from which' drill.log; do sleep 0.3; done")
 			case line == "doozer-backup status -d backup":
 				y.lines = append(y.lines, "sh well.sh")
 			}

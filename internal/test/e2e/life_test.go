@@ -171,7 +171,7 @@ func (l *life) startWriter() {
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		defer l.app.Close()
-		for n := 0; wait.Sleep(l.t.Context(), 50*time.Millisecond); n++ {
+		for n := 0; wait.Sleep(l.t.Context(), 200*time.Millisecond); n++ {
 			path := fmt.Sprint("/app/", n)
 			if _, err := l.app.Set(l.t.Context(), path, client.Clobber, nil); err == nil {
 				l.mu.Lock()
@@ -245,8 +245,8 @@ func (l *life) renameHosts() {
 func (l *life) replaceMachines() {
 	for i, m := range l.Machines[3:] {
 		l.run("doozerd join -dir n%d -advertise %s -http %s prod.cluster", 3+i, m.Addr, m.HTTP)
-		l.start(3 + i)
 	}
+	l.start(3, 4, 5)
 	for i, m := range l.Machines[3:] { // a spare needs a report of its journal first
 		l.await("doozer members replace " + strings.Replace(l.Machines[i].Addr, "127.0.0.1", "localhost", 1) + " " + m.Addr)
 	}

@@ -34,13 +34,14 @@ func TestReleasedClientsLeaveStoppingMember(t *testing.T) {
 }
 
 // buildWithReleasedClient builds a program with the client of a release that released has built.
+// Unlike "go build", "go run" keeps the linked program in the cache.
 func buildWithReleasedClient(t *testing.T, commit, file string) (program string) {
 	source, err := releaseSource(commit)
 	assert.Equal(t, nil, err)
 	main, err := filepath.Abs(file)
 	assert.Equal(t, nil, err)
 	program = filepath.Join(t.TempDir(), "client")
-	out, err := exec.Command("go", "-C", source, "build", "-o", program, main).CombinedOutput()
+	out, err := exec.Command("go", "-C", source, "run", "-exec", "cp", main, program).CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	return program
 }

@@ -61,11 +61,13 @@ func TestUpgradeEnablesResending(t *testing.T) {
 		assert.Equal(t, nil, cluster.AwaitWell(ctx))
 		limited, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		for turn := range 3 * len(names) {
+		for range 3 {
 			rev, err := admin.Rev(limited)
 			assert.Equal(t, nil, err)
-			_, err = admin.Wait(limited, consistency.Counters+names[turn%len(names)]+"/count", rev+1)
-			assert.Equal(t, nil, err)
+			for _, name := range names {
+				_, err = admin.Wait(limited, consistency.Counters+name+"/count", rev+1)
+				assert.Equal(t, nil, err)
+			}
 		}
 	}
 

@@ -76,14 +76,14 @@ func TestUpgradeAndBack(t *testing.T) {
 			if commit != firstRelease {
 				testenv.SkipIfShort(t)
 			}
+			t.Parallel()
 			upgradeAndBack(t, released(t, commit))
 		})
 	}
 }
 
 func upgradeAndBack(t *testing.T, old string) {
-	t.Parallel()
-	u := &upgrade{t: t, members: startClusterOf(t, old, nil, 3), load: newLoad(t, time.Millisecond)}
+	u := &upgrade{t: t, members: startClusterOf(t, old, nil, 3), load: newLoad(t, 5*time.Millisecond)}
 	first := u.members[0]
 	from := set(t, first.c, "/begin", client.Missing, "")
 	u.record = record(t, from+1, first.addr)

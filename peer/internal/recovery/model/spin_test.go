@@ -61,9 +61,27 @@ func buildVerifier(t *testing.T) *verifier {
 
 	// The model resets its variables itself (-o1, -o2), and has only one process (NOREDUCE).
 	v.run(t, nil, "spin", "-o1", "-o2", "-a", "recovery.pml")
+	v.inlineBoundsChecks(t)
 	v.run(t, nil, "gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", fmt.Sprint("-DMEMLIM=", memoryLimit),
 		"-o", "pan", "pan.c")
 	return v
+}
+
+// inlineBoundsChecks makes the verifier compare each index in place. Spin calls a function for
+// that, which takes about half of a search's time.
+func (v *verifier) inlineBoundsChecks(t *testing.T) {
+	t.Helper()
+	const (
+		call    = "Boundcheck(x, y, II, tt, t)"
+		inline  = "({ unsigned at_ = (x); if (at_ >= (y)) bad_index(); at_; })"
+		declare = "static _Noreturn void bad_index(void);\n"
+		define  = `static void bad_index(void) { uerror("invalid array index"); exit(1); }`
+	)
+	path := filepath.Join(v.dir, "pan.c")
+	text, err := os.ReadFile(path)
+	assert.Equal(t, nil, err)
+	source := declare + strings.ReplaceAll(string(text), call, inline) + define
+	assert.Equal(t, nil, os.WriteFile(path, []byte(source), 0o600))
 }
 
 // run runs a program in the verifier's folder, and returns its output.
@@ -88,7 +106,7 @@ func (v *verifier) search(t *testing.T, in instance) result {
 	states, violation := statesPattern.FindStringSubmatch(out), violationPattern.FindStringSubmatch(out)
 	switch {
 	case states != nil && violation != nil:
-		steps := stepPattern.FindAllString(v.run(t, env, "./pan", "-S"), -1)
+		steps := stepPattern.FindAllString(v.run(t, env, "./pan", "-S", "-w10"), -1) // a replay stores no states
 		return result{violated: violation[1], states: states[1], steps: strings.Join(steps, "")}
 	case states == nil || !strings.Contains(out, "errors: 0") || cutShortPattern.MatchString(out):
 		t.Fatalf("the search is incomplete:\n%s", out)

@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
@@ -18,6 +19,7 @@ import (
 // begins. Stalls of less than 0.46 of a lease end none. Longer ones end some, but only a lease
 // after their last renewal, and only after the client has given them up.
 func TestManySessionsThroughStalls(t *testing.T) {
+	testenv.SkipIfRace(t)
 	for name, longest := range map[string]time.Duration{
 		"short":     proto.DefaultLease * 45 / 100,
 		"long":      proto.DefaultLease * 2 / 3,
@@ -32,6 +34,16 @@ func TestManySessionsThroughStalls(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The race detector sees fewer sessions, of which the stalls end some and spare others.
+func TestFewSessionsThroughStalls(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		const count = 60
+		lost := stallSessions(t, rand.New(rand.NewPCG(1, 1)), count, proto.DefaultLease*2/3)
+		t.Logf("%d of %d sessions are lost", lost, count)
+		assert.T(t, 0 < lost && lost < count, "want some lost sessions, but not all")
+	})
 }
 
 // stallSessions begins sessions at random times, between stalls of up to longest. It returns how

@@ -31,6 +31,20 @@ func adviceFor(args ...string) (status int, advice string) {
 	return status, advice
 }
 
+// adviceWithoutManual is a faster adviceFor. For an unknown verb doozer searches its whole manual,
+// only for a hint that the advice replaces.
+func adviceWithoutManual(args ...string) (status int, advice string) {
+	p := newPatientInvocation(strings.NewReader(""), io.Discard, io.Discard).program()
+	if cli.IsFlag(args[0]) || p.LookupVerb(args[0]) != nil {
+		return adviceFor(args...)
+	}
+	p.Manual = nil
+	var stderr bytes.Buffer
+	status = reportError(&stderr, addAdvice(p, args, p.Run(args)))
+	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), "; try: ")
+	return status, advice
+}
+
 // Each pattern fails, and names the command of its row. A shell then runs that command.
 func TestAdvisedCommandsWork(t *testing.T) {
 	testenv.SkipIfRace(t)
@@ -83,7 +97,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 				wantStatus = exitStatus(h.after)
 			}
 			for _, pattern := range patternsOf(h.typed) {
-				if status, advice := adviceFor(strings.Fields(fill(pattern))...); status != wantStatus || fill(advice) != want {
+				if status, advice := adviceWithoutManual(strings.Fields(fill(pattern))...); status != wantStatus || fill(advice) != want {
 					t.Errorf("%s: status %d and %q, want %d and %q", pattern, status, advice, wantStatus, want)
 				}
 			}

@@ -19,6 +19,10 @@ type lag struct {
 	applied int64 // the last seqn that it has applied, as far as this node knows
 	time    int64 // since the next one was known to be applied elsewhere
 	episode       // of lagging
+
+	// Both nodes were members at that heartbeat. Other nodes send few, so an older report can make a
+	// new member seem seconds behind.
+	isCurrent bool
 }
 
 // Applied returns the last seqn that p has applied, as of its last heartbeat.
@@ -88,7 +92,7 @@ func (d *Detector) judgeLags(applied, newest int64) {
 		p.lag.time = d.ownLog.ageOfNext(p.lag.applied, d.now)
 		queued := p.queueTime()
 		isMeasured := p.isMember() && d.self.isMember()
-		exceeds := max(p.lag.time, queued) > limit && !wasPaused
+		exceeds := max(p.lag.time, queued) > limit && !wasPaused && p.lag.isCurrent
 		caughtUp := p.lag.time <= p.trips.Usual+d.lagTime/caughtUpShare && queued <= limit/2
 		p.lag.update(d.now, exceeds, caughtUp || !isMeasured)
 	}

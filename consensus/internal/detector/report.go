@@ -58,7 +58,7 @@ func DecodeTroubles(b []byte) Troubles {
 
 // SetReport takes the report in a heartbeat of p.
 func (p *Peer) SetReport(r Report) {
-	p.lag.applied = r.Applied
+	p.lag.applied, p.lag.isCurrent = r.Applied, p.isMember() && p.d.self.isMember()
 	if r.LateSyncs > p.lateSyncs {
 		p.late.periods[0] += r.LateSyncs - p.lateSyncs
 		p.lateSyncs = r.LateSyncs

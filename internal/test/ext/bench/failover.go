@@ -109,7 +109,7 @@ func (b *bench) measureOnsets(ctx context.Context, t *table) error {
 			runs, running := b.planOnset(a, scripts), newGroup(ctx)
 			for _, r := range runs {
 				running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.measureOnset) })
-				if b.hasOld() { // two sets of programs in three languages would saturate two cores
+				if r.scripts != nil { // next to other clusters, its programs would wait for the cores
 					running.running.Wait()
 				}
 			}
@@ -125,16 +125,16 @@ func (b *bench) measureOnsets(ctx context.Context, t *table) error {
 	return nil
 }
 
-// planOnset returns the runs of a failure, in the order of the columns. Those of Doozer and etcd run
-// at the same time. Their members fail together, so that no start disturbs another cluster's onset.
+// planOnset returns the runs of a failure, in the order of the columns. Doozer runs alone, and the
+// two clusters of etcd together. Their members fail at once, so that no start disturbs an onset.
 func (b *bench) planOnset(a ailment, scripts map[string][]string) (runs []*onsetRun) {
 	columns := b.sickColumns(failoverMembers)
-	ready := newBarrier(rival(b, len(columns), 1))
+	ready := newBarrier(len(columns) - 1)
 	for _, column := range columns {
 		r := &onsetRun{sickRun: b.newSickRun(column.system, failoverMembers, column.sickSite), ready: ready}
 		r.ailment, r.calls, runs = a, make(map[string][]call), append(runs, r)
 		if _, isDoozer := r.system.(spreadDoozer); isDoozer {
-			r.scripts = scripts
+			r.scripts, r.ready = scripts, newBarrier(1)
 		} else {
 			r.etcdOptions = etcdKeepalive()
 		}

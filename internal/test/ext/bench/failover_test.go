@@ -21,12 +21,13 @@ func planTestOnsets() (runs []*onsetRun) {
 	return runs
 }
 
-func TestMembersOfOneStageFailTogether(t *testing.T) {
+func TestDoozerFailsAloneAndEtcdClustersTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runs, begun := planTestOnsets(), time.Now()
-		time.AfterFunc(time.Second, func() { _ = runs[1].ready(t.Context()) })
-		time.AfterFunc(time.Minute, func() { _ = runs[2].ready(t.Context()) })
 		assert.Equal(t, nil, runs[0].ready(t.Context()))
+		assert.Equal(t, time.Duration(0), time.Since(begun))
+		time.AfterFunc(time.Minute, func() { _ = runs[2].ready(t.Context()) })
+		assert.Equal(t, nil, runs[1].ready(t.Context()))
 		assert.Equal(t, time.Minute, time.Since(begun))
 	})
 }

@@ -49,7 +49,7 @@ func (m *Machine) onBehind(x *node, msg *Message) {
 		m.planCopy()
 	}
 	c.highestLoad = max(c.highestLoad, msg.Num)
-	if msg.Num <= max(c.highestLoad/loadDrop, lightLoad) {
+	if msg.Num <= max(c.highestLoad/loadDrop, lightLoad) && x.IsUpToDate() { // a stuck node has no load
 		c.after = 0
 	}
 	if m.now >= c.after {

@@ -20,10 +20,12 @@ const (
 	weakOnset    = 3000 * ms   // the members are weak from then on
 	weakSettle   = 10_000 * ms // after which the speed is measured
 	weakMeasured = 5000 * ms
-	maxBacklog   = 16 << 20 // bytes that wait for one link; package peer drops further values
-	frameBytes   = 80       // the headers of TLS, TCP and IP
-	messageBytes = 24       // without its value
-	minLinkSpeed = 125_000  // bytes a second; heartbeats alone take up to a third of that
+	weakExtended = 30_000 * ms // one pause of a fill time is 1.4 % of weakMeasured, and 0.2 % of this
+	weakPause    = 300 * ms    // the longest write when a member becomes weak
+	maxBacklog   = 16 << 20    // bytes that wait for one link; package peer drops further values
+	frameBytes   = 80          // the headers of TLS, TCP and IP
+	messageBytes = 24          // without its value
+	minLinkSpeed = 125_000     // bytes a second; heartbeats alone take up to a third of that
 )
 
 // weakness is the capacity of one member. A field that is 0 sets no limit.
@@ -54,9 +56,10 @@ type weakCluster struct {
 	applies  [consensus.MaxMembers]int64 // writes
 	cost     int64                       // of the writes that the present step has applied
 
-	loads  int     // counts the changes of the load, which end the clients of the previous one
-	took   []int64 // by the successful writes, since measure began
-	failed int
+	loads        int     // counts the changes of the load, which end the clients of the previous one
+	took         []int64 // by the successful writes, since measuredFrom
+	measuredFrom int64
+	failed       int
 }
 
 // newWeakCluster starts a cluster whose members are all healthy.
@@ -163,8 +166,13 @@ func (s speed) String() string {
 
 // measure lets a time pass.
 func (w *weakCluster) measure(d int64) speed {
-	w.took = w.took[:0]
-	w.run(w.now+d, nil)
+	w.took, w.measuredFrom = w.took[:0], w.now
+	return w.extendMeasurement(d)
+}
+
+// extendMeasurement continues the last measurement until it has lasted for d in all.
+func (w *weakCluster) extendMeasurement(d int64) speed {
+	w.run(w.measuredFrom+d, nil)
 	if len(w.took) == 0 {
 		return speed{}
 	}
@@ -266,6 +274,13 @@ func (s weakSchedule) check(trace io.Writer) Result {
 	w.weak = s.weak
 	onset := w.measure(weakSettle)
 	got := w.measure(weakMeasured)
+	copies, maxP99 := w.tally.Snapshots, 2*want.p99+weakSlack
+
+	// A burst can overload a member long after the onset. That may cost one pause, as a death does. A
+	// longer measurement tells one pause from a delay that recurs.
+	if got.p99 > maxP99 && got.worst < weakPause {
+		got = w.extendMeasurement(weakExtended)
+	}
 	if trace != nil {
 		fmt.Fprintf(trace, "%d members, alpha %d, load %+v, weak %+v\ndead: %v\nonset: %v\nweak: %v\n",
 			s.Members, s.Alpha, s.load, s.weak, want, onset, got)
@@ -274,25 +289,25 @@ func (s weakSchedule) check(trace io.Writer) Result {
 	switch {
 	case w.failed > 0:
 		w.fail("liveness: %d writes failed at healthy members", w.failed)
-	case got.rate < want.rate*85/100 || got.p99 > 2*want.p99+weakSlack:
+	case got.rate < want.rate*85/100 || got.p99 > maxP99:
 		w.fail("liveness: next to weak members: %v; with them dead: %v", got, want)
 	case w.maxQueue > maxBacklog:
 		w.fail("storm: %d bytes waited for one link", w.maxQueue)
-	case w.tally.Snapshots > 2*len(s.weak):
-		w.fail("storm: %d copies of the tree", w.tally.Snapshots)
+	case copies > 2*len(s.weak):
+		w.fail("storm: %d copies of the tree", copies)
 	}
 
 	w.setLoad(weakLoad{})
-	w.awaitCatchUp(2*s.timeForAll() + 10_000*ms)
+	w.awaitCatchUp(2*s.timeForWrites(w.now-weakOnset) + 10_000*ms)
 	return Result{Seed: s.Seed, Steps: w.steps, Time: w.now, Hash: w.hash, Live: w.err == nil, Tally: w.tally, Err: w.err}
 }
 
 // weakSlack is the delay that a member may cause and still count as quick: see package detector.
 const weakSlack = 10 * ms
 
-// timeForAll returns how long the weakest member needs for all writes since the onset.
-func (s weakSchedule) timeForAll() (longest int64) {
-	writes := int(s.load.rate * (weakSettle + weakMeasured) / int64(time.Second))
+// timeForWrites returns how long the weakest member needs for the writes of a span of time.
+func (s weakSchedule) timeForWrites(d int64) (longest int64) {
+	writes := int(s.load.rate * d / int64(time.Second))
 	for _, k := range s.weak {
 		bytes := writes * (s.load.bytes + 2*frameBytes)
 		longest = max(longest, timeFor(writes, k.writes), timeFor(bytes, k.inbound), timeFor(writes*frameBytes, k.outbound))

@@ -130,6 +130,15 @@ func TestWeakMemberCopiesRarely(t *testing.T) {
 	}
 }
 
+// The other weak member applies nothing, which is no sign that the load has ended.
+func TestWeakMemberCopiesNoStuckMember(t *testing.T) {
+	s := weakSchedule{
+		Params{Seed: 1798711738907415616, Members: 6, Alpha: 2048, LogBytes: 1 << 20},
+		weakLoad{rate: 1071, bytes: 4000, nodes: 4}, []weakness{{outbound: minLinkSpeed}, {writes: 370}},
+	}
+	assert.Equal(t, nil, s.check(nil).Err)
+}
+
 // The member lacks more writes than the log has, and the log has less than an eighth of a window.
 func TestWeakMemberBeyondTheLog(t *testing.T) {
 	load := weakLoad{rate: 1144, writers: 32, bytes: 4000, nodes: 1}
@@ -144,7 +153,7 @@ func TestOnsetOfWeaknessCostsOnePause(t *testing.T) {
 	for _, members := range []int{3, 5} {
 		for _, load := range []weakLoad{steady, {rate: 100, bytes: 4000, nodes: 1}} {
 			got := startWeak(Params{Members: members}, load, narrow).measure(4000 * ms)
-			assert.T(t, got.worst < 300*ms, members, load, got)
+			assert.T(t, got.worst < weakPause, members, load, got)
 		}
 	}
 }

@@ -175,7 +175,8 @@ func (p *Peer) NoteJoined() { p.since = p.d.now }
 
 // SetLinked says that a connection to p has begun or ended.
 func (p *Peer) SetLinked(linked bool) {
-	p.linked, p.spoke, p.lag.episode = linked, false, episode{}
+	p.linked, p.spoke = linked, false
+	p.lag.episode, p.lag.isCurrent = episode{}, false
 	if linked {
 		p.heardAt, p.answeredTo, p.silent = p.d.now, p.d.now, false
 	}

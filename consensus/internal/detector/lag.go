@@ -20,8 +20,8 @@ type lag struct {
 	time    int64 // since the next one was known to be applied elsewhere
 	episode       // of lagging
 
-	// Both nodes were members at that heartbeat. Other nodes send few, so an older report can make a
-	// new member seem seconds behind.
+	// That heartbeat came on the present link, and both nodes were members. An older report can make a
+	// healthy member seem seconds behind.
 	isCurrent bool
 }
 

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -165,7 +166,11 @@ type Local struct {
 // revision; server.ErrReadonly if nothing was written; and server.ErrOutcomeUnknown. If ctx ends
 // first, the outcome is unknown as well.
 func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return l.node.Write(ctx, mutation)
+	rev, err = l.node.Write(ctx, mutation)
+	if errors.Is(err, api.ErrNotProposed) {
+		err = api.ErrReadonly // programs may compare it with ==
+	}
+	return rev, err
 }
 
 // CommitAs is Commit for a client that may not write everything. It returns rights.ErrDenied, or a

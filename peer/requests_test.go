@@ -3,10 +3,12 @@ package peer
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -33,5 +35,11 @@ func TestLocal(t *testing.T) {
 		assert.Equal(t, nodes[2].ID, st.ID)
 		assert.Equal(t, 3, len(st.Members))
 		assert.T(t, st.Applied >= first, st.Applied)
+
+		nodes[0].kill(t)
+		nodes[1].kill(t)
+		time.Sleep(3 * time.Second)
+		_, err = set(nodes[2], "alone", store.Clobber)
+		assert.Equal(t, server.ErrReadonly, err)
 	})
 }

@@ -195,7 +195,8 @@ export class Client {
       try {
         const isFirst = !known;
         if (seen === undefined || !known) {
-          const { files, rev } = await this.walkUntil(glob, signal);
+          // A program's own `walk` comes first, although it takes no signal.
+          const { files, rev } = await (this.walk === Client.prototype.walk ? this.walkUntil(glob, signal) : this.walk(glob));
           const before = known ?? new Map<string, number>();
           [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
           for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };

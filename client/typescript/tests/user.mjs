@@ -47,6 +47,13 @@ assert.deepEqual([await next(watching), mirror.problem], ["/shop/title", undefin
 await until("the copy is written again", () => existsSync("shop.json"));
 await Promise.all([following.return(), watching.return()]);
 
+// follow reads the files with a program's own walk.
+db.walk = async () => ({ files: [{ path: "/shop/own", value: new Uint8Array(), rev: 1 }], rev: 1 });
+const replaced = db.follow("/shop/**");
+assert.equal(await next(replaced), "/shop/own");
+await replaced.return();
+delete db.walk;
+
 const text = readFileSync("shop.json", "utf8");
 await admin.delete("/ctl/user/web");
 await assert.rejects(mirror.changes(mirror.view).next(), Denied);

@@ -49,7 +49,7 @@ class Client(RegisteringClient):
     ) -> None:
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
-        self._opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()  # what runs is referenced by its thread
+        self.__opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()  # what runs is referenced by its thread
         self._closings = 0  # calls of close so far
 
     @classmethod
@@ -70,10 +70,10 @@ class Client(RegisteringClient):
     async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
         return self.send(steps, repeatable)
 
-    def _open(self, begin: Callable[[], _C]) -> _C:
+    def __open(self, begin: Callable[[], _C]) -> _C:
         """Open something that close ends, also if another thread calls that meanwhile."""
         closings, opened = self._closings, begin()
-        self._opened.add(opened)
+        self.__opened.add(opened)
         if closings != self._closings:
             opened.close()
             self._nodes.close_idle()
@@ -126,14 +126,14 @@ class Client(RegisteringClient):
         change any more, or that the cluster has recovered in a way that this watch cannot cross. Then read the files again,
         or use follow, which does that.
         """
-        return self._open(lambda: Watch(self, glob, rev))
+        return self.__open(lambda: Watch(self, glob, rev))
 
     def follow(self, glob: str = "/**") -> Iterator[Change]:
         """Yield every file that matches glob, as a change, and then each change. It does not end by itself, and waits during an outage.
 
         If the nodes no longer have all changes, as after a long outage, or the user's rights change, it yields the difference.
         """
-        return self._open(lambda: _Follower(self, glob)).changes()
+        return self.__open(lambda: _Follower(self, glob)).changes()
 
     def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Mirror:
         """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
@@ -144,7 +144,7 @@ class Client(RegisteringClient):
         check gets each state as a View. It returns the mirror's value, such as parsed settings, or rejects the state by an exception or
         False. The mirror shows and saves only states that pass. If neither the first one nor the saved copy does, the error is Rejected.
         """
-        return self._open(lambda: Mirror(self, glob, save, wait, check))
+        return self.__open(lambda: Mirror(self, glob, save, wait, check))
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
         """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
@@ -155,7 +155,7 @@ class Client(RegisteringClient):
         Only the cluster or close ends a persistent session. Without answers it is "in doubt": it loses the locks that it holds, keeps
         its files and its places in queues, and goes on renewing.
         """
-        return self._open(lambda: Session(self, lease, label, persistent))
+        return self.__open(lambda: Session(self, lease, label, persistent))
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Registration:
         """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
@@ -163,7 +163,7 @@ class Client(RegisteringClient):
         With a health check, the file exists only while the service is healthy. With background, the call returns at once, also while the
         cluster is down. If a node then refuses the registration, its state is "ended", and its problem says why.
         """
-        return self._open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
+        return self.__open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
     def leader(self, path: str) -> Leader | None:
         """Return the leader of an election, or None."""
@@ -184,7 +184,7 @@ class Client(RegisteringClient):
         self._closings += 1
         with contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
             stack.callback(self._nodes.close_idle)
-            for opened in sorted(self._opened.members(), key=lambda opened: isinstance(opened, Registration)):
+            for opened in sorted(self.__opened.members(), key=lambda opened: isinstance(opened, Registration)):
                 stack.callback(opened.close)
 
     def __enter__(self: _S) -> _S:  # noqa: PYI019 typing.Self needs Python 3.11

@@ -40,3 +40,9 @@ func WithPort(addr, port string) string {
 	}
 	return addr
 }
+
+// IsLoopback reports whether an address, "host:port", names the loopback interface.
+func IsLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}

@@ -51,7 +51,7 @@ func (m *Machine) successors(installed string, own []string) []string {
 		switch {
 		case m.IsTaken(addr):
 		case slices.Contains(before, addr) && !hostport.IsWildcard(hostOf(m.Listens())) && m.OwnIP(addr) != m.OwnIP(m.Listens()):
-		case portOf(addr) == portOf(installed) && (replaces || !isLoopback(addr)):
+		case portOf(addr) == portOf(installed) && (replaces || !hostport.IsLoopback(addr)):
 			samePort = append(samePort, addr)
 		case replaces:
 			others = append(others, addr)
@@ -97,7 +97,7 @@ func (m *Machine) warnOfSharedPorts(c *Cluster, addr string) (lines []string) {
 // listenHost returns the host at which a node listens that is reached at addr. The host of addr may
 // be that of a NAT, or a name that the machine itself maps to loopback.
 func listenHost(addr string) string {
-	if isLoopback(addr) {
+	if hostport.IsLoopback(addr) {
 		return hostOf(addr)
 	}
 	return ""
@@ -122,7 +122,7 @@ func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) 
 		}
 		switch {
 		case hostOf(was) == hostOf(addr):
-		case host == listenHost(was), host == hostOf(was) && isLoopback(addr):
+		case host == listenHost(was), host == hostOf(was) && hostport.IsLoopback(addr):
 			host = listenHost(addr)
 		case host == hostOf(was): // it stays on one interface, since the others may be public
 			host = cmp.Or(m.OwnIP(addr), host)

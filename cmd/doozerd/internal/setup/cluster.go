@@ -157,7 +157,7 @@ func parsePeers(list string) (peers []string, err error) {
 			return nil, err
 		case slices.Contains(peers, addr):
 			return nil, fmt.Errorf("%s is there twice", addr)
-		case len(peers) > 0 && isLoopback(addr) != isLoopback(peers[0]):
+		case len(peers) > 0 && hostport.IsLoopback(addr) != hostport.IsLoopback(peers[0]):
 			return nil, fmt.Errorf("only one of %s and %s is a loopback address, which other machines cannot reach",
 				peers[0], addr)
 		}
@@ -173,10 +173,6 @@ func parsePeers(list string) (peers []string, err error) {
 func hostOf(addr string) string {
 	host, _, _ := net.SplitHostPort(addr)
 	return host
-}
-
-func isLoopback(addr string) bool {
-	return hostOf(addr) == "localhost" || net.ParseIP(hostOf(addr)).IsLoopback()
 }
 
 // portOf returns the port of an address, or 0.
@@ -323,7 +319,7 @@ func (c *Cluster) Secret(variable string) string { return c.secrets[variable] }
 func (c *Cluster) HasTLS() bool { return c.tls != tlsOff }
 
 // IsOnLoopback reports whether the nodes share one machine by their addresses.
-func (c *Cluster) IsOnLoopback() bool { return len(c.Peers) > 1 && isLoopback(c.Peers[0]) }
+func (c *Cluster) IsOnLoopback() bool { return len(c.Peers) > 1 && hostport.IsLoopback(c.Peers[0]) }
 
 // IssuesCertificates reports whether the nodes issue their own certificates.
 func (c *Cluster) IssuesCertificates() bool { return c.tls == tlsIssued }

@@ -16,7 +16,13 @@ import (
 // Each link from a page to another file, or to a heading in it, has a target.
 func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	count := 0
+	count, headings := 0, make(map[string]map[string]bool)
+	headingsOf := func(page string) map[string]bool {
+		if headings[page] == nil {
+			headings[page] = anchors(read(t, page))
+		}
+		return headings[page]
+	}
 	for _, from := range files(t, ".md") {
 		for _, m := range link.FindAllStringSubmatch(withoutCode(read(t, from)), -1) {
 			if strings.Contains(m[1], "://") {
@@ -30,7 +36,7 @@ func TestLinks(t *testing.T) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: %s: there is no such file", from, m[1])
-			} else if heading != "" && strings.HasSuffix(target, ".md") && !anchors(read(t, target))[heading] {
+			} else if heading != "" && strings.HasSuffix(target, ".md") && !headingsOf(target)[heading] {
 				t.Errorf("%s: %s: there is no such heading", from, m[1])
 			}
 		}

@@ -112,7 +112,9 @@ func TestRandomIncidents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it tries fresh seeds")
 	}
-	modeltest.Run(t, 0, runIncident)
+	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+		t.Run(incidentOf(seed).name, func(t *testing.T) { runIncident(t, seed) })
+	})
 }
 
 // The same, with one incident of each kind.

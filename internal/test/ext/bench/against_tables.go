@@ -48,12 +48,13 @@ func (s selection) compareBuilds(ctx context.Context) error {
 	return err
 }
 
-// measureByTurns gives each build a column. They take turns in being first.
+// measureByTurns gives each build a column. They take turns in being first. The older one begins, so
+// that a wrong path fails at once.
 func (s selection) measureByTurns(ctx context.Context, t *table) error {
 	builds := []build{s.bench.build, s.bench.old}
 	t.columns = append(t.columns, builds[0].name, builds[1].name)
 	for round := range s.bench.rounds {
-		for _, side := range []int{round % 2, 1 - round%2} {
+		for _, side := range []int{1 - round%2, round % 2} {
 			turn := *s.bench
 			turn.build, turn.rounds = builds[side], 1
 			turn.printProgress("%s: round %d of %d, %s", s.name, round+1, s.bench.rounds, turn.doozerd)

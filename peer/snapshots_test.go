@@ -75,6 +75,19 @@ func snapshotOutlastsTheLog(t *testing.T) {
 	})
 }
 
+func TestLinkedNodeCopiesNoTree(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		resume := pauseLoops(t, nodes[2])
+		_, err := nodes[0].dial(t).Set(t.Context(), "/a", client.Clobber, nil)
+		assert.Equal(t, nil, err)
+
+		time.AfterFunc(100*time.Millisecond, resume)
+		_, err = nodes[2].node.fetchNewer(virtual.Context(t), nodes[0].Started.Addr)
+		assert.Equal(t, errLinkSuffices, err)
+	})
+}
+
 // A node that fell behind takes a large tree, and its loop continues: it runs turns while another
 // goroutine builds the tree.
 func TestLoopGoesOnWhileBehind(t *testing.T) { virtual.Run(t, loopGoesOnWhileBehind) }

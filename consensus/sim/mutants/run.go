@@ -75,10 +75,11 @@ func (b *bench) tryMutant(ctx context.Context, m *planted.Bug) (*outcome, error)
 	return out, err
 }
 
-// runScript reports whether m's script fails. Any other failure is an error.
+// runScript reports whether m's script fails, which is a test of consensus or of the edited package.
+// Any other failure is an error.
 func (b *bench) runScript(ctx context.Context, overlay string, m *planted.Bug) (bool, error) {
 	out, err := b.runCommand(ctx, "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+m.Script+"$", "./consensus",
-		"./consensus/internal/detector", "./consensus/sim")
+		"./consensus/internal/detector", "./consensus/sim", "./"+filepath.Dir(m.Edits[0].File))
 	failed := strings.Contains(string(out), "--- FAIL: "+m.Script)
 	if err != nil && !failed {
 		return false, fmt.Errorf("%w\n%s", err, out)

@@ -1,5 +1,7 @@
 package consensus
 
+import "slices"
+
 // A node fetches a snapshot when the entries that it lacks are no longer stored. After a pause or a
 // partition it does so at once. A node that fell behind while it ran would fall behind again, and
 // each copy costs the sender. So it waits until the load is light or has dropped, which includes
@@ -49,12 +51,20 @@ func (m *Machine) onBehind(x *node, msg *Message) {
 		m.planCopy()
 	}
 	c.highestLoad = max(c.highestLoad, msg.Num)
-	if msg.Num <= max(c.highestLoad/loadDrop, lightLoad) && x.IsUpToDate() { // a stuck node has no load
+	if msg.Num <= max(c.highestLoad/loadDrop, lightLoad) && !m.hasSourceAheadOf(x) {
 		c.after = 0
 	}
 	if m.now >= c.after {
 		m.out.Snapshot = x.id
 	}
+}
+
+// hasSourceAheadOf reports whether another member has applied more than x, and gets its turn as this
+// node's source. x may then be stuck, so that its load says nothing about the cluster's.
+func (m *Machine) hasSourceAheadOf(x *node) bool {
+	return slices.ContainsFunc(m.currentConfig().nodes, func(y *node) bool {
+		return y.Applied() > x.Applied() && y != m.self && y.IsHeard() && !y.IsSick() && m.isHeardBy(y)
+	})
 }
 
 // planCopy sets the time of the next snapshot, when this node has just lost the log.

@@ -88,6 +88,32 @@ func TestMemberThatFellBehindCopiesWhenLoadDrops(t *testing.T) {
 	assert.T(t, asks())
 }
 
+func TestStuckMemberStartsCopyOnlyWhenNoneIsAhead(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192, LogSeqns: 1200})
+	m := c.ms["c"]
+	asks := func(source ID) bool {
+		m.Step(c.now, source, []Message{{Kind: Behind, Lo: m.learnedIndex + 1, Num: c.ms[source].recentLoad()}})
+		return m.out.Snapshot != ""
+	}
+	c.write(3 * time.Second)
+	m.progressAt = c.now
+	assert.T(t, !asks("a"))
+
+	starve := c.drop
+	c.drop = func(from, to ID, msg *Message) bool {
+		if from == "a" && to == "c" && msg.Kind == Beat {
+			msg.Lo += 10 // entries that b lacks
+		}
+		return msg.Kind == Behind || starve(from, to, msg)
+	}
+	c.pass(time.Second)
+	assert.T(t, !asks("b"))
+
+	c.dead["a"] = true
+	c.pass(time.Second)
+	assert.T(t, asks("b"), "all writes wait for c")
+}
+
 // Promise: write-is-held-without-quorum
 func TestMemberWithoutQuorumHoldsWrites(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")

@@ -278,8 +278,10 @@ func (s weakSchedule) check(trace io.Writer) Result {
 
 	// A burst can overload a member long after the onset. That may cost one pause, as a death does. A
 	// longer measurement tells one pause from a delay that recurs.
-	if got.p99 > maxP99 && got.worst < weakPause {
-		got = w.extendMeasurement(weakExtended)
+	if got.p99 > maxP99 {
+		if longer := w.extendMeasurement(weakExtended); longer.worst < weakPause {
+			got.p99, got.rate = longer.p99, min(got.rate, longer.rate)
+		}
 	}
 	if trace != nil {
 		fmt.Fprintf(trace, "%d members, alpha %d, load %+v, weak %+v\ndead: %v\nonset: %v\nweak: %v\n",

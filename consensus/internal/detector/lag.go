@@ -36,11 +36,6 @@ func (p *Peer) Lag() int64 { return p.lag.time }
 // has not caught up since.
 func (p *Peer) IsLagging() bool { return p.lag.active }
 
-// IsUpToDate reports whether p has applied about as much as any node, however far this one is behind.
-func (p *Peer) IsUpToDate() bool {
-	return p.d.newestLog.ageOfNext(p.lag.applied, p.d.now) <= p.d.lagTime/caughtUpShare
-}
-
 // staysBehind reports whether p has been lagging for longer than it takes to catch up after a pause.
 func (p *Peer) staysBehind() bool { return p.lag.outlasts(p.d.lagTime, p.d.now) }
 

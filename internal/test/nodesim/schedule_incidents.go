@@ -306,13 +306,18 @@ func (d *draft) drawOldDiskInMajority() {
 }
 
 // drawOldDisksInAll returns all members to snapshots of one moment. The backup has the last copy of
-// the later writes.
+// the later writes. A follower meets the members only when they serve: if one of them copied its tree,
+// that would expose the other disks as old, and all would rightly wait for a person.
 func (d *draft) drawOldDisksInAll() {
 	all := d.layout.withJournals()
 	d.add(allowLoss.on(d.layout.withNodes()), saveDisk.on(all))
 	d.drawPast()
 	d.add(revertDisk.on(all), endWaivers.on(""), noteHeld.on(backupHost))
+	if d.layout.follower {
+		d.add(isolate.on(followerHost))
+	}
 	d.drawStarts(all)
+	d.add(expectServing.on(all), reconnect.on(""))
 }
 
 // drawInterruptedReplacement cuts the power while a spare replaces a dead member. The two other

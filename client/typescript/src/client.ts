@@ -196,7 +196,7 @@ export class Client {
         const isFirst = !known;
         if (seen === undefined || !known) {
           // A program's own `walk` comes first, although it takes no signal.
-          const { files, rev } = await (this.walk === Client.prototype.walk ? this.walkUntil(glob, signal) : this.walk(glob));
+          const { files, rev } = await (this.walk === builtInWalk ? this.walkUntil(glob, signal) : this.walk(glob));
           const before = known ?? new Map<string, number>();
           [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
           for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };
@@ -270,5 +270,7 @@ export class Client {
     await this.nodes.closers.closeAll().finally(() => this.nodes.closeConnections());
   }
 }
+
+const builtInWalk = Client.prototype.walk;
 
 const revOf = async (answer: Response): Promise<number> => ((await answer.json()) as { rev: number }).rev;

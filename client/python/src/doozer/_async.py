@@ -84,7 +84,7 @@ class AsyncClient(RegisteringClient, _Closing):
         self._tasks = Tasks()
         super().__init__(urls, secret, tls, timeout, self._tasks)
         self.nodes = self._nodes
-        self.__opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
+        self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> AsyncClient:
@@ -106,7 +106,7 @@ class AsyncClient(RegisteringClient, _Closing):
     async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
         return await self.send(steps, repeatable)
 
-    async def __open(self, begin: Callable[[], Work[_C]]) -> _C:
+    async def _open(self, begin: Callable[[], Work[_C]]) -> _C:
         """Open something in a task that close can cancel."""
         opened = await self._tasks.open(begin(), lambda result: result.close())
         if opened is None:
@@ -114,7 +114,7 @@ class AsyncClient(RegisteringClient, _Closing):
         return opened
 
     def _track(self, opened: _C) -> _C:
-        self.__opened.add(opened)
+        self._opened.add(opened)
         return opened
 
     async def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
@@ -168,7 +168,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await mirror._begin()
             return self._track(mirror)
 
-        return Opening(self.__open(begin))
+        return Opening(self._open(begin))
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
         """Begin a session, to which files and locks can belong. See Client.session."""
@@ -178,7 +178,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await session._begin(lease, label)
             return self._track(session)
 
-        return Opening(self.__open(begin))
+        return Opening(self._open(begin))
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Opening[AsyncRegistration]:
         """Keep the file <service>/<name> with a value until the registration is closed. See Client.register."""
@@ -188,7 +188,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await registration._begin(check, background)
             return self._track(registration)
 
-        return Opening(self.__open(begin))
+        return Opening(self._open(begin))
 
     async def leader(self, path: str) -> Leader | None:
         """Return the leader of an election, or None."""
@@ -203,7 +203,7 @@ class AsyncClient(RegisteringClient, _Closing):
 
         async def close_all() -> None:
             await self._tasks.stop_jobs(OPEN_JOB)
-            await asyncio.gather(*[opened.close() for opened in self.__opened])
+            await asyncio.gather(*[opened.close() for opened in self._opened])
             await self._sharing.settle()
             await self._tasks.stop_jobs(LOOK_JOB)
             await self._tasks.stop_jobs(HANDSHAKE_JOB)

@@ -50,7 +50,7 @@ class Client(RegisteringClient):
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
         self.__opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()  # what runs is referenced by its thread
-        self._closings = 0  # calls of close so far
+        self.__closings = 0  # calls of close so far
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
@@ -72,9 +72,9 @@ class Client(RegisteringClient):
 
     def __open(self, begin: Callable[[], _C]) -> _C:
         """Open something that close ends, also if another thread calls that meanwhile."""
-        closings, opened = self._closings, begin()
+        closings, opened = self.__closings, begin()
         self.__opened.add(opened)
-        if closings != self._closings:
+        if closings != self.__closings:
             opened.close()
             self._nodes.close_idle()
             raise DoozerError("the client was closed during this call")
@@ -181,7 +181,7 @@ class Client(RegisteringClient):
 
         A call in another thread that is opening one of them fails. In a forked process, those of the parent continue.
         """
-        self._closings += 1
+        self.__closings += 1
         with contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
             stack.callback(self._nodes.close_idle)
             for opened in sorted(self.__opened.members(), key=lambda opened: isinstance(opened, Registration)):

@@ -2,20 +2,14 @@ package secrets
 
 import (
 	"cmp"
-	"context"
 	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
-	"strings"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
-	"github.com/ha/doozer/internal/text/hostport"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -51,28 +45,6 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 		*tls, c.source = c.File.TLS(own), clientfile.NewSource(c.File)
 	}
 	return addr, err
-}
-
-// isPlainOnLoopback reports whether an address names only nodes on this machine, which speak no TLS.
-// Other nodes are not asked, because anyone on the network could then turn TLS off.
-func isPlainOnLoopback(addr string, tls secure.Files) bool {
-	nodes := strings.Split(addr, ",")
-	for i, node := range nodes {
-		nodes[i] = hostport.WithPort(strings.TrimSpace(node), proto.DefaultPort)
-		if !hostport.IsLoopback(nodes[i]) {
-			return false
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	for _, node := range nodes {
-		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", node); err == nil {
-			_, err = tls.Call(ctx, conn, node)
-			conn.Close()
-			return errors.Is(err, secure.ErrNotTLS)
-		}
-	}
-	return false
 }
 
 func (c *ClientFile) given() clientfile.Given {

@@ -2,6 +2,8 @@ package secrets
 
 import (
 	"encoding/pem"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -11,19 +13,24 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/test/kit/memcluster"
+	"github.com/ha/doozer/peer"
 )
 
 func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
-	plainNode, secureNode := httptest.NewServer(nil), httptest.NewTLSServer(nil)
-	defer plainNode.Close()
+	secureNode, stoppingNode := httptest.NewTLSServer(nil), httptest.NewUnstartedServer(nil)
 	defer secureNode.Close()
-	plain, secure := plainNode.Listener.Addr().String(), secureNode.Listener.Addr().String()
+	stoppingNode.Config.ConnState = func(c net.Conn, _ http.ConnState) { c.Close() }
+	stoppingNode.Start()
+	defer stoppingNode.Close()
+	secure, stopping := secureNode.Listener.Addr().String(), stoppingNode.Listener.Addr().String()
+	plain := memcluster.StartNode(t, peer.Config{Addr: "127.0.0.1:0"}).Addr
 
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	path := filepath.Join(home, ".doozer-client")
 	f := clientfile.File{
-		Nodes: []string{plain, secure, "db.invalid:8046"}, Secret: "ann:1",
+		Nodes: []string{plain, secure, stopping, "db.invalid:8046"}, Secret: "ann:1",
 		CAs: []string{string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secureNode.Certificate().Raw}))},
 	}
 	assert.Equal(t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
@@ -34,6 +41,7 @@ func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
 	}{
 		{addr: plain},
 		{addr: secure, applies: true},
+		{addr: stopping, applies: true},
 		{applies: true},
 		{addr: plain, flag: path, applies: true},
 		{addr: plain, variable: path, applies: true},

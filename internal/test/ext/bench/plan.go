@@ -29,7 +29,7 @@ const usualRounds = 3
 // All tables together have to fit into an hour, so that each release can repeat them.
 func (s section) leastRounds() int {
 	switch s.name {
-	case "slow", "neighbours", "httpwatch", "members", "fleet", "fleethttp", "restart100mb", "restart1gb":
+	case "neighbours", "httpwatch", "members", "fleet", "fleethttp", "restart100mb", "restart1gb":
 		return 1
 	}
 	return usualRounds

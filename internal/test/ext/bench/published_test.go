@@ -137,3 +137,16 @@ func TestPageIsFromOneBuild(t *testing.T) {
 		}
 	}
 }
+
+// A table that a release does not repeat describes a program that is no longer shipped.
+func TestAllTablesAreFromOneBuild(t *testing.T) {
+	b := realPages()
+	appendix := published(readText(t, b.appendixPath()))
+	want := appendix.setting(secureSection)
+	for _, s := range b.plan() {
+		if got := appendix.setting(s.name); got != want {
+			t.Errorf("the table %s is from %q, and %s from %q: run sudo make bench, or delete the table with its code",
+				s.name, got, secureSection, want)
+		}
+	}
+}

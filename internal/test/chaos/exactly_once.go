@@ -79,12 +79,25 @@ func (c *campaign) writeSamples(ctx context.Context) {
 	}
 }
 
+// repeatSample sends a sample again when the node is ready. A node that starts serves HTTP a moment
+// later than its own protocol.
+func (c *campaign) repeatSample(ctx context.Context, url string) (*http.Response, string, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		resp, answer, err := askOverHTTP(ctx, c.cluster, patience, http.MethodPut, url)
+		if err != nil || resp.StatusCode != http.StatusServiceUnavailable || !wait.Sleep(ctx, samplePause) {
+			return resp, answer, err
+		}
+	}
+}
+
 // checkSamples compares the nodes' tables of outcomes: it repeats each sample at each node. All have
 // to give the first answer. After a recovery, all may call the stamp stale instead.
 func (c *campaign) checkSamples(ctx context.Context, recovered bool) (wrong consistency.Problems) {
 	for _, s := range c.samples.Take() {
 		for i, url := range c.cluster.URLs() {
-			resp, answer, err := askOverHTTP(ctx, c.cluster, patience, http.MethodPut, url+s.address)
+			resp, answer, err := c.repeatSample(ctx, url+s.address)
 			if err == nil && i == 0 && recovered && resp.StatusCode == http.StatusConflict {
 				s.answer = answer
 			}

@@ -46,7 +46,8 @@ func TestDifferingTree(t *testing.T) {
 		},
 		"does not outvote a journal": func(c flipped) {
 			c.doSteps(delayLinks.on("c").by(200 * time.Millisecond))
-			c.doSteps(restarted("b")...)
+			// a first has to apply b's last write: see prepareOwnTree in package bootstrap.
+			c.doSteps(stop.on("b"), awaitEnd.on("b"), seconds(2), start.on("b"), expectWhole.on(""))
 			c.expectValue("bc", rightValue)
 			c.expect(strings.Contains(c.log.String(), "so it asks the other members"), "the far member was not needed")
 		},

@@ -183,6 +183,9 @@ func (own *ownTree) undoLostFounding(cfg *Config, round []seedReply) {
 // prepareOwnTree reads the journal, unless the nodes at addrs have said in a round that their
 // histories do not reach back to it. Then reading would only delay the copy. It returns addrs with
 // those first whose histories do.
+//
+// The journal is also not read if it is ahead of those nodes, as it can be within a round trip of a
+// stop. The copy is then not compared with it, and only the regular checksums show a wrong tree.
 func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []seedReply) []string {
 	rev := s.reader.lastRev(ctx)
 	if rev == 0 {

@@ -22,9 +22,12 @@ const (
 	release120    = "198929912f25ce897b35b7a2a5949d2ab755b525"
 	release130    = "47c1ac86358fbc743702118142f27eb25019c273"
 	release140    = "43ab01a81db799e8623bfb0a9a21f041b2de71a5"
+	release150    = "9b232274d2ccff1fb776e569843884e3d5e00b52"
 )
 
-var releases = []string{firstRelease, secondRelease, release100, release110, release120, release130, release140}
+var releases = []string{
+	firstRelease, secondRelease, release100, release110, release120, release130, release140, release150,
+}
 
 // forReleasesFrom runs a test with the doozerd of a release, and with that of each later one.
 func forReleasesFrom(t *testing.T, first string, test func(t *testing.T, old string)) {

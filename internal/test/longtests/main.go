@@ -8,6 +8,8 @@
 //
 // With -norace it selects the tests that the race detector leaves out or shortens, by package testenv
 // or by a build constraint. So `make test-all` does not run the others twice.
+//
+// With -seeded it selects the tests that take their seeds from package modeltest, for `make soak`.
 package main
 
 import (
@@ -26,10 +28,14 @@ import (
 
 func main() {
 	noRace := flag.Bool("norace", false, "select the tests that opt out of the race detector")
+	seeded := flag.Bool("seeded", false, "select the tests that can take fresh seeds")
 	flag.Parse()
 	marks := shortMarks()
-	if *noRace {
+	switch {
+	case *noRace:
 		marks = raceMarks()
+	case *seeded:
+		marks = seedMarks()
 	}
 	args, err := testArguments(flag.Args(), marks)
 	if err != nil {
@@ -43,7 +49,12 @@ func main() {
 const withoutRace = "!race"
 
 // shortMarks returns the names by which a test depends on -short.
-func shortMarks() []string { return []string{"testing.Short", "testenv.SkipIfShort", "modeltest.Run"} }
+func shortMarks() []string {
+	return []string{"testing.Short", "testenv.SkipIfShort", "modeltest.Run", "modeltest.Seeds"}
+}
+
+// seedMarks returns the names by which a test depends on -simtime.
+func seedMarks() []string { return []string{"modeltest.Run", "modeltest.Seeds", "modeltest.Rand"} }
 
 // raceMarks returns the names by which a test depends on the race detector.
 func raceMarks() []string {

@@ -47,7 +47,7 @@ func TestArguments(t *testing.T) {
 // Tests know of -short and -race only by the marks. A further one, outside of a test
 // file, would keep the long tests that use it out of CI.
 func TestAllWaysToAskAreKnown(t *testing.T) {
-	grep := exec.Command("git", "grep", "-l", "-E", `(testing\.Short|SkipIfShort|\.SkipIfRace|\.RunsInThisBuild)\(`,
+	grep := exec.Command("git", "grep", "-l", "-E", `[^"]testing\.Short|(SkipIfShort|\.SkipIfRace|\.RunsInThisBuild)\(`,
 		"--", "*.go", ":!*_test.go")
 	grep.Dir = "../../.."
 	out, err := grep.Output()

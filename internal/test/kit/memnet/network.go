@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"sync"
@@ -22,12 +23,16 @@ import (
 
 // Network connects hosts. The zero value is ready to use.
 type Network struct {
+	// Seed determines the jitter and the losses of routes. Set it before the first route.
+	Seed uint64
+
 	mu       sync.Mutex // for everything in the network
 	hosts    map[string]*Host
 	local    *Process // of the host that has all addresses which no other host has
 	cuts     map[way]bool
 	routes   map[way]Route
-	conns    map[*conn]bool // the ends of all connections that can still carry something
+	draws    map[way]*rand.Rand // one for each route, so that traffic on the others does not affect it
+	conns    map[*conn]bool     // the ends of all connections that can still carry something
 	dialing  map[chan struct{}]bool
 	lastPort int // that a listener got for port 0
 	accepted int // how many connections were made
@@ -58,7 +63,7 @@ func (n *Network) init() {
 		return
 	}
 	n.hosts, n.cuts = make(map[string]*Host), make(map[way]bool)
-	n.routes = make(map[way]Route)
+	n.routes, n.draws = make(map[way]Route), make(map[way]*rand.Rand)
 	n.conns, n.dialing = make(map[*conn]bool), make(map[chan struct{}]bool)
 	n.local = &Process{host: newHost(n, "127.0.0.1")}
 }

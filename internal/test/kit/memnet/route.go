@@ -2,6 +2,7 @@ package memnet
 
 import (
 	"context"
+	"hash/crc32"
 	"math/rand/v2"
 	"net"
 	"time"
@@ -24,17 +25,23 @@ const resendAfter = 200 * time.Millisecond
 
 // SetRoute sets the route from one host to another. The other direction stays as it is.
 func (n *Network) SetRoute(from, to *Host, r Route) {
-	n.change(func() { n.routes[way{from, to}] = r })
+	n.change(func() {
+		w := way{from, to}
+		n.routes[w] = r
+		if n.draws[w] == nil {
+			n.draws[w] = rand.New(rand.NewPCG(n.Seed, uint64(crc32.ChecksumIEEE([]byte(from.ip+" "+to.ip)))))
+		}
+	})
 }
 
 // drawWay returns how long a packet takes on its route. The caller holds the mutex.
 func (n *Network) drawWay(from, to *Host) time.Duration {
-	r := n.routes[way{from, to}]
+	r, draws := n.routes[way{from, to}], n.draws[way{from, to}]
 	d := r.Way
 	if r.Jitter > 0 {
-		d += rand.N(r.Jitter)
+		d += time.Duration(draws.Int64N(int64(r.Jitter)))
 	}
-	if r.Loss > 0 && rand.Float64() < r.Loss {
+	if r.Loss > 0 && draws.Float64() < r.Loss {
 		d += r.Way + n.routes[way{to, from}].Way + resendAfter
 	}
 	return d

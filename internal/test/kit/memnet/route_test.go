@@ -66,3 +66,23 @@ func TestClockRate(t *testing.T) {
 		}
 	})
 }
+
+// The seed determines the delays of a route, whatever other routes carry.
+func TestSeedRepeatsDelays(t *testing.T) {
+	draw := func(seed uint64, answers int) (delays []time.Duration) {
+		n := &Network{Seed: seed}
+		a, b := n.AddHost("10.0.0.1"), n.AddHost("10.0.0.2")
+		lossy := Route{Jitter: time.Second, Loss: 0.5}
+		n.SetRoute(a, b, lossy)
+		n.SetRoute(b, a, lossy)
+		for range 20 {
+			delays = append(delays, n.drawWay(a, b))
+			for range answers {
+				n.drawWay(b, a)
+			}
+		}
+		return delays
+	}
+	assert.Equal(t, draw(1, 0), draw(1, 3))
+	assert.NotEqual(t, draw(1, 0), draw(2, 0))
+}

@@ -2,6 +2,8 @@ package modeltest
 
 import (
 	"flag"
+	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,7 +12,7 @@ import (
 
 // The fixed seeds run first, in order, and then different ones until the time is over.
 func TestRun(t *testing.T) {
-	o := &options{simtime: 200 * time.Millisecond}
+	o := &options{simtime: 20 * time.Millisecond, isShort: testing.Short}
 	var seeds []uint64
 	begun := time.Now()
 	o.run(t, 3, func(t *testing.T, seed uint64) {
@@ -38,4 +40,47 @@ func TestRunGivenSeed(t *testing.T) {
 		t.Error("it goes on")
 	})
 	assert.Equal(t, []uint64{0, 1<<64 - 1}, seeds)
+}
+
+func TestSeedsAreFixedByDefault(t *testing.T) {
+	o := addFlags(flag.NewFlagSet("test", flag.ContinueOnError))
+	assert.Equal(t, []uint64{0}, slices.Collect(o.seedsOf(t, 0)))
+	assert.Equal(t, uint64(0), o.singleSeed(t))
+
+	o.failed = "# a comment\n\nTestOther 5\nTestSeedsAreFixedByDefault 77 # its cause\n"
+	for short, want := range map[bool][]uint64{true: {0, 1}, false: {0, 1, 77}} {
+		o.isShort = func() bool { return short }
+		t.Run("subtest", func(t *testing.T) { assert.Equal(t, want, slices.Collect(o.seedsOf(t, 2))) })
+	}
+}
+
+func TestSingleSeedObeysFlags(t *testing.T) {
+	o := &options{simtime: time.Second, fresh: 5}
+	assert.Equal(t, uint64(5), o.singleSeed(t))
+	o.seeds = []uint64{7}
+	assert.Equal(t, uint64(7), o.singleSeed(t))
+}
+
+func TestMalformedSeedsAreRefused(t *testing.T) {
+	for _, line := range []string{"TestSim", "7", "TestSim -1", "TestSim 1 2", "TestSim 1x"} {
+		_, err := parseSeeds(line)
+		assert.T(t, err != nil, line)
+	}
+}
+
+// grepRepository returns the output of git grep, which is empty without a match.
+func grepRepository(t *testing.T, args ...string) string {
+	grep := exec.Command("git", append([]string{"-C", "../../../..", "grep"}, args...)...)
+	out, err := grep.CombinedOutput()
+	assert.T(t, err == nil || grep.ProcessState.ExitCode() == 1, err, string(out))
+	return string(out)
+}
+
+// A test that gets a new name would lose its seeds.
+func TestFailedSeedsHaveTests(t *testing.T) {
+	byTest, err := parseSeeds(failedSeeds)
+	assert.Equal(t, nil, err)
+	for test := range byTest {
+		assert.T(t, grepRepository(t, "-F", "func "+test+"(", "--", "*_test.go") != "", "there is no", test)
+	}
 }

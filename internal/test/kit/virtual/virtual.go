@@ -7,7 +7,9 @@ package virtual
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -21,12 +23,25 @@ import (
 // values. Tests share no entry.
 var networks sync.Map
 
-// Run runs a test in virtual time, with a network of its own.
+// Run runs a test in virtual time, with a network of its own. The test may take an hour of that time.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
+	RunWithin(t, time.Hour, test)
+}
+
+// RunWithin is Run with another limit. Heartbeats keep virtual time going, so synctest sees no
+// deadlock in a test that has missed its event. A blocked test cannot be ended from outside, so at
+// the limit RunWithin panics with all stacks, as the -timeout of go test does.
+func RunWithin(t *testing.T, limit time.Duration, test func(t *testing.T)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		deadline := time.AfterFunc(limit, func() {
+			debug.SetTraceback("all")
+			panic(fmt.Sprintf("%s has not ended within %v of virtual time", t.Name(), limit))
+		})
 		networks.Store(t, new(memnet.Network))
 		t.Cleanup(func() {
+			deadline.Stop()
 			time.Sleep(time.Minute) // time ends with the test, and sleeping goroutines have to end before
 			networks.Delete(t)
 		})

@@ -25,6 +25,10 @@ import (
 // each queue, so a client can repeat a request without waiting twice.
 const ownPlace = "-http"
 
+// answerAtOnce is the preference (RFC 7240) of a client that joins a queue, and waits with its next
+// request. So the client can tell a busy lock from a silent node. Older nodes ignore it, and wait.
+const answerAtOnce = "wait=0"
+
 var errLocked = otherError(http.StatusLocked, "another session has the lock")
 
 // place is a place in the queue of a lock.
@@ -47,13 +51,18 @@ type lockState struct {
 	Obstacle string `json:"obstacle,omitempty"`
 
 	seen int64 // the revision of this state
+
+	before    string // the preceding place, if there is one
+	beforeRev int64
 }
 
 // takeLock waits until a session has a lock, or leads. The body is the value that the holder
 // publishes. If the time is over, or the journals do not save the lock in time, the session keeps
-// its place in the queue, and the client repeats the request to wait longer.
+// its place in the queue, and the client repeats the request to wait longer. All requests with
+// the same id together create at most one place.
 func (rq *request) takeLock() error {
-	path, q := rq.parseLock("session", "wait")
+	path, q := rq.parseLock("session", "wait", "id", "stamp")
+	rq.parseWriteID(q)
 	name, wait := q.session(), q.wait()
 	if q.err != nil {
 		return q.err
@@ -70,18 +79,24 @@ func (rq *request) takeLock() error {
 		return rights.ErrDenied
 	}
 
+	isTry := wait == 0
+	if rq.r.Header.Get("Prefer") == answerAtOnce {
+		wait = 0
+	}
 	rq.allowWait(wait)
 	waitEnds := time.Now().Add(wait)
-	if err := rq.joinQueue(path, file, name, value, wait > 0); err != nil && !errors.Is(err, durable.ErrLate) {
+	if err := rq.joinQueue(path, file, name, value, !isTry); err != nil && !errors.Is(err, durable.ErrLate) {
 		return err
 	}
-	state, first, err := rq.awaitLock(path, file, wait)
+
+	state, first := lockState{}, true
+	if isTry {
+		state, err = rq.endTry(path, file, name)
+	} else {
+		state, first, err = rq.awaitLock(path, file, wait)
+	}
 	if err != nil {
 		return err
-	}
-	if !first && wait == 0 { // another session was quicker
-		_, err := rq.commitDeletion(store.Del, file, false)
-		return cmp.Or(err, errLocked)
 	}
 
 	status := http.StatusAccepted
@@ -136,10 +151,11 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return rq.whyLocked(v, lock)
 	}
 	if token > 0 {
-		return rq.raiseLowToken(v, lock, file)
+		return rq.withoutID().raiseLowToken(v, lock, file)
 	}
 
 	_, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
+	rq.w.Header().Del(recordedHeader) // the answer is about the lock, which changes, and not about this write
 	if err = api.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
 	}
@@ -196,15 +212,16 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 	switch err := rq.endWait(lock+"/*", v); {
 	case err != nil && !errors.Is(err, durable.ErrNoState): // with ErrNoState, this state is not on disk
 		return state, false, api.ErrOutcomeUnknown
-	case token <= 0:
+	case token <= 0 || rq.isOutdatedBy(v, file):
 		return state, false, api.ErrNoSession
 	case !rq.may(rights.Write, file): // the rules may have changed meanwhile
 		return state, false, rights.ErrDenied
 	}
 
-	state = lockState{Path: lock, Token: token, seen: v.Applied()}
+	state = lockState{Path: lock, Token: token, seen: v.Applied(), before: before}
 	if before != "" {
 		state.Obstacle = rq.findObstacle(v, lock)
+		_, state.beforeRev = v.Stat(before)
 	}
 	v.LatestUpTo(token-1, lock, func(path string, _ int64) bool {
 		if rq.may(rights.Read, path) {
@@ -213,6 +230,12 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 		return true
 	})
 	return state, before == "", nil
+}
+
+// isOutdatedBy reports whether the session has joined the queue again since the request's id was used.
+func (rq *request) isOutdatedBy(v store.View, file string) bool {
+	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
+	return isRecorded && placeCreatedBy(v, file, first.Rev) <= 0
 }
 
 // findObstacle returns the first file of a queue if the sender may read it, and it belongs to no
@@ -281,21 +304,6 @@ func showPlaces(queue []place) []place {
 		size += len(queue[i].value)
 	}
 	return queue
-}
-
-// releaseLock deletes a session's place in the queue of a lock. It succeeds if there is none.
-func (rq *request) releaseLock() error {
-	path, q := rq.parseLock("session")
-	name := q.session()
-	if q.err != nil {
-		return q.err
-	}
-	toDisk := rq.durable.IsOn() // also if an earlier request has deleted the file a moment ago
-	rev, err := rq.commitDeletion(store.Del, path+"/"+name+ownPlace, toDisk)
-	if err != nil {
-		return err
-	}
-	return rq.send(written{path, rev})
 }
 
 // lockQueue is a lock with its queue.

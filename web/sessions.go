@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"crypto/rand"
+	"encoding/base32"
 	"errors"
 	"slices"
 	"strconv"
@@ -43,10 +44,11 @@ func patienceFor(sessions int, lease time.Duration) time.Duration {
 	return min(queue, 2*lease/3)
 }
 
-// beginSession creates a session. Its name is random, so a client whose request may have been lost
-// repeats it.
+// beginSession creates a session. A client whose request may have been lost repeats it. With an id
+// it gets the same session, and otherwise the first one expires.
 func (rq *request) beginSession() error {
-	q := rq.parseQuery("lease", "label")
+	q := rq.parseQuery("lease", "label", "id", "stamp")
+	rq.parseWriteID(q)
 	lease, label := time.Duration(min(q.number("lease"), 1e9))*time.Second, q.values.Get("label")
 	switch {
 	case q.err != nil:
@@ -56,7 +58,12 @@ func (rq *request) beginSession() error {
 	case len(label) > ctl.MaxLabel || strings.ContainsFunc(label, unicode.IsControl):
 		return badRequest("a session's label is text of up to %d bytes, on one line", ctl.MaxLabel)
 	}
-	return rq.commitSession(rand.Text(), store.Missing, lease, label)
+
+	name := rand.Text()
+	if !rq.id.IsZero() {
+		name = base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(rq.id.Key[:])
+	}
+	return rq.commitSession(name, store.Missing, lease, label)
 }
 
 // leaseHeader has the lease, in milliseconds, that the client of a renewal counts on. A renewal with
@@ -153,7 +160,7 @@ func epochOf(v store.View, line []ctl.Fork) string {
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if
 // there is no such session.
 func (rq *request) endSession() error {
-	name, err := rq.parseSession()
+	name, err := rq.parseSession("id", "stamp")
 	if err != nil {
 		return err
 	}
@@ -172,8 +179,9 @@ func (rq *request) endSession() error {
 	return rq.send(written{Rev: rev})
 }
 
-// parseSession returns the session that a URL without parameters names.
-func (rq *request) parseSession() (name string, err error) {
-	name = rq.r.PathValue("session")
-	return name, cmp.Or(api.CheckSession(name), rq.parseQuery().err)
+// parseSession returns the session that a URL names. It reads the write's id, if that is known.
+func (rq *request) parseSession(known ...string) (name string, err error) {
+	name, q := rq.r.PathValue("session"), rq.parseQuery(known...)
+	rq.parseWriteID(q)
+	return name, cmp.Or(api.CheckSession(name), q.err)
 }

@@ -17,6 +17,8 @@ const (
 	stampHeader    = "Doozer-Stamp"    // for writes that begin later
 	recordedHeader = "Doozer-Recorded" // this is the result of all attempts of the write
 	spreadHeader   = "Doozer-Spread"   // the milliseconds over which clients spread their moves
+
+	sessionIDsHeader = "Doozer-Session-Ids" // the routes of sessions, locks and elections take ids, too
 )
 
 // freshStamp returns the stamp for writes that begin from now on, or "" if ids are not in use.
@@ -33,6 +35,7 @@ func (s *Server) freshStamp() string {
 func (s *Server) setFailoverHeaders(h http.Header) {
 	if stamp := s.freshStamp(); stamp != "" {
 		h.Set(stampHeader, stamp)
+		h.Set(sessionIDsHeader, "1")
 	}
 	if node, ok := s.cfg.Node.(failoverNode); ok {
 		if spread := node.Spread(); spread > 0 {
@@ -63,6 +66,14 @@ func (rq *request) parseWriteID(q *query) {
 			q.fail("%v", err)
 		}
 	}
+}
+
+// withoutID returns the request for a further write, since an id stands for only one. That write
+// needs conditions that make it safe to repeat.
+func (rq *request) withoutID() *request {
+	further := *rq
+	further.id = store.WriteID{}
+	return &further
 }
 
 // commitMutation commits the request's write, with its id if it has one.

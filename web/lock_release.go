@@ -1,0 +1,124 @@
+package web
+
+import (
+	"errors"
+	"time"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/store"
+)
+
+// This file deletes places in the queues of locks. A request can pause between any two steps, while
+// its client repeats it at another node, and goes on to hold the lock. All places of a session in a
+// queue have the same path. So each deletion has a condition that fails for such a holder.
+
+// endTry returns the state of a lock if file is first in its queue. Otherwise it deletes that place,
+// and returns errLocked.
+func (rq *request) endTry(lock, file, session string) (lockState, error) {
+	for { // each further round has fewer files ahead
+		state, first, err := rq.awaitLock(lock, file, 0)
+		switch {
+		case errors.Is(err, api.ErrNoSession) && hasSession(rq.cfg.Store.View(), session):
+			return state, errLocked // another attempt has deleted the place
+		case err != nil || first:
+			return state, err
+		}
+
+		if err := rq.deleteWaiter(file, state); err == nil {
+			return state, errLocked
+		} else if !errors.Is(err, store.ErrRevMismatch) {
+			return state, api.WithoutStep(err)
+		}
+	}
+}
+
+// deleteWaiter deletes a place while the one before it exists: until then no node grants it the lock.
+func (rq *request) deleteWaiter(file string, state lockState) error {
+	deleter := rq.withoutID()
+	if !rq.may(rights.Read, state.before) {
+		deleter.who = nil // the node checks for the sender, whose right to file awaitLock has seen
+	}
+	_, err := deleter.commitSteps([]store.Step{
+		{Kind: store.Check, Path: state.before, Rev: state.beforeRev},
+		{Kind: store.Check, Path: file, Rev: state.Token},
+		{Kind: store.Del, Path: file, Rev: state.Token},
+	}, false)
+	return err
+}
+
+// releaseLock deletes a session's place in the queue of a lock. It succeeds if there is none. The
+// parameter token or id tells the place from a later one. Without them, it is the present place.
+func (rq *request) releaseLock() error {
+	path, q := rq.parseLock("session", "token", "id", "stamp")
+	rq.parseWriteID(q)
+	file, token := path+"/"+q.session()+ownPlace, q.number("token")
+	if token > 0 && !rq.id.IsZero() {
+		q.fail("a release takes a token or an id, not both")
+	}
+	if q.err != nil {
+		return q.err
+	}
+
+	var rev int64
+	var err error
+	switch {
+	case token > 0:
+		rev, err = rq.deletePlace(file, token)
+	case !rq.id.IsZero():
+		rev, err = rq.deletePlaceOnce(file)
+	default:
+		if err = rq.syncUnless(false); err == nil {
+			rev, err = rq.deletePlace(file, rq.cfg.Store.View().Applied())
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return rq.send(written{path, rev})
+}
+
+// deletePlaceOnce deletes the place that existed when the request's id was first used. That may be
+// the id of a request for the lock, whose late attempts then create no place.
+func (rq *request) deletePlaceOnce(file string) (rev int64, err error) {
+	rev, err = rq.commitDeletion(store.Del, file, false)
+	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
+	if !isRecorded {
+		return rev, err
+	}
+
+	v := rq.cfg.Store.View()
+	if placeCreatedBy(v, file, first.Rev) > 0 {
+		rq.w.Header().Del(recordedHeader)
+		return rq.withoutID().deletePlace(file, first.Rev)
+	}
+	if !rq.isSaved(v.Applied(), time.Now()) {
+		return first.Rev, durable.ErrLate
+	}
+	return first.Rev, nil
+}
+
+// deletePlace deletes a place, unless it was created after a revision. It waits for the disks, also
+// if an earlier request has deleted the place a moment ago.
+func (rq *request) deletePlace(file string, createdBy int64) (rev int64, err error) {
+	for latest := createdBy; ; {
+		rev, err = rq.commitSteps([]store.Step{{Kind: store.Del, Path: file, Rev: latest}}, rq.durable.IsOn())
+		if !errors.Is(err, store.ErrRevMismatch) {
+			return rev, api.WithoutStep(err)
+		}
+		// The file is a later place, or the same one was written again.
+		tried := latest
+		if latest = placeCreatedBy(rq.cfg.Store.View(), file, createdBy); latest <= 0 || latest == tried {
+			return rev, nil
+		}
+	}
+}
+
+// placeCreatedBy returns the revision of a place that was created at or before rev, or store.Missing.
+func placeCreatedBy(v store.View, file string, rev int64) int64 {
+	if f, ok := v.File(file); ok && (f.Rev <= rev || 0 < f.Created && f.Created <= rev) {
+		return f.Rev
+	}
+	return store.Missing
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 )
@@ -27,7 +28,7 @@ type twoClusters struct {
 }
 
 func startTwoClusters(t *testing.T) *twoClusters {
-	_, first, end, err := serve()
+	_, first, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0") // clients choose the first cluster, because nothing answers here yet
 	assert.Equal(t, nil, err)
@@ -35,7 +36,7 @@ func startTwoClusters(t *testing.T) *twoClusters {
 	c.set(first, ctl.ID, "A")
 	c.replace = func() {
 		end()
-		_, end, err := serveOn(l, "B")
+		_, end, err := testnode.ServeOn(l, "B")
 		assert.Equal(t, nil, err)
 		t.Cleanup(end)
 	}
@@ -67,12 +68,12 @@ func TestWriteStaysInItsCluster(t *testing.T) {
 	inv := newPatientInvocation(nil, io.Discard, &errs)
 	reading, input, ended := make(chan struct{}), make(chan string), make(chan int, 1)
 	defer close(input)
-	inv.in = readerFunc(func() string {
+	inv.In = readerFunc(func() string {
 		close(reading)
 		return <-input
 	})
 	go func() {
-		status, _ := inv.run([]string{"-a", c.first + "," + c.second, "set", "/x", "-1"})
+		status, _ := runArgs(inv, []string{"-a", c.first + "," + c.second, "set", "/x", "-1"})
 		ended <- status
 	}()
 	select {
@@ -82,7 +83,7 @@ func TestWriteStaysInItsCluster(t *testing.T) {
 	}
 
 	c.replace()
-	poll.Until(t, "the client has moved to the second cluster", func() bool { return inv.client.Addr() == c.second })
+	poll.Until(t, "the client has moved to the second cluster", func() bool { return inv.Client.Addr() == c.second })
 	input <- "late"
 	assert.Equal(t, 5, <-ended)
 	assert.Equal(t, "doozer: set /x: "+c.explanation()+"\n", errs.String())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
@@ -107,7 +108,7 @@ func TestDurableVerbsNoticeAnOutage(t *testing.T) {
 					return
 				}
 				assert.Equal(t, 127, status, errs.String())
-				assert.T(t, strings.Contains(errs.String(), errMayBeLost.Error()), errs.String())
+				assert.T(t, strings.Contains(errs.String(), subcmd.ErrMayBeLost.Error()), errs.String())
 				assert.T(t, strings.HasPrefix(out.String(), c.prints), out.String())
 				assert.T(t, !strings.Contains(out.String(), "written"), out.String())
 			})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/redact"
@@ -38,6 +39,9 @@ func (e advisedError) Error() string {
 	}
 	return text + "; try: " + e.command
 }
+
+// Advice returns the command to try.
+func (e advisedError) Advice() string { return e.command }
 
 func (e advisedError) Unwrap() error { return e.error }
 
@@ -73,7 +77,7 @@ func addAdvice(p *cli.Program, args []string, err error) error {
 // explains reports whether err is the kind of error that the habit causes.
 func (h habit) explains(err error) bool {
 	if h.after == nil {
-		return errors.As(err, new(usageError))
+		return errors.As(err, new(subcmd.UsageError))
 	}
 	return errors.Is(err, h.after)
 }
@@ -101,7 +105,7 @@ func matchPattern(p *cli.Program, pattern, advice string, args []string) (g *gue
 	isForeign := len(flags) > 0 || p.LookupVerb(words[0]) == nil
 
 	for onlyWords := false; len(args) > 0; {
-		arg, want := args[0], argOr(words, 0, "")
+		arg, want := args[0], subcmd.ArgOr(words, 0, "")
 		args, ok = args[1:], true
 		switch {
 		case arg == "--" && !onlyWords:

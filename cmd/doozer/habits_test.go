@@ -16,6 +16,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -34,13 +36,13 @@ func adviceFor(args ...string) (status int, advice string) {
 // adviceWithoutManual is a faster adviceFor. For an unknown verb doozer searches its whole manual,
 // only for a hint that the advice replaces.
 func adviceWithoutManual(args ...string) (status int, advice string) {
-	p := newPatientInvocation(strings.NewReader(""), io.Discard, io.Discard).program()
+	p := program(newPatientInvocation(strings.NewReader(""), io.Discard, io.Discard))
 	if cli.IsFlag(args[0]) || p.LookupVerb(args[0]) != nil {
 		return adviceFor(args...)
 	}
 	p.Manual = nil
 	var stderr bytes.Buffer
-	status = reportError(&stderr, addAdvice(p, args, p.Run(args)))
+	status = subcmd.ReportError(&stderr, addAdvice(p, args, p.Run(args)))
 	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), "; try: ")
 	return status, advice
 }
@@ -94,7 +96,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 
 			want, wantStatus := (&guess{advice: fill(h.advice)}).command(), cli.ExitUsage
 			if h.after != nil {
-				wantStatus = exitStatus(h.after)
+				wantStatus = subcmd.ExitStatus(h.after)
 			}
 			for _, pattern := range patternsOf(h.typed) {
 				if status, advice := adviceWithoutManual(strings.Fields(fill(pattern))...); status != wantStatus || fill(advice) != want {
@@ -119,9 +121,9 @@ func TestAdvisedCommandsWork(t *testing.T) {
 }
 
 func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	t.Setenv("DOOZER_URI", addr)
-	write(t, addr, "/d/a")
+	testnode.Write(t, addr, "/d/a")
 	for line, want := range map[string]string{
 		"rm -r -f d/":                             "doozer deldir <path>",
 		"deldir -f /d/":                           "doozer deldir <path>",

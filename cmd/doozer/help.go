@@ -3,19 +3,20 @@ package main
 import (
 	"context"
 
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/version"
 )
 
-var versionVerb = verb{
-	name: "version", connects: true, choosesCluster: true,
-	brief: "print the version",
-	help: `Prints the version of this program, as -v does. It needs no cluster.
+var versionVerb = subcmd.Verb{
+	Name: "version", Connects: true, ChoosesCluster: true,
+	Brief: "print the version",
+	Help: `Prints the version of this program, as -v does. It needs no cluster.
 
     $ doozer version
 `,
-	run: func(_ context.Context, inv *invocation, _ []string) error {
-		return inv.printf("doozer %s\n", version.Long())
+	Run: func(_ context.Context, inv *subcmd.Invocation, _ []string) error {
+		return inv.Printf("doozer %s\n", version.Long())
 	},
 }
 
@@ -40,22 +41,22 @@ template and exec without -once; leader with -follow.
 func helpTopics() []cli.Topic {
 	return []cli.Topic{
 		cli.ExitStatus(map[int]string{
-			1:              "no: permission is missing (can), or you declined (deldir, undo)",
-			3:              "no node accepts writes here",
-			4:              "that revision is no longer kept",
-			5:              "revision mismatch: a file is newer, or exists already",
-			6:              "bad path or glob",
-			20:             "not a directory",
-			21:             "is a directory",
-			22:             "no such file or directory",
-			exitData:       "the input is invalid",
-			exitRefused:    "refused: the cluster would lose its quorum",
-			exitLost:       "the session was lost, or the lock, leadership or registration",
-			exitLocked:     "another process has the lock, or is the leader",
-			exitNotDurable: "the write was applied, but is not known to be on disk (-durable)",
-			exitLate:       "timeout, usually that of -t",
-			exitNoRun:      "the command could not be run",
-			exitOther:      "no quorum, permission denied, or another error; or no such command",
+			1:                     "no: permission is missing (can), or you declined (deldir, undo)",
+			3:                     "no node accepts writes here",
+			4:                     "that revision is no longer kept",
+			5:                     "revision mismatch: a file is newer, or exists already",
+			6:                     "bad path or glob",
+			20:                    "not a directory",
+			21:                    "is a directory",
+			22:                    "no such file or directory",
+			subcmd.ExitData:       "the input is invalid",
+			subcmd.ExitRefused:    "refused: the cluster would lose its quorum",
+			subcmd.ExitLost:       "the session was lost, or the lock, leadership or registration",
+			subcmd.ExitLocked:     "another process has the lock, or is the leader",
+			subcmd.ExitNotDurable: "the write was applied, but is not known to be on disk (-durable)",
+			subcmd.ExitLate:       "timeout, usually that of -t",
+			subcmd.ExitNoRun:      "the command could not be run",
+			subcmd.ExitOther:      "no quorum, permission denied, or another error; or no such command",
 		}, aboutExits),
 		{
 			Name: "commands", Title: "Commands that doozer runs", Notes: aboutCommands,

@@ -10,10 +10,11 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-func newProgram() *cli.Program { return newInvocation(nil, io.Discard, io.Discard).program() }
+func newProgram() *cli.Program { return program(subcmd.NewInvocation(nil, io.Discard, io.Discard)) }
 
 // Every verb explains itself, with an example that begins with it.
 func TestHelpHasExamples(t *testing.T) {

@@ -2,10 +2,7 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,14 +10,13 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/putfiles"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 )
 
 // If the cluster fails during an import, the import reports the outcome for each file. Files that
 // count as written exist.
 func TestImportFailsInTheMiddle(t *testing.T) {
-	n, addr, end, err := serve()
+	n, addr, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	const all, taken = 500, 200
@@ -28,12 +24,12 @@ func TestImportFailsInTheMiddle(t *testing.T) {
 	for i := range all {
 		fmt.Fprintf(&lines, `{"path":"/%03d","value":"%d"}`+"\n", i, i)
 	}
-	n.takes.Store(taken + 1)
+	n.Takes.Store(taken + 1)
 	var out, errs bytes.Buffer
 	status := run([]string{"-a", addr, "import", "-", "/i"}, strings.NewReader(lines.String()), &out, &errs)
 	assert.Equal(t, 127, status)
 
-	n.alone.Store(false)
+	n.Alone.Store(false)
 	c, err := client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
@@ -57,12 +53,12 @@ func TestImportFailsInTheMiddle(t *testing.T) {
 // A few files are one transaction: what is unknown of one is unknown of all, and a
 // cluster that is there again has all of them, or none.
 func TestImportAtOnceUnknown(t *testing.T) {
-	n, addr, end, err := serve()
+	n, addr, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	lines := `{"path":"/a","value":"1"}` + "\n" + `{"path":"/b","value":"2"}` + "\n"
 	var out, errs bytes.Buffer
-	n.takes.Store(1) // the transaction itself is not taken
+	n.Takes.Store(1) // the transaction itself is not taken
 	status := run([]string{"-a", addr, "import", "-", "/i"}, strings.NewReader(lines), &out, &errs)
 	assert.Equal(t, 127, status)
 	assert.Equal(t, "unknown     /i/a\nunknown     /i/b\n", out.String())
@@ -70,84 +66,13 @@ func TestImportAtOnceUnknown(t *testing.T) {
 		errs.String())
 }
 
-// An import does not overwrite a file that another client writes after the import has read it. With
-// -n the file stays, with -f it is read again, and otherwise the import fails.
-func TestImportRaced(t *testing.T) {
-	addr := mustServe(t)
-	ctx := t.Context()
-	c, err := client.Dial(ctx, addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
-
-	for i, want := range []struct {
-		skip, force bool
-		outcome     putfiles.Outcome
-		value       string
-	}{
-		{false, false, putfiles.Failed, "theirs"},
-		{true, false, putfiles.Skipped, "theirs"},
-		{false, true, putfiles.Written, "ours"},
-	} {
-		for j, put := range []func(p *bulkWrite){
-			func(p *bulkWrite) { p.writeEach(ctx) },
-			func(p *bulkWrite) { p.writeAtOnce(ctx, 0) },
-		} {
-			p := bulkWrite{invocation: &invocation{client: c, force: want.force}, skip: want.skip}
-			path := fmt.Sprintf("/%d/%d", i, j)
-			p.dir = "/"
-			p.addFile(path, "", []byte("ours"), life{})
-			assert.Equal(t, nil, p.compareWithTree(ctx))
-			_, err := c.Set(ctx, path, client.Missing, []byte("theirs"))
-			assert.Equal(t, nil, err)
-			put(&p)
-			assert.Equal(t, want.outcome, p.files[0].Outcome, i, j)
-			value, _, err := c.Get(ctx, path)
-			assert.Equal(t, nil, err)
-			assert.Equal(t, want.value, string(value), i, j)
-		}
-	}
-}
-
-// Two imports with -f leave one of their sources, and no mixture.
-func TestImportChecksUnchangedFiles(t *testing.T) {
-	addr, ctx := mustServe(t), t.Context()
-	write(t, addr, "/same")
-	c, err := client.Dial(ctx, addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
-
-	p := bulkWrite{invocation: &invocation{client: c, force: true}, dir: "/"}
-	p.addFile("/same", "", nil, life{})
-	p.addFile("/new", "", nil, life{})
-	assert.Equal(t, nil, p.compareWithTree(ctx))
-	_, err = c.Set(ctx, "/same", client.Clobber, []byte("theirs"))
-	assert.Equal(t, nil, err)
-	p.writeAtOnce(ctx, 0)
-	value, _, err := c.Get(ctx, "/same")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "", string(value))
-}
-
-// A large folder takes long to read, and a signal ends that.
-func TestReadFolderIsInterrupted(t *testing.T) {
-	dir := t.TempDir()
-	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "a"), nil, 0o666))
-	ctx, cancel := context.WithCancel(t.Context())
-	p := importer{under: "/x"}
-	assert.Equal(t, nil, p.readFolder(ctx, dir))
-	assert.Equal(t, 1, len(p.files))
-	cancel()
-	assert.Equal(t, cli.ErrInterrupted, p.readFolder(ctx, dir))
-	assert.Equal(t, 1, len(p.files))
-}
-
 // An import that loses each of its attempts against another client says that it has written
 // nothing.
 func TestImportLosesEveryRace(t *testing.T) {
-	n, addr, end, err := serve()
+	n, addr, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
-	n.rival.Store(true)
+	n.Rival.Store(true)
 
 	var out, errs bytes.Buffer
 	lines := strings.NewReader(`{"path":"/rival","value":"ours"}`)

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/ha/doozer/cmd/doozer/internal/foreign"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 )
 
 // fakeZooKeeper answers requests for nodes as a server of ZooKeeper does.
@@ -114,7 +115,7 @@ func (f fakeZooKeeper) listen(t *testing.T) string {
 // An import reads all nodes of a running ZooKeeper, or those below a path, except for its own
 // settings.
 func TestImportFromZooKeeper(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	nodes := fakeZooKeeper{
 		"/": {}, "/zookeeper": {}, "/zookeeper/quota": {value: []byte("x")},
 		"/app": {}, "/app/port": {value: []byte("80")}, "/app/zookeeper": {value: []byte("theirs")},
@@ -140,7 +141,7 @@ func TestImportFromZooKeeper(t *testing.T) {
 
 // If a node cannot be read, nothing is written.
 func TestImportFromZooKeeperFails(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	from := fakeZooKeeper{"/": {}, "/a": {}, "/secret": {}, "/secret2": {}}.listen(t)
 	for name, want := range map[string]string{
 		from:                "no access to /secret: restart ZooKeeper, and import a dump",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
@@ -33,7 +34,7 @@ func (c meteredConn) Read(buf []byte) (int, error) {
 // Listings download no values, and continue after a lost connection.
 func TestListingsLeaveValuesAtNode(t *testing.T) {
 	const files, size = 100, 20_000
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	for i := range files {
 		put := []string{"-a", addr, "put", fmt.Sprint("/d/", i), strings.Repeat("x", size)}
 		assert.Equal(t, 0, run(put, nil, io.Discard, t.Output()))
@@ -43,11 +44,11 @@ func TestListingsLeaveValuesAtNode(t *testing.T) {
 		var out strings.Builder
 		var received atomic.Int64
 		inv := newPatientInvocation(nil, &out, t.Output())
-		inv.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		inv.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 			return meteredConn{conn, &received, 1500}, err
 		}
-		status, _ := inv.run(append(strings.Fields(line), "-a", addr))
+		status, _ := runArgs(inv, append(strings.Fields(line), "-a", addr))
 		lengths := regexp.MustCompile(fmt.Sprintf(`\b%d\b`, size)).FindAllString(out.String(), -1)
 		assert.Equal(t, []int{0, files}, []int{status, len(lengths)}, line)
 		require.Less(t, 1500, received.Load(), line)

@@ -24,6 +24,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/child"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
@@ -35,27 +37,27 @@ import (
 
 // run runs doozer within the test's process, and returns its exit status.
 func run(args []string, in io.Reader, stdout, stderr io.Writer) int {
-	status, _ := newPatientInvocation(in, stdout, stderr).run(args)
+	status, _ := runArgs(newPatientInvocation(in, stdout, stderr), args)
 	return status
 }
 
 // newPatientInvocation returns a doozer that a stall of the machine does not disturb: each of
 // its timeouts is awaitLimit. A script that waits for one of these times to pass names it in the
 // variable IMPATIENT, as in "env IMPATIENT=away,quorum", and gets the time that users get.
-func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
-	inv := newInvocation(in, stdout, stderr)
-	p := &inv.timeouts
+func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *subcmd.Invocation {
+	inv := subcmd.NewInvocation(in, stdout, stderr)
+	p := &inv.Timeouts
 	impatient := strings.Split(os.Getenv("IMPATIENT"), ",")
 	for name, limit := range map[string]*time.Duration{
-		"closing": &p.closing, "completion": &p.completion, "node": &p.node, "silence": &p.silence,
-		"away": &p.away, "quorum": &p.quorum, "future": &p.future, "quorumLimit": &p.quorumLimit, "hook": &p.hook,
+		"closing": &p.Closing, "completion": &p.Completion, "node": &p.Node, "silence": &p.Silence,
+		"away": &p.Away, "quorum": &p.Quorum, "future": &p.Future, "quorumLimit": &p.QuorumLimit, "hook": &p.Hook,
 	} {
 		if !slices.Contains(impatient, name) {
 			*limit = awaitLimit
 		}
 	}
 	if os.Getenv(steadyNodes) != "" {
-		p.keepalive = awaitLimit
+		p.Keepalive = awaitLimit
 	}
 	return inv
 }
@@ -65,7 +67,7 @@ func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 const steadyNodes = "STEADY_NODES"
 
 // patientMain is the program doozer of the tests.
-func patientMain() { newPatientInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }
+func patientMain() { runProcess(newPatientInvocation(os.Stdin, os.Stdout, os.Stderr)) }
 
 // The packages of the programs that some tests start.
 const (
@@ -109,7 +111,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Files: scriptsIn(t, "testdata"),
 		Setup: func(env *testscript.Env) error {
-			n, addr, end, err := serve()
+			n, addr, end, err := testnode.Serve()
 			if err != nil {
 				return err
 			}
@@ -126,7 +128,7 @@ func TestScripts(t *testing.T) {
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"until":  until,
 			"alone": func(ts *testscript.TestScript, _ bool, _ []string) {
-				ts.Value(aNode).(*loner).alone.Store(true)
+				ts.Value(aNode).(*testnode.Node).Alone.Store(true)
 			},
 		},
 		Condition: hasTool(t),
@@ -224,7 +226,7 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 // A change is on standard output as soon as it happened, not when a buffer is
 // full, and a reader who leaves ends the watch.
 func TestWatchIsPrompt(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	c, err := client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
@@ -252,7 +254,7 @@ func TestWatchIsPrompt(t *testing.T) {
 
 // touch takes no other write back, however many there are.
 func TestTouchUndoesNothing(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	ctx := t.Context()
 	c, err := client.Dial(ctx, addr)
 	assert.Equal(t, nil, err)
@@ -292,40 +294,45 @@ func add(t *testing.T, ctx context.Context, c *client.Client) {
 
 // deldir -f deletes a directory that cannot be read, because it has filled the disks.
 func TestDeldirWithoutRead(t *testing.T) {
-	n, addr, end, err := serve()
+	n, addr, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	defer end()
 	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, t.Output()))
-	write(t, addr, "/big/a")
-	n.stall.Store(true)
+	testnode.Write(t, addr, "/big/a")
+	n.Stall.Store(true)
 
 	var stderr bytes.Buffer
 	assert.Equal(t, 0, run([]string{"-a", addr, "deldir", "-f", "/big"}, nil, io.Discard, &stderr), stderr.String())
 	assert.Equal(t, "doozer: deleting the files below /big, which cannot be counted now\n", stderr.String())
-	_, rev := n.store.View().Get("/big/a")
+	_, rev := n.Store.View().Get("/big/a")
 	assert.Equal(t, store.Missing, rev)
 }
 
 // An age counts from the cluster's time. By the clock of this machine, it is before the history.
 func TestAgeCountsFromCluster(t *testing.T) {
-	n, addr, end, err := serve()
+	n, addr, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	defer end()
 	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, t.Output()))
-	write(t, addr, "/a")
+	testnode.Write(t, addr, "/a")
 
 	get := []string{"-a", addr, "get", "-at", "30m", "/a"}
 	assert.NotEqual(t, 0, run(get, nil, io.Discard, t.Output()))
-	n.ahead.Store(int64(time.Hour))
+	n.Ahead.Store(int64(time.Hour))
 	assert.Equal(t, 0, run(get, nil, io.Discard, t.Output()))
 }
 
-// write makes an empty file.
-func write(t *testing.T, addr, path string) {
-	t.Helper()
-	c, err := client.Dial(t.Context(), addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
-	_, err = c.Set(t.Context(), path, client.Missing, nil)
-	assert.Equal(t, nil, err)
+// serveSessions is MustServe for commands that hold a session. Its lease outlasts a stall of the
+// machine. The file /up has revision 1.
+func serveSessions(t *testing.T) (addr string) {
+	addr = testnode.MustServe(t)
+	testnode.Write(t, addr, "/up")
+	if status := run([]string{"-a", addr, "put", ctl.Lease, "1m"}, nil, io.Discard, t.Output()); status != 0 {
+		t.Fatal("the lease was not set: exit status", status)
+	}
+	status := run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, t.Output()) // for lock-delays
+	if status != 0 {
+		t.Fatal("the format was not set: exit status", status)
+	}
+	return addr
 }

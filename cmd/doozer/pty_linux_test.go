@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -63,7 +64,7 @@ func answerOnTerminal(
 // A value with control characters does not steer the terminal that it is printed on; a pipe gets it
 // as it is.
 func TestTerminalIsNotSteered(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	c, err := client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
@@ -125,11 +126,11 @@ func TestCtrlC(t *testing.T) {
 // On a terminal, deldir asks before it deletes anything, and deletes only the files that it has
 // counted.
 func TestDeldirAsks(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	// a cluster does that itself
 	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, io.Discard))
-	write(t, addr, "/d/a")
-	write(t, addr, "/d/b/c")
+	testnode.Write(t, addr, "/d/a")
+	testnode.Write(t, addr, "/d/b/c")
 	for _, c := range []struct {
 		answer  string
 		changes bool // another client writes a file before the answer
@@ -147,7 +148,7 @@ func TestDeldirAsks(t *testing.T) {
 		rest, status := answerOnTerminal(t, cmd, func(question string) {
 			assert.T(t, strings.HasSuffix(question, " files below /d?"), question)
 			if c.changes {
-				write(t, addr, "/d/new")
+				testnode.Write(t, addr, "/d/new")
 			}
 		}, c.answer)
 		assert.Equal(t, c.status, status, rest)
@@ -168,9 +169,9 @@ func countFiles(t *testing.T, addr, glob string) int {
 // On a terminal the cluster's own files are left out unless a glob or path names them. In a pipe
 // they are not.
 func TestTerminalHidesCtl(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	for _, path := range []string{"/a", ctl.Dir + "/x", "/z"} { // revisions 1 to 3
-		write(t, addr, path)
+		testnode.Write(t, addr, path)
 	}
 
 	const left = "doozer: left out 1 file of the cluster itself, below /ctl ("

@@ -18,6 +18,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 )
 
 // expectFile waits until a file has a value. "" stands for no file.
@@ -105,7 +106,7 @@ func TestRegisterCheckCommand(t *testing.T) {
 }
 
 func TestCheckFlags(t *testing.T) {
-	t.Setenv("DOOZER_URI", mustServe(t))
+	t.Setenv("DOOZER_URI", testnode.MustServe(t))
 	for _, args := range []string{
 		"-check-http http://a/ -check true",
 		"-check-http localhost",
@@ -118,14 +119,4 @@ func TestCheckFlags(t *testing.T) {
 			&bytes.Buffer{}, &errs)
 		assert.Equal(t, 64, status, args, errs.String())
 	}
-}
-
-func TestLastBytes(t *testing.T) {
-	l := lastBytes{limit: 4}
-	for _, text := range []string{"ab", "cd", "", "e", "fghijk"} {
-		n, err := l.Write([]byte(text))
-		assert.Equal(t, nil, err)
-		assert.Equal(t, len(text), n)
-	}
-	assert.Equal(t, "hijk", string(l.bytes))
 }

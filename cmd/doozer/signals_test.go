@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 )
 
 // running is a doozer process, with its output and that of its command.
@@ -67,7 +69,7 @@ while :; do sleep 0.01; done`
 // The command that doozer runs gets the signals that doozer gets, each once.
 func TestSignalsReachCommand(t *testing.T) {
 	addr := serveSessions(t)
-	write(t, addr, "/config/a")
+	testnode.Write(t, addr, "/config/a")
 	for _, verb := range []string{
 		"register /s/a x",
 		"lock /l",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -86,7 +87,7 @@ func TestStatusWithOneDeadAndOneStopped(t *testing.T) {
 		c.checkQuorum(t, 2)
 
 		c.nodes[2].Process.SetPaused(true)
-		time.Sleep(2 * defaultTimeouts().silence)
+		time.Sleep(2 * subcmd.DefaultTimeouts().Silence)
 		out, o := c.run("status")
 		assert.Equal(t, 127, o.Status)
 		assertMatches(t, o.Stderr, `\Adoozer: down: .* has lost quorum`,
@@ -133,7 +134,7 @@ func TestConcurrentMemberChanges(t *testing.T) {
 				_, second := c.run("members", verb, c.nodes[0].ID)
 				o := <-first
 				assert.Equal(t, 0, o.Status, o)
-				assert.Equal(t, exitRefused, second.Status, second)
+				assert.Equal(t, subcmd.ExitRefused, second.Status, second)
 			})
 		})
 	}
@@ -165,14 +166,14 @@ func TestStatusThroughTunnel(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
 		var stdout, stderr strings.Builder
-		inv := newInvocation(nil, &stdout, &stderr)
-		inv.dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+		inv := subcmd.NewInvocation(nil, &stdout, &stderr)
+		inv.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
 			if addr != "127.0.0.1:1" {
 				return nil, syscall.EHOSTUNREACH
 			}
 			return c.network.Dial(ctx, virtualAddr)
 		}
-		status, _ := inv.run([]string{"-a", "127.0.0.1:1", "status"})
+		status, _ := runArgs(inv, []string{"-a", "127.0.0.1:1", "status"})
 		assert.Equal(t, outcome{}, outcome{Status: status, Stderr: stderr.String()})
 		assertMatches(t, stdout.String(), `^revision \d+; 3 members, 1 of them answering`)
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/doozer/internal/child"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 )
 
 // lateLoan is a program that runs a command as doozer does, but is late: it lends it the
@@ -29,7 +30,7 @@ func lateLoan() {
 	if os.Args[1] == "now" {
 		run = runner.RunGiven
 	}
-	os.Exit(reportError(os.Stderr, run(ctx, cmd)))
+	os.Exit(subcmd.ReportError(os.Stderr, run(ctx, cmd)))
 }
 
 // lateStarter returns from Start only when the command has stopped.

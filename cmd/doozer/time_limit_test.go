@@ -12,6 +12,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -50,20 +52,20 @@ func outputAt(
 	in, silent := io.Pipe()
 	defer silent.Close()
 	var stdout, stderr testcluster.Output
-	inv := newInvocation(in, &stdout, &stderr)
-	inv.life, inv.dial = ctx, dial
+	inv := subcmd.NewInvocation(in, &stdout, &stderr)
+	inv.Life, inv.Dial = ctx, dial
 
 	begun := time.Now()
-	status, _ := inv.run(append([]string{"-a", virtualAddr}, args...))
+	status, _ := runArgs(inv, append([]string{"-a", virtualAddr}, args...))
 	return stdout.String(), outcome{status, stderr.String(), time.Since(begun).Round(100 * time.Millisecond)}
 }
 
 // serveInNetwork returns a new network with a node, whose file /a has revision 1.
-func serveInNetwork(t *testing.T) (*memnet.Network, *loner) {
+func serveInNetwork(t *testing.T) (*memnet.Network, *testnode.Node) {
 	network := new(memnet.Network)
 	l, err := network.Listen(virtualAddr)
 	assert.Equal(t, nil, err)
-	n, end, err := serveOn(l, "")
+	n, end, err := testnode.ServeOn(l, "")
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	assert.Equal(t, outcome{}, runInNetwork(network, "touch", "/a"))
@@ -97,7 +99,7 @@ func TestTimeLimitNamesTheWait(t *testing.T) {
 	} {
 		eachInVirtualTime(t, []string{line}, func(t *testing.T, args []string) {
 			network, _ := serveInNetwork(t)
-			assert.Equal(t, outcome{exitLate, want, 3 * time.Second}, runInNetwork(network, args...))
+			assert.Equal(t, outcome{subcmd.ExitLate, want, 3 * time.Second}, runInNetwork(network, args...))
 		})
 	}
 }
@@ -106,7 +108,7 @@ func TestTimeLimitNamesTheWait(t *testing.T) {
 func TestTimeLimitWithoutBackup(t *testing.T) {
 	const want = "doozer: no backup reports to /ctl/backup/none (doozer-backup help run): no such file or directory\n"
 	for line, took := range map[string]time.Duration{
-		"wait-durable 2 /ctl/backup/none":       firstReportLimit,
+		"wait-durable 2 /ctl/backup/none":       10 * time.Second, // as its help says
 		"-t 3 wait-durable 2 /ctl/backup/none":  3 * time.Second,
 		"-t 60 wait-durable 2 /ctl/backup/none": time.Minute,
 	} {
@@ -124,7 +126,7 @@ func TestTimeLimitOfBench(t *testing.T) {
 		before, _ := c.run("rev")
 		out, o := c.run("-t", "30ms", "bench", "-count", "1000000")
 		assert.Equal(t, "", out)
-		assert.Equal(t, exitLate, o.Status)
+		assert.Equal(t, subcmd.ExitLate, o.Status)
 		assert.Equal(t, "doozer: the time limit passed\n", o.Stderr)
 
 		out, _ = c.run("-t", "1", "wait", "-r", strings.TrimSpace(before), "/bench*/*")
@@ -141,8 +143,8 @@ func TestTimeLimitWithoutQuorum(t *testing.T) {
 	lines := []string{"-t 3 lock /l true", "-t 3 elect /e v true", "-t 3 register /e v true", "-t 3 session true"}
 	eachInVirtualTime(t, lines, func(t *testing.T, args []string) {
 		network, n := serveInNetwork(t)
-		n.alone.Store(true)
-		assert.Equal(t, outcome{exitLate, want, 3 * time.Second}, runInNetwork(network, args...))
+		n.Alone.Store(true)
+		assert.Equal(t, outcome{subcmd.ExitLate, want, 3 * time.Second}, runInNetwork(network, args...))
 	})
 }
 
@@ -156,7 +158,7 @@ func TestTimeLimitWithoutCluster(t *testing.T) {
 		"-t 3 session true", "-t 3 lock /l true", "-t 3 elect /e v true",
 	}
 	eachInVirtualTime(t, lines, func(t *testing.T, args []string) {
-		assert.Equal(t, outcome{exitLate, want, 3 * time.Second}, runInNetwork(new(memnet.Network), args...))
+		assert.Equal(t, outcome{subcmd.ExitLate, want, 3 * time.Second}, runInNetwork(new(memnet.Network), args...))
 	})
 
 	_, err := os.Stat("out")

@@ -10,13 +10,14 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/ctl"
 )
 
 // On a terminal, undo shows the difference and asks. It writes nothing if a file of the directory
 // has changed since then.
 func TestUndoAsks(t *testing.T) {
-	addr := mustServe(t)
+	addr := testnode.MustServe(t)
 	c, err := client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
@@ -45,7 +46,7 @@ func TestUndoAsks(t *testing.T) {
 			assert.T(t, strings.Contains(question, "-two\r\n+one\r\n"+
 				"doozer: this takes back changes by 127.0.0.1 (1 file)\r\nWrite 1 file?"), question)
 			if test.changes != "" {
-				write(t, addr, test.changes)
+				testnode.Write(t, addr, test.changes)
 			}
 		}, test.answer)
 		assert.Equal(t, test.status, status, rest)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -49,14 +48,6 @@ func TestWaitDurableAfterRecoveries(t *testing.T) {
 		assert.Equal(t, want.status, status, rev, out.String())
 		assert.T(t, strings.Contains(out.String(), want.says), rev, out.String())
 	}
-}
-
-// The error has the status of "too late", and is one line.
-func TestLostError(t *testing.T) {
-	err := lostError(7)
-	assert.T(t, errors.Is(err, client.ErrTooLate))
-	assert.Equal(t, 4, exitStatus(err))
-	assert.Equal(t, "too late: revision 7 was lost with the cluster that this one was made from", err.Error())
 }
 
 // The backup of another cluster says nothing about a revision of the first one.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -22,7 +23,7 @@ until test "$known"; do kill -CONT $PPID; sleep 0.02; done
 // No process of a command survives SIGKILL to doozer's process group.
 func TestKilledWrapperEndsCommand(t *testing.T) {
 	addr := serveSessions(t)
-	write(t, addr, "/config/a")
+	testnode.Write(t, addr, "/config/a")
 	template := t.TempDir() + "/t"
 	assert.Equal(t, nil, os.WriteFile(template, []byte("x"), 0o600))
 	kill := func(t *testing.T, d *running) {

@@ -16,8 +16,7 @@
 //  4. Only if the existing mutations cannot express a write: a new kind of mutation. See
 //     store/format.go.
 //  5. client/verbs.go: a method.
-//  6. cmd/doozer: the verb and its help in the file of its subject, a place in verbs.go, and a
-//     script in testdata. Then run `make man`.
+//  6. cmd/doozer: a subcommand. Its verbs.go has the steps.
 //  7. Tests for each of these, its rules in doc/proto.md, and a line in the changelog.
 //
 // Some verbs need more:
@@ -27,8 +26,8 @@
 //     have none.
 //   - A step of a transaction, if the verb writes or checks one file and is useful together with
 //     other writes: Step in proto/client.proto, server/write.go, store/txn.go, client/txn.go; for
-//     HTTP and `doozer txn` also internal/text/strictjson, cmd/doozer/txn.go, and Step in
-//     web/static/openapi.json and in the clients for Python and TypeScript.
+//     HTTP and `doozer txn` also internal/text/strictjson, cmd/doozer/internal/files/txn.go, and
+//     Step in web/static/openapi.json and in the clients for Python and TypeScript.
 //   - The simulator and chaos, if there is a new kind of mutation: consensus/sim/mutation.go,
 //     consensus/sim/model.go and internal/test/kit/consistency/send.go.
 package verbs

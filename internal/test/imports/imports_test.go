@@ -25,8 +25,14 @@ type rule struct {
 
 // forTests are the packages that only tests and developers' tools use.
 var forTests = []string{
-	"internal/test/...", "consensus/sim/...",
+	"internal/test/...", "consensus/sim/...", "cmd/doozer/internal/testnode",
 	"internal/past/pasttest", "internal/rights/rightstest", "proto/secure/securetest", "peer/doozertest",
+}
+
+// subcommandGroups are the packages with the subcommands of doozer.
+var subcommandGroups = []string{
+	"cmd/doozer/internal/files", "cmd/doozer/internal/bulk",
+	"cmd/doozer/internal/coordination", "cmd/doozer/internal/admin",
 }
 
 var rules = []rule{
@@ -77,6 +83,11 @@ var rules = []rule{
 			"internal/api", "internal/durable", "internal/past", "internal/journaling/...",
 		},
 		why: "these packages are small tools, which the parts of a node and the client must be able to import",
+	},
+	{
+		from:  []string{"cmd/doozer/internal/..."},
+		never: subcommandGroups,
+		why:   "a change to one group of subcommands must not affect another; what they share belongs in subcmd",
 	},
 	{
 		from:   []string{"..."},

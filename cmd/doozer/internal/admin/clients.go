@@ -1,0 +1,132 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/proto"
+)
+
+// ClientsVerb is "doozer clients".
+var ClientsVerb = subcmd.Verb{
+	Name: "clients", Formats: "json",
+	Brief: "list the busiest clients of the cluster",
+	Help: `Lists each user and address by load: requests, plus one per 1,000 bytes. The
+list covers TCP, HTTP and etcd's port on all nodes. For administrators only.
+
+    $ doozer clients
+    USER  ADDRESS         REQ/S  IN/S   OUT/S  WATCHES  SESSIONS  REFUSED/S  ...
+    cron  10.0.0.7:51234  2140   64kB   31MB   0        0         0
+    web   10.0.0.5        12     410B   2.1kB  40       8         0.2
+
+- Rates average the last 5 to 10 seconds. IN is what the nodes receive.
+- USER is "-" for clients with a cluster secret, or none.
+- ADDRESS has a port if one connection causes most of the load. On that machine,
+  "ss -tnp sport = :51234" names the process.
+- REFUSED: failed logins, and requests denied by permissions, quotas or limits.
+- CONNS, PORTS, NODES: the connections, and where they arrive.
+- Beyond 250 clients, "(others)" sums up the rest.
+- A node that is unreachable for 2 s is named on standard error and skipped. The
+  exit status stays 0.
+`,
+	Setup: func(flags *flag.FlagSet) subcmd.Action {
+		var l clientList
+		flags.Var(subcmd.ChoiceFlag(&l.by, load.ByClient, load.Groupings()...), "by",
+			"print a line for each `kind`: client, user or address")
+		flags.Var(subcmd.ChoiceFlag(&l.order, "load", load.Orders()...), "sort",
+			"sort by this `figure`: "+strings.Join(load.Orders(), ", "))
+		flags.UintVar(&l.top, "top", 20, "print this `number` of lines at most; 0: all")
+		return l.print
+	},
+}
+
+// clientList has the flags of "doozer clients".
+type clientList struct {
+	by, order string
+	top       uint
+}
+
+func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []string) error {
+	list, err := inv.Client.Clients(ctx)
+	switch {
+	case errors.Is(err, client.ErrPermission):
+		return fmt.Errorf("only administrators see the clients: %w", err)
+	case errors.Is(err, client.ErrUnknownVerb):
+		return fmt.Errorf("the release of %s does not count clients; upgrade it, or ask another node: %w",
+			inv.Client.Addr(), err)
+	case err != nil:
+		return err
+	}
+
+	rows := load.Group(list.Clients, l.by)
+	load.Sort(rows, l.order)
+	shown := rows
+	if l.top > 0 {
+		shown = rows[:min(l.top, uint(len(rows)))]
+	}
+	t := inv.NewTable("USER", "ADDRESS", "REQ/S", "IN/S", "OUT/S", "WATCHES", "SESSIONS", "REFUSED/S",
+		"CONNS", "PORTS", "NODES")
+	for _, r := range shown {
+		user, addr := r.User, cmp.Or(r.Conn, r.Addr)
+		switch l.by {
+		case load.ByUser:
+			addr = "*"
+		case load.ByAddress:
+			user = "*"
+		}
+		t.AddRow(r, user, addr, rateText(r.Requests), byteRateText(r.Received), byteRateText(r.Sent),
+			r.Watches, r.Sessions, rateText(r.Refusals), r.Conns, strings.Join(r.Ports, ","),
+			cli.PrintableText(strings.Join(r.Nodes, ",")))
+	}
+	t.Print()
+
+	if len(shown) < len(rows) && inv.Format != subcmd.InJSON {
+		inv.Printf("and %d more; -top 0 prints all\n", len(rows)-len(shown))
+	}
+	for _, n := range list.Missing {
+		inv.Report("the clients of %s are missing: %s", subcmd.QuotedWord(n.Addr), cli.PrintableText(n.Error))
+	}
+	return nil
+}
+
+// rateText returns a rate, with a decimal place if it is small.
+func rateText(rate float64) string {
+	if rate > 0 && rate < 10 {
+		return strconv.FormatFloat(rate, 'f', 1, 64)
+	}
+	return strconv.FormatFloat(rate, 'f', 0, 64)
+}
+
+// byteRateText returns a number of bytes as one word.
+func byteRateText(rate float64) string {
+	return strings.ReplaceAll(humanize.Bytes(uint64(rate)), " ", "")
+}
+
+// withBusiest lets a verdict name the client that dominates the load, if the cluster tells it.
+func withBusiest(ctx context.Context, inv *subcmd.Invocation, f health.Facts) health.Facts {
+	if f.Status != nil && f.Status.Rights != "" && f.Status.Rights != proto.RightsAdmin {
+		return f // the request would be refused
+	}
+	f.Busiest = func() string {
+		ctx, cancel := inv.WithQuorumLimit(ctx, 2*inv.Timeouts.Node, context.DeadlineExceeded)
+		defer cancel()
+		list, err := inv.Client.Clients(ctx)
+		if err != nil {
+			return "" // the verdict then advises to run doozer clients, which explains the error
+		}
+		return load.Dominant(list)
+	}
+	return f
+}

@@ -1,0 +1,220 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/cmd/doozer/internal/overlap"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+)
+
+// Of the groups of a user, the last one that has a rule for a path decides. So a group can take
+// away what another one gives, or give what another one forbids. This file warns when a change of a
+// user or group begins or ends that.
+
+// groupRule is a rule of a group.
+type groupRule struct {
+	group string
+	right rights.Right
+	glob  string
+}
+
+// String returns the rule for a message.
+func (r groupRule) String() string { return fmt.Sprintf(`"%s %s" of %s`, r.right, r.glob, r.group) }
+
+// override is a rule of a later group that takes a right of an earlier group away, or lifts its
+// rule with none.
+type override struct{ earlier, later groupRule }
+
+// overrideAt is an override with a path at which it decides.
+type overrideAt struct {
+	override
+	path string
+}
+
+// userSet has users and groups by their names.
+type userSet map[string]*rights.User
+
+// overrideOf returns the override that decides about a user at a path, if there is one.
+func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool) {
+	isException := func(r rights.Rule) bool { return r.Glob.Match(path) }
+	if slices.ContainsFunc(u.Rules, isException) {
+		return o, false
+	}
+	for _, name := range u.Groups {
+		if _, rule := all[name].May(rights.Read, path); rule != nil {
+			o = override{o.later, groupRule{name, rule.Right, rule.Glob.String()}}
+		}
+	}
+	lifts := o.earlier.right == rights.None && o.later.right > rights.None
+	return o, o.earlier.group != "" && (lifts || o.later.right < o.earlier.right)
+}
+
+// overridesOf returns all overrides that decide about a user somewhere. complete is false if the
+// globs are too intricate to find all.
+func (all userSet) overridesOf(u *rights.User) (found []overrideAt, complete bool) {
+	if u == nil || len(u.Groups) < 2 {
+		return nil, true
+	}
+	rules := slices.Clone(u.Rules)
+	for _, name := range u.Groups {
+		if all[name] == nil { // the user can do nothing
+			return nil, true
+		}
+		rules = append(rules, all[name].Rules...)
+	}
+	globs := []string{ctl.Dir, ctl.Dir + "/**"} // no rule counts there, so other examples are needed
+	for _, r := range rules {
+		globs = append(globs, r.Glob.String())
+	}
+
+	paths, complete := overlap.Examples(globs)
+	for _, path := range paths {
+		if o, ok := all.overrideOf(u, path); ok && !hasOverride(found, o) {
+			found = append(found, overrideAt{o, path})
+		}
+	}
+	return found, complete
+}
+
+func hasOverride(list []overrideAt, o override) bool {
+	return slices.ContainsFunc(list, func(at overrideAt) bool { return at.override == o })
+}
+
+// rightOf returns what a user may do at a path.
+func (all userSet) rightOf(u rights.User, path string) rights.Right {
+	u.JoinGroups(func(name string) *rights.User { return all[name] })
+	if _, rule := u.May(rights.Read, path); rule != nil && u.MissingGroup() == "" {
+		return rule.Right
+	}
+	return rights.None
+}
+
+// rightPhrases says what users with a right may do.
+var rightPhrases = [...]string{rights.None: "may not read", rights.Read: "may only read", rights.Write: "may write"}
+
+// orderEffects returns what the order of the groups does to a user after a change, and did not do
+// before it. Each text follows the name of the user.
+func orderEffects(before, after userSet, name string) (effects []string) {
+	old, _ := before.overridesOf(before[name])
+	now, complete := after.overridesOf(after[name])
+	for _, o := range now {
+		if !hasOverride(old, o.override) {
+			effects = append(effects, fmt.Sprintf("%s files such as %s: %s overrides %s",
+				rightPhrases[o.later.right], o.path, o.later, o.earlier))
+		}
+	}
+	for _, o := range old {
+		if right := after.rightOf(*after[name], o.path); right > o.later.right && right == o.earlier.right {
+			effects = append(effects, fmt.Sprintf("%s files such as %s: %s is no longer overridden by %s",
+				rightPhrases[right], o.path, o.earlier, o.later))
+		}
+	}
+	if !complete {
+		effects = append(effects, "may have other permissions than expected: the globs of the groups overlap in too "+
+			"many ways to compare them all (\"doozer can\" examines a path)")
+	}
+	return effects
+}
+
+// readConcerned returns the stored users and groups that orderWarnings needs for a change. It
+// leaves out invalid files, which grant nothing.
+func readConcerned(ctx context.Context, inv *subcmd.Invocation, changed []*rights.User) (userSet, error) {
+	globs := []string{ctl.GroupMark + "*"}
+	for _, u := range changed {
+		if rights.IsGroup(u.Name) {
+			globs = append(globs, "*") // any user can be in it
+		} else {
+			globs = append(globs, u.Name)
+		}
+	}
+
+	all := make(userSet)
+	for _, glob := range globs {
+		for f, err := range inv.Client.Walk(ctx, rights.FilePath(glob)) {
+			if err != nil {
+				return nil, err
+			}
+			if u, err := parseUser(strings.TrimPrefix(f.Path, ctl.Users+"/"), f.Value, f.Rev); err == nil {
+				all[u.Name] = u
+			}
+		}
+	}
+	return all, nil
+}
+
+// maxOrderWarnings limits the warnings about one change, and maxNamesShown the names in each.
+const (
+	maxOrderWarnings = 20
+	maxNamesShown    = 5
+)
+
+// orderWarnings returns the effects of changed users and groups, each with the users that it
+// concerns.
+func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
+	after, isChanged := maps.Clone(before), make(map[string]bool)
+	for _, u := range changed {
+		after[u.Name], isChanged[u.Name] = u, true
+	}
+
+	concerned := make(map[string][]string) // by effect
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if isChanged[name] || slices.ContainsFunc(after[name].Groups, func(g string) bool { return isChanged[g] }) {
+			for _, effect := range orderEffects(before, after, name) {
+				concerned[effect] = append(concerned[effect], name)
+			}
+		}
+	}
+
+	for effect, names := range concerned {
+		shown := strings.Join(names[:min(len(names), maxNamesShown)], ", ")
+		if len(names) > maxNamesShown {
+			shown += fmt.Sprintf(" and %d more", len(names)-maxNamesShown)
+		}
+		warnings = append(warnings, shown+" "+effect)
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+// saveAndWarn saves users or groups, and warns of the effects that the order of groups has.
+func (c *userChange) saveAndWarn(ctx context.Context, changed ...*rights.User) error {
+	var before userSet
+	isOrdered := func(u *rights.User) bool { return len(u.Groups) > 0 || rights.IsGroup(u.Name) }
+	if slices.ContainsFunc(changed, isOrdered) {
+		var err error
+		if before, err = readConcerned(ctx, c.inv, changed); err != nil {
+			return err
+		}
+	}
+
+	var err error
+	for i, u := range changed {
+		if err = c.save(ctx, u); err != nil {
+			changed = changed[:i]
+			break
+		}
+	}
+	if before != nil {
+		c.reportOrder(orderWarnings(before, changed))
+	}
+	return err
+}
+
+func (c *userChange) reportOrder(warnings []string) {
+	for _, warning := range warnings[:min(len(warnings), maxOrderWarnings)] {
+		c.inv.Warn("%s", warning)
+	}
+	if more := len(warnings) - maxOrderWarnings; more > 0 {
+		c.inv.Warn("and %d more of this kind", more)
+	}
+	if len(warnings) > 0 {
+		c.inv.Report(`of a user's groups, the last one with a rule for a path decides. ` +
+			`"doozer user join -at <place> <group> <name>" changes their order`)
+	}
+}

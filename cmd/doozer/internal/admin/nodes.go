@@ -1,0 +1,358 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
+)
+
+// node is a node, with the facts from the tree and from its own status.
+type node struct {
+	ID       string `json:"id"`
+	Addr     string `json:"addr,omitempty"`
+	Slot     string `json:"slot,omitempty"` // empty: it is no member
+	Role     string `json:"role"`           // member or follower
+	Writable bool   `json:"writable"`
+	Version  string `json:"version,omitempty"`
+	Host     string `json:"hostname,omitempty"`
+	Answers  bool   `json:"answers"`
+	Applied  int64  `json:"applied"`       // as it says, or else as the tree does
+	Lag      *int64 `json:"lag,omitempty"` // behind the highest of all; nil if it does not answer
+	Error    string `json:"error,omitempty"`
+
+	Says *client.Status `json:"says,omitempty"`
+
+	inTree  ctl.Node
+	journal string        // the id of the journal next to it; "": none
+	knows   int           // the highest format that it knows
+	slow    bool          // as most of the other members say
+	answer  time.Duration // how long it usually takes to answer the nearest member; 0: unknown
+}
+
+// cluster has the state of all nodes.
+type cluster struct {
+	rev    int64 // of the cluster
+	quorum error // why there is none
+	nodes  []*node
+	slots  []slot
+	format int // that is in use: see ctl.Format; -1: unknown
+
+	// Only surveyAll sets these.
+	addrsByID map[string][]string // the given addresses, by the id of their cluster
+	isRemote  bool                // there is quorum, but most members cannot be reached from here
+}
+
+// slot is a file in /ctl/cal.
+type slot struct {
+	Name string
+	ID   string // empty: it is free
+	rev  int64
+}
+
+// surveyNodes reads the nodes from the tree, and asks each of them. If the cluster does not answer
+// within the time fresh, it reads the tree of one node, which can be old.
+func surveyNodes(ctx context.Context, inv *subcmd.Invocation, fresh time.Duration) (*cluster, error) {
+	c, cl := inv.Client, &cluster{}
+	asking, cancel := inv.WithQuorumLimit(ctx, inv.Timeouts.Node, client.ErrNoQuorum)
+	defer cancel()
+	asked := make(chan struct{})
+	go func() {
+		defer close(asked)
+		cl.rev, cl.quorum = c.Rev(asking)
+		if cl.quorum != nil && asking.Err() != nil {
+			cl.quorum = fmt.Errorf("no answer within %v: %w", inv.Timeouts.Node, client.ErrNoQuorum)
+		}
+	}()
+
+	opt := client.Local()
+	select {
+	case <-asked:
+		if cl.quorum == nil && cl.rev > 0 {
+			opt = client.At(cl.rev)
+		}
+	case <-time.After(fresh):
+	}
+
+	if err := cl.readNodes(ctx, c, opt); err != nil {
+		return nil, err
+	}
+	cl.askNodes(ctx, inv)
+	<-asked
+	cl.computeLag()
+	cl.findSlowMembers()
+	return cl, ctx.Err()
+}
+
+// readNodes reads the nodes, the slots and the format from /ctl.
+func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.ReadOption) error {
+	of := func(id string) *node {
+		n := cl.findNode(id)
+		if n == nil {
+			n = &node{ID: id, Role: "follower"}
+			cl.nodes = append(cl.nodes, n)
+		}
+		return n
+	}
+
+	for f, err := range c.Walk(ctx, ctl.Slots+"/*", opt) {
+		if err != nil {
+			return err
+		}
+		s := slot{strings.TrimPrefix(f.Path, ctl.Slots+"/"), strings.TrimSpace(string(f.Value)), f.Rev}
+		cl.slots = append(cl.slots, s)
+		if s.ID != "" {
+			n := of(s.ID)
+			n.Slot, n.Role = s.Name, "member"
+		}
+	}
+
+	for f, err := range c.Walk(ctx, ctl.Nodes+"/*/*", opt) {
+		if err != nil {
+			return err
+		}
+		id, entry := ctl.CutNodeFile(f.Path)
+		of(id).setEntry(entry, string(f.Value))
+	}
+
+	text, _, err := c.Get(ctx, ctl.Format, opt)
+	if cl.format, _ = ctl.FormatNumbers(string(text)); err != nil { // older releases hide it from users
+		cl.format = -1
+	}
+	return nil
+}
+
+// setEntry sets the field for an entry of the node's directory.
+func (n *node) setEntry(entry, value string) {
+	t := &n.inTree
+	t.Set(entry, value)
+	if entry == ctl.Journal {
+		n.journal = value
+	}
+	if entry == ctl.Knows {
+		n.knows, _ = strconv.Atoi(value) // 0 if it is no number
+	}
+	n.Addr, n.Host, n.Version, n.Applied, n.Writable = t.Addr, t.Hostname, t.Version, t.Applied, t.Writable
+}
+
+// findNode returns the node with an id, or nil.
+func (cl *cluster) findNode(id string) *node {
+	for _, n := range cl.nodes {
+		if n.ID == id {
+			return n
+		}
+	}
+	return nil
+}
+
+// noQuorum returns why there is no quorum, or nil. It also returns an error if a majority does not
+// answer, since a node with a read lease can still return a revision for a moment.
+func (cl *cluster) noQuorum() error {
+	members := cl.members()
+	if cl.quorum == nil && !cl.isRemote && len(members) > 0 && countAlive(members) < len(members)/2+1 {
+		return fmt.Errorf("a majority does not: %w", client.ErrNoQuorum)
+	}
+	return cl.quorum
+}
+
+// members returns the nodes that have a vote. They have a slot and an address.
+func (cl *cluster) members() (list []*node) {
+	for _, n := range cl.nodes {
+		if n.Slot != "" && n.Addr != "" {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
+// countAlive counts the nodes that answer.
+func countAlive(nodes []*node) (count int) {
+	for _, n := range nodes {
+		if n.Answers {
+			count++
+		}
+	}
+	return count
+}
+
+// portLingers is how long the port of a killed node may still accept connections. They end as those
+// to a node without TLS do.
+const portLingers = 500 * time.Millisecond
+
+// askNodes asks all nodes for their status at the same time.
+func (cl *cluster) askNodes(ctx context.Context, inv *subcmd.Invocation) {
+	var wg sync.WaitGroup
+	for _, n := range cl.nodes {
+		wg.Go(func() {
+			ctx, cancel := withProbeLimit(ctx, inv)
+			defer cancel()
+			err := n.askStatus(ctx, inv)
+			if errors.Is(err, secure.ErrNotTLS) && wait.Sleep(ctx, portLingers) {
+				err = n.askStatus(ctx, inv)
+			}
+			var system syscall.Errno
+			var dns *net.DNSError
+			switch {
+			case errors.As(err, &dns) && !errors.As(err, &system):
+				n.Error = dns.Error()
+			case err != nil && ctx.Err() != nil:
+				n.Error = fmt.Sprintf("no answer within %v", inv.Timeouts.Node)
+			case errors.As(err, &system):
+				n.Error = system.Error() // the address stands beside it
+			case err != nil:
+				n.Error = cli.OneLine(err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// computeLag computes how far each node is behind the highest revision that any node has applied.
+// The cluster's revision is at least as high as that.
+func (cl *cluster) computeLag() {
+	highest := cl.rev
+	for _, n := range cl.nodes {
+		if n.Answers {
+			highest = max(highest, n.Applied)
+		}
+	}
+
+	for _, n := range cl.nodes {
+		if n.Answers {
+			n.Lag = new(highest - n.Applied)
+		}
+	}
+	if cl.rev > 0 {
+		cl.rev = highest
+	}
+}
+
+// askStatus asks a node for its status.
+func (n *node) askStatus(ctx context.Context, inv *subcmd.Invocation) error {
+	switch {
+	case !isID(n.ID):
+		return errors.New("not an id")
+	case n.Addr == "":
+		return errors.New("it has no address")
+	case n.Addr == ctl.UnknownAddr:
+		return errors.New("it has not returned since the recovery")
+	}
+
+	c, err := dialNode(ctx, inv, n.Addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	says, err := c.Status(ctx)
+	switch {
+	case err != nil:
+		return err
+	case says.ID != n.ID:
+		return errors.New("another node answers there: " + subcmd.QuotedWord(says.ID))
+	}
+	n.setStatus(says, inv.Timeouts.Silence)
+	return nil
+}
+
+// setStatus notes the answer of a node.
+func (n *node) setStatus(says *client.Status, silence time.Duration) {
+	n.Says, n.Answers, n.Error = says, true, ""
+	n.Applied, n.Version = says.Applied, says.Version
+	n.Writable = says.Writable && hearsMajority(says, silence)
+}
+
+// ownJournal returns what a node says about its journal, or nil.
+func (n *node) ownJournal() *proto.OwnJournal {
+	if n.Says == nil || n.Says.Recovery == nil {
+		return nil
+	}
+	return n.Says.Recovery.Own
+}
+
+// hearsMajority reports whether a node hears from a majority. Without that it cannot write.
+func hearsMajority(says *client.Status, within time.Duration) bool {
+	count := 0
+	for _, m := range says.Members {
+		if health.IsHeardWithin(m, within) {
+			count++
+		}
+	}
+	return count >= says.Quorum
+}
+
+// isID reports whether text has the form of a node's id.
+func isID(id string) bool {
+	odd := func(r rune) bool { return (r < 'A' || r > 'Z') && (r < '2' || r > '7') }
+	return len(id) == 16 && !strings.ContainsFunc(id, odd)
+}
+
+// dialNode dials one node of the cluster, with the secret and the certificates in the address
+// of -a.
+func dialNode(ctx context.Context, inv *subcmd.Invocation, addr string) (*client.Client, error) {
+	cfg := inv.ClientConfig(false)
+	cfg.Pinned = true
+	if given, err := cfg.ParseURI(inv.Addr); err == nil {
+		cfg.Secret = cmp.Or(given.Secret, cfg.Secret)
+		cfg.TLS = *cmp.Or(given.TLS, &cfg.TLS)
+	}
+	return subcmd.DialCluster(ctx, cfg, addr)
+}
+
+// findSlowMembers notes how soon each member answers the others.
+func (cl *cluster) findSlowMembers() {
+	speeds := health.Speeds(cl.statuses()...)
+	for _, n := range cl.members() {
+		n.slow, n.answer = speeds[n.ID].Slow, speeds[n.ID].Answer
+	}
+}
+
+// describeSlowMembers returns a line that names the slow members, or "".
+func (cl *cluster) describeSlowMembers() string {
+	var list []string
+	for _, n := range cl.members() {
+		if n.slow {
+			list = append(list, n.Addr+", which answers in "+n.describeAnswer())
+		}
+	}
+	if len(list) == 0 {
+		return ""
+	}
+	return "slow: " + strings.Join(list, "; ") + "\n"
+}
+
+// describeAnswer returns how long a member usually takes to answer the others, rounded for people.
+func (n *node) describeAnswer() string {
+	if n.answer < 10*time.Millisecond {
+		return n.answer.Round(100 * time.Microsecond).String()
+	}
+	return n.answer.Round(time.Millisecond).String()
+}
+
+// withProbeLimit returns a context in which to dial one node and ask it. Each answer has the time
+// Timeouts.Node. A lookup can take much longer, so the probe leaves a part of -t for the verb's result.
+func withProbeLimit(ctx context.Context, inv *subcmd.Invocation) (context.Context, context.CancelFunc) {
+	limit := inv.Timeouts.Node
+	ctx, cancel := wait.WithStepLimit(ctx, limit, context.DeadlineExceeded)
+	end, ok := ctx.Deadline()
+	if !ok {
+		return ctx, cancel
+	}
+	ctx, stop := context.WithTimeout(ctx, max(limit, time.Until(end)*3/4))
+	return ctx, func() { stop(); cancel() }
+}

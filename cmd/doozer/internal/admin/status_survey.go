@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// The addresses of -a can differ from those that nodes register: they can be tunnels or published
+// ports, or lead to another cluster. So "doozer status" asks both.
+
+// sighting is the answer at an address.
+type sighting struct {
+	addr    string
+	cluster string         // its id; "": unknown
+	says    *client.Status // nil: there was no answer
+}
+
+// surveyAll is surveyNodes with the answers at the given addresses.
+func surveyAll(ctx context.Context, inv *subcmd.Invocation) (*cluster, error) {
+	addrs := givenAddrs(inv)
+	seen := make([]sighting, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() { seen[i] = lookAt(ctx, inv, addr) })
+	}
+	cl, err := surveyNodes(ctx, inv, inv.Timeouts.Node/8)
+	asking.Wait()
+	if err != nil {
+		return nil, err
+	}
+
+	cl.addSightings(seen, inv.Timeouts.Silence)
+	if cl.quorum == nil && cl.noQuorum() != nil {
+		cl.isRemote = confirmQuorum(ctx, inv, cl)
+	}
+	return cl, nil
+}
+
+// givenAddrs returns the addresses of -a and that of the connected node, each once.
+func givenAddrs(inv *subcmd.Invocation) []string {
+	addrs := []string{inv.Client.Addr()}
+	if given, err := inv.ClientConfig(false).ParseURI(inv.Addr); err == nil {
+		addrs = append(addrs, given.Addrs...)
+	}
+	slices.Sort(addrs)
+	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" })
+}
+
+// lookAt asks the node at an address. Errors leave fields empty: the table has those of members.
+func lookAt(ctx context.Context, inv *subcmd.Invocation, addr string) sighting {
+	ctx, cancel := withProbeLimit(ctx, inv)
+	defer cancel()
+	c, err := dialNode(ctx, inv, addr)
+	if err != nil {
+		return sighting{}
+	}
+	defer c.Close()
+	id, _, _ := c.Get(ctx, ctl.ID, client.Local())
+	says, _ := c.Status(ctx)
+	return sighting{addr, string(id), says}
+}
+
+// addSightings notes the clusters, and the nodes that answer only at a given address.
+func (cl *cluster) addSightings(seen []sighting, silence time.Duration) {
+	cl.addrsByID = make(map[string][]string)
+	for _, s := range seen {
+		if s.cluster != "" {
+			cl.addrsByID[s.cluster] = append(cl.addrsByID[s.cluster], s.addr)
+		}
+		if s.says == nil {
+			continue
+		}
+		if n := cl.findNode(s.says.ID); n != nil && !n.Answers {
+			n.setStatus(s.says, silence)
+		}
+	}
+	cl.computeLag()
+	cl.findSlowMembers()
+}
+
+// leaseLingers is longer than a node can answer reads after the loss of its quorum.
+const leaseLingers = 200 * time.Millisecond
+
+// confirmQuorum reports whether the cluster works, although most members have not answered.
+func confirmQuorum(ctx context.Context, inv *subcmd.Invocation, cl *cluster) bool {
+	claims := func(n *node) bool { return n.Answers && health.Responsive(n.Says) >= n.Says.Quorum }
+	if !slices.ContainsFunc(cl.nodes, claims) || !wait.Sleep(ctx, leaseLingers) {
+		return false
+	}
+	ctx, cancel := inv.WithQuorumLimit(ctx, inv.Timeouts.Node, client.ErrNoQuorum)
+	defer cancel()
+	_, err := inv.Client.Rev(ctx)
+	return err == nil
+}

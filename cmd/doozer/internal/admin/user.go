@@ -1,0 +1,385 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+)
+
+// UserVerb is "doozer user".
+var UserVerb = subcmd.Verb{
+	Name: "user", Args: "[<change> <name> ...]", Max: -1, Formats: "json", Durable: true,
+	Brief: "manage users, groups and permissions",
+	Help: `Manages users and access rules (ACLs). Needs an administrator or
+DOOZER_RWSECRET. Changes apply at once, also to open connections:
+
+  user add <name> [<group>]... [<right> <glob>]...
+      create a user, and print its name and secret, only this once
+  user rule <name> [<right> <glob>]
+      add or move a rule, and print all. The last matching rule wins
+  user rule <name> remove <glob>
+      remove a rule
+  user secret <name>
+      add a second secret, and print it
+  user secret <name> remove [id]
+      remove that secret, or the older one
+  user remove <name>
+      remove the user, and end its watches
+  user list [name]
+      list all users and groups, or one
+  user join <group> <name>..., user leave <group> <name>...
+      add users to a group, or remove them
+
+<right> is a permission: read, write (which includes read) or none. The default
+is none. Quote globs. -save writes a client file, which is all that a program
+needs:
+
+    $ doozer user add deploy read '/app/**' write '/app/web/**' -save deploy
+    $ doozer user rule deploy none '/app/web/keys/**'
+    1  read /app/**
+    2  write /app/web/**
+    3  none /app/web/keys/**
+    $ DOOZER_CLIENT_FILE=deploy doozer get /app/web/port
+
+A group (role) shares rules among users. A group's name begins with @, and works
+with add, rule, list and remove:
+
+    $ doozer user add @web read '/web/**'
+    $ doozer user add web1 @web write '/web/1/**' -save web1
+
+- Groups apply in the order joined, and the user's own rules last. A change
+  warns if one group overrides another. "user join -at 1" puts a group first.
+- If a group is missing, its users can do nothing.
+- To rotate a secret, add a second one, deploy it, and remove the older one.
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		var c userChange
+		fs.BoolVar(&c.admin, "admin", false, "with add: grant all permissions")
+		fs.IntVar(&c.place, "at", 0, "with rule and join: the `place` of the rule or group, from 1 (default: the last)")
+		fs.StringVar(&c.secretFile, "secret", "",
+			"with add and secret: read the secret from this `file`, or - for standard input (default: random)")
+		fs.StringVar(&c.saveTo, "save", "",
+			"with add and secret: write a new client `file` with the addresses, the CA and the secret; -: print it")
+		fs.StringVar(&c.urls, "urls", "",
+			"with -save: the nodes' HTTP `URLs`, for Python and TypeScript (default: those of your file, updated)")
+		return c.run
+	},
+	Complete: completeUser,
+}
+
+func completeUser(c *subcmd.Completing, args []string, word string) []string {
+	rules := []string{"none", "read", "write"}
+	groups := func() []string {
+		return slices.DeleteFunc(userOrGroup(c, word), func(name string) bool { return !rights.IsGroup(name) })
+	}
+	switch {
+	case len(args) == 0:
+		return []string{"add", "join", "leave", "list", "remove", "rule", "secret"}
+	case len(args) == 1 && (args[0] == "join" || args[0] == "leave"):
+		return groups()
+	case args[0] == "join", args[0] == "leave":
+		return slices.DeleteFunc(userOrGroup(c, word), rights.IsGroup)
+	case len(args) == 1 && args[0] != "add":
+		return userOrGroup(c, word)
+	case len(args) == 2 && args[0] == "secret":
+		return []string{"remove"}
+	case args[0] == "rule" && len(args) == 2:
+		return append(rules, "remove")
+	case args[0] == "rule" && len(args) == 3, args[0] == "add" && slices.Contains(rules, args[len(args)-1]):
+		return subcmd.TreePath(c, word)
+	case args[0] == "add" && len(args) > 1:
+		return append(rules, groups()...)
+	}
+	return nil
+}
+
+// userOrGroup returns the names of all users and groups.
+func userOrGroup(c *subcmd.Completing, _ string) (list []string) {
+	c.AskCluster(func(ctx context.Context, cl *client.Client) {
+		for name, err := range cl.Getdir(ctx, ctl.Users, client.Local()) {
+			if err != nil || len(list) == subcmd.MaxPaths {
+				break
+			}
+			list = append(list, name)
+		}
+	})
+	return list
+}
+
+// readUser returns a user or group, whose Rev is the revision of its file.
+func readUser(ctx context.Context, inv *subcmd.Invocation, name string) (*rights.User, error) {
+	if err := checkUserName(name); err != nil {
+		return nil, err
+	}
+	text, rev, err := inv.Client.Get(ctx, rights.FilePath(name))
+	if err != nil {
+		return nil, err
+	}
+	if rev == client.Missing {
+		return nil, fmt.Errorf(`there is no %s %s ("doozer user list" names all): %w`,
+			kindOfUser(name), name, client.ErrNoEnt)
+	}
+	return parseUser(name, text, rev)
+}
+
+func checkUserName(name string) error {
+	if err := rights.CheckName(strings.TrimPrefix(name, ctl.GroupMark)); err != nil {
+		return subcmd.UsageError(err.Error())
+	}
+	return nil
+}
+
+// parseUser reads the content of a user's file.
+func parseUser(name string, text []byte, rev int64) (*rights.User, error) {
+	u, err := rights.Parse(name, text)
+	if err != nil {
+		return nil, validate.Errorf("%s: %v. Until the file is corrected or deleted, the %s has no permissions",
+			rights.FilePath(name), err, kindOfUser(name))
+	}
+	u.Rev = rev
+	return u, nil
+}
+
+// userInfo is the JSON object for a user or group.
+type userInfo struct {
+	User    string   `json:"user"`
+	Admin   bool     `json:"admin,omitempty"`
+	Secrets []string `json:"secrets"`           // their ids
+	Groups  []string `json:"groups,omitempty"`  // their rules come first
+	Missing string   `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
+	Rules   []string `json:"rules"`
+}
+
+func newUserInfo(u *rights.User) userInfo {
+	info := userInfo{
+		User:    u.Name,
+		Admin:   u.Admin,
+		Secrets: []string{},
+		Groups:  u.Groups,
+		Missing: u.MissingGroup(),
+		Rules:   []string{},
+	}
+
+	for _, s := range u.Secrets {
+		info.Secrets = append(info.Secrets, s.ID)
+	}
+	for _, r := range u.Rules {
+		info.Rules = append(info.Rules, r.String())
+	}
+	return info
+}
+
+// listUsers prints one user, one group with its users, or all.
+func listUsers(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	var users []*rights.User
+	var err error
+	switch {
+	case len(args) == 0:
+		users, err = readAllUsers(ctx, inv)
+	case rights.IsGroup(args[0]):
+		users, err = readGroup(ctx, inv, args[0])
+	default:
+		var u *rights.User
+		u, err = readJoined(ctx, inv, args[0])
+		users = append(users, u)
+	}
+
+	if err != nil {
+		return err
+	}
+	t := inv.NewTable("USER", "SECRETS", "RULES")
+	for _, u := range users {
+		info := newUserInfo(u)
+
+		rules := slices.Concat(info.Groups, info.Rules)
+		switch {
+		case u.Admin:
+			rules = []string{"administrator"}
+		case info.Missing != "":
+			rules = []string{withoutGroup(u)}
+		}
+		t.AddRow(info, u.Name, strings.Join(info.Secrets, ","), strings.Join(rules, ", "))
+	}
+	t.Print()
+	return nil
+}
+
+// printRules prints the groups and rules of a user in their order.
+func printRules(inv *subcmd.Invocation, u *rights.User) error {
+	if inv.Format == subcmd.InJSON {
+		return inv.PrintJSON(newUserInfo(u))
+	}
+	for _, group := range u.Groups {
+		fmt.Fprintln(inv.Out, group)
+	}
+	for i, r := range u.Rules {
+		fmt.Fprintf(inv.Out, "%d  %s\n", i+1, r)
+	}
+	return nil
+}
+
+// kindOfUser returns the word for what has this name.
+func kindOfUser(name string) string {
+	if rights.IsGroup(name) {
+		return "group"
+	}
+	return "user"
+}
+
+// withoutGroup says why a user with a missing group can do nothing.
+func withoutGroup(u *rights.User) string {
+	return fmt.Sprintf("there is no group %s, so %s can do nothing", u.MissingGroup(), u.Name)
+}
+
+// readAllUsers returns all users and groups. The users have the rules of their groups.
+func readAllUsers(ctx context.Context, inv *subcmd.Invocation) (users []*rights.User, err error) {
+	groups := make(map[string]*rights.User)
+	for f, err := range inv.Client.Walk(ctx, rights.FilePath("*")) {
+		if err != nil {
+			return nil, err
+		}
+		u, err := parseUser(strings.TrimPrefix(f.Path, ctl.Users+"/"), f.Value, f.Rev)
+		if err != nil {
+			return nil, err
+		}
+		if rights.IsGroup(u.Name) {
+			groups[u.Name] = u
+		}
+		users = append(users, u)
+	}
+
+	for _, u := range users {
+		u.JoinGroups(func(name string) *rights.User { return groups[name] })
+	}
+	return users, nil
+}
+
+// readJoined returns a user with the rules of its groups.
+func readJoined(ctx context.Context, inv *subcmd.Invocation, name string) (*rights.User, error) {
+	u, err := readUser(ctx, inv, name)
+	if err != nil {
+		return nil, err
+	}
+
+	u.JoinGroups(func(name string) (group *rights.User) {
+		group, err = readUser(ctx, inv, name)
+		return group
+	})
+	if errors.Is(err, client.ErrNoEnt) { // see MissingGroup
+		return u, nil
+	}
+	return u, err
+}
+
+// readGroup returns a group, and then the users in it.
+func readGroup(ctx context.Context, inv *subcmd.Invocation, name string) ([]*rights.User, error) {
+	group, err := readUser(ctx, inv, name)
+	if err != nil {
+		return nil, err
+	}
+	users, err := readAllUsers(ctx, inv)
+	if err != nil {
+		return nil, err
+	}
+	users = slices.DeleteFunc(users, func(u *rights.User) bool { return !slices.Contains(u.Groups, name) })
+	return slices.Insert(users, 0, group), nil
+}
+
+// CanVerb is "doozer can".
+var CanVerb = subcmd.Verb{
+	Name: "can", Args: "<user> <right> <path>", Min: 3, Max: 3, Formats: "json",
+	Brief: "check a user's permission",
+	Help: `Says whether a user may read or write a path, and which rule decides. The file
+need not exist.
+
+    $ doozer can deploy write /app/web/port
+    yes: rule 2 is "write /app/web/**"
+    $ doozer can deploy read /app/web/keys/tls
+    no: rule 3 is "none /app/web/keys/**"
+
+- Exit status 1: no.
+`,
+	Run:      printCan,
+	Complete: subcmd.ByPosition(userOrGroup, subcmd.OneOf("read", "write"), subcmd.TreePath),
+}
+
+// errMayNot ends "doozer can" with its exit status, after the answer was printed.
+var errMayNot = subcmd.ExitError{Status: 1, Err: errors.New("")}
+
+func printCan(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	need, err := rights.ParseRight(args[1])
+	if err != nil || need == rights.None {
+		return cli.Usagef("%.40q is not read or write", args[1])
+	}
+	if err := validate.Path(args[2], false); err != nil {
+		return err
+	}
+	u, err := readJoined(ctx, inv, args[0])
+	if err != nil {
+		return err
+	}
+
+	d := newDecision(u, need, args[2])
+	inv.PrintLine(d, "%s: %s", yesOrNo(d.May), d.explain(u))
+	if !d.May {
+		return errMayNot
+	}
+	return nil
+}
+
+// decision is the JSON object for the answer about a path.
+type decision struct {
+	User    string `json:"user"`
+	Right   string `json:"right"`
+	Path    string `json:"path"`
+	May     bool   `json:"may"`
+	Group   string `json:"group,omitempty"`  // the group that has the rule that decides
+	Number  int    `json:"number,omitempty"` // of that rule, from 1
+	Rule    string `json:"rule,omitempty"`
+	Missing string `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
+}
+
+func newDecision(u *rights.User, need rights.Right, path string) *decision {
+	d := &decision{User: u.Name, Right: need.String(), Path: path, Missing: u.MissingGroup()}
+	if d.Missing != "" {
+		return d
+	}
+	var rule *rights.Rule
+	if d.May, rule = u.May(need, path); rule != nil {
+		var owner *rights.User
+		if owner, d.Number = u.FindRule(rule); owner != u {
+			d.Group = owner.Name
+		}
+		d.Rule = rule.String()
+	}
+	return d
+}
+
+// explain says what decides about the path.
+func (d *decision) explain(u *rights.User) string {
+	switch {
+	case d.Missing != "":
+		return withoutGroup(u)
+	case d.Group != "":
+		return fmt.Sprintf("rule %d of %s is %q", d.Number, d.Group, d.Rule)
+	case d.Rule != "":
+		return fmt.Sprintf("rule %d is %q", d.Number, d.Rule)
+	case u.Admin:
+		return u.Name + " is an administrator"
+	case ctl.Contains(d.Path):
+		return "below " + ctl.Dir + ", no rule matches: users read there what clients need"
+	case u.Below(d.Path) != rights.Nowhere:
+		return "no rule matches " + d.Path + ", but there may be files below it that the user sees"
+	}
+	return "no rule matches " + d.Path
+}

@@ -1,0 +1,411 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/text/textfile"
+)
+
+// userChange is a change of a user, with the flags of the verb.
+type userChange struct {
+	inv        *subcmd.Invocation
+	admin      bool
+	place      int
+	secretFile string
+	saveTo     string
+	urls       string
+
+	mayBeSaved bool // the cluster has not refused the last write
+}
+
+const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<right> <glob>]... | rule <name> [<right> <glob> | remove <glob>] | " +
+	"secret <name> [remove [id]] | remove <name> | join <group> <name>... | leave <group> <name>...]"
+
+func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	c.inv = inv
+	if len(args) == 0 {
+		args = []string{"list"}
+	}
+	what, args := args[0], args[1:]
+	if err := c.checkFlags(what, args); err != nil {
+		return err
+	}
+
+	var change func(u *rights.User) error // of a user or group that exists
+	switch {
+	case what == "list" && len(args) <= 1:
+		return listUsers(ctx, inv, args)
+	case what == "add" && len(args) > 0:
+		return c.add(ctx, args[0], args[1:])
+	case what == "remove" && len(args) == 1:
+		return c.remove(ctx, args[0])
+	case (what == "join" || what == "leave") && len(args) > 1:
+		return c.changeGroup(ctx, args[0], args[1:], what == "join")
+	case what == "rule" && len(args) > 3:
+		return subcmd.UsageError("there are words after the glob: quote it, so that the shell does not replace it by files of this machine")
+	case what == "rule" && len(args) == 1:
+		change = func(u *rights.User) error { return printRules(inv, u) }
+	case what == "rule" && len(args) == 3:
+		change = func(u *rights.User) error { return c.changeRule(ctx, u, args[1], args[2]) }
+	case what == "secret" && len(args) == 1:
+		change = func(u *rights.User) error { return c.addSecret(ctx, u) }
+	case what == "secret" && len(args) <= 3 && len(args) > 1 && args[1] == "remove":
+		change = func(u *rights.User) error { return c.removeSecret(ctx, u, args[2:]) }
+	default:
+		return subcmd.UsageError(usageOfUser)
+	}
+
+	u, err := readUser(ctx, inv, args[0])
+	if err != nil {
+		return err
+	}
+	return change(u)
+}
+
+// checkFlags refuses flags that the change would ignore.
+func (c *userChange) checkFlags(what string, args []string) error {
+	switch {
+	case c.admin && what != "add":
+		return subcmd.UsageError("-admin is for user add")
+	case c.place != 0 && what != "rule" && what != "join":
+		return subcmd.UsageError("-at is for user rule and user join")
+	case c.secretFile != "" && what != "add" && what != "secret":
+		return subcmd.UsageError("-secret is for user add and user secret")
+	case c.saveTo != "" && what != "add" && (what != "secret" || len(args) > 1):
+		return subcmd.UsageError("-save is for a new secret: user add, or user secret <name>")
+	case c.saveTo == "-" && c.inv.Format == subcmd.InJSON:
+		return subcmd.UsageError("-save - prints a client file, which is not JSON")
+	case c.urls != "" && c.saveTo == "":
+		return subcmd.UsageError("-urls needs -save")
+	}
+	return nil
+}
+
+// add creates a user or group with words that name its groups, and then its rules, each of which is
+// two words.
+func (c *userChange) add(ctx context.Context, name string, words []string) error {
+	if err := checkUserName(name); err != nil {
+		return err
+	}
+	u := &rights.User{Name: name, Admin: c.admin}
+	for ; len(words) > 0 && rights.IsGroup(words[0]); words = words[1:] {
+		if _, err := readUser(ctx, c.inv, words[0]); err != nil {
+			return err
+		}
+		u.Groups = append(u.Groups, words[0])
+	}
+	if len(words)%2 != 0 {
+		return subcmd.UsageError("each rule is a right and a glob, in quotes, as in: read '/app/**'")
+	}
+	for pair := range slices.Chunk(words, 2) {
+		r, err := parseRule(pair[0], pair[1])
+		if err != nil {
+			return err
+		}
+		u.Rules = append(u.Rules, r)
+	}
+	if c.admin && len(u.Rules) > 0 {
+		return subcmd.UsageError("an administrator may do everything, and has no rules")
+	}
+
+	if !rights.IsGroup(name) || c.secretFile != "" || c.saveTo != "" {
+		if err := c.addSecret(ctx, u); err != nil {
+			return err
+		}
+	} else {
+		if err := c.saveAndWarn(ctx, u); err != nil {
+			return err
+		}
+		printRules(c.inv, u)
+	}
+	for _, r := range u.Rules {
+		c.warnOfGlob(ctx, r.Glob.String())
+	}
+	return nil
+}
+
+func parseRule(right, glob string) (rights.Rule, error) {
+	r, err := rights.ParseRight(right)
+	if err != nil {
+		return rights.Rule{}, subcmd.UsageError(err.Error())
+	}
+	if dir, ok := strings.CutSuffix(glob, "/"); ok {
+		return rights.Rule{}, cli.Usagef("%s ends with a slash: write '%s/**' for all files below it", glob, dir)
+	}
+	rule, err := rights.NewRule(r, glob)
+	if err != nil {
+		return rights.Rule{}, subcmd.UsageError(err.Error())
+	}
+	return rule, nil
+}
+
+// changeRule adds a rule, or removes the one with the glob if right is the word remove.
+func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob string) error {
+	others := slices.DeleteFunc(slices.Clone(u.Rules), func(r rights.Rule) bool { return r.Glob.String() == glob })
+	switch {
+	case right != "remove":
+		rule, err := parseRule(right, glob)
+		if err != nil {
+			return err
+		}
+		place := cmp.Or(c.place, len(others)+1) - 1
+		if place < 0 || place > len(others) {
+			return cli.Usagef("-at %d is no place among the rules: that is from 1 to %d", c.place, len(others)+1)
+		}
+		others = slices.Insert(others, place, rule)
+	case len(others) == len(u.Rules):
+		return fmt.Errorf(`%s has no rule for %s ("doozer user rule %s" prints all): %w`,
+			u.Name, glob, u.Name, client.ErrNoEnt)
+	}
+
+	if u.Rules = others; len(u.Rules) > rights.MaxRules {
+		return cli.Usagef("a %s has at most %d rules", kindOfUser(u.Name), rights.MaxRules)
+	}
+	if err := c.saveAndWarn(ctx, u); err != nil {
+		return err
+	}
+	if right != "remove" {
+		c.warnOfGlob(ctx, glob)
+	}
+	return printRules(c.inv, u)
+}
+
+// warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is
+// the path of a directory, or has several paths.
+func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
+	warn := func(format string) { c.inv.Warn(format, glob) }
+	if strings.Contains(glob, ",/") {
+		warn("%s is one glob, with a comma in it: add a rule for each path")
+	}
+	if strings.ContainsAny(glob, "*?") {
+		return
+	}
+
+	_, rev, err := c.inv.Client.Stat(ctx, glob)
+	switch {
+	case err == nil && rev == client.Dir:
+		warn("%[1]s is a directory, and a rule for it matches no file below it: did you mean '%[1]s/**'?")
+	case err == nil && rev == client.Missing:
+		warn("there is no file %[1]s yet. If it is to be a directory or a lock, write '%[1]s/**'")
+	}
+}
+
+// removeSecret removes the secret with the id in args, or the older one. A user without secrets
+// could not log in, so the last one stays.
+func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []string) error {
+	if len(u.Secrets) < 2 {
+		return subcmd.Mismatchf(`this is the only secret of %s: first add another one with "doozer user secret %s", or remove the user`,
+			u.Name, u.Name)
+	}
+
+	i := 0
+	if len(args) > 0 {
+		if i = slices.IndexFunc(u.Secrets, func(s rights.Secret) bool { return s.ID == args[0] }); i < 0 {
+			return fmt.Errorf("%s has no secret %s, but %s and %s: %w",
+				u.Name, args[0], u.Secrets[0].ID, u.Secrets[1].ID, client.ErrNoEnt)
+		}
+	}
+
+	removed := u.Secrets[i].ID
+	u.Secrets = slices.Delete(u.Secrets, i, i+1)
+	if err := c.save(ctx, u); err != nil {
+		return err
+	}
+	return c.inv.PrintLine(newUserInfo(u), "removed the secret %s of %s; %s is valid", removed, u.Name, u.Secrets[0].ID)
+}
+
+func (c *userChange) remove(ctx context.Context, name string) error {
+	path := rights.FilePath(name)
+	u, err := readUser(ctx, c.inv, name)
+	switch {
+	case errors.As(err, new(validate.Error)): // an invalid file grants nothing, and can be removed, too
+		u = &rights.User{Name: name}
+		_, u.Rev, err = c.inv.Client.Get(ctx, path)
+	case err == nil && rights.IsGroup(name):
+		err = c.checkUnused(ctx, name)
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := c.inv.Writer().Del(ctx, path, u.Rev); err != nil {
+		return changedMeanwhile(name, err)
+	}
+	return c.inv.PrintLine(newUserInfo(u),
+		"removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
+}
+
+// addSecret gives a new secret to a user, saves the user, and prints the secret.
+func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
+	if rights.IsGroup(u.Name) {
+		return subcmd.UsageError("a group has no secret: its users have their own")
+	}
+	if len(u.Secrets) == rights.MaxSecrets {
+		return subcmd.Mismatchf(`%s has %d secrets, %s and %s: first remove the older one with "doozer user secret %[1]s remove"`,
+			u.Name, len(u.Secrets), u.Secrets[0].ID, u.Secrets[1].ID)
+	}
+
+	plain, err := c.newSecret(ctx)
+	if err != nil {
+		return err
+	}
+	entry, err := rights.NewSecret(newSecretID(u, time.Now()), plain)
+	if err != nil {
+		return validate.Error(err.Error())
+	}
+	u.Secrets = append(u.Secrets, entry)
+	if c.saveTo != "" {
+		err = c.saveWithClientFile(ctx, u.Name+":"+plain, func() error { return c.saveAndWarn(ctx, u) })
+		if err != nil || c.saveTo == "-" {
+			return err
+		}
+		return c.inv.PrintLine(newUserInfo(u), "wrote the client file of %s to %s", u.Name, c.saveTo)
+	}
+	if err := c.saveAndWarn(ctx, u); err != nil {
+		return err
+	}
+	object := struct {
+		User   string `json:"user"`
+		ID     string `json:"id"`
+		Secret string `json:"secret"`
+	}{u.Name, entry.ID, plain}
+	return c.inv.PrintLine(object, "%s:%s", u.Name, plain)
+}
+
+// newSecret returns a random secret, or the one in the file of -secret.
+func (c *userChange) newSecret(ctx context.Context) (string, error) {
+	if c.secretFile == "" {
+		return rand.Text(), nil
+	}
+	var from io.ReadCloser
+	if c.secretFile == "-" {
+		from = c.inv.ReadStdin(ctx)
+	} else {
+		from = subcmd.OpenFile(ctx, c.secretFile)
+	}
+	defer from.Close()
+
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(from), 4096))
+	if err != nil {
+		return "", err
+	}
+
+	plain := textfile.Value(string(text)) // as programs will read it
+	if strings.ContainsAny(plain, "\r\n\x00") {
+		return "", validate.Error("a secret is one line of text")
+	}
+	return plain, nil
+}
+
+// newSecretID returns a name for the next secret of a user: the date, so that people see how old
+// each secret is.
+func newSecretID(u *rights.User, now time.Time) string {
+	id := now.UTC().Format(time.DateOnly)
+	if slices.ContainsFunc(u.Secrets, func(s rights.Secret) bool { return s.ID == id }) {
+		id += now.UTC().Format("T15.04.05")
+	}
+	return id
+}
+
+// save writes the file of a user, unless it has changed since it was read. A new user has the
+// revision client.Missing.
+func (c *userChange) save(ctx context.Context, u *rights.User) error {
+	path, text := rights.FilePath(u.Name), u.Text()
+	if _, err := rights.Parse(u.Name, text); err != nil {
+		return validate.Error(u.Name + ": " + err.Error())
+	}
+
+	_, err := c.inv.Writer().Set(ctx, path, u.Rev, text)
+	c.mayBeSaved = !errors.Is(err, client.ErrRevMismatch) && !errors.Is(err, client.ErrPermission)
+	if errors.Is(err, client.ErrOutcomeUnknown) { // otherwise a new secret might be lost
+		_, err = c.inv.Writer().Settle(ctx, path, u.Rev, text)
+	}
+	if errors.Is(err, client.ErrRevMismatch) && u.Rev == client.Missing {
+		hint := `"doozer user rule %[2]s" changes its rules`
+		if !rights.IsGroup(u.Name) {
+			hint += `, and "doozer user secret %[2]s" adds a secret`
+		}
+		return subcmd.Mismatchf("the %s %s exists: "+hint, kindOfUser(u.Name), u.Name)
+	}
+	return changedMeanwhile(u.Name, err)
+}
+
+// changedMeanwhile explains a revision mismatch.
+func changedMeanwhile(name string, err error) error {
+	if errors.Is(err, client.ErrRevMismatch) {
+		return subcmd.Mismatchf("another administrator has just changed %s: look at the user again, and repeat the command",
+			name)
+	}
+	return err
+}
+
+// changeGroup adds users to a group, or removes them from it, and prints the group with its users.
+func (c *userChange) changeGroup(ctx context.Context, group string, names []string, add bool) error {
+	if !rights.IsGroup(group) {
+		return cli.Usagef("%.80s is not the name of a group: that begins with %s", group, ctl.GroupMark)
+	}
+	if add {
+		if _, err := readUser(ctx, c.inv, group); err != nil {
+			return err
+		}
+	}
+
+	var changed []*rights.User // none is saved if one is wrong
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		u, err := readUser(ctx, c.inv, name)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(u.Groups, group) == add && c.place == 0 {
+			continue
+		}
+		u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
+		if last := len(u.Groups) + 1; c.place < 0 || c.place > last {
+			return cli.Usagef("-at %d is no place among the groups of %s: that is from 1 to %d", c.place, name, last)
+		} else if add {
+			u.Groups = slices.Insert(u.Groups, cmp.Or(c.place, last)-1, group)
+		}
+		if _, err := rights.Parse(name, u.Text()); err != nil {
+			return validate.Error(name + ": " + err.Error())
+		}
+		changed = append(changed, u)
+	}
+
+	if err := c.saveAndWarn(ctx, changed...); err != nil {
+		return err
+	}
+
+	err := listUsers(ctx, c.inv, []string{group})
+	if len(changed) > 0 && !add && errors.Is(err, client.ErrNoEnt) {
+		return nil // they have left a group that was deleted, and have their own rights again
+	}
+	return err
+}
+
+// checkUnused returns an error if a group has users, who could do nothing without it.
+func (c *userChange) checkUnused(ctx context.Context, group string) error {
+	users, err := readGroup(ctx, c.inv, group)
+	if err != nil || len(users) == 1 {
+		return err
+	}
+	var names []string
+	for _, u := range users[1:] {
+		names = append(names, u.Name)
+	}
+	return subcmd.Mismatchf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`,
+		group, strings.Join(names, " "))
+}

@@ -1,0 +1,442 @@
+package bulk
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/putfiles"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
+)
+
+// bulkWrite is a list of files to write into the tree, with the state of the files that exist
+// there.
+type bulkWrite struct {
+	*subcmd.Invocation
+	dir     string // the directory of all files
+	files   []*plannedFile
+	skip    bool // keep existing files
+	leftOut leftOut
+}
+
+// plannedFile is a file to write, and its result.
+type plannedFile struct {
+	putfiles.File
+	putfiles.Result
+	from        string // where it is from, for people
+	isDir       bool   // the source has a directory there: see placeDirValues
+	isTemporary bool   // the cluster is going to delete the file, although the source does not say so
+}
+
+func (p *bulkWrite) addFile(path, from string, value []byte, lives life) *plannedFile {
+	f := &plannedFile{
+		File: putfiles.File{Path: path, Value: value, Session: lives.session, Lifetime: lives.lifetime},
+		from: from,
+	}
+	p.files = append(p.files, f)
+	return f
+}
+
+// dropOrphans removes the files of sessions that do not live in this cluster, because it would
+// never delete them. It prints how many there are.
+func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
+	if !slices.ContainsFunc(p.files, func(f *plannedFile) bool { return f.Session != "" }) {
+		return 0, nil
+	}
+	sessions, err := p.SessionsIn(ctx, ctl.Sessions, nil)
+	if err != nil {
+		return 0, err
+	}
+
+	var kept []*plannedFile
+	for _, f := range p.files {
+		if f.Session != "" {
+			if lives, err := sessions.Has(ctx, f.Session); err != nil {
+				return 0, err
+			} else if !lives {
+				continue
+			}
+		}
+		kept = append(kept, f)
+	}
+	n, p.files = len(p.files)-len(kept), kept
+	reportLeftOut(p.Invocation, leftOut{session: n})
+	return n, nil
+}
+
+func nothingWritten(err error) error { return fmt.Errorf("nothing was written: %w", err) }
+
+// checkFiles returns an error if any file cannot be written, whatever the tree contains.
+func (p *bulkWrite) checkFiles() error {
+	if p.skip && p.Force {
+		return subcmd.UsageError("-n and -f do not go together")
+	}
+	slices.SortStableFunc(p.files, func(a, b *plannedFile) int {
+		return strings.Compare(subcmd.DirPrefix(a.Path), subcmd.DirPrefix(b.Path))
+	})
+
+	var wrong validate.Problems
+	for i, f := range p.files {
+		err := validate.Path(f.Path, false)
+		switch {
+		case ctl.Contains(f.Path):
+			err = subcmd.UsageError(f.Path + ": the cluster keeps /ctl for itself")
+		case len(f.Value) > store.LargestValue:
+			err = client.ErrValueTooLarge
+		case err != nil || i == 0:
+		case f.Path == p.files[i-1].Path:
+			err = validate.Error("it is there twice")
+		case strings.HasPrefix(f.Path, subcmd.DirPrefix(p.files[i-1].Path)):
+			err = fmt.Errorf("%s: %w", p.files[i-1].Path, client.ErrNotDir)
+		}
+		wrong.AddAt(f.from, err)
+	}
+	return wrong.Err()
+}
+
+// compareWithTree reads the existing files at one revision. A file that already has its new value
+// needs no write. If it has another value, -n and -f decide.
+func (p *bulkWrite) compareWithTree(ctx context.Context) error {
+	there, err := p.readExisting(ctx)
+	if err != nil {
+		return err
+	}
+
+	var conflicts []string
+	for _, f := range p.files {
+		for dir := range dirsAbove(f.Path) {
+			if there[dir].Rev > 0 {
+				return fmt.Errorf("%s: %s: %w", f.Path, dir, client.ErrNotDir)
+			}
+		}
+		old := there[f.Path]
+		f.Known, f.Expires, f.Outcome = old.Rev, old.Lifetime > 0, putfiles.NotTried
+		f.isTemporary = f.EndsLifetime() && !p.Force || old.Session != "" && f.Session == "" && f.Lifetime == 0
+		switch {
+		case old.Rev == client.Dir:
+			return fmt.Errorf("%s: %w", f.Path, client.ErrIsDir)
+		case old.Rev == client.Missing, p.Force && f.EndsLifetime():
+		case bytes.Equal(old.Value, f.Value):
+			f.Outcome = putfiles.Already
+		case p.skip:
+			f.Outcome = putfiles.Skipped
+		case !p.Force:
+			conflicts = append(conflicts, f.Path)
+		}
+	}
+	if len(conflicts) > 0 {
+		return fmt.Errorf("%s there already with another value, as %s (-n keeps them, -f overwrites them): %w",
+			cli.Plural(len(conflicts), "file is", "files are"), conflicts[0], client.ErrRevMismatch)
+	}
+	return nil
+}
+
+// readExisting returns what exists where files are to be written, by path. The revision of a
+// directory is client.Dir.
+func (p *bulkWrite) readExisting(ctx context.Context) (undo.Tree, error) {
+	rev, err := p.Client.Rev(ctx)
+	if err != nil || rev == 0 {
+		return nil, err
+	}
+	there, err := undocmd.ReadTree(ctx, p.Client, p.dir, rev)
+	if err != nil {
+		return nil, err
+	}
+	for dir := range undo.DirsAbove(p.dir) { // a file may be in the way
+		for f, err := range p.Client.Walk(ctx, dir, client.At(rev)) {
+			if err != nil && !errors.Is(err, client.ErrPermission) {
+				return nil, err
+			}
+			there[dir] = undo.File{Rev: f.Rev}
+		}
+	}
+
+	for _, path := range slices.Collect(maps.Keys(there)) {
+		for dir := range dirsAbove(path) {
+			there[dir] = undo.File{Rev: client.Dir}
+		}
+	}
+	return there, nil
+}
+
+// reportTemporary warns of files that keep a lifetime or a session which the source does not have.
+func (p *bulkWrite) reportTemporary() {
+	files := slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return !f.isTemporary })
+	if len(files) > 0 {
+		p.Warn("%s will be deleted when a TTL or a session expires, as %s (-f removes TTLs)",
+			subcmd.FilesText(len(files)), files[0].Path)
+	}
+}
+
+// writeFiles writes all files, in one transaction if they fit, and reports the outcomes. It finds
+// all errors that it can before the first write.
+func (p *bulkWrite) writeFiles(ctx context.Context) error {
+	var disks subcmd.DiskWait
+	var format int
+	err := p.checkFiles()
+	if err == nil {
+		disks, err = p.BeginDiskWait(ctx)
+	}
+	if err == nil {
+		_, err = p.dropOrphans(ctx)
+	}
+	if err == nil {
+		err = p.compareWithTree(ctx)
+	}
+	if err == nil {
+		format, err = undocmd.ReadFormat(ctx, p.Client)
+	}
+	if err != nil {
+		return nothingWritten(err)
+	}
+	reportLeftOut(p.Invocation, p.leftOut)
+	p.reportTemporary()
+
+	calls, cancel := proc.OutliveSignal(ctx, subcmd.Grace)
+	defer cancel()
+	if err := disks.AwaitSaved(calls); err != nil { // fails before any write if there are no journals
+		return nothingWritten(err)
+	}
+	if fitsOneTxn(p.pendingFiles(), format) {
+		p.writeAtOnce(calls, format)
+	} else {
+		p.Report("this is not one transaction: clients see the files arrive one by one")
+		if err := p.writeEach(ctx); err != nil {
+			return nothingWritten(err)
+		}
+	}
+	notDurable := disks.AwaitSaved(calls)
+	if errors.Is(notDurable, subcmd.ErrMayBeLost) {
+		p.doubtOutcomes(notDurable)
+	}
+	return cmp.Or(p.reportOutcomes(ctx), notDurable)
+}
+
+// doubtOutcomes makes the outcome unknown for each file that was written or found in the tree.
+func (p *bulkWrite) doubtOutcomes(why error) {
+	for _, f := range p.files {
+		if f.Outcome == putfiles.Written || f.Outcome == putfiles.Already {
+			f.Result = putfiles.Result{Outcome: putfiles.Unknown, Err: why}
+		}
+	}
+}
+
+// writeEach writes each pending file on its own, until ctx ends or a write fails. It returns
+// an error only before the first write.
+func (p *bulkWrite) writeEach(ctx context.Context) error {
+	note, err := undocmd.ImportNote(ctx, p.Client)
+	if err != nil {
+		return err
+	}
+
+	pending := p.pendingFiles()
+	files := make([]putfiles.File, len(pending))
+	for i, f := range pending {
+		files[i] = f.File
+	}
+
+	w := putfiles.Writer{Client: p.Client, Force: p.Force, Note: note}
+	w.PutAll(ctx, files, func(i int, r putfiles.Result) bool {
+		if r.Outcome == putfiles.Conflict && p.skip {
+			r = putfiles.Result{Outcome: putfiles.Skipped}
+		} else if r.Outcome == putfiles.Conflict {
+			r.Outcome = putfiles.Failed
+		}
+		pending[i].Result = r
+		return r.Err == nil
+	})
+	return nil
+}
+
+// reportOutcomes prints how many files were written. If some were not, it lists the outcome of each
+// file, and returns an error.
+func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
+	count := map[putfiles.Outcome]int{}
+	var failure error
+	for _, f := range p.files {
+		count[f.Outcome]++
+		failure = cmp.Or(failure, f.Err)
+	}
+	failure = cmp.Or(failure, subcmd.InterruptionError(ctx))
+
+	written, unknown := count[putfiles.Written], count[putfiles.Unknown]
+	unwritten := count[putfiles.Failed] + count[putfiles.NotTried]
+	done := unknown+unwritten == 0
+	switch {
+	case p.Format == subcmd.InJSON:
+	case done:
+		return p.Printf("%s written, %d there already, %d skipped\n",
+			subcmd.FilesText(written), count[putfiles.Already], count[putfiles.Skipped])
+	case written+unknown == 0:
+		return nothingWritten(failure)
+	}
+
+	for _, f := range p.files {
+		p.printOutcome(f)
+	}
+	if done {
+		return nil
+	}
+	return fmt.Errorf("not all files are there: %d written, %d unknown, %d not written: %w",
+		written, unknown, unwritten, failure)
+}
+
+// printOutcome prints what happened to a file. One that was not tried counts as not written.
+func (p *bulkWrite) printOutcome(f *plannedFile) {
+	object := struct {
+		Path    string           `json:"path"`
+		Outcome putfiles.Outcome `json:"outcome"`
+		Rev     int64            `json:"rev,omitempty"`
+		Error   string           `json:"error,omitempty"`
+	}{Path: f.Path, Outcome: cmp.Or(f.Outcome, putfiles.Failed), Rev: f.Rev}
+	if f.Err != nil {
+		object.Error = f.Err.Error()
+	}
+
+	if f.Outcome == putfiles.Written {
+		p.PrintLine(object, "%-11s %s %d", object.Outcome, f.Path, f.Rev)
+	} else {
+		p.PrintLine(object, "%-11s %s", object.Outcome, f.Path)
+	}
+}
+
+// pendingFiles returns the files that are still to be written.
+func (p *bulkWrite) pendingFiles() []*plannedFile {
+	return slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return f.Outcome != putfiles.NotTried })
+}
+
+// writeAtOnce writes all files in one transaction, so either all are written or none.
+func (p *bulkWrite) writeAtOnce(ctx context.Context, format int) {
+	failed := putfiles.Result{Outcome: putfiles.Failed} // Unknown, once an attempt may have succeeded
+	for i := 0; i < subcmd.Attempts && len(p.pendingFiles()) > 0; i++ {
+		rev, err := commitFiles(ctx, p.Client, p.pendingFiles(), p.filesToCheck(format))
+		unsure, mismatch := failed.Outcome == putfiles.Unknown, errors.Is(err, client.ErrRevMismatch)
+		if !unsure {
+			failed.Err = err
+		}
+
+		switch {
+		case err == nil:
+			p.setPending(putfiles.Result{Outcome: putfiles.Written, Rev: rev})
+			return
+		case errors.Is(err, client.ErrOutcomeUnknown):
+			failed, err = putfiles.Result{Outcome: putfiles.Unknown, Err: client.ErrOutcomeUnknown}, nil
+		case errors.Is(err, client.ErrReadonly): // too much to do, perhaps
+			wait.Sleep(ctx, subcmd.Pause)
+			err = nil
+		case mismatch && p.dropsOrphans(ctx):
+			err = nil
+		case mismatch:
+			err = p.compareWithTree(ctx)
+		}
+		if err != nil || ctx.Err() != nil { // no further attempt can succeed
+			failed.Err = cmp.Or(err, failed.Err)
+			break
+		}
+	}
+	p.setPending(failed)
+}
+
+// dropsOrphans reports whether sessions have ended since the last look, and removes their files.
+func (p *bulkWrite) dropsOrphans(ctx context.Context) bool {
+	n, _ := p.dropOrphans(ctx) // after an error it is 0
+	return n > 0
+}
+
+// filesToCheck returns the files that are there already, if their checks fit into the transaction.
+// Without these, two concurrent imports could leave a mixture of their sources.
+func (p *bulkWrite) filesToCheck(format int) (same []*plannedFile) {
+	for _, f := range p.files {
+		if f.Outcome == putfiles.Already && !p.skip {
+			same = append(same, &plannedFile{File: putfiles.File{Path: f.Path, Known: f.Known}})
+		}
+	}
+	if !fitsOneTxn(append(p.pendingFiles(), same...), format) {
+		return nil
+	}
+	return same
+}
+
+// commitFiles writes files in one transaction, if the same ones still have their revisions.
+func commitFiles(ctx context.Context, c *client.Client, files, same []*plannedFile) (int64, error) {
+	t, checked := new(client.Txn), make(map[string]bool)
+	for _, f := range files {
+		t.Set(f.Path, f.Known, f.Value)
+		switch {
+		case f.Session != "":
+			t.Set(ctl.Links+f.Path, client.Clobber, []byte(f.Session))
+		case f.Lifetime > 0:
+			t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
+		case f.EndsLifetime():
+			t.Del(ctl.Links+f.Path, client.Clobber)
+		}
+		if f.Session != "" && !checked[f.Session] {
+			checked[f.Session] = true
+			t.Check(ctl.Sessions+"/"+f.Session, client.Clobber)
+		}
+	}
+	for _, f := range same {
+		t.Check(f.Path, f.Known)
+	}
+	return c.Commit(ctx, t)
+}
+
+// setPending sets the result of all files that are still to be written.
+func (p *bulkWrite) setPending(r putfiles.Result) {
+	for _, f := range p.pendingFiles() {
+		f.Result = r
+	}
+}
+
+// leftOut counts what a source has and Doozer does not.
+type leftOut struct {
+	session, flags, emptyDirs int
+	beyondLimit               bool     // etcd has more keys than the source
+	versionControl            []string // folders such as .git
+}
+
+// reportLeftOut says what is left out.
+func reportLeftOut(inv *subcmd.Invocation, l leftOut) {
+	if l.session > 0 {
+		inv.Report("left out, as they belong to sessions that do not live here: %s", subcmd.FilesText(l.session))
+	}
+	if len(l.versionControl) > 0 {
+		inv.Report("left out, as data of version control: %s", strings.Join(l.versionControl, ", "))
+	}
+	if l.flags > 0 {
+		inv.Report("left out, as Doozer has none: the flags of %s", cli.Plural(l.flags, "key", "keys"))
+	}
+	if l.beyondLimit {
+		inv.Report("left out, as etcd has not sent them: the keys beyond --limit")
+	}
+	if l.emptyDirs > 0 {
+		inv.Report("left out, as Doozer has no empty directories: %s",
+			cli.Plural(l.emptyDirs, "directory", "directories"))
+	}
+}
+
+// dirsAbove yields the directories that contain a path, from the lowest one up. The root is "".
+func dirsAbove(path string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for dir := path; dir != ""; {
+			if dir = dir[:strings.LastIndex(dir, "/")]; !yield(dir) {
+				return
+			}
+		}
+	}
+}

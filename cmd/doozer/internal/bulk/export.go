@@ -1,0 +1,209 @@
+package bulk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/localfile"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/jsonlines"
+)
+
+// ExportVerb is "doozer export".
+var ExportVerb = subcmd.Verb{
+	Name: "export", Args: "<path> <dir|file.jsonl|->", Min: 2, Max: 2,
+	AtRev: true, AtNode: true, CleansUpOnSignal: true,
+	Force: "overwrite existing files",
+	Brief: "save to a local directory, or as JSON",
+	Help: `Saves a file or directory to a local directory. To a .jsonl file or standard
+output (-), export writes one JSON object per line.
+
+    $ doozer export /config conf.d
+    3 files at revision 24
+    $ doozer export /config/db -
+    {"path":"/host","rev":21,"value":"localhost"}
+
+- Fields: "path", "rev", and "value", or "base64" if it is not UTF-8. A TTL
+  appears in "event", as in "set for 10m0s". Session files have "session".
+- Paths are relative to <path>, so import with the same <path> restores the
+  files.
+- /ctl is exported only if <path> is in /ctl. An export of /, or to a directory,
+  omits session files.
+- Without -f the target must be new or an empty directory. A file named "." or
+  ".." cannot be saved in a directory, and nothing is written then.
+`,
+	Setup: func(flags *flag.FlagSet) subcmd.Action {
+		var mode cli.FileMode
+		flags.Var(&mode, "mode", cli.FileModeHelp)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			return exportFiles(ctx, inv, args[0], args[1], mode)
+		}
+	},
+	Complete: subcmd.ByPosition(subcmd.TreePath, subcmd.LocalFile),
+}
+
+func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, mode cli.FileMode) error {
+	if err := checkTarget(to, inv.Force); err != nil {
+		return err
+	}
+	t, err := readToCopy(ctx, inv, from)
+	if err != nil {
+		return err
+	}
+
+	folder := to != "-" && !isLines(to)
+	if folder || exportOmitsSessionFiles(from) { // a folder cannot say that a file belongs to a session
+		all := len(t.files)
+		t.files = slices.DeleteFunc(t.files, func(f client.File) bool { return t.lives[f.Path].session != "" })
+		if n := all - len(t.files); n > 0 {
+			inv.Report("left out, as they belong to sessions: %s", subcmd.FilesText(n))
+		}
+	}
+	limited := 0
+	for _, f := range t.files {
+		if t.lives[f.Path].lifetime > 0 {
+			limited++
+		}
+	}
+	if folder && limited > 0 {
+		inv.Report("a directory does not keep the TTL of %s: a .jsonl file does", subcmd.FilesText(limited))
+	}
+
+	if t.Single {
+		t.Path = path.Dir(t.Path)
+	}
+	switch {
+	case to == "-":
+		return t.writeLines(inv.Out)
+	case folder:
+		err = t.writeFolder(ctx, to, mode)
+	default:
+		err = t.writeLinesFile(to, mode)
+	}
+	if err != nil {
+		return err
+	}
+	return inv.Printf("%s at revision %d\n", subcmd.FilesText(len(t.files)), t.Rev)
+}
+
+// writeLinesFile replaces a file as a whole. If the name is a link, it replaces the link's target.
+func (t *sourceTree) writeLinesFile(name string, mode cli.FileMode) error {
+	var text bytes.Buffer
+	if err := t.writeLines(&text); err != nil {
+		return err
+	}
+	name, err := localfile.ResolveLinks(name)
+	if err != nil {
+		return err
+	}
+	return localfile.Replace(name, mode, text.Bytes(), nil)
+}
+
+func isLines(name string) bool { return strings.HasSuffix(name, ".jsonl") }
+
+// checkTarget returns an error, before any work is done, if something exists at the target.
+func checkTarget(to string, force bool) error {
+	if to == "-" || force {
+		return nil
+	}
+	var err error
+	if isLines(to) {
+		_, err = os.Lstat(to)
+	} else {
+		var names []os.DirEntry
+		if names, err = os.ReadDir(to); err == nil && len(names) == 0 {
+			return nil
+		}
+	}
+
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err == nil:
+		return subcmd.UsageError(to + " is there already: -f writes over it")
+	}
+	return err
+}
+
+func (t *sourceTree) writeLines(w io.Writer) error {
+	enc := jsonlines.NewEncoder(w)
+	for _, f := range t.files {
+		e := subcmd.Entry{
+			Path:    t.relativePath(f.Path),
+			Rev:     &f.Rev,
+			Body:    jsonlines.NewBody(f.Value),
+			Session: t.lives[f.Path].session,
+		}
+		if lifetime := t.lives[f.Path].lifetime; lifetime > 0 {
+			e.Event = jsonlines.SetFor(lifetime)
+		}
+		if err := enc.Encode(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeFolder writes files into a folder. Names and links cannot lead it out of the folder.
+func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.FileMode) error {
+	for _, f := range t.files {
+		if p := t.relativePath(f.Path); path.Clean(p) != p {
+			return subcmd.ErrorLike(client.ErrBadPath,
+				"nothing was written: %s: no file of a folder can have that name",
+				f.Path)
+		}
+	}
+
+	if err := os.MkdirAll(folder, mode.OfFolder()); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	for i, f := range t.files {
+		err := subcmd.InterruptionError(ctx)
+		if err == nil {
+			err = writeIn(root, t.relativePath(f.Path)[1:], mode, f.Value)
+		}
+		if err != nil {
+			return fmt.Errorf("only %d of %s were written: %w", i, subcmd.FilesText(len(t.files)), err)
+		}
+	}
+	return nil
+}
+
+// writeIn writes a file. It does not open an existing file that is not regular, such as a pipe:
+// that could block.
+func writeIn(root *os.Root, name string, mode cli.FileMode, value []byte) error {
+	name = filepath.FromSlash(name)
+	old, err := root.Stat(name)
+	if err == nil && !old.Mode().IsRegular() {
+		return localfile.NotRegular(filepath.Join(root.Name(), name))
+	}
+	if err := root.MkdirAll(filepath.Dir(name), mode.OfFolder()); err != nil {
+		return err
+	}
+
+	if err := root.WriteFile(name, value, cli.OwnerOnly); err != nil {
+		return err
+	}
+	if mode.Asked != 0 {
+		return root.Chmod(name, mode.Asked)
+	}
+	return nil
+}

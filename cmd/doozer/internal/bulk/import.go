@@ -1,0 +1,270 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/foreign"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/text/editcheck"
+)
+
+// ImportVerb is "doozer import".
+var ImportVerb = subcmd.Verb{
+	Name: "import", Args: "<dir|file.jsonl|-> <path>", Min: 2, Max: 2,
+	CleansUpOnSignal: true, Formats: "json", Durable: true,
+	Force: "overwrite existing files",
+	Brief: "load a local directory, or JSON",
+	Help: `Writes the files of a source below <path>. The source is one of:
+
+- a local directory
+- a file, or - for standard input, with one JSON object per line, as export
+  prints: "path", "value" or "base64", and optionally "ttl", as in 10m
+- the output of "consul kv export", "etcdctl get -w json" or
+  "zkSnapShotToolkit.sh -d": see "doozer help doc/moving.md"
+- a running ZooKeeper, as in zookeeper://10.0.0.5:2181/app
+
+    $ doozer import conf.d /config
+    3 files written, 0 there already, 0 skipped
+
+- Nothing is written if the input is invalid, or if a file exists with another
+  value and neither -f nor -n is given. An interrupted import can be repeated.
+- Without -f, not even a concurrent write is overwritten. With -f, a file loses
+  a TTL that the source lacks.
+- Up to 512 files and 2 MiB are one transaction. A larger import stops at the
+  first error, and lists what was written.
+- An exported ephemeral file is skipped if its session does not exist.
+- .git, .hg, .svn, .bzr and .jj are skipped.
+- Invalid JSON or YAML, or a repeated key, gets a warning.
+- A symbolic link is copied as its target. The target must be inside the
+  directory or tracked by the same git repository, so that a link cannot publish
+  a local secret. The source directory itself may be any link.
+- Names consist of letters, digits and . - _ : @ % + and , without spaces.
+
+-delete, -unchanged-since or -dry-run make the import a push, which shows a
+diff, and prints the revision for the next -unchanged-since. See
+"doozer help doc/guide-configuration.md".
+
+    $ doozer import -delete -strict-all -unchanged-since 17 conf.d /config
+    24
+
+- -delete refuses /, and spares session files and files that you cannot see.
+- An empty directory may be a failed checkout, and deletes nothing without
+  -force-empty. A .gitkeep confirms an empty subdirectory.
+- One "doozer undo <path>" reverts the push. After that, -unchanged-since
+  refuses the same push, but accepts a corrected one.
+- If another client changes a file during the push, that change stays, and the
+  push fails. A push of up to 510 files then normally writes nothing, if you may
+  read the whole directory.
+- -unchanged-since notices a deletion only as far back as the journal reaches.
+  After that, the push warns, and creates the file again.
+- A pushed file loses its TTL.
+- A push of several transactions says so first, and deletes last. Once such a
+  push has left the history, use the undo command that it printed.
+- Exit status 5: a file has changed since that revision. 65: the source may be
+  incomplete, or -strict or -strict-all found an error.
+`,
+	Setup: func(flags *flag.FlagSet) subcmd.Action {
+		var im importer
+		flags.BoolVar(&im.skip, "n", false, "keep existing files")
+		flags.StringVar(&im.dirValue, "dir-value", "",
+			"if a directory has a value, write it to a file with this `name`")
+		flags.BoolVar(&im.strict, "strict", false, "write nothing if a .json file does not parse")
+		flags.BoolVar(&im.strictAll, "strict-all", false, "like -strict, also for .yaml and .yml files, and for repeated keys")
+		im.addPushFlags(flags)
+		return im.importFiles
+	},
+	Complete: subcmd.ByPosition(subcmd.LocalFile, subcmd.TreePath),
+}
+
+// importer collects the files of an import, in any of its formats.
+type importer struct {
+	bulkWrite
+	under    string // what the paths of the source are appended to
+	dirValue string // the name of the file for the value of a directory, if the source has one
+	caveat   string // what the source may lack
+
+	strict    bool // invalid JSON is an error
+	strictAll bool // so are invalid YAML and repeated keys
+
+	push         undocmd.Push
+	forceEmpty   bool              // an empty source or subfolder may delete all its files
+	trustLines   bool              // JSON lines may delete files
+	hasNoEnd     bool              // see foreign.Contents
+	emptyFolders map[string]string // the names of the subfolders without entries, by their paths in the tree
+}
+
+func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	from, dir := args[0], args[1]
+	if err := validate.Path(dir, true); err != nil {
+		return err
+	}
+	im.Invocation, im.dir, im.under = inv, dir, strings.TrimSuffix(dir, "/")
+	if err := im.checkPushFlags(); err != nil {
+		return err
+	}
+
+	info, err := os.Stat(from)
+	switch {
+	case strings.HasPrefix(from, foreign.ZooKeeperScheme):
+		err = im.readZooKeeper(ctx, from)
+	case from == "-":
+		err = im.readDump(inv.ReadStdin(ctx), standardInput)
+	case err != nil:
+	case info.IsDir():
+		err = im.readFolder(ctx, from)
+	default:
+		err = im.readDump(subcmd.OpenFile(ctx, from), from)
+	}
+	if err == nil {
+		err = im.placeDirValues()
+	}
+	if err == nil {
+		err = im.checkTexts()
+	}
+	switch {
+	case err != nil:
+		return nothingWritten(err)
+	case im.isPush():
+		err = im.pushFiles(ctx)
+	default:
+		err = im.writeFiles(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if im.caveat != "" {
+		im.Report("%s", im.caveat)
+	}
+	return nil
+}
+
+// checkTexts warns of broken JSON and YAML files, or returns as an error what the flags refuse.
+func (im *importer) checkTexts() error {
+	var refused, invalidJSON, others validate.Problems
+	for _, f := range im.files {
+		problem := editcheck.CheckFile(f.Path, f.Value)
+		if problem == nil {
+			continue
+		}
+		err := validate.Errorf("%s %v", f.Path, problem)
+		switch isJSON := problem.Kind == editcheck.InvalidJSON; {
+		case im.strictAll, im.strict && isJSON:
+			refused.Add(err)
+		case isJSON:
+			invalidJSON.Add(err)
+		default:
+			others.Add(err)
+		}
+	}
+	if err := invalidJSON.Err(); err != nil {
+		im.Warn("%v (-strict refuses that)", err)
+	}
+	if err := others.Err(); err != nil {
+		im.Warn("%v (-strict-all refuses that)", err)
+	}
+	return refused.Err()
+}
+
+const standardInput = "standard input"
+
+// readDump adds the files of a dump, and closes it.
+func (im *importer) readDump(in io.ReadCloser, name string) error {
+	defer in.Close()
+	contents, err := foreign.Read(in, name)
+	if err != nil {
+		return err
+	}
+	if !contents.HasText { // so is the export of an empty tree, and the output of some filters
+		contents.Caveat = name + " is empty: has the export failed?"
+	}
+	im.takeContents(contents)
+	return nil
+}
+
+// progressEvery is the time between two messages while a ZooKeeper is read.
+const progressEvery = 5 * time.Second
+
+// readZooKeeper adds the nodes of a running ZooKeeper.
+func (im *importer) readZooKeeper(ctx context.Context, address string) error {
+	shown := time.Now()
+	contents, err := foreign.ReadZooKeeper(ctx, address, func(nodes int) {
+		if time.Since(shown) >= progressEvery {
+			im.Report("%d nodes read so far", nodes)
+			shown = time.Now()
+		}
+	})
+	if errors.Is(err, context.Canceled) {
+		return cli.ErrInterrupted
+	}
+	if err != nil {
+		return err
+	}
+	im.takeContents(contents)
+	return nil
+}
+
+// takeContents moves the files of a source to the importer. It lets go of each one at once, so that
+// a large import is not in memory twice.
+func (im *importer) takeContents(c *foreign.Contents) {
+	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
+	im.caveat, im.hasNoEnd = c.Caveat, c.HasNoEnd
+	im.files = slices.Grow(im.files, len(c.Files))
+	for i, f := range c.Files {
+		planned := im.addFile(im.under+f.Path, f.From, f.Value, life{session: f.Session, lifetime: f.Lifetime})
+		planned.isDir = f.IsDir
+		c.Files[i] = nil
+	}
+}
+
+// placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does
+// not. If the user has chosen a name with -dir-value, such a value becomes a file of that name in
+// the directory. Otherwise it is an error. Directories without a value are dropped, because they
+// exist as soon as there is a file in them.
+func (im *importer) placeDirValues() error {
+	hasFiles, marked := make(map[string]bool), make(map[string]bool)
+	for _, f := range im.files {
+		marked[f.Path] = marked[f.Path] || f.isDir
+		if f.isDir && len(f.Value) == 0 {
+			continue
+		}
+		for d := range dirsAbove(f.Path) {
+			if hasFiles[d] {
+				break // and those above it, too
+			}
+			hasFiles[d] = true
+		}
+	}
+
+	var wrong validate.Problems
+	var kept []*plannedFile
+	for _, f := range im.files {
+		switch {
+		case f.isDir && len(f.Value) == 0:
+			if !hasFiles[f.Path] {
+				im.leftOut.emptyDirs++
+			}
+			continue
+		case !hasFiles[f.Path] && !marked[f.Path]:
+		case im.dirValue == "":
+			wrong.Add(fmt.Errorf("%s: %s has a value, but is a directory, too (-dir-value NAME writes the value to a file in it): %w",
+				f.from, subcmd.DirPrefix(f.Path), client.ErrNotDir))
+		default:
+			f.Path = subcmd.DirPrefix(f.Path) + im.dirValue
+		}
+		kept = append(kept, f)
+	}
+	im.files = kept
+	return wrong.Err()
+}

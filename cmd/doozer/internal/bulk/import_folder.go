@@ -1,0 +1,190 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/store"
+)
+
+// folderReader reads the local folder of an import. A link in a commit must not publish a secret of
+// the machine that pushes it. So links only lead to the folder's own files, or to tracked ones.
+//
+// A name is a file as the user sees it. Its place is absolute, and has no links.
+type folderReader struct {
+	*importer
+	root    string                 // the place of the folder
+	tracked func() map[string]bool // see trackedPlaces
+	open    []string               // the places of the folders that are being read
+	visits  map[string]int         // by the place of a folder
+	wrong   validate.Problems
+}
+
+// maxVisits is how often links can lead to one folder. More is an error, because nested links
+// multiply the files.
+const maxVisits = 1000
+
+// readFolder reads the files of a folder until ctx ends. The error lists everything that cannot be
+// written.
+func (im *importer) readFolder(ctx context.Context, folder string) error {
+	folder, err := filepath.EvalSymlinks(folder)
+	if err != nil {
+		return err
+	}
+	root := folder
+	if !filepath.IsAbs(root) {
+		wd, err := os.Getwd() // it can have links, after which filepath.Abs gets ".." wrong
+		if err == nil {
+			root, err = filepath.EvalSymlinks(wd + string(filepath.Separator) + folder)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	im.emptyFolders = make(map[string]string)
+	r := folderReader{importer: im, root: root, visits: make(map[string]int)}
+	r.tracked = sync.OnceValue(func() map[string]bool { return trackedPlaces(ctx, im.Invocation, root) })
+	err = r.readEntries(ctx, folder, root, im.under)
+	return cmp.Or(err, r.wrong.Err())
+}
+
+// readEntries adds everything in a folder below dir, which is a directory of the tree.
+func (r *folderReader) readEntries(ctx context.Context, folder, place, dir string) error {
+	if r.visits[place]++; r.visits[place] > maxVisits {
+		return validate.Errorf("symbolic links lead to %s more than %d times", place, maxVisits)
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	r.open = append(r.open, place)
+	defer func() { r.open = r.open[:len(r.open)-1] }()
+
+	for _, entry := range entries {
+		if err := subcmd.InterruptionError(ctx); err != nil {
+			return err
+		}
+		name, path := filepath.Join(folder, entry.Name()), dir+"/"+entry.Name()
+		if isVersionControl(entry.Name()) {
+			r.leftOut.versionControl = append(r.leftOut.versionControl, name)
+			continue
+		}
+		delete(r.emptyFolders, dir)
+
+		switch target, mode, err := r.resolveEntry(name, filepath.Join(place, entry.Name()), entry.Type()); {
+		case err != nil:
+			r.wrong.Add(err)
+		case mode.IsDir():
+			r.emptyFolders[path] = name
+			if err := r.readEntries(ctx, name, target, path); err != nil {
+				return err
+			}
+		default:
+			r.wrong.Add(r.readFile(name, path, mode))
+		}
+	}
+	return nil
+}
+
+// resolveEntry returns the place and mode of an entry, or of its target if it is a link. It returns
+// an error if the import must not read that.
+func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (string, fs.FileMode, error) {
+	if mode&fs.ModeSymlink != 0 {
+		info, err := os.Stat(name)
+		if err == nil {
+			place, err = filepath.EvalSymlinks(place)
+		}
+		if err != nil {
+			return "", 0, validate.Errorf("%s is a symbolic link that cannot be followed: %v", name, err)
+		}
+		mode = info.Mode()
+	}
+
+	rel, _ := filepath.Rel(r.root, place) // after an error it is empty, which is not local
+	switch {
+	case slices.Contains(r.open, place):
+		return "", 0, validate.Errorf("%s leads by a symbolic link to a folder that contains it", name)
+	case slices.ContainsFunc(strings.Split(filepath.ToSlash(rel), "/"), isVersionControl):
+		return "", 0, validate.Errorf("%s is a symbolic link to data of version control", name)
+	case !filepath.IsLocal(rel) && !r.tracked()[place]:
+		return "", 0, validate.Errorf("%s leads by a symbolic link to %s, which is neither in the folder nor tracked by git",
+			name, place)
+	}
+	return place, mode, nil
+}
+
+// trackedPlaces returns the files that the git repository of a folder tracks, and the folders above
+// them in the repository. Without git or a repository there are none.
+func trackedPlaces(ctx context.Context, inv *subcmd.Invocation, folder string) map[string]bool {
+	// git runs next to .git, which no commit can create. In the folder it could take committed files
+	// for a bare repository, whose index can name any file of the machine.
+	for {
+		if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
+			break
+		}
+		if folder == filepath.Dir(folder) {
+			return nil
+		}
+		folder = filepath.Dir(folder)
+	}
+
+	var names, complaint strings.Builder
+	cmd := exec.CommandContext(ctx, "git", "-c", "core.fsmonitor=", "ls-files", "-z", "--recurse-submodules")
+	cmd.Dir, cmd.Stdout, cmd.Stderr = folder, &names, &complaint
+	if err := inv.Runner.RunCheck(cmd); err != nil {
+		inv.Report("git ls-files: %s", cmp.Or(strings.TrimSpace(complaint.String()), err.Error()))
+		return nil
+	}
+
+	places := make(map[string]bool)
+	for name := range strings.SplitSeq(names.String(), "\x00") {
+		for ; name != "."; name = filepath.Dir(name) {
+			places[filepath.Join(folder, name)] = true
+		}
+	}
+	return places
+}
+
+// isVersionControl reports whether a system for version control keeps its own data under a name.
+// That data has all earlier versions, and often a token.
+func isVersionControl(name string) bool {
+	return slices.Contains([]string{".git", ".hg", ".svn", ".bzr", ".jj"}, name)
+}
+
+// readFile adds a regular file. Everything else, such as a pipe, is an error.
+func (im *importer) readFile(name, path string, mode fs.FileMode) error {
+	if !mode.IsRegular() {
+		return validate.Error(name + " is neither a file nor a folder")
+	}
+	if err := validate.Path(path, false); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	value, err := io.ReadAll(io.LimitReader(f, store.LargestValue+1))
+	if err != nil {
+		return err
+	}
+	if len(value) > store.LargestValue {
+		return fmt.Errorf("%s: %w", name, client.ErrValueTooLarge)
+	}
+	im.addFile(path, name, value, life{})
+	return nil
+}

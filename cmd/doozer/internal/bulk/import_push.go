@@ -1,0 +1,121 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
+)
+
+// addPushFlags adds the flags that make an import a push: see undocmd.Push.
+func (im *importer) addPushFlags(flags *flag.FlagSet) {
+	flags.BoolVar(&im.push.Delete, "delete", false, "delete the files below <path> that the source lacks")
+	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files of an empty source or subfolder")
+	flags.BoolVar(&im.trustLines, "trust-lines", false, "allow -delete with JSON lines, which could be truncated")
+	flags.BoolVar(&im.push.DryRun, "dry-run", false, "print the whole diff, and write nothing")
+	flags.Func("unchanged-since", "overwrite files, but write nothing if one has changed after this `revision`",
+		func(text string) error {
+			rev, err := strconv.ParseInt(text, 10, 64)
+			if err != nil || rev < 0 {
+				return errors.New("it has to be the revision that the last push has printed, or 0 for the first")
+			}
+			im.push.Since = &rev
+			return nil
+		})
+}
+
+func (im *importer) isPush() bool { return im.push.Delete || im.push.DryRun || im.push.Since != nil }
+
+// checkPushFlags returns an error for a push that no source can make valid.
+func (im *importer) checkPushFlags() error {
+	switch {
+	case im.forceEmpty && !im.push.Delete:
+		return subcmd.UsageError("-force-empty is for -delete")
+	case im.trustLines && !im.push.Delete:
+		return subcmd.UsageError("-trust-lines is for -delete")
+	case im.push.Delete && im.dir == "/": // as for deldir: "/$APP" is the root if the variable is unset
+		return subcmd.UsageError("-delete does not work on the root: name a directory below it")
+	case im.isPush() && ctl.Contains(im.dir):
+		return subcmd.UsageError(im.dir + ": the cluster keeps /ctl for itself")
+	}
+	return nil
+}
+
+// pushFiles pushes the files that were read from a source, and prints the revision of the result.
+func (im *importer) pushFiles(ctx context.Context) error {
+	if err := cmp.Or(im.checkFiles(), im.checkComplete()); err != nil {
+		return nothingWritten(err)
+	}
+	disks, err := im.BeginDiskWait(ctx)
+	if err != nil {
+		return nothingWritten(err)
+	}
+	reportLeftOut(im.Invocation, im.leftOut)
+
+	push := im.push
+	push.CheckDeletion = im.checkDeletion
+	push.Dir, push.Overwrite, push.Keep, push.Files = im.dir, im.Force, im.skip, make(undo.Tree)
+	for _, f := range im.files {
+		push.Files[f.Path] = undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
+	}
+	cmd := undocmd.Command{Client: im.Writer(), Program: "doozer", Out: im.Out, Errs: im.Errs}
+	rev, err := cmd.Push(ctx, &push)
+	if push.DryRun {
+		return err
+	}
+	if err == nil || errors.Is(err, client.ErrRevMismatch) { // then some files may be written
+		err = cmp.Or(disks.AwaitSaved(ctx), err)
+	}
+	if err != nil {
+		return err
+	}
+	return im.PrintField("rev", rev)
+}
+
+// checkComplete refuses -delete for a source that looks like a failed checkout or export. -f does
+// not override that, because a script has it in every push.
+func (im *importer) checkComplete() error {
+	switch {
+	case !im.push.Delete:
+	case im.leftOut.beyondLimit:
+		return validate.Error("the source lacks the keys beyond etcd's --limit, and -delete would delete them")
+	case !im.forceEmpty && !slices.ContainsFunc(im.files, isContent):
+		return validate.Errorf("the source is empty, so -delete would delete all of %s (-force-empty does that)",
+			im.dir)
+	}
+	return nil
+}
+
+// checkDeletion refuses to delete a file that the source may lack by accident. git has no empty
+// folders, so one is probably a submodule that is not checked out, or a mount that has failed.
+func (im *importer) checkDeletion(file string) error {
+	if im.hasNoEnd && !im.trustLines {
+		return validate.Errorf("-delete would delete %s, but JSON lines do not show whether they are cut off "+
+			"(check that the export has succeeded, and add -trust-lines)", file)
+	}
+	for dir := range dirsAbove(file) {
+		name, isEmpty := im.emptyFolders[dir]
+		if isEmpty && !im.forceEmpty {
+			return validate.Errorf("the folder %s is empty, so -delete would delete all of %s "+
+				"(check out its files, remove it, or add -force-empty)", name, dir)
+		}
+	}
+	return nil
+}
+
+// isContent reports whether a source with this file is not empty. git has no empty folders, but
+// folders with a placeholder.
+func isContent(f *plannedFile) bool {
+	placeholders := []string{".gitkeep", ".keep", ".gitignore", ".gitattributes", ".DS_Store"}
+	return f.Session == "" && !slices.Contains(placeholders, path.Base(f.Path))
+}

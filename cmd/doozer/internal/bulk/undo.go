@@ -1,0 +1,188 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/undo"
+)
+
+// UndoVerb is "doozer undo".
+var UndoVerb = subcmd.Verb{
+	Name: "undo", Args: "<path>...", Min: 1, Max: -1, AtRev: true, Durable: true, Formats: "json",
+	CleansUpOnSignal: true,
+	Rev:              "roll back to this `revision`",
+	Force:            "do not ask",
+	Brief:            "roll back files",
+	Help: `Rolls back the last change of each file, directory or glob. Shows a diff, asks,
+and prints the new revision. Without a terminal, add -f.
+
+With -at, the files return to that time (point-in-time recovery). -change and
+-user take back only the chosen changes. With any of the three flags, the path
+can be /.
+
+    $ doozer undo /config/title
+    --- /config/title, revision 24
+    +++ /config/title, revision 17
+    @@ -1,1 +1,1 @@
+    -hello, wrold
+    +hello, world
+    doozer: this takes back changes by ann@10.0.0.7 (1 file)
+    Write 1 file? [y/N] y
+    25
+    $ doozer undo -at "yesterday 14:00" -users -quotas /
+    $ doozer undo -change 49105 /
+    $ doozer undo -user ann -since 2h /config
+
+- Files that did not exist then are deleted. Session files are left alone.
+- -change and -user skip and list the files that others have changed since.
+- A whole deldir, import, cp or undo is one change. Rewriting the same value
+  does not count.
+- Up to 512 files and 2 MiB are one transaction. If one has changed since the
+  prompt, nothing is written.
+- A larger undo says so first, skips files that change meanwhile, and prints the
+  command that resumes it.
+- Of /ctl, only /ctl/user and /ctl/quota can be rolled back.
+- For a time before the journal, use "doozer-backup undo".
+- Exit status 1: you declined. 4: that time is no longer kept. 5: files changed
+  since or meanwhile, or a session file is in the way. 22: no such path or
+  change. 127: permission denied for some.
+`,
+	Setup: func(flags *flag.FlagSet) subcmd.Action {
+		var options undocmd.Options
+		var only mistakeFlags
+		options.AddFlags(flags)
+		only.add(flags)
+		return func(ctx context.Context, inv *subcmd.Invocation, paths []string) error {
+			return undoPaths(ctx, inv, options, only, paths)
+		}
+	},
+	Complete: func(c *subcmd.Completing, _ []string, word string) []string { return subcmd.TreePath(c, word) },
+}
+
+// mistakeFlags select the changes that undo takes back.
+type mistakeFlags struct {
+	undo.Mistake
+	sinceText string // as it was typed
+}
+
+func (m *mistakeFlags) add(flags *flag.FlagSet) {
+	flags.Func("change", "take back only the change with this `revision`", cli.RevInto(&m.Rev))
+	flags.StringVar(&m.Author, "user", "",
+		"take back only the changes by this `author`: a user, an IP address, or user@address")
+	flags.Func("since", "with -user: from this `time` on", func(text string) (err error) {
+		m.Since, err = cli.ParsePast(text, time.Now())
+		m.sinceText = text
+		return err
+	})
+}
+
+func (m *mistakeFlags) isSet() bool { return m.Rev > 0 || m.Author != "" }
+
+// check returns an error unless the flags go together, and with -at or -r, if hasMoment is set.
+func (m *mistakeFlags) check(hasMoment bool) error {
+	switch {
+	case (m.Author == "") != (m.sinceText == ""):
+		return subcmd.UsageError("-user and -since go together, as in: undo -user ann -since 2h /config")
+	case m.Rev > 0 && m.Author != "", m.isSet() && hasMoment:
+		return subcmd.UsageError("give only one of -change, -user, -at and -r")
+	}
+	return nil
+}
+
+// undoMistake takes back the changes that the flags select.
+func undoMistake(
+	ctx context.Context, inv *subcmd.Invocation, cmd *undocmd.Command, m mistakeFlags, paths []string,
+) (int64, error) {
+	cmd.Again = fmt.Sprintf("doozer undo -change %d %s", m.Rev, cmd.Words(paths))
+	if m.Author != "" {
+		m.Since = inv.CountAgeFromCluster(ctx, m.sinceText, m.Since)
+		from, err := inv.FirstRevSince(ctx, m.Since)
+		if err != nil {
+			return 0, err
+		}
+		m.From = from
+		cmd.Moment = "before the changes by " + subcmd.QuotedWord(m.Author) + " since " + undocmd.TimeText(m.Since,
+			time.Now())
+		cmd.Again = "the same command, but -since " + m.Since.UTC().Format(time.RFC3339Nano)
+	}
+	return cmd.TakeBackMistake(ctx, paths, m.Mistake)
+}
+
+func undoPaths(
+	ctx context.Context, inv *subcmd.Invocation, options undocmd.Options, only mistakeFlags, paths []string,
+) error {
+	for _, path := range paths {
+		err := validate.Path(path, true)
+		if undo.IsGlob(path) {
+			_, err = validate.Glob(path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	hasMoment := inv.Rev != nil
+	if err := cmp.Or(only.check(hasMoment), options.CheckPaths(paths, hasMoment || only.isSet())); err != nil {
+		return err
+	}
+
+	cmd := undocmd.Command{Options: options, Client: inv.Writer(), Program: "doozer", Out: inv.Out, Errs: inv.Errs}
+	cmd.User = loginName(inv)
+	if !inv.Force && options.Writes() {
+		if !cli.IsTerminal(inv.In) {
+			return subcmd.UsageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
+		}
+		cmd.Confirm = func(ctx context.Context, question string) error {
+			return inv.Confirm(ctx, question, "nothing was written")
+		}
+	}
+	if !inv.At.IsZero() {
+		cmd.Moment = fmt.Sprintf("%s, which is revision %d", undocmd.TimeText(inv.At, time.Now()), *inv.Rev)
+	}
+
+	disks, err := inv.BeginDiskWait(ctx)
+	if err != nil {
+		return err
+	}
+	var rev int64
+	switch {
+	case only.isSet():
+		rev, err = undoMistake(ctx, inv, &cmd, only, paths)
+	case inv.Rev != nil:
+		rev, err = cmd.BackToRev(ctx, paths, *inv.Rev)
+	default:
+		rev, err = cmd.TakeBackLastChange(ctx, paths)
+	}
+	mayBePartial := errors.Is(err, client.ErrRevMismatch) || errors.Is(err, client.ErrPermission)
+	if options.Writes() && (err == nil || mayBePartial) {
+		err = cmp.Or(disks.AwaitSaved(ctx), err)
+	}
+	if err != nil || rev == 0 {
+		return err
+	}
+	return inv.PrintField("rev", rev)
+}
+
+// loginName returns the name of the user as which doozer connects, or "".
+func loginName(inv *subcmd.Invocation) string {
+	cfg := inv.ClientConfig(false)
+	uri, err := cfg.ParseURI(inv.Addr)
+	if err != nil {
+		return ""
+	}
+	name, _, isUser := strings.Cut(cmp.Or(uri.Secret, cfg.Secret), ":")
+	if !isUser {
+		return ""
+	}
+	return name
+}

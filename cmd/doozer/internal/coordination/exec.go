@@ -1,0 +1,372 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/text/textfile"
+)
+
+// ExecVerb is "doozer exec".
+var ExecVerb = subcmd.Verb{
+	Name: "exec", Args: "<dir> <command...>", Min: 1, Max: 1, Runs: true, SurvivesOutage: true,
+	GroupFlags: addCommandFlags,
+	Brief:      "run a command with files as environment",
+	Help: `Runs a command with a directory's files as environment variables, and restarts
+the command after each change. <dir>/db/host becomes DB_HOST.
+
+    $ doozer exec /config sh -c 'echo $DB_HOST; sleep 1000'
+    localhost
+    10.0.0.7
+
+- /, . and - in a path become _. A value's trailing newline is removed.
+- doozer exits when the command does.
+- The command keeps its environment while the cluster is unreachable or the
+  files are invalid: a zero byte, a duplicate variable, too much data, no files,
+  or a failed -check. At startup, invalid files are an error.
+- -spread staggers the restarts of many instances. Choose a time much longer
+  than a restart.
+- PATH, LD_*, DYLD_* and DOOZER_* are never set from files. Other variables can
+  also influence the command, so restrict writes to the directory.
+` + savedHelp + `- See also "doozer help commands".
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		x := execution{checkTimeout: time.Minute}
+		fs.StringVar(&x.check, "check", "", "a shell `command` that validates each new environment first")
+		fs.Var(subcmd.LimitFlag(&x.checkTimeout), "check-timeout", "-check fails after this `time`")
+		fs.Var(subcmd.LimitFlag(&x.spread), "spread", "delay each restart at random, by up to this `time`")
+		fs.BoolVar(&x.source.once, "once", false, "never restart the command")
+		fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
+		x.source.addSavedFlags(fs)
+		return x.run
+	},
+}
+
+// execution runs a command with files as its environment.
+type execution struct {
+	inv    *subcmd.Invocation
+	dir    string
+	source fileSource
+	empty  bool // it runs without files, too
+	live   *render.Files
+	env    environment // that it has, or is to have next
+	// before is the environment that the command had before env, or nil. It ran with that one.
+	before *environment
+
+	check        string
+	checkTimeout time.Duration
+	spread       time.Duration
+}
+
+func (x *execution) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	x.inv, x.dir = inv, args[0]
+	if err := validate.Path(x.dir, true); err != nil {
+		return err
+	}
+
+	x.live = render.FilesBelow(x.dir)
+	x.source.accept = x.newAccept()
+	x.source.outageOnly = x.source.once && x.check == ""
+	if err := x.source.start(ctx, inv, x.live); err != nil {
+		return err
+	}
+	defer x.live.Close()
+	if err := x.checkDir(ctx); err != nil {
+		return err
+	}
+	env, err := x.liveEnviron(ctx)
+	if err != nil {
+		return err
+	}
+	x.useEnviron(env)
+	if x.source.once {
+		return inv.RunGiven(ctx, env.vars)
+	}
+
+	for again := true; again; {
+		again, err = x.untilChange(ctx)
+	}
+	if errors.Is(err, context.Canceled) {
+		return inv.OrInterrupted(err)
+	}
+	return err
+}
+
+// newAccept returns the check of a mirror with a saved copy.
+func (x *execution) newAccept() func(context.Context, *client.View) error {
+	files := render.FilesBelow(x.dir)
+	var verdict error
+	var hasVerdict, hasPassed bool
+	return func(ctx context.Context, v *client.View) error {
+		differs := files.TakeView(v)
+		if hasVerdict && !differs {
+			return verdict
+		}
+		_, verdict = x.checkedEnviron(ctx, files)
+		if verdict != nil && hasPassed { // at the start, the mirror reports it
+			x.reportKept(ctx, verdict)
+		}
+		hasVerdict, hasPassed = ctx.Err() == nil, hasPassed || verdict == nil
+		return verdict
+	}
+}
+
+// liveEnviron returns the environment for the current files, if it is valid.
+func (x *execution) liveEnviron(ctx context.Context) (environment, error) {
+	if x.source.saved.File != "" { // the mirror has run -check
+		return x.buildEnviron(ctx, x.live)
+	}
+	return x.checkedEnviron(ctx, x.live)
+}
+
+// checkedEnviron is buildEnviron, and runs the command of -check with the result.
+func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (environment, error) {
+	env, err := x.buildEnviron(ctx, files)
+	if err != nil || x.check == "" {
+		return env, err
+	}
+
+	err = x.inv.RunHook(ctx, subcmd.Hook{Flag: "-check", Limit: x.checkTimeout}, func(ctx context.Context) error {
+		return x.runCheck(ctx, env)
+	})
+	return env, err
+}
+
+// runCheck runs the command of -check in an environment.
+func (x *execution) runCheck(ctx context.Context, env environment) error {
+	cmd := x.inv.NewCommand(ctx, []string{"sh", "-c", x.check}, env.vars)
+	cmd.Stdout, cmd.Stderr = x.inv.Errs, x.inv.Errs // standard output belongs to the command
+	cmd.WaitDelay = time.Second                     // for processes that the check leaves behind
+	err := x.inv.Runner.RunCheck(cmd)
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		return nil
+	case ctx.Err() != nil:
+		return subcmd.InterruptionError(ctx)
+	}
+	return subcmd.ExitError{Status: max(cmd.ProcessState.ExitCode(), 1), Err: fmt.Errorf("-check failed: %w", err)}
+}
+
+// buildEnviron returns the environment for some files, or an error if the command cannot
+// have it. Without files it returns an error, since the directory may be wrong, unless -empty was
+// given.
+func (x *execution) buildEnviron(ctx context.Context, files *render.Files) (environment, error) {
+	if files.Len() == 0 && !x.empty {
+		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command without): %w",
+			x.dir, client.ErrNoEnt)
+	}
+	env, err := toEnvironment(files, x.dir)
+	if err != nil {
+		return environment{}, err
+	}
+	cmd := x.inv.NewCommand(ctx, x.inv.Command, env.vars)
+	if err := checkFits(child.RoomForExec(), env, cmd.Args, cmd.Environ()); err != nil {
+		return environment{}, subcmd.ExitError{Status: subcmd.ExitNoRun, Err: err}
+	}
+	return env, nil
+}
+
+// checkDir returns an error if the directory is a file.
+func (x *execution) checkDir(ctx context.Context) error {
+	if x.live.Len() > 0 {
+		return nil
+	}
+	var rev int64
+	var err error
+	if x.inv.Client != nil { // with -saved there is none
+		_, rev, err = x.inv.Client.Stat(ctx, x.dir)
+	}
+	switch {
+	case err != nil:
+		return err
+	case rev > 0:
+		return fmt.Errorf("%s: %w", x.dir, client.ErrNotDir)
+	case x.empty:
+		x.inv.Report("there are no files below %s yet", x.dir)
+	}
+	return nil
+}
+
+// useEnviron sets the environment of the next run. It prints which files are left out of it, unless
+// it has printed that before.
+func (x *execution) useEnviron(env environment) {
+	for _, path := range env.left {
+		if !slices.Contains(x.env.left, path) {
+			x.inv.Report("%s is left out: it may not set such a variable (doozer help exec)", path)
+		}
+	}
+	x.env = env
+}
+
+// untilChange runs the command until it ends, or until its environment changes. It reports whether
+// to run the command again.
+func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
+	run, stop := context.WithCancel(ctx)
+	defer stop()
+	changes := make(chan environment, 1)
+	go func() {
+		defer close(changes)
+		if next, err := x.nextEnviron(run, ctx); err == nil {
+			stop()
+			changes <- next
+		}
+	}()
+
+	err = x.inv.RunGiven(run, x.env.vars)
+	ended := run.Err() == nil || ctx.Err() != nil // by itself, or with doozer
+	stop()
+	next, changed := <-changes
+	failed := x.before != nil && errors.As(err, new(child.StartError))
+	switch {
+	case ended && !failed:
+		return false, err
+	case !failed:
+		x.before = new(x.env)
+	case !changed:
+		x.inv.Report("the command does not start, and gets its last environment again: %s", cli.OneLine(err))
+		next, x.before = *x.before, nil
+	}
+	x.useEnviron(next)
+	return true, nil
+}
+
+// nextEnviron waits until the files make another environment, and then for a random part of
+// -spread. It returns the latest valid one, or an error when ctx ends.
+func (x *execution) nextEnviron(ctx, life context.Context) (next environment, err error) {
+	for next = x.env; slices.Equal(next.vars, x.env.vars); {
+		next, err = x.awaitValid(ctx, ctx, life)
+		if err != nil {
+			return environment{}, err
+		}
+		if x.spread == 0 {
+			continue
+		}
+
+		delay, cancel := context.WithTimeout(ctx, rand.N(x.spread))
+		for delay.Err() == nil {
+			later, err := x.awaitValid(ctx, delay, life)
+			if err == nil {
+				next = later
+			}
+		}
+		cancel()
+	}
+	return next, nil
+}
+
+// awaitValid waits for a change after which the files make a valid environment. While they make
+// none, or cannot be followed, it prints the reason. It returns an error only when waiting ends,
+// but lets a check finish until ctx ends. The files are followed until life ends, so that the next
+// run of the command can use them.
+func (x *execution) awaitValid(ctx, waiting, life context.Context) (environment, error) {
+	for waiting.Err() == nil {
+		err := x.live.Next(waiting)
+		if err != nil && waiting.Err() == nil {
+			x.reportKept(ctx, err)
+			err = x.live.Reload(waiting, life, x.source.mirror)
+		}
+		if err != nil {
+			return environment{}, err
+		}
+		next, err := x.liveEnviron(ctx)
+		if err == nil {
+			return next, nil
+		}
+		x.reportKept(ctx, err)
+	}
+	return environment{}, waiting.Err()
+}
+
+// reportKept prints why the command keeps its environment.
+func (x *execution) reportKept(ctx context.Context, why error) {
+	if ctx.Err() == nil {
+		x.inv.Report("the command keeps its environment: %s", cli.OneLine(why))
+	}
+}
+
+// environment has the variables for the files below a directory.
+type environment struct {
+	vars  []string // NAME=value, in order
+	paths []string // of the files that they are from
+	left  []string // paths of files that were left out
+}
+
+// toEnvironment returns the files below a directory as environment variables.
+func toEnvironment(files *render.Files, dir string) (env environment, err error) {
+	from := map[string]string{}
+	for _, path := range files.Paths() {
+		name := strings.ToUpper(strings.NewReplacer("/", "_", ".", "_", "-",
+			"_").Replace(path[len(subcmd.DirPrefix(dir)):]))
+		value := textfile.TrimEnd(textfile.Text(files.Value(path)))
+		switch {
+		case isReserved(name):
+			env.left = append(env.left, path)
+			continue
+		case from[name] != "":
+			return environment{}, validate.Errorf("%s and %s would both be %s", from[name], path, name)
+		case strings.Contains(value, "\x00"):
+			return environment{}, validate.Error(path +
+				" has a zero byte, which no environment can have. Text has to be in UTF-8")
+		}
+		from[name] = path
+		env.vars = append(env.vars, name+"="+value)
+		env.paths = append(env.paths, path)
+	}
+	return env, nil
+}
+
+// isReserved reports whether a variable can change which program runs, or how doozer works.
+func isReserved(name string) bool {
+	prefix, _, cut := strings.Cut(name, "_")
+	return name == "PATH" || cut && slices.Contains([]string{"LD", "DYLD", "DOOZER"}, prefix)
+}
+
+const (
+	pointerSize = 8
+	// childRoom is left for variables that a shell or the command adds for the programs that it
+	// starts.
+	childRoom = 4096
+)
+
+// checkFits returns an error if the kernel would refuse to start a command because of the files in
+// its environment. args and vars are everything that the command gets.
+func checkFits(room child.ExecRoom, env environment, args, vars []string) error {
+	largest := 0
+	for i, v := range env.vars {
+		if len(v) > len(env.vars[largest]) {
+			largest = i
+		}
+		if len(v)+1 > room.Each {
+			name, _, _ := strings.Cut(v, "=")
+			return validate.Errorf("%s is too large for a variable: %s with its value has %s, and may have %s",
+				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(room.Each-1)))
+		}
+	}
+
+	size := childRoom
+	for _, text := range slices.Concat(args, vars) {
+		size += len(text) + 1 + pointerSize
+	}
+
+	if size <= room.Total || len(env.vars) == 0 {
+		return nil
+	}
+	return validate.Errorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
+		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(room.Total)), env.paths[largest],
+		humanize.IBytes(uint64(len(env.vars[largest]))))
+}

@@ -1,0 +1,145 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// fileSource gets the files of template and exec: from the cluster, or from a saved copy.
+type fileSource struct {
+	inv   *subcmd.Invocation
+	once  bool             // the verb follows no changes, and does not wait for the cluster
+	saved client.SavedCopy // its File is empty without -saved
+
+	// accept decides which states a mirror with a saved copy shows and saves.
+	accept func(context.Context, *client.View) error
+	// outageOnly says that the copy does not stand in for files that accept has rejected.
+	outageOnly bool
+}
+
+// roomPause is the time between two attempts to get a watch at nodes that are full.
+const roomPause = time.Second
+
+const savedHelp = `- -saved keeps the last valid files on disk, so that doozer can start while the
+  cluster is down. For invalid files, see "doozer help doc/mirrors.md".
+`
+
+// addSavedFlags adds the flags for a saved copy.
+func (s *fileSource) addSavedFlags(fs *flag.FlagSet) {
+	fs.Func("saved", "keep a copy in this `file`, to start while the cluster is down", func(name string) error {
+		if s.saved.File = name; name == "" {
+			return errors.New("it needs the name of a file")
+		}
+		return nil
+	})
+	fs.Var(subcmd.LimitFlag(&s.saved.Wait), "saved-wait",
+		fmt.Sprintf("use the copy of -saved after this `time` (default: %v)", client.DefaultSavedWait))
+}
+
+// start connects, and loads the files.
+func (s *fileSource) start(ctx context.Context, inv *subcmd.Invocation, files *render.Files) error {
+	s.inv = inv
+	switch {
+	case s.saved.File == "" && s.saved.Wait != 0:
+		return subcmd.UsageError("-saved-wait needs -saved")
+	case s.saved.File == "":
+		if err := inv.Connect(ctx, !s.once); err != nil {
+			return err
+		}
+	}
+	return s.load(ctx, files)
+}
+
+// load loads the files. Unless once is set, it waits for a quorum, and for room at a node.
+func (s *fileSource) load(ctx context.Context, files *render.Files) error {
+	switch {
+	case s.saved.File != "":
+		return files.Load(ctx, s.mirror)
+	case s.once:
+		return files.ReadOnce(ctx, s.inv.Client)
+	}
+
+	for first := true; ; first = false {
+		err := s.inv.UntilQuorum(ctx, func() error { return files.Load(ctx, s.mirror) })
+		if !errors.Is(err, client.ErrFull) {
+			return err
+		}
+		if first {
+			s.inv.Report("%s; waiting", cli.OneLine(err))
+		}
+		if !wait.Sleep(ctx, roomPause) {
+			return s.inv.OrInterrupted(fmt.Errorf("%v: %w", err, ctx.Err()))
+		}
+	}
+}
+
+// checkAccess is render.Files.CheckAccess. With -saved it connects for the time of its questions.
+func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warnings []string, err error) {
+	if !files.NeedsAccessCheck() {
+		return nil, nil
+	}
+	inv := s.inv
+	if inv.Client == nil {
+		defer func() {
+			inv.HangUp()
+			inv.Client = nil
+		}()
+		if err := inv.Connect(ctx, !s.once); err != nil {
+			return nil, err
+		}
+	}
+
+	search := func(ctx context.Context, q client.Search) (*client.Page, error) { return inv.Client.Search(ctx, q) }
+	if s.once {
+		return files.CheckAccess(ctx, search)
+	}
+	err = inv.UntilQuorum(ctx, func() (err error) {
+		warnings, err = files.CheckAccess(ctx, search)
+		return err
+	})
+	return warnings, err
+}
+
+// mirror is a render.MirrorFunc. A mirror with a saved copy has a connection of its own.
+func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, error) {
+	inv := s.inv
+	if s.saved.File == "" {
+		return inv.Client.Mirror(ctx, glob)
+	}
+
+	cfg := inv.ClientConfig(!s.once)
+	cfg.Patient, cfg.Log = !s.once, inv.NewReachLog()
+	if err := subcmd.CheckAddress(cfg, inv.Addr); err != nil {
+		return nil, err
+	}
+	var verdict error // the latest one of accept. The mirror runs one check at a time
+	var isOfCopy bool // verdict is about the copy
+	check := func(ctx context.Context, v *client.View) (struct{}, error) {
+		_, isCopy := v.Saved()
+		if !s.outageOnly || !isCopy || verdict == nil {
+			verdict, isOfCopy = s.accept(ctx, v), isCopy
+		}
+		return struct{}{}, verdict
+	}
+	m, err := client.NewSavedCheckedMirror(ctx, cfg, inv.Addr, glob, s.saved, check)
+	if err != nil { // the mirror has ended
+		switch {
+		case !s.outageOnly || verdict == nil:
+		case !isOfCopy:
+			err = verdict
+		case !errors.Is(err, client.ErrPermission): // err names the outage, and the copy's fault
+			err = subcmd.ExitError{Status: subcmd.ExitStatus(verdict), Err: err}
+		}
+		return nil, inv.OrInterrupted(err)
+	}
+	return m.Mirror, nil
+}

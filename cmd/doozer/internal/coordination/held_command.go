@@ -1,0 +1,211 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+)
+
+// heldCommand is a command that runs only while something is held in the cluster, such as a session
+// or a lock.
+type heldCommand struct {
+	inv     *subcmd.Invocation
+	session *client.Session // of withSession
+	life    context.Context // ends by a signal, or with an ExitError when something is lost
+	end     context.CancelCauseFunc
+	env     []string
+	began   bool // the command began, or could not
+}
+
+func newHeld(inv *subcmd.Invocation) *heldCommand {
+	h := &heldCommand{inv: inv}
+	h.life, h.end = context.WithCancelCause(inv.Life)
+	return h
+}
+
+// withSession creates a session, calls use with it, and ends it. ctx limits the time until the
+// command runs. Without wait it does not wait for a quorum. With wait it tries again
+// with a new session if the first one is lost before the command runs.
+func withSession(ctx context.Context, inv *subcmd.Invocation, wait bool, use func(h *heldCommand) error) error {
+	for {
+		h := newHeld(inv)
+		err := inv.StartWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
+			h.session, err = inv.Client.NewSession(ctx)
+			return err
+		})
+		if err == nil {
+			h.env = []string{"DOOZER_SESSION=" + h.session.Name()}
+			stop := reportDoubts(inv, h.session)
+			err = h.whileHeld(h.session, func() error { return use(h) })
+			stop()
+			err = h.release(err, h.session.Close)
+		}
+		h.end(nil)
+
+		if !wait || h.began || !errors.Is(err, client.ErrSessionLost) || ctx.Err() != nil {
+			return err
+		}
+		inv.Report("the session was lost before the command could run; trying again with another one")
+	}
+}
+
+// stateful is a session or a registration.
+type stateful interface {
+	AwaitChange(ctx context.Context, from client.SessionState) (client.SessionState, error)
+}
+
+// reportDoubts prints when a session goes into doubt and comes back, until stop is called.
+func reportDoubts(inv *subcmd.Invocation, s stateful) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var reporting sync.WaitGroup
+	reporting.Go(func() { printDoubts(ctx, inv, s) })
+	return func() { cancel(); reporting.Wait() }
+}
+
+// printDoubts prints the changes of a session that was alive, until it or ctx ends.
+func printDoubts(ctx context.Context, inv *subcmd.Invocation, s stateful) {
+	for state := client.SessionAlive; ; {
+		var err error
+		state, err = s.AwaitChange(ctx, state)
+		switch {
+		case err != nil, state == client.SessionEnded:
+			return
+		case state == client.SessionInDoubt:
+			inv.Report("the session is in doubt: the cluster has not renewed it")
+		default:
+			inv.Report("the session is alive again")
+		}
+	}
+}
+
+// hold is a session or a lock.
+type hold interface {
+	Done() <-chan struct{} // closed when it is lost
+	Err() error
+}
+
+// whileHeld calls use, and ends the command if something is lost meanwhile.
+func (h *heldCommand) whileHeld(held hold, use func() error) error {
+	h.inv.Runner.Held = held.Err
+	returned := make(chan struct{})
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		select {
+		case <-held.Done():
+			h.end(subcmd.ExitError{Status: subcmd.ExitLost, Err: held.Err()})
+		case <-returned:
+		}
+	})
+	defer watching.Wait() // something that is released after that is not lost
+	defer close(returned)
+	return use()
+}
+
+// runCommand runs the command, unless something was already lost.
+func (h *heldCommand) runCommand() error {
+	h.began = true
+	if h.life.Err() != nil {
+		return h.life.Err()
+	}
+	return h.inv.RunGiven(h.life, h.env)
+}
+
+// release closes the session or registration. err is the error of the command. The result is the
+// error of the verb.
+func (h *heldCommand) release(err error, giveUp func(context.Context) error) error {
+	ctx, cancel := h.inv.WithQuorumLimit(context.WithoutCancel(h.life), h.inv.Timeouts.Closing,
+		context.DeadlineExceeded)
+	defer cancel()
+	lost, isLost := context.Cause(h.life).(subcmd.ExitError)
+	if isLost && h.session != nil && h.session.State() == client.SessionInDoubt {
+		cancel() // the cluster does not answer, so the session is left to expire
+	}
+	closeErr := giveUp(ctx)
+	if closeErr != nil && ctx.Err() != nil {
+		closeErr = context.Cause(ctx)
+	}
+	if isLost {
+		return lost
+	}
+
+	if closeErr != nil {
+		h.inv.Report("the session's locks and files are released when its lease expires: %s", cli.OneLine(closeErr))
+	}
+	if errors.Is(err, context.Canceled) {
+		return h.inv.OrInterrupted(err)
+	}
+	return err
+}
+
+// runWhile runs the command, and ends it as after a loss when well ends.
+func (h *heldCommand) runWhile(well context.Context) error {
+	defer context.AfterFunc(well, func() {
+		h.end(subcmd.ExitError{Status: subcmd.ExitLost, Err: context.Cause(well)})
+	})()
+	return h.runCommand()
+}
+
+// runLocked takes a lock, calls run while it holds that, and releases it. An election is a lock
+// with a value, which is the second argument.
+func (h *heldCommand) runLocked(
+	ctx context.Context, args []string, wait bool, run func(*heldCommand) error,
+) (err error) {
+	var l *client.Lock
+	dir, elects := args[0], len(args) > 1
+	stop := explainWait(ctx, h.inv, dir)
+	switch {
+	case elects:
+		l, err = campaign(ctx, h.inv.Client.Election(dir), h.session, args[1], wait)
+	case wait:
+		l, err = h.session.Lock(ctx, dir)
+	default:
+		l, err = h.session.TryLock(ctx, dir)
+	}
+	stop()
+
+	switch err = subcmd.NameRequest(h.inv.Verb.Name+" "+dir, err); {
+	case errors.Is(err, client.ErrLocked):
+		if elects {
+			err = fmt.Errorf("elect %s: another process is the leader", dir)
+		}
+		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: err}
+	case errors.Is(err, client.ErrNotDir):
+		return fmt.Errorf("%w: there is a file, and a directory is needed", err)
+	case err != nil:
+		return err
+	}
+
+	err = h.delayExpiry(ctx, l)
+	if err != nil {
+		return err
+	}
+
+	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
+	err = h.whileHeld(l, func() error { return run(h) })
+	if l.Err() == nil { // otherwise it is lost
+		ctx, cancel := h.inv.WithQuorumLimit(context.WithoutCancel(h.life), h.inv.Timeouts.Closing,
+			context.DeadlineExceeded)
+		defer cancel()
+		_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
+	}
+	return err
+}
+
+// delayExpiry makes the next holder wait until the command is killed, if this one is cut off. It
+// returns an error unless the lock is still held.
+func (h *heldCommand) delayExpiry(ctx context.Context, l *client.Lock) error {
+	err := h.session.DelayExpiry(ctx, h.inv.Runner.Grace)
+	switch {
+	case l.Err() != nil:
+		return subcmd.ExitError{Status: subcmd.ExitLost, Err: l.Err()}
+	case errors.Is(err, client.ErrNoLockDelay):
+		h.inv.Warn("%s: doozer help doc/sessions.md#lock-delay", client.ErrNoLockDelay)
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,356 @@
+package coordination
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// LockVerb is "doozer lock".
+var LockVerb = subcmd.Verb{
+	Name: "lock", Args: "<path> <command...>", Min: 1, Max: 1, Runs: true, GroupFlags: addSessionFlags,
+	Brief: "run a command while holding a lock",
+	Help: `Waits for the lock, and runs the command while holding it. DOOZER_LOCK_TOKEN is
+a fencing token, higher than any earlier holder's: the protected resource should
+reject lower ones. The token is the revision of DOOZER_LOCK_FILE, so a
+transaction can check the lock:
+
+    $ doozer lock /locks/db sh -c 'doozer txn \
+        "check $DOOZER_LOCK_FILE $DOOZER_LOCK_TOKEN" "set /db/state -1 up"'
+    17
+
+- The lock needs its own directory. Each waiter has a file there, and the oldest
+  holds the lock. Waiters keep their places during an outage.
+- A released lock passes on at once. If the holder dies or is partitioned, the
+  lock passes on after lease + grace, by default 16 to 17 s, so commands do not
+  overlap. See "doozer help doc/sessions.md#lock-failover".
+- Exit status 75: the lock was lost, and the command was stopped. With -n, 76:
+  another process has the lock; 127: no quorum.
+- See also "doozer help commands".
+`,
+	Setup: setupLocking,
+}
+
+// otherFileReported is the time after which explainWait looks for a file that is in the way.
+const otherFileReported = 2 * time.Second
+
+// explainWait prints a warning if the command still waits for a lock after some time, and the
+// lock's directory has a file that belongs to no session: nothing deletes that. Call stop when the
+// wait ends.
+func explainWait(ctx context.Context, inv *subcmd.Invocation, dir string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	later := time.AfterFunc(otherFileReported, func() {
+		if file := findOtherFile(ctx, inv, dir); file != "" {
+			inv.Report("waiting until %s is deleted: a lock or an election needs a directory of its own", file)
+		}
+	})
+	return func() {
+		later.Stop()
+		cancel()
+	}
+}
+
+// findOtherFile returns a file in a directory that belongs to no session, or "".
+func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) string {
+	for f, err := range inv.Client.Walk(ctx, dir+"/*") {
+		if err != nil {
+			return ""
+		}
+		_, link, err := inv.Client.Get(ctx, ctl.Links+f.Path)
+		if err != nil || link != client.Missing {
+			continue
+		}
+		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev { // it was not deleted with its link
+			return f.Path
+		}
+	}
+	return ""
+}
+
+func setupLocking(fs *flag.FlagSet) subcmd.Action {
+	try := fs.Bool("n", false, "do not wait")
+	return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+		if err := validate.Path(args[0], false); err != nil {
+			return err
+		}
+		err := connectForLock(ctx, inv, !*try)
+		if err != nil {
+			return err
+		}
+		return withLock(ctx, inv, args, !*try, (*heldCommand).runCommand)
+	}
+}
+
+// connectForLock dials the cluster. A process that waits keeps its session during an outage.
+func connectForLock(ctx context.Context, inv *subcmd.Invocation, wait bool) error {
+	inv.Persistent = wait
+	return inv.Connect(ctx, wait)
+}
+
+// withLock is runLocked in a new session.
+func withLock(
+	ctx context.Context, inv *subcmd.Invocation, args []string, wait bool, run func(*heldCommand) error,
+) error {
+	return withSession(ctx, inv, wait, func(h *heldCommand) error { return h.runLocked(ctx, args, wait, run) })
+}
+
+// campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
+// leader, or if another candidate was faster.
+func campaign(
+	ctx context.Context, e *client.Election, s *client.Session, value string, wait bool,
+) (*client.Lock, error) {
+	if !wait {
+		if now, err := e.Leader(ctx); err != nil || now.Token != 0 {
+			return nil, cmp.Or(err, client.ErrLocked)
+		}
+		var stop context.CancelCauseFunc
+		ctx, stop = context.WithCancelCause(ctx)
+		defer stop(nil)
+		go func() {
+			for l, err := range e.Observe(ctx) {
+				if err == nil && l.Token != 0 && lockOf(l.Path, s.Name()) == "" {
+					stop(client.ErrLocked)
+				}
+			}
+		}()
+	}
+
+	l, err := e.Campaign(ctx, s, []byte(value))
+	switch {
+	case err == nil:
+		return l.Lock, nil
+	case context.Cause(ctx) == client.ErrLocked:
+		return nil, client.ErrLocked
+	}
+	return nil, err
+}
+
+// LeaderVerb is "doozer leader".
+var LeaderVerb = subcmd.Verb{
+	Name: "leader", Args: "<path>", Min: 1, Max: 1, CleansUpOnSignal: true, Connects: true, Formats: "json, raw",
+	Brief: "print an election's leader",
+	Help: `Prints "<token> <value>" of the leader from "doozer elect".
+
+    $ doozer leader /job/leader
+    27 10.0.0.1:9000
+
+- -follow prints "0" while there is no leader.
+- Values with control characters are quoted. -o raw prints the bare value. With
+  -follow that is a line for each leader, and an empty line for none.
+- A file without a session is not a candidate.
+- Exit status 22: there is no leader.
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		follow := fs.Bool("follow", false, "print each new leader")
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			if err := inv.Connect(ctx, *follow); err != nil {
+				return err
+			}
+			e := inv.Client.Election(args[0])
+			if *follow {
+				return followLeader(ctx, inv, e)
+			}
+
+			l, err := e.Leader(ctx)
+			if err == nil {
+				l, err = verifyLeader(ctx, inv, l)
+			}
+			if err == nil && l.Token == 0 {
+				err = fmt.Errorf("%s has no leader: %w", args[0], client.ErrNoEnt)
+			}
+			if err != nil {
+				return err
+			}
+			return printLeader(inv, l)
+		}
+	},
+}
+
+// verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a
+// real candidate always belongs to one.
+func verifyLeader(ctx context.Context, inv *subcmd.Invocation, l client.Leader) (client.Leader, error) {
+	if l.Token == 0 {
+		return l, nil
+	}
+	_, rev, err := inv.Client.Stat(ctx, ctl.Links+l.Path)
+	if err == nil && rev == client.Missing {
+		l = client.Leader{}
+	}
+	return l, err
+}
+
+func followLeader(ctx context.Context, inv *subcmd.Invocation, e *client.Election) error {
+	if _, err := inv.PresentRev(ctx); err != nil {
+		return err
+	}
+	last := client.Leader{Token: -1}
+	for l, err := range e.Observe(ctx) {
+		if err == nil {
+			err = inv.UntilQuorum(ctx, func() (err error) {
+				l, err = verifyLeader(ctx, inv, l)
+				return err
+			})
+		}
+		if err := inv.OrInterrupted(err); err != nil {
+			return err
+		}
+		if l.Token == last.Token && l.Path == last.Path {
+			continue // another that was not elected
+		}
+		last = l
+		if inv.Format == subcmd.InRaw {
+			inv.Printf("%s\n", cli.PrintableValue(strings.TrimSuffix(string(l.Value), "\n")))
+		} else {
+			printLeader(inv, l)
+		}
+		if err := inv.Out.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func printLeader(inv *subcmd.Invocation, l client.Leader) error {
+	switch {
+	case inv.Format == subcmd.InRaw:
+		return inv.Printf("%s", l.Value)
+	case l.Token == 0:
+		return inv.PrintField("rev", 0)
+	}
+	object := subcmd.Entry{Path: l.Path, Rev: &l.Token, Body: jsonlines.NewBody(l.Value)}
+	return inv.PrintLine(object, "%d %s", l.Token, cli.PrintableValue(string(l.Value)))
+}
+
+// LocksVerb is "doozer locks".
+var LocksVerb = subcmd.Verb{
+	Name: "locks", Args: "[glob]", Max: 1, AtRev: true, AtNode: true, Formats: "json",
+	Brief: "list locks and their holders",
+	Help: `Lists the locks and elections that match the glob, or all that you may read.
+
+    $ doozer locks
+    PATH       TOKEN  WAITING  SINCE  SESSION                     HOLDER
+    /locks/db  27     2        1m3s   7NWSOX2WJ4UJQLMYLVKT3TBUHQ  job[311]@web7
+
+- SINCE: how long ago the holder requested the lock, or "-" if unknown.
+- To break a lock, end the holder's session, which deletes all its files:
+  "doozer del /ctl/sess/<session> -1".
+- -o json prints the whole queue, holder first.
+`,
+	Run: printLocks,
+}
+
+// lock is a lock or an election, with the files of its queue in order.
+type lock struct {
+	Path  string   `json:"path"`
+	Queue []holder `json:"queue"`
+}
+
+// holder is a session that has a lock, or waits for it.
+type holder struct {
+	Session string `json:"session"`
+	Label   string `json:"label,omitempty"`
+	Token   int64  `json:"token"`
+	Since   string `json:"since,omitempty"` // when the holder asked for the lock
+	jsonlines.Body
+
+	at time.Time // the same as Since; zero if the cluster does not know it
+}
+
+func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	o, err := readOwners(ctx, inv)
+	if err != nil {
+		return err
+	}
+	locks, err := readLocks(ctx, inv, o, subcmd.GlobArg(args))
+	if err != nil {
+		return err
+	}
+
+	if len(locks) == 0 && len(args) > 0 {
+		_, err := inv.Client.Search(ctx, client.Search{Glob: args[0], NoFiles: true}, inv.ReadOptions()...)
+		if errors.Is(err, client.ErrPermission) {
+			inv.Warn("locks %s: %v", args[0], client.ErrPermission)
+		}
+	}
+
+	t := inv.NewTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
+	for _, l := range locks {
+		first, ago := &l.Queue[0], "-"
+		if !first.at.IsZero() {
+			first.Since = first.at.UTC().Format(time.RFC3339)
+			ago = max(0, time.Since(first.at)).Round(time.Second).String()
+		}
+		t.AddRow(l, l.Path, first.Token, len(l.Queue)-1, ago, first.Session, cli.PrintableValue(first.Label))
+	}
+	t.Print()
+	return nil
+}
+
+// readLocks returns the locks that match a glob. A directory is a lock if its files have the names
+// that the clients give to their places in a queue.
+func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob string) (locks []lock, err error) {
+	matches, err := validate.Glob(glob)
+	if err != nil {
+		return nil, err
+	}
+
+	seen := make(map[string]bool)
+	for _, file := range o.files {
+		dir := lockOf(file, o.links[file])
+		if dir == "" || seen[dir] || !matches.Match(dir) {
+			continue
+		}
+		seen[dir] = true
+
+		queue, err := readQueue(ctx, inv, o, dir)
+		if err != nil {
+			return nil, err
+		}
+		if len(queue) > 0 {
+			locks = append(locks, lock{dir, queue})
+		}
+	}
+	return locks, nil
+}
+
+// lockOf returns the lock in whose queue the file of a session is, or "".
+func lockOf(file, session string) string {
+	if dir, name := path.Split(file); strings.HasPrefix(name, session+"-") {
+		return strings.TrimSuffix(dir, "/")
+	}
+	return ""
+}
+
+// readQueue returns the queue of a lock, the holder first.
+func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir string) (queue []holder, err error) {
+	for f, err := range inv.Client.Walk(ctx, dir+"/*", o.At...) {
+		if err != nil {
+			return nil, err
+		}
+		session := o.links[f.Path]
+		if session == "" {
+			continue
+		}
+		h := holder{Session: session, Label: o.Known[session].Label, Token: f.Rev}
+		h.at, _ = f.Origin()
+		if string(f.Value) != session {
+			h.Body = jsonlines.NewBody(f.Value)
+		}
+		queue = append(queue, h)
+	}
+	slices.SortFunc(queue, func(a, b holder) int { return cmp.Compare(a.Token, b.Token) })
+	return queue, nil
+}

@@ -1,0 +1,151 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"path"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/text/quantity"
+)
+
+// RegisterVerb is "doozer register".
+var RegisterVerb = subcmd.Verb{
+	Name: "register", Args: "<path> <value> <command...>", Min: 2, Max: 2,
+	Runs: true, SurvivesOutage: true, GroupFlags: addSessionFlags,
+	Brief: "register a service while it runs",
+	Help: `Keeps the value, usually an address, in the file while the command runs. The
+file is deleted when the command exits, or doozer or its machine dies.
+
+    $ doozer register /services/web/a 10.0.0.1:80 ./server
+
+With a health check, the file exists only while the service is healthy.
+Otherwise /ctl/unhealthy/<path> says why.
+
+    $ doozer register -check-http http://10.0.0.1:80/health \
+        /services/web/a 10.0.0.1:80 ./server
+
+- -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
+  its leftover processes are killed.
+- Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
+  file, waits for -drain, and then signals the command. See
+  "doozer help doc/guide-deployment.md".
+- A command that ignores SIGINT is listed again after -grace, except with
+  -stop-signal INT.
+- The file survives an outage of the cluster. If the session is lost, the
+  command keeps running, and is registered again.
+- Without -start-anyway, the command starts only when the cluster serves. A
+  refused registration stops the command.
+- Exit status 75: another process registered the path, and the command was
+  stopped.
+- See also "doozer help commands".
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		var s service
+		s.health.addFlags(fs, "list the service", "unlist the service")
+		fs.Func("drain", "wait this `time` between unlisting the service and stopping the command", s.setDrain)
+		fs.BoolVar(&s.startAnyway, "start-anyway", false,
+			"start the command at once, and register it as soon as the cluster serves")
+		return s.runRegistered
+	},
+}
+
+// service is one run of register.
+type service struct {
+	file        string
+	value       []byte
+	health      healthFlags
+	drain       time.Duration
+	startAnyway bool
+}
+
+func (s *service) setDrain(text string) (err error) {
+	s.drain, err = quantity.ParseSeconds(text)
+	if err == nil && s.drain < 0 {
+		err = fmt.Errorf("%.40q is below zero", text)
+	}
+	return err
+}
+
+// runRegistered runs the command while the service is registered.
+func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	if err := validate.Path(args[0], false); err != nil {
+		return err
+	}
+	inv.WarnOfNoValue(args[1])
+	s.health.check.Changed = func(reason error) { reportHealth(inv, reason) }
+	defer s.health.awaitCommand()
+	if err := s.health.chooseCheck(inv); err != nil {
+		return err
+	}
+
+	s.file, s.value = args[0], []byte(args[1])
+	r, err := s.register(ctx, inv)
+	if err != nil {
+		return err
+	}
+	return s.runListed(inv, r)
+}
+
+// register creates the registration.
+func (s *service) register(ctx context.Context, inv *subcmd.Invocation) (*client.Registration, error) {
+	if s.startAnyway {
+		return s.registerInBackground(inv, inv.ClientConfig(true))
+	}
+
+	dir, id := path.Split(s.file)
+	if err := inv.Connect(ctx, true); err != nil {
+		return nil, err
+	}
+	var r *client.Registration
+	err := inv.StartWithQuorum(ctx, true, func(ctx context.Context) (err error) {
+		if s.health.check.Run == nil {
+			r, err = inv.Client.Register(ctx, dir, id, s.value)
+		} else {
+			r, err = inv.Client.RegisterChecked(ctx, dir, id, s.value, s.health.check)
+		}
+		return err
+	})
+	return r, subcmd.NameRequest("register "+s.file, err)
+}
+
+// registerInBackground creates a registration with a connection of its own, and returns at once.
+func (s *service) registerInBackground(inv *subcmd.Invocation, cfg client.Config) (*client.Registration, error) {
+	cfg.Log = inv.NewReachLog()
+	err := subcmd.CheckAddress(cfg, inv.Addr)
+	if err != nil {
+		return nil, err
+	}
+	dir, id := path.Split(s.file)
+	return cfg.RegisterInBackground(inv.Addr, dir, id, s.value, s.health.check)
+}
+
+// awaitRegistered waits for the first registration, and prints a note if that takes long.
+func awaitRegistered(ctx context.Context, inv *subcmd.Invocation, r *client.Registration) (ok bool) {
+	soon, cancel := context.WithTimeout(ctx, inv.Timeouts.Away)
+	defer cancel()
+	state, err := r.AwaitChange(soon, client.SessionInDoubt)
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return state == client.SessionAlive
+	}
+	inv.Report("the service is not registered yet; waiting for the cluster")
+	state, _ = r.AwaitChange(ctx, client.SessionInDoubt)
+	if state == client.SessionAlive {
+		inv.Report("the service is registered")
+	}
+	return state == client.SessionAlive
+}
+
+func reportHealth(inv *subcmd.Invocation, reason error) {
+	if reason == nil {
+		inv.Report("the service is healthy, and listed")
+		return
+	}
+	inv.Report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
+}

@@ -1,0 +1,145 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// minRelistPause is the shortest time before each attempt to list a service again.
+const minRelistPause = time.Second
+
+// serviceListing unlists a service before its command gets a signal to stop, and lists it again if
+// the command survives a SIGINT that is not its stop signal.
+type serviceListing struct {
+	*service
+	inv      *subcmd.Invocation
+	stopping atomic.Bool // the stop signal has come, so a command that still runs is only slow
+
+	mu        sync.Mutex           // held during a drain, so that signals wait for it
+	current   *client.Registration // nil while the service is unlisted
+	closeErr  error                // of the latest registration
+	signalled time.Time            // when the latest request to stop could go to the command
+}
+
+// runListed runs the command. Whatever asks it to stop, the order is: unlist, drain, signal.
+func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) error {
+	h := newHeld(inv)
+	defer h.end(nil)
+	running, ended := context.WithCancel(context.Background())
+	l := &serviceListing{service: s, inv: inv, current: r}
+	inv.Runner.BeforeStop(func(sig os.Signal) {
+		if sig == inv.Runner.StopSignal {
+			l.stopping.Store(true)
+		}
+		_ = l.unlist(running) // release reports the error
+	})
+
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		err := l.keepListed(running, r)
+		if err != nil {
+			h.end(subcmd.ExitError{Status: subcmd.ExitLost, Err: err})
+		}
+	})
+	err := h.runCommand()
+	ended()
+	watching.Wait()
+	return h.release(err, func(context.Context) error { return l.unlist(running) })
+}
+
+// keepListed follows r and the later registrations while the command runs. It returns an error,
+// after the drain, if the command has to be stopped.
+func (l *serviceListing) keepListed(running context.Context, r *client.Registration) (err error) {
+	for isRelisted := false; r != nil; isRelisted = true {
+		if awaitRegistered(running, l.inv, r) {
+			printDoubts(running, l.inv, r)
+		}
+		if running.Err() != nil {
+			return nil
+		}
+		_ = l.unlist(running)                                     // release reports the error
+		if isRelisted && errors.Is(r.Err(), client.ErrReplaced) { // the command may be finishing its work
+			l.inv.Report("another process has registered the path; the command keeps running, unlisted")
+			return nil
+		}
+		if !errors.Is(r.Err(), client.ErrClosed) {
+			return r.Err()
+		}
+		r, err = l.relistSurvivor(running)
+	}
+	return err
+}
+
+// unlist closes the registration, if there is one, and then waits for -drain while the command runs.
+func (l *serviceListing) unlist(running context.Context) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), l.inv.Timeouts.Closing+l.drain)
+		defer cancel()
+		l.current, l.closeErr = nil, l.current.Close(ctx)
+		wait.Sleep(running, l.drain)
+	}
+	l.signalled = time.Now()
+	return l.closeErr
+}
+
+// relistSurvivor registers the service when its command has outlived the latest signal by -grace,
+// and the path is free. It returns nil if the command or doozer ends first, or after the stop signal.
+func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Registration, err error) {
+	pause := max(l.inv.Runner.Grace, minRelistPause)
+	reportWait := sync.OnceFunc(func() {
+		l.inv.Report("the command still runs after the signal; its path is taken, or the cluster is down")
+	})
+	for r == nil && err == nil && wait.Sleep(running, pause) && l.inv.Life.Err() == nil {
+		if l.stopping.Load() {
+			l.inv.Report("the command still runs after the signal, and the service stays unlisted")
+			break
+		}
+		if !l.isPathFree(running) {
+			reportWait()
+			continue
+		}
+		l.mu.Lock()
+		if time.Since(l.signalled) >= pause && !l.stopping.Load() && l.inv.Life.Err() == nil {
+			l.inv.Report("the command still runs after the signal; registering it again")
+			cfg := l.inv.ClientConfig(true)
+			cfg.NoReplace = true
+			r, err = l.registerInBackground(l.inv, cfg)
+			l.current = r
+		}
+		l.mu.Unlock()
+	}
+	return r, err
+}
+
+// isPathFree reports whether the cluster confirms that no process has registered the path. After an
+// outage, the closed registration can still have it.
+func (l *serviceListing) isPathFree(ctx context.Context) bool {
+	c, err := subcmd.DialCluster(ctx, l.inv.ClientConfig(false), l.inv.Addr) // with -start-anyway, inv has no client
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+
+	now, err := c.Rev(ctx) // a registration moves between the two files
+	if err != nil {
+		return false
+	}
+	for _, path := range []string{l.file, ctl.Unhealthy + l.file} {
+		_, rev, err := c.Get(ctx, path, client.At(now))
+		if rev > 0 || err != nil && !errors.Is(err, client.ErrPermission) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,232 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// SessionVerb is "doozer session".
+var SessionVerb = subcmd.Verb{
+	Name: "session", Args: "<command...>", Runs: true, GroupFlags: addSessionFlags,
+	Force: "overwrite existing files",
+	Brief: "hold a session while a command runs",
+	Help: `Creates a session, writes the ephemeral files of -set, and runs the command. The
+files are deleted when the command exits, or doozer or its machine dies.
+
+    $ doozer session -persistent -set /services/web/a=10.0.0.1:80 ./server
+
+- DOOZER_SESSION has the session's name, for "doozer eset".
+- After 80% of a lease without renewal, doozer signals the command to stop,
+  before the files are deleted.
+- With -persistent, the command and the files survive an outage of the cluster.
+  But on a partitioned machine the command outlives its files.
+- Exit status 75: the session was lost, and the command was stopped.
+- See also "doozer help commands".
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		var files []string
+		fs.Func("set", "write a session file, `path=value`; repeatable",
+			func(file string) error {
+				files = append(files, file)
+				return nil
+			})
+		persistent := fs.Bool("persistent", false, "keep the session until the cluster ends it")
+		return func(ctx context.Context, inv *subcmd.Invocation, _ []string) error {
+			inv.Persistent = *persistent
+			return runInSession(ctx, inv, files)
+		}
+	},
+}
+
+// runInSession writes the files of -set, and runs the command, in a new session.
+func runInSession(ctx context.Context, inv *subcmd.Invocation, files []string) error {
+	for _, file := range files {
+		path, _, ok := strings.Cut(file, "=")
+		if !ok {
+			return subcmd.UsageError("-set takes path=value")
+		}
+		if err := validate.Path(path, false); err != nil {
+			return err
+		}
+	}
+
+	rev := int64(client.Missing)
+	if inv.Force {
+		rev = client.Clobber
+	}
+	err := inv.Connect(ctx, true)
+	if err != nil {
+		return err
+	}
+	return withSession(ctx, inv, true, func(h *heldCommand) error {
+		for _, file := range files {
+			path, value, _ := strings.Cut(file, "=")
+			if _, err := h.session.Set(ctx, path, rev, []byte(value)); err != nil {
+				return subcmd.NameRequest("session -set "+path, err)
+			}
+		}
+		return h.runCommand()
+	})
+}
+
+// SessionsVerb is "doozer sessions".
+var SessionsVerb = subcmd.Verb{
+	Name: "sessions", AtRev: true, AtNode: true, Formats: "json",
+	Brief: "list sessions, with their files",
+	Help: `Lists the sessions. -o json adds the paths of their files.
+
+    $ doozer sessions
+    SESSION                     FILES  ENDS  LABEL
+    7NWSOX2WJ4UJQLMYLVKT3TBUHQ  2      4s    job[311]@web7
+
+- ENDS: when the session expires without a renewal, including a lock-delay.
+  Clock skew affects this figure.
+`,
+	Run: printSessions,
+}
+
+func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) error {
+	o, err := readOwners(ctx, inv)
+	if err != nil {
+		return err
+	}
+
+	files := make(map[string][]string)
+	for _, path := range o.files {
+		files[o.links[path]] = append(files[o.links[path]], path)
+	}
+
+	if !o.Listed {
+		inv.Report("this user sees only the sessions of files that it may read")
+	}
+	t := inv.NewTable("SESSION", "FILES", "ENDS", "LABEL")
+	for _, name := range slices.Sorted(maps.Keys(o.Known)) {
+		of := o.Known[name]
+		if of == nil {
+			continue
+		}
+		object := struct {
+			Session  string    `json:"session"`
+			Label    string    `json:"label,omitempty"`
+			Deadline time.Time `json:"deadline"`
+			Files    []string  `json:"files"`
+		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // never null
+		t.AddRow(object, name, len(files[name]), time.Until(of.Deadline).Round(time.Second),
+			cli.PrintableValue(of.Label))
+	}
+	t.Print()
+	return nil
+}
+
+// owners are the sessions and the files that belong to them, as of one revision.
+type owners struct {
+	*subcmd.SessionSet
+	links map[string]string // from the path of a file to its session
+	files []string          // with a link, in order
+}
+
+// readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose
+// name they know from a link.
+func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
+	at := inv.ReadOptions()
+	if len(at) == 0 {
+		rev, err := inv.PresentRev(ctx)
+		if err != nil {
+			return nil, err
+		}
+		at = append(at, client.At(rev))
+	}
+	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, at)
+	if err != nil {
+		return nil, err
+	}
+
+	o := &owners{SessionSet: sessions, links: make(map[string]string)}
+	for f, err := range inv.Client.Walk(ctx, ctl.Links+"/**", at...) {
+		if err != nil {
+			return nil, err
+		}
+		path, session := strings.TrimPrefix(f.Path, ctl.Links), string(f.Value)
+		sessions.ExtendByOwnLease(path, string(f.Value))
+		lives, err := sessions.Has(ctx, session)
+		if err != nil {
+			return nil, err
+		}
+		if lives {
+			o.links[path] = session
+			o.files = append(o.files, path)
+		}
+	}
+	return o, nil
+}
+
+// EsetVerb is "doozer eset".
+var EsetVerb = subcmd.Verb{
+	Name: "eset", Args: "<path> <rev> <session>", Min: 3, Max: 3, Compares: true, Formats: "json", Durable: true,
+	Brief: "write an ephemeral file",
+	Help: `Like "doozer set", but the file is deleted when the session ends. See "doozer
+session".
+
+    $ hostname | doozer eset /services/web/a 0 $DOOZER_SESSION
+    27
+
+- Exit status 22: no such session.
+`,
+	Run: setSessionFile,
+}
+
+func setSessionFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	body, err := inv.ReadBody(ctx)
+	if err != nil {
+		return err
+	}
+	rev, err := inv.Writer().SetEphemeral(ctx, args[0], *inv.Rev, body, args[2])
+	if errors.Is(err, client.ErrNoEnt) {
+		return fmt.Errorf("%w: there is no session %s", err, args[2])
+	}
+	if err != nil {
+		return err
+	}
+	return inv.PrintRev(args[0], rev)
+}
+
+// CheckinVerb is "doozer checkin".
+var CheckinVerb = subcmd.Verb{
+	Name: "checkin", Args: "<session> <rev>", Min: 2, Max: 2, Compares: true,
+	Brief: "create a session, or renew it",
+	Help: `With 0, creates the session. With -1, or the revision of /ctl/sess/<session>,
+renews it, and exits after half a lease. "doozer session" is simpler.
+
+    $ doozer checkin me 0 && while doozer checkin me -1; do :; done
+
+- Exit status 5: with 0, the session exists; otherwise it has ended, or was
+  renewed after <rev>.
+`,
+	Run:      renewSession,
+	Complete: subcmd.ByPosition(),
+}
+
+func renewSession(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	err := inv.Client.Checkin(ctx, args[0], *inv.Rev)
+	switch {
+	case !errors.Is(err, client.ErrRevMismatch):
+		return err
+	case *inv.Rev == client.Missing:
+		return subcmd.Mismatchf("checkin %s: there is such a session already", args[0])
+	case *inv.Rev == client.Clobber:
+		return subcmd.Mismatchf("checkin %s: there is no such session", args[0])
+	}
+	return subcmd.Mismatchf("checkin %s: there is no such session, or it was renewed after that revision", args[0])
+}

@@ -1,0 +1,314 @@
+package coordination
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/localfile"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/text/textfile"
+)
+
+// TemplateVerb is "doozer template".
+var TemplateVerb = subcmd.Verb{
+	Name: "template", Args: "<template> <file>", Min: 2, Max: 2,
+	CleansUpOnSignal: true, Connects: true, SurvivesOutage: true,
+	Brief: "render a template on each change",
+	Help:  templateHelp,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		r := &rendering{}
+		fs.BoolVar(&r.source.once, "once", false, "render once, and exit")
+		fs.StringVar(&r.check, "check", "", "a shell `command` that validates DOOZER_FILE")
+		fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
+		fs.Var(subcmd.LimitFlag(&r.checkTimeout), "check-timeout", "-check is stopped, and fails, after this `time`")
+		fs.Var(subcmd.LimitFlag(&r.reloadTimeout), "reload-timeout", "-reload is stopped, and fails, after this `time`")
+		fs.StringVar(&r.glob, "glob", "",
+			"the files that the template may use, a `glob` (default: all outside of /ctl)")
+		fs.Var(&r.mode, "mode", cli.FileModeHelp)
+		r.source.addSavedFlags(fs)
+		return r.run
+	},
+	Complete: subcmd.ByPosition(subcmd.LocalFile, subcmd.LocalFile),
+}
+
+const templateHelp = `Renders a Go text/template to a file, and again whenever a file that it reads
+changes. Functions:
+
+  getv "/a"          the value of a file; getv "/a" "x": "x" if it is not there
+  get "/a"           the file: .Path .Value .Rev
+  gets "/a/*"        the files that match; getvs "/a/*": their values
+  ls "/a"            the names in a directory; lsdir "/a": those of directories
+  exists "/a"        whether there is such a file
+  json .Value        JSON as data, for . and index; its numbers keep their
+                     digits, and compare with others by value
+  env "HOME"         the environment
+  base dir trim upper lower
+
+The next functions take the text first. In a pipeline, use the form on the
+right:
+
+  replace .Value "-" "_"     .Value | replaceAll "-" "_"
+  split .Value ","           .Value | splitList ","
+  join (ls "/a") ","         ls "/a" | joinList ","
+  contains .Value "x"        .Value | hasText "x"
+
+For example:
+
+    $ cat upstream.tmpl
+    upstream app {
+    {{range gets "/app/*"}}  server {{trim .Value}}; # {{base .Path}}
+    {{end}}}
+    $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
+
+- All values are from one revision. doozer watches -glob, or else the common
+  parent of the files read. Outside -glob, reading a file is an error, and a
+  listing, such as gets or ls, is empty and warns.
+- A listing omits the files that you may not read, and fails if all is
+  forbidden. A single forbidden file counts as missing, with a warning.
+- If you lose access to a file later, rendering fails, and the last text stays.
+- Printing a JSON null is an error. "{{or .port 80}}" gives it a default.
+- When the text changes, -check runs, the file is replaced atomically, and
+  -reload runs. A bind mount, or a file in a read-only directory, is written in
+  place. The file cannot be a pipe, a device or the template.
+- A failed step is retried at the next change. With -once, doozer exits with the
+  step's status. A new run does not repeat a failed -reload.
+- Changes wait for -check and -reload. A step that reaches its timeout is
+  stopped, and fails with status 124.
+- If another user reads the file, set -mode 644 or 640.
+` + savedHelp + `  It needs -glob.
+`
+
+// rendering renders a template to a file, and again after each change.
+type rendering struct {
+	inv           *subcmd.Invocation
+	template      *render.Template
+	name          string // of the file
+	glob          string
+	source        fileSource
+	check, reload string
+	checkTimeout  time.Duration
+	reloadTimeout time.Duration
+	mode          cli.FileMode
+	live          *render.Files
+	owed          bool // the file was replaced, and reload has not succeeded since
+}
+
+func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	source := args[0]
+	r.inv, r.name = inv, args[1]
+	from, err := localfile.StatRegular(source) // opening a pipe could block
+	if err != nil {
+		return err
+	}
+	if to, err := os.Stat(r.name); err == nil && os.SameFile(from, to) { // the write reports a wrong name
+		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
+	}
+
+	if err := r.checkSaved(source); err != nil {
+		return err
+	}
+
+	text, err := textfile.Read(source)
+	if err != nil {
+		return err
+	}
+
+	r.live = render.FilesMatching(r.glob)
+	r.template, err = render.Parse(filepath.Base(source), text, r.live)
+	if err != nil {
+		return err
+	}
+	if r.source.saved.File != "" {
+		return r.followSaved(ctx)
+	}
+	if err := r.source.start(ctx, inv, r.live); err != nil {
+		return err
+	}
+	defer r.live.Close()
+
+	for {
+		err := r.renderAndReload(ctx)
+		if ctx.Err() != nil {
+			return inv.OrInterrupted(subcmd.InterruptionError(ctx))
+		}
+		if r.source.once {
+			return err
+		}
+		if err != nil {
+			r.inv.Report("%s", cli.OneLine(err))
+		}
+		if err = r.live.Next(ctx); r.live.MayLoadAgain(err) {
+			err = r.source.load(ctx, r.live)
+		}
+		if err != nil {
+			return inv.OrInterrupted(err)
+		}
+	}
+}
+
+// followSaved is the loop of run for -saved. It renders in the mirror's check, so the copy gets
+// only the states that have made a valid file. A failed -reload does not reject a state: the server
+// may just be down.
+func (r *rendering) followSaved(ctx context.Context) error {
+	var isRendered bool
+	var reloadErr error
+	s := &r.source
+	s.inv, s.saved.AwaitValid, s.outageOnly = r.inv, !s.once, s.once
+	s.accept = func(ctx context.Context, v *client.View) error {
+		if s.once && isRendered {
+			return errors.New("-once renders only one state")
+		}
+		r.live.TakeView(v)
+		name, err := r.renderFile(ctx)
+		if err == nil {
+			isRendered, reloadErr = true, r.reloadIfOwed(ctx, name)
+		}
+		failure := cmp.Or(err, reloadErr)
+		if failure != nil && !s.once && ctx.Err() == nil {
+			r.inv.Report("%s", cli.OneLine(failure))
+		}
+		return err
+	}
+
+	m, err := s.mirror(ctx, r.glob)
+	switch {
+	case err != nil:
+	case s.once:
+		m.Close()
+		err = reloadErr
+	default:
+		<-m.Done()
+		err = m.Err()
+	}
+	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) { // it has ended a command
+		err = subcmd.InterruptionError(ctx)
+	}
+	return r.inv.OrInterrupted(err)
+}
+
+// checkSaved returns an error if -saved lacks -glob, or would overwrite the template or its result.
+func (r *rendering) checkSaved(template string) error {
+	saved := r.source.saved.File
+	if saved == "" {
+		return nil
+	}
+	if r.glob == "" {
+		return subcmd.UsageError("-saved needs -glob, which says what the copy has, as in -glob '/config/**'")
+	}
+	for _, other := range []string{template, r.name} {
+		if isSamePlace(saved, other) {
+			return cli.Usagef("%s and %s are the same file: -saved needs one of its own", saved, other)
+		}
+	}
+	return nil
+}
+
+// isSamePlace reports whether two names lead to the same file, which need not exist.
+func isSamePlace(a, b string) bool {
+	place := func(name string) string {
+		name, _ = filepath.Abs(name) // the use of a wrong name reports it
+		name, _ = localfile.ResolveLinks(name)
+		return name
+	}
+	return place(a) != "" && place(a) == place(b)
+}
+
+// renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
+// command of -reload.
+func (r *rendering) renderAndReload(ctx context.Context) error {
+	name, err := r.renderFile(ctx)
+	if err != nil {
+		return err
+	}
+	return r.reloadIfOwed(ctx, name)
+}
+
+// renderFile replaces the file if its text has changed, and returns its name without links.
+func (r *rendering) renderFile(ctx context.Context) (string, error) {
+	text, err := r.renderText(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	name, err := localfile.ResolveLinks(r.name)
+	if err != nil {
+		return "", err
+	}
+
+	old, err := os.ReadFile(name)
+	if err == nil && bytes.Equal(old, text) {
+		return name, r.mode.Apply(name)
+	}
+	err = r.replaceTarget(ctx, name, text)
+	r.owed = r.owed || err == nil
+	return name, err
+}
+
+// renderText returns the text of the template, unless that lacks files which the user may not read.
+func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
+	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
+	if err != nil && !errors.As(err, new(validate.Error)) {
+		return nil, err
+	}
+
+	warnings, denied := r.source.checkAccess(ctx, r.live)
+	for _, warning := range warnings {
+		r.inv.Warn("%s", warning)
+	}
+	switch {
+	case denied != nil:
+		return nil, errors.Join(fmt.Errorf("%s stays as it is: %w", r.name, denied), err)
+	case err == nil:
+		r.live.AcceptLookups()
+	}
+	return text, err
+}
+
+func (r *rendering) reloadIfOwed(ctx context.Context, name string) error {
+	if !r.owed {
+		return nil
+	}
+	err := r.runShell(ctx, subcmd.Hook{Flag: "-reload", Limit: r.reloadTimeout}, r.reload, name)
+	r.owed = err != nil
+	return err
+}
+
+// replaceTarget puts a new file in place if the check accepts it. If there was none before, it
+// prints that only the owner can read the file, since the server that needs it may run as another
+// user.
+func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte) error {
+	_, err := os.Stat(name)
+	first := errors.Is(err, fs.ErrNotExist)
+	var check func(staged string) error
+	if r.check != "" {
+		check = func(staged string) error {
+			return r.runShell(ctx, subcmd.Hook{Flag: "-check", Limit: r.checkTimeout}, r.check, staged)
+		}
+	}
+	err = localfile.Replace(name, r.mode, text, check)
+	if err == nil && first && r.mode.Asked == 0 {
+		r.inv.Report("%s is new, and only you can read it; -mode 644 lets others", r.name)
+	}
+	return err
+}
+
+// runShell runs a command in a shell, unless it is empty.
+func (r *rendering) runShell(ctx context.Context, h subcmd.Hook, command, file string) error {
+	if command == "" {
+		return nil
+	}
+	return r.inv.RunCommand(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file},
+		bytes.NewReader(nil))
+}

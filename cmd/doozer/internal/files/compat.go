@@ -1,0 +1,31 @@
+// This file has the code for nodes and clients of older releases.
+
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+)
+
+// getFileIfSupported is GetFile. A node of an older release does not know that request: then the
+// file's revision is client.Missing, and there is no error.
+func getFileIfSupported(ctx context.Context, inv *subcmd.Invocation, path string) (client.File, error) {
+	f, _, err := inv.Client.GetFile(ctx, path, inv.ReadOptions()...)
+	if errors.Is(err, client.ErrUnknownVerb) {
+		return client.File{}, nil
+	}
+	return f, err
+}
+
+// needsNewerRelease returns an error that says so if err is from a node of an older release, which
+// does not know the request. Otherwise it returns nil. what is the user's request.
+func needsNewerRelease(what string, err error) error {
+	if !errors.Is(err, client.ErrUnknownVerb) {
+		return nil
+	}
+	return fmt.Errorf("%s: all nodes need a newer release for this, and the one that answers has an older one", what)
+}

@@ -1,0 +1,3 @@
+// Package files has the subcommands that read, write, list and watch files, such as get, put, ls,
+// txn and watch.
+package files

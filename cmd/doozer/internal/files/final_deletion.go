@@ -1,0 +1,48 @@
+package files
+
+import (
+	"context"
+	"time"
+
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/store"
+)
+
+// sizingTime limits how long a warning can delay a deletion.
+const sizingTime = 5 * time.Second
+
+// warnIfFinal warns if a node without a journal would drop the deletion of a directory from its
+// history at once. count is the number of its files. An error means no warning, because it must not
+// prevent the deletion. The web UI has the same estimate in directory.js.
+func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count int) {
+	limit := sizingTime
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	st, err := inv.Client.Status(ctx)
+	if err != nil || st.MaxHistory == 0 || st.Recovery != nil && (st.Recovery.On || st.Recovery.Own != nil) {
+		return
+	}
+	isTreeSmall := st.Bytes > 0 && 2*st.Bytes <= st.MaxHistoryBytes // a restricted user gets no size
+	if count >= st.MaxHistory || !isTreeSmall && deletionExceeds(ctx, inv, dir, st.MaxHistoryBytes) {
+		inv.Warn("this deletion cannot be undone: it is larger than the history, and the node has no journal. "+
+			"doozer export %s <file> saves a copy", dir)
+	}
+}
+
+// deletionExceeds reports whether the deletion of a directory takes more than some bytes in the
+// history. That has each path twice: with the old value, and with the deletion.
+func deletionExceeds(ctx context.Context, inv *subcmd.Invocation, dir string, room int64) bool {
+	for f, err := range inv.Client.WalkInfo(ctx, dir+"/**") {
+		if err != nil {
+			return false
+		}
+		if room -= int64(store.EntryWeight + 2*len(f.Path) + f.Len); room < 0 {
+			return true
+		}
+	}
+	return false
+}

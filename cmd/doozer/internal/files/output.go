@@ -1,0 +1,53 @@
+package files
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/origin"
+)
+
+// printValue prints a file or a change. As text that is head, the length of the value, LF, the
+// value, LF. On a terminal it escapes control characters.
+func printValue(inv *subcmd.Invocation, object subcmd.Entry, head string, value []byte) error {
+	if inv.Format == subcmd.InRaw {
+		return inv.Printf("%s", value)
+	}
+	length := len(value)
+	if inv.Terminal {
+		value = []byte(cli.PrintableText(string(value)))
+	}
+	return inv.PrintLine(object, "%s %d\n%s", head, length, value)
+}
+
+// printFile prints a file after a head.
+func printFile(inv *subcmd.Invocation, head string, f client.File) error {
+	return printValue(inv, subcmd.Entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)}, head, f.Value)
+}
+
+// printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
+func printEvent(inv *subcmd.Invocation, ev client.Event) error {
+	e := newChange(ev)
+	return printValue(inv, e, fmt.Sprintf("%s %d %s", inv.Paint(subcmd.PathColor, e.Path), ev.Rev, e.Event), ev.Value)
+}
+
+func newChange(ev client.Event) subcmd.Entry {
+	e := subcmd.Entry{Path: ev.Path, Rev: &ev.Rev, Event: "del", JSON: origin.ToJSON(ev.Fields)}
+	if !ev.Del {
+		e.Event, e.Body = "set", jsonlines.NewBody(ev.Value)
+	}
+	return e
+}
+
+// warnOfDirectory prints a warning if the glob in args is the path of a directory: it matches no
+// file below that.
+func warnOfDirectory(ctx context.Context, inv *subcmd.Invocation, args []string) {
+	glob := subcmd.GlobArg(args)
+	if _, rev, err := inv.Client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
+		inv.Warn("%s is a directory: did you mean '%s**'?", glob, subcmd.DirPrefix(glob))
+	}
+}

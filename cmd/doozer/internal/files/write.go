@@ -1,0 +1,292 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// PutVerb is "doozer put".
+var PutVerb = subcmd.Verb{
+	Name: "put", Args: "<path> <value>", Min: 2, Max: 2, Formats: "json", Durable: true,
+	Brief: "write a value to a file",
+	Help: `Writes the value unconditionally, and prints the new revision. The value - means
+standard input. For compare-and-set, use "doozer set".
+
+    $ doozer put /config/db/host 10.0.0.7
+    19
+
+- Missing directories are created. No newline is added.
+- Without -ttl, an existing TTL starts again. set-persistent in "doozer txn"
+  removes it.
+- Write -- before a value that is or begins with a dash: "put /flags -- -v".
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		ttl := addTTLFlag(fs)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			if args[1] == "-" && !inv.PlainDash {
+				return setFromStdin(ctx, inv, args[0], client.Clobber, *ttl)
+			}
+			inv.WarnOfNoValue(args[1])
+			return writeValue(ctx, inv, args[0], client.Clobber, []byte(args[1]), *ttl)
+		}
+	},
+}
+
+// SetVerb is "doozer set".
+var SetVerb = subcmd.Verb{
+	Name:     "set",
+	Args:     "<path> <rev>",
+	Min:      2,
+	Max:      2,
+	Compares: true,
+	Formats:  "json",
+	Durable:  true,
+	Brief:    "compare-and-set, from standard input",
+	Hint:     "doozer put <path> <value> writes a file without a revision",
+	Help: `Writes standard input to the file if its revision is at most <rev>, and prints
+the new revision. With 0 the file must not exist; -1 matches any revision.
+Directories and TTLs work as in "doozer put".
+
+    $ echo "hello, world" | doozer set /message 0
+    17
+
+- Exit status 5: the file is newer than <rev>.
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		ttl := addTTLFlag(fs)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			return setFromStdin(ctx, inv, args[0], *inv.Rev, *ttl)
+		}
+	},
+}
+
+// AddVerb is "doozer add".
+var AddVerb = subcmd.Verb{
+	Name: "add", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true,
+	Brief: "create a file, from standard input",
+	Help: `Creates a file from standard input, like "doozer set <path> 0".
+
+    $ hostname | doozer add /leader
+    18
+
+- Exit status 5: the file exists.
+`,
+	Run: func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+		return setFromStdin(ctx, inv, args[0], client.Missing, 0)
+	},
+}
+
+// DelVerb is "doozer del".
+var DelVerb = subcmd.Verb{
+	Name: "del", Args: "<path> <rev>", Min: 2, Max: 2, Compares: true, Durable: true,
+	Brief: "compare-and-delete",
+	Hint:  "doozer rm <path> deletes a file without a revision",
+	Help: `Deletes the file if its revision is at most <rev>; -1 matches any revision.
+
+    $ doozer del /message 17
+
+- Deleting a missing file succeeds. "doozer rm" needs no revision.
+- A directory disappears with its last file. See also "doozer deldir".
+- Exit status 5: the file is newer than <rev>.
+`,
+	Run: func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+		return deleteFile(ctx, inv, args[0], *inv.Rev)
+	},
+}
+
+// RmVerb is "doozer rm".
+var RmVerb = subcmd.Verb{
+	Name: "rm", Args: "<path>", Min: 1, Max: 1, Durable: true,
+	Force: "succeed if there is no such file",
+	Brief: "delete a file",
+	Hint:  "del takes a revision, and deldir a directory",
+	Help: `Deletes the file, whatever its revision. "doozer undo <path>" brings it back.
+
+    $ doozer rm /message
+
+- To delete only an unchanged file, use "doozer del".
+- Exit status 22: no such file. 21: it is a directory; use "doozer deldir".
+`,
+	Run: removeFile,
+}
+
+func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	if !inv.Force {
+		switch _, rev, err := inv.Client.Stat(ctx, args[0]); {
+		case err != nil:
+			return err
+		case rev == client.Missing:
+			return fmt.Errorf("rm %s: %w", args[0], client.ErrNoEnt)
+		}
+	}
+	return deleteFile(ctx, inv, args[0], client.Clobber)
+}
+
+func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
+	err := inv.Writer().Del(ctx, path, rev)
+	if errors.Is(err, client.ErrIsDir) {
+		return fmt.Errorf("%w: deldir deletes it", err)
+	}
+	return err
+}
+
+// TouchVerb is "doozer touch".
+var TouchVerb = subcmd.Verb{
+	Name: "touch", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true,
+	Brief: "give a file a new revision",
+	Help: `Rewrites the file's value so that watchers see a change, or creates an empty
+file. Prints the new revision. A concurrent write is never undone.
+
+    $ doozer touch /config/title
+    19
+`,
+	Run: touchFile,
+}
+
+func touchFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	for {
+		value, rev, err := inv.Client.Get(ctx, args[0])
+		if err == nil {
+			err = writeValue(ctx, inv, args[0], rev, value, 0)
+			if errors.Is(err, client.ErrRevMismatch) {
+				continue
+			}
+		}
+		return err
+	}
+}
+
+// DeldirVerb is "doozer deldir".
+var DeldirVerb = subcmd.Verb{
+	Name: "deldir", Args: "<dir>", Min: 1, Max: 1, Formats: "json", Durable: true,
+	Force: "do not ask",
+	Brief: "delete a directory with all its files",
+	Help: `Asks, deletes all files below the directory atomically, and prints the revision.
+The root and /ctl cannot be deleted.
+
+    $ doozer deldir /config/old
+    Delete 3 files below /config/old? [y/N] y
+    31
+
+- doozer warns first if the deletion is final: it is larger than the history,
+  and the node has no journal.
+- Without a terminal, add -f. That flag also deletes concurrently written files,
+  and works while the journals' disks are full.
+- Exit status 1: you declined. 5: files changed since the prompt, and nothing
+  was deleted. 20: the path is a file. 22: no such directory (not with -f).
+`,
+	Run: deleteDirectory,
+}
+
+func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	dir := args[0]
+	switch err := validate.Path(dir, true); {
+	case err != nil:
+		return err
+	case dir == "/":
+		return subcmd.UsageError("the root cannot be deleted: name a directory below it")
+	case ctl.Contains(dir):
+		return subcmd.UsageError("the cluster needs the files in " + ctl.Dir + ": doozer del deletes a single one")
+	case !inv.Force && !cli.IsTerminal(inv.In):
+		return subcmd.UsageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
+	}
+
+	files := client.Range{Dir: dir}
+	txn := new(client.Txn)
+	counting, stop := ctx, context.CancelFunc(func() {})
+	if inv.Force {
+		counting, stop = inv.WithQuorumLimit(ctx, inv.Timeouts.Node, client.ErrNoQuorum)
+	}
+	defer stop()
+	switch all, err := countFilesBelow(counting, inv, dir); {
+	case inv.Force && err != nil && errors.Is(cmp.Or(context.Cause(counting), err), client.ErrNoQuorum):
+		// The directory may have filled the disks. Then it cannot be read, and its deletion makes
+		// room.
+		inv.Report("deleting the files below %s, which cannot be counted now", dir)
+	case err != nil:
+		return err
+	case inv.Force:
+		warnIfFinal(ctx, inv, dir, all.Count)
+		inv.Report("deleting %s below %s", subcmd.FilesText(all.Count), dir)
+	default:
+		warnIfFinal(ctx, inv, dir, all.Count)
+		question := fmt.Sprintf("Delete %s below %s?", subcmd.FilesText(all.Count), dir)
+		if err := inv.Confirm(ctx, question, "nothing was deleted"); err != nil {
+			return err
+		}
+		txn.CheckRange(files, all.Rev, all.Count)
+	}
+
+	rev, err := inv.Writer().Commit(ctx, txn.DelRange(files, client.Clobber))
+	switch {
+	case errors.Is(err, client.ErrRevMismatch):
+		return subcmd.Mismatchf("%s has changed since the question: nothing was deleted", dir)
+	case errors.Is(err, client.ErrPermission):
+		return fmt.Errorf("deldir %s: %w: it takes the rights to read and write every file below the directory",
+			dir, client.ErrPermission)
+	case err != nil:
+		return subcmd.NameRequest("deldir "+dir, err)
+	}
+	return inv.PrintRev(dir, rev)
+}
+
+// countFilesBelow counts the files below a directory. It returns an error if the path is that of a
+// file, or if nothing is there, without -f.
+func countFilesBelow(ctx context.Context, inv *subcmd.Invocation, dir string) (*client.Page, error) {
+	_, rev, err := inv.Client.Stat(ctx, dir)
+	switch {
+	case err != nil:
+		return nil, subcmd.NameRequest("deldir "+dir, err)
+	case rev > 0:
+		return nil, fmt.Errorf("deldir %s: %w: doozer rm deletes a file", dir, client.ErrNotDir)
+	case rev == client.Missing && !inv.Force:
+		return nil, fmt.Errorf("deldir %s: %w", dir, client.ErrNoEnt)
+	}
+
+	all, err := inv.Client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
+	if tooOld := needsNewerRelease("deldir "+dir, err); tooOld != nil {
+		return nil, tooOld
+	}
+	return all, subcmd.NameRequest("deldir "+dir, err)
+}
+
+// addTTLFlag adds -ttl, whose value is 0 unless it is given.
+func addTTLFlag(fs *flag.FlagSet) *time.Duration {
+	ttl := new(time.Duration)
+	fs.Var(subcmd.LimitFlag(ttl), "ttl", "the TTL: delete the file after this `time` without a write, as in 90 or 10m")
+	return ttl
+}
+
+// setFromStdin is writeValue with standard input as the value.
+func setFromStdin(ctx context.Context, inv *subcmd.Invocation, path string, rev int64, ttl time.Duration) error {
+	body, err := inv.ReadBody(ctx)
+	if err != nil {
+		return err
+	}
+	return writeValue(ctx, inv, path, rev, body, ttl)
+}
+
+// writeValue writes a file, and prints the new revision. A ttl of 0 sets none.
+func writeValue(
+	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte, ttl time.Duration,
+) (err error) {
+	if ttl > 0 {
+		rev, err = inv.Writer().SetFor(ctx, path, rev, value, ttl)
+	} else {
+		rev, err = inv.Writer().Set(ctx, path, rev, value)
+	}
+	if err != nil {
+		return err
+	}
+	return inv.PrintRev(path, rev)
+}

@@ -1,0 +1,46 @@
+package subcmd
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/exec"
+
+	"github.com/ha/doozer/client"
+)
+
+// NewCommand returns a command with its environment: that of doozer, the address of the cluster,
+// and env.
+func (inv *Invocation) NewCommand(ctx context.Context, argv, env []string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.File.LatestAddr(inv.Addr))
+	cmd.Env = append(cmd.Env, inv.File.Environ()...)
+	if inv.TLS != (client.Files{}) {
+		cmd.Env = append(cmd.Env, inv.TLS.Environ()...)
+	}
+	cmd.Env = append(cmd.Env, env...)
+	return cmd
+}
+
+// RunCommand runs the command of a hook until it ends.
+func (inv *Invocation) RunCommand(ctx context.Context, h Hook, argv, env []string, stdin io.Reader) error {
+	if err := inv.Out.Flush(); err != nil {
+		return err
+	}
+	return inv.RunHook(ctx, h, func(ctx context.Context) error {
+		cmd := inv.NewCommand(ctx, argv, env)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, inv.stdout, inv.Errs
+		return inv.Runner.Run(ctx, cmd)
+	})
+}
+
+// RunGiven runs the command that doozer was asked to run. If the command fails, doozer prints
+// nothing, and ends in the same way.
+func (inv *Invocation) RunGiven(ctx context.Context, env []string) error {
+	if err := inv.Out.Flush(); err != nil {
+		return err
+	}
+	cmd := inv.NewCommand(ctx, inv.Command, env)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = inv.In, inv.stdout, inv.Errs
+	return inv.Runner.RunGiven(ctx, cmd)
+}

@@ -1,0 +1,170 @@
+package subcmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/secrets"
+)
+
+// Invocation is one run of doozer, with its settings, its output and its client.
+type Invocation struct {
+	Client   *client.Client // nil until it is connected
+	In       io.Reader
+	Out      *bufio.Writer   // flushed when the verb has ended
+	stdout   io.Writer       // the writer below Out
+	Terminal bool            // stdout is one
+	Errs     io.Writer       // safe for concurrent use: timers write notes to it
+	Life     context.Context // ends by a signal, but not by -t
+	Timeouts Timeouts
+	Runner   *child.Runner // runs commands, and handles signals
+
+	// Dial connects to nodes; nil: by the machine's network. Tests in virtual time have their own.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	Verb       Verb // that it executes
+	Addr       string
+	Addrs      int           // how often -a was given
+	TLS        client.Files  // -tlsca and so on
+	Limit      time.Duration // -t; 0: none
+	Rev        *int64        // -r, or the revision that a write compares with; nil: not given
+	At         time.Time     // -at; zero: not given
+	atText     string        // as it was typed
+	Local      bool          // -local
+	Durable    bool          // -durable
+	Force      bool          // -f
+	Format     string        // -o
+	color      string        // -color
+	Command    []string      // to run, of a verb that runs one
+	Lease      time.Duration // of its session; 0: that of the cluster
+	Persistent bool          // its session survives outages
+
+	File secrets.ClientFile // -client-file, or the default
+
+	PlainDash bool // the command line ends with "-- -", where the dash is a value, and not standard input
+}
+
+// NewInvocation returns an invocation with the default settings, which is not connected.
+func NewInvocation(in io.Reader, stdout, stderr io.Writer) *Invocation {
+	return &Invocation{
+		In:       in,
+		Out:      bufio.NewWriter(stdout),
+		stdout:   stdout,
+		Terminal: cli.IsTerminal(stdout),
+		Errs:     stderr,
+		Life:     context.Background(),
+		Format:   inText,
+		Timeouts: DefaultTimeouts(),
+		Runner:   child.NewRunner(),
+	}
+}
+
+// runVerb executes the verb. It connects first if the verb needs that.
+func (inv *Invocation) runVerb(words []string) (err error) {
+	v := inv.Verb
+	if inv.Addrs > 1 {
+		return UsageError("-a is there twice: <address>,<address> names several nodes")
+	}
+	if !v.ChoosesCluster {
+		if err := inv.ChooseCluster(); err != nil {
+			return err
+		}
+	}
+	if inv.Rev != nil && !inv.At.IsZero() {
+		return UsageError("-r and -at do not go together")
+	}
+	if strings.HasPrefix(v.Args, "<path> <value>") && !strings.HasPrefix(words[0], "/") &&
+		strings.HasPrefix(words[1], "/") { // the usual error would repeat the value
+		return ExitError{int(client.ErrBadPath.Code),
+			errors.New(`the path comes before the value, and begins with "/": doozer ` + v.Name + " " + v.Args)}
+	}
+	if v.Compares {
+		if inv.Rev, err = ParseRev(words[1]); err != nil {
+			if _, wrong := ParseRev(words[0]); wrong == nil && strings.HasPrefix(words[1], "/") {
+				return UsageError("the path comes before the revision: doozer " + v.Name + " " + v.Args)
+			}
+			if _, isText := strconv.Atoi(words[1]); isText != nil && v.Name == "set" {
+				return fmt.Errorf("%w: set reads the value from standard input, and put takes it as an argument", err)
+			}
+			return err
+		}
+	}
+	if v.CleansUpOnSignal || v.Runs {
+		life, stop := inv.Runner.HandleSignals(inv.Life, v.Runs)
+		defer stop()
+		inv.Life = life
+	}
+
+	ctx, cancel := inv.WithTimeLimit()
+	defer cancel()
+	defer inv.HangUp()
+	defer func() { err = InTime(ctx, NameVerb(v.Name, err)) }()
+
+	if !v.Connects && !v.Runs {
+		if err := inv.Connect(ctx, v.Waits); err != nil {
+			return err
+		}
+	}
+	if !inv.At.IsZero() {
+		if err := inv.readAtTime(ctx); err != nil {
+			return err
+		}
+	}
+	if v.AtRev && !v.Waits && inv.Rev != nil {
+		return inv.readAt(ctx, func() error { return v.Run(ctx, inv, words) })
+	}
+	return v.Run(ctx, inv, words)
+}
+
+// WithTimeLimit returns a context that ends by a signal, or when the time of -t has passed.
+func (inv *Invocation) WithTimeLimit() (context.Context, context.CancelFunc) {
+	if inv.Limit > 0 {
+		return context.WithTimeout(inv.Life, inv.Limit)
+	}
+	return inv.Life, func() {}
+}
+
+// ClientConfig returns the settings of the client. With -local it stays with the node that it
+// dials.
+func (inv *Invocation) ClientConfig(wait bool) client.Config {
+	cfg := client.Config{Pinned: inv.Local, TLS: inv.TLS, Keepalive: inv.Timeouts.Keepalive}.WithEnv(os.Getenv)
+	if !wait {
+		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
+	}
+	cfg.DialContext = inv.Dial
+	cfg.SessionLease, cfg.Persistent = inv.Lease, inv.Persistent
+	if len(inv.Command) > 0 {
+		cfg.SessionLabel = client.ProcessLabel(inv.Command[0])
+	}
+	return inv.File.Apply(cfg)
+}
+
+// noBoot is client.ErrNoBoot for the shell.
+const noBoot = "it names no node (ca=<address>), and DOOZER_BOOT_URI, by which to look the cluster up, is not set"
+
+// DialCluster dials an address. It returns a usage error if the address is invalid.
+func DialCluster(ctx context.Context, cfg client.Config, addr string) (*client.Client, error) {
+	if err := CheckAddress(cfg, addr); err != nil {
+		return nil, err
+	}
+	return cfg.Dial(ctx, addr)
+}
+
+// CheckAddress returns a usage error if the address of a cluster is invalid.
+func CheckAddress(cfg client.Config, addr string) error {
+	if _, err := cfg.ParseURI(addr); err != nil {
+		return UsageError(strings.Replace(err.Error(), client.ErrNoBoot.Error(), noBoot, 1))
+	}
+	return nil
+}

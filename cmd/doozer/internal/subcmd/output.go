@@ -1,0 +1,177 @@
+package subcmd
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/served"
+)
+
+// The formats of -o.
+const (
+	inText = "text"
+	InJSON = "json" // an object a line
+	InRaw  = "raw"  // values, and nothing else
+)
+
+// Entry is the JSON object for a file, a directory or a change.
+type Entry struct {
+	Path  string `json:"path"`
+	Rev   *int64 `json:"rev,omitempty"`
+	Event string `json:"event,omitempty"`
+	Len   *int   `json:"len,omitempty"`
+	Dir   *int   `json:"entries,omitempty"`
+
+	Session string `json:"session,omitempty"` // to which the file belongs, in an export
+
+	Created int64 `json:"created,omitempty"` // see client.Since
+	Writes  int64 `json:"writes,omitempty"`
+
+	served.LifetimeJSON
+	origin.JSON
+	jsonlines.Body
+}
+
+// PrintJSON prints an object on a line of its own. Like all methods that print, it returns the
+// first error of the output. That error stays, and is reported at the end: a caller needs it only
+// to end early.
+func (inv *Invocation) PrintJSON(object any) error {
+	return jsonlines.NewEncoder(inv.Out).Encode(object)
+}
+
+// Printf prints text.
+func (inv *Invocation) Printf(format string, args ...any) error {
+	_, err := fmt.Fprintf(inv.Out, format, args...)
+	return err
+}
+
+// PrintLine prints an object with -o json, and otherwise a line of text.
+func (inv *Invocation) PrintLine(object any, format string, args ...any) error {
+	if inv.Format == InJSON {
+		return inv.PrintJSON(object)
+	}
+	return inv.Printf(format+"\n", args...)
+}
+
+// Report prints a message for people on standard error.
+func (inv *Invocation) Report(format string, args ...any) {
+	fmt.Fprintf(inv.Errs, "doozer: "+format+"\n", args...)
+}
+
+// Warn is report for a warning.
+func (inv *Invocation) Warn(format string, args ...any) {
+	cli.Warn(inv.Errs, "doozer", fmt.Sprintf(format, args...))
+}
+
+// PrintField prints a value. As JSON, it is an object with one field.
+func (inv *Invocation) PrintField(name string, value any) error {
+	return inv.PrintLine(map[string]any{name: value}, "%v", value)
+}
+
+// PrintRev prints the revision of a write.
+func (inv *Invocation) PrintRev(path string, rev int64) error {
+	return inv.PrintLine(Entry{Path: path, Rev: &rev}, "%d", rev)
+}
+
+// GlobArg returns the only argument, or the glob that matches every file.
+func GlobArg(args []string) string { return ArgOr(args, 0, "/**") }
+
+// ArgOr returns an argument, or another text if it was left out.
+func ArgOr(args []string, i int, other string) string {
+	if i < len(args) {
+		return args[i]
+	}
+	return other
+}
+
+// ColumnGap is the number of spaces between two columns.
+const ColumnGap = 2
+
+// Table prints text in columns, or with -o json an object for each row.
+type Table struct {
+	Inv     *Invocation
+	columns int
+	Rows    []string // with a tab between two cells
+}
+
+// NewTable returns a table with the titles of its columns.
+func (inv *Invocation) NewTable(titles ...string) *Table {
+	return &Table{inv, len(titles), []string{strings.Join(titles, "\t")}}
+}
+
+// AddRow adds a row. Only the last cell can have spaces or a colour, since both would change the
+// width of a column.
+func (t *Table) AddRow(object any, cells ...any) {
+	if t.Inv.Format == InJSON {
+		t.Inv.PrintJSON(object)
+		return
+	}
+	texts := make([]string, t.columns) // a row with fewer cells would end the columns
+	for i, cell := range cells {
+		texts[i] = cmp.Or(fmt.Sprint(cell), "-")
+		if i < t.columns-1 {
+			texts[i] = QuotedWord(texts[i])
+		}
+	}
+	t.Rows = append(t.Rows, strings.Join(texts, "\t"))
+}
+
+// Print prints all rows as text. Objects have been printed already.
+func (t *Table) Print() {
+	if t.Inv.Format == InJSON {
+		return
+	}
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 0, ColumnGap, ' ', 0)
+	fmt.Fprintln(w, strings.Join(t.Rows, "\n"))
+	w.Flush()
+	for line := range strings.Lines(aligned.String()) {
+		t.Inv.Printf("%s\n", strings.TrimRight(line, " \n"))
+	}
+}
+
+// FilesText returns a number of files in words: "1 file", "2 files".
+func FilesText(n int) string { return cli.Plural(n, "file", "files") }
+
+// QuotedWord returns a value of the tree as one word of a line, quoted if necessary.
+func QuotedWord(text string) string {
+	odd := func(r rune) bool { return !unicode.IsPrint(r) || r == ' ' }
+	if !utf8.ValidString(text) || strings.ContainsFunc(text, odd) {
+		return fmt.Sprintf("%.40q", text)
+	}
+	return text
+}
+
+// The colours, as parameters of the terminal's escape sequence.
+const (
+	PathColor  = "1"  // bold
+	DirColor   = "34" // blue
+	ErrorColor = "31" // red
+	WellColor  = "32" // green
+	RiskColor  = "33" // yellow
+)
+
+// Paint returns a text in a colour, if -color or else the kind of output asks for colours. -color
+// takes precedence over NO_COLOR, which disables them with any value.
+func (inv *Invocation) Paint(color, text string) string {
+	auto := inv.Terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	if inv.color == "always" || inv.color != "never" && auto {
+		return "\x1b[" + color + "m" + text + "\x1b[0m"
+	}
+	return text
+}
+
+// WarnOfNoValue prints a warning if the value that others are to find is empty.
+func (inv *Invocation) WarnOfNoValue(value string) {
+	if strings.TrimSpace(value) == "" {
+		inv.Warn("the value is empty: is a variable not set?")
+	}
+}

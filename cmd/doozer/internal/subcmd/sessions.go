@@ -1,0 +1,72 @@
+package subcmd
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/own"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// SessionSet has the sessions that have a file in a directory at a revision: ctl.Sessions or
+// ctl.Ended.
+type SessionSet struct {
+	c      *client.Client
+	dir    string
+	At     []client.ReadOption
+	Known  map[string]*ctl.Session // by name; nil: there is no such session
+	Listed bool                    // all that exist are known; false: the user may not list them
+
+	renewed map[string]time.Time // by the path of a listed session
+}
+
+// SessionsIn reads the sessions in a directory, if the user may list them.
+func (inv *Invocation) SessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*SessionSet, error) {
+	l := &SessionSet{c: inv.Client, dir: dir, At: at, Known: make(map[string]*ctl.Session)}
+	l.renewed = make(map[string]time.Time)
+	if has, err := own.Rights(ctx, inv.Client); err != nil || has == proto.RightsRules {
+		return l, err
+	}
+	l.Listed = true
+	for f, err := range inv.Client.Walk(ctx, dir+"/*", at...) {
+		if err != nil {
+			return nil, err
+		}
+		l.Known[strings.TrimPrefix(f.Path, dir+"/")] = new(ctl.ParseSession(string(f.Value)))
+		l.renewed[f.Path], _ = f.Origin()
+	}
+	return l, nil
+}
+
+// ExtendByOwnLease corrects a session's deadline if the link of path is that session's own lease.
+// Clients of release 1.2.0 write a deadline without their lock-delay, which that lease includes.
+func (l *SessionSet) ExtendByOwnLease(path, link string) {
+	lease, isLease := ctl.ParseLifetime(link)
+	s, end := l.Known[strings.TrimPrefix(path, l.dir+"/")], l.renewed[path].Add(lease)
+	if isLease && s != nil && end.After(s.Deadline) {
+		s.Deadline = end
+	}
+}
+
+// Has reports whether a session is in the set. The name can be any text.
+func (l *SessionSet) Has(ctx context.Context, name string) (bool, error) {
+	path := l.dir + "/" + name
+	if s, known := l.Known[name]; known || l.Listed || strings.Contains(name, "/") || store.CheckPath(path) != nil {
+		return s != nil, nil
+	}
+
+	switch text, rev, err := l.c.Get(ctx, path, l.At...); {
+	case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrIsDir), err == nil && rev == client.Missing:
+		l.Known[name] = nil
+	case err != nil:
+		return false, err
+	default:
+		l.Known[name] = new(ctl.ParseSession(string(text)))
+	}
+	return l.Known[name] != nil, nil
+}

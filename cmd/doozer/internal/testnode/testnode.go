@@ -1,0 +1,171 @@
+// Package testnode is a node without consensus for the tests of doozer, which can make it fail.
+package testnode
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
+)
+
+// Write makes an empty file.
+func Write(t *testing.T, addr, path string) {
+	t.Helper()
+	c, err := client.Dial(t.Context(), addr)
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	_, err = c.Set(t.Context(), path, client.Missing, nil)
+	assert.Equal(t, nil, err)
+}
+
+// Node is a cluster of one, that agrees with itself.
+type Node struct {
+	Ahead atomic.Int64 // how far the time in its status is ahead, in nanoseconds
+	Store *store.Store
+	work  chan func()
+	Alone atomic.Bool  // it has lost the others of its cluster
+	Takes atomic.Int64 // if not 0, so many writes less one, and then it is alone
+	Rival atomic.Bool  // another client writes /rival before each write
+	Stall atomic.Bool  // reads fail, as those of changed files do while the journals stall
+}
+
+// ID implements server.Node.
+func (n *Node) ID() string { return "5e5f0ac1bd7a7ea4" }
+
+// Propose implements server.Node.
+func (n *Node) Propose(ps []server.Proposal) {
+	ps = append([]server.Proposal(nil), ps...)
+	n.work <- func() {
+		for _, p := range ps {
+			if n.Takes.Add(-1) == 0 {
+				n.Alone.Store(true)
+			}
+			if n.Alone.Load() {
+				p.To.Complete(p.Tag, 0, server.ErrOutcomeUnknown)
+				p.To.Flush()
+				continue
+			}
+			seqn := n.Store.View().Applied() + 1
+			if n.Rival.Load() {
+				m, _ := store.EncodeSet("/rival", []byte("theirs"), store.Clobber)
+				n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)
+				seqn++
+			}
+			errs := n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: p.Mutation}}, seqn, nil)
+			p.To.Complete(p.Tag, seqn, errs[0])
+			p.To.Flush()
+			n.clearSessions()
+		}
+	}
+}
+
+// clearSessions deletes the files of the sessions that have ended, and then the notes about them.
+// Otherwise doozer would wait for that each time it closes a session.
+func (n *Node) clearSessions() {
+	var paths, notes []string
+	v := n.Store.View()
+	v.Walk(store.MustCompileGlob(ctl.Ended+"/*"), func(note string, _ []byte, _ int64) bool {
+		notes = append(notes, note)
+		return true
+	})
+	if len(notes) == 0 {
+		return
+	}
+	v.Walk(store.MustCompileGlob(ctl.Links+"/**"), func(link string, session []byte, _ int64) bool {
+		if slices.Contains(notes, ctl.Ended+"/"+string(session)) {
+			paths = append(paths, strings.TrimPrefix(link, ctl.Links))
+		}
+		return true
+	})
+
+	for _, path := range append(paths, notes...) {
+		m, _ := store.EncodeDel(path, store.Clobber)
+		seqn := n.Store.View().Applied() + 1
+		n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)
+	}
+}
+
+// Hurry has nothing to do.
+func (n *Node) Hurry() {}
+
+// Read implements server.Node.
+func (n *Node) Read(r server.Reader) {
+	n.work <- func() {
+		if n.Alone.Load() || n.Stall.Load() {
+			r.ReadReady(server.ErrNoQuorum)
+		} else {
+			r.ReadReady(nil)
+		}
+		r.Flush()
+	}
+}
+
+// Serve starts a node with an empty store. It returns the node's address, and a function that ends
+// it.
+func Serve() (n *Node, addr string, end func(), err error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, "", nil, err
+	}
+	n, end, err = ServeOn(l, "")
+	return n, l.Addr().String(), end, err
+}
+
+// ServeOn is like Serve, with a listener. If id is not "", the cluster has it before the first
+// client connects.
+func ServeOn(l net.Listener, id string) (n *Node, end func(), err error) {
+	st, err := store.New(store.Config{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if id != "" {
+		m, err := store.EncodeSet(ctl.ID, []byte(id), store.Clobber)
+		if err != nil {
+			return nil, nil, err
+		}
+		st.Apply([]store.Entry{{Seqn: 1, Mutation: m}}, 1, nil)
+	}
+
+	n = &Node{Store: st, work: make(chan func(), 1024)}
+	go func() {
+		for f := range n.work {
+			f()
+		}
+	}()
+
+	status := func(context.Context) (*proto.Status, error) {
+		return &proto.Status{ID: n.ID(), Time: time.Now().Add(time.Duration(n.Ahead.Load()))}, nil
+	}
+	s, err := server.New(server.Config{Node: n, Store: st, Status: status, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return nil, nil, err
+	}
+
+	go s.Serve(l)
+	return n, func() {
+		s.Shutdown(context.Background())
+		close(n.work)
+	}, nil
+}
+
+// MustServe is Serve for a test.
+func MustServe(t *testing.T) (addr string) {
+	_, addr, end, err := Serve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(end)
+	return addr
+}

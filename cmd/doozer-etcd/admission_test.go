@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/rights"
 )
 
@@ -62,16 +63,16 @@ func TestLimitsOfPort(t *testing.T) {
 	for range 5 {
 		assert.Equal(t, "", createWatch(t, stream, "a", ""))
 	}
-	assert.Equal(t, errPortFull.Error(), createWatch(t, stream, "a", ""))
+	assert.Equal(t, keyspace.ErrPortFull.Error(), createWatch(t, stream, "a", ""))
 	cancel := &pb.WatchRequest_CancelRequest{CancelRequest: new(pb.WatchCancelRequest)}
 	assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: cancel}))
 	assert.Equal(t, "", createWatch(t, stream, "a", ""))
 
 	stream, err = pb.NewWatchClient(second.ActiveConnection()).Watch(ctx)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, errPortFull.Error(), createWatch(t, stream, "a", ""))
+	assert.Equal(t, keyspace.ErrPortFull.Error(), createWatch(t, stream, "a", ""))
 	_, err = pb.NewKVClient(third.ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("b")})
-	assert.T(t, err != nil && err.Error() == errPortFull.Error(), err)
+	assert.T(t, err != nil && err.Error() == keyspace.ErrPortFull.Error(), err)
 	n.awaitLog(`2 clients \(-max-clients.* port=etcd`)
 
 	first.Close()
@@ -104,7 +105,7 @@ func TestWritesPassFullPort(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, writes, got.Kvs[0].Version)
 	}
-	assert.Equal(t, errPortFull, notAdmittedError(ctx, pb.KV_Put_FullMethodName)) // for other clients
+	assert.Equal(t, keyspace.ErrPortFull, notAdmittedError(ctx, pb.KV_Put_FullMethodName)) // for other clients
 }
 
 // endlessText counts the bytes that were read from it.
@@ -147,7 +148,7 @@ func TestBodiesAreLimited(t *testing.T) {
 		text, _ := io.ReadAll(answer.Body)
 		return string(text)
 	}
-	answer := send("/v3/kv/put", `{"key":"YQ==","value":"`+strings.Repeat("AAAA", (maxRequest-1000)/3)+`"}`)
+	answer := send("/v3/kv/put", `{"key":"YQ==","value":"`+strings.Repeat("AAAA", (keyspace.MaxRequest-1000)/3)+`"}`)
 	assert.T(t, strings.Contains(answer, "revision"), answer)
 }
 

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -151,16 +152,18 @@ func TestShortestLease(t *testing.T) {
 	begun := time.Now()
 	lease, err := c.Grant(ctx, 1)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, int64(minTTL), lease.TTL)
+	assert.Equal(t, int64(keyspace.MinTTL), lease.TTL)
 
 	for left := lease.TTL; left >= 0; time.Sleep(20 * time.Millisecond) {
 		state, err := c.TimeToLive(ctx, lease.ID)
 		assert.Equal(t, nil, err)
 		left = state.TTL
-		assert.Tf(t, left < 0 || state.GrantedTTL == minTTL, "the lease has %d s, want %d", state.GrantedTTL, minTTL)
+		assert.Tf(t, left < 0 || state.GrantedTTL == keyspace.MinTTL, "the lease has %d s, want %d", state.GrantedTTL,
+			keyspace.MinTTL)
 	}
 	lived := time.Since(begun)
-	assert.Tf(t, lived >= minTTL*time.Second, "the lease ended after %v, want %d s or more", lived, minTTL)
+	assert.Tf(t, lived >= keyspace.MinTTL*time.Second, "the lease ended after %v, want %d s or more", lived,
+		keyspace.MinTTL)
 }
 
 // shortenLease gives a lease the shortest time to live. A lease that was granted with that time
@@ -171,8 +174,8 @@ func shortenLease(t *testing.T, node string, id clientv3.LeaseID) {
 	cluster, err := client.Config{Patient: true}.Dial(ctx, node)
 	assert.Equal(t, nil, err)
 	defer cluster.Close()
-	file := ctl.SessionLease(keyDir("/etcd").session(int64(id)))
-	_, err = cluster.Set(ctx, file, client.Clobber, ctl.FormatLifetime(minTTL*time.Second))
+	file := ctl.SessionLease(keyspace.Dir("/etcd").Session(int64(id)))
+	_, err = cluster.Set(ctx, file, client.Clobber, ctl.FormatLifetime(keyspace.MinTTL*time.Second))
 	assert.Equal(t, nil, err)
 }
 
@@ -381,10 +384,10 @@ func TestReadBeforeHistory(t *testing.T) {
 		{clientv3.WithPrefix()},
 		{clientv3.WithPrefix(), clientv3.WithCountOnly()},
 	} {
-		_, err = c.Get(ctx, "/a", append(ops, clientv3.WithRev(noChange+1))...)
+		_, err = c.Get(ctx, "/a", append(ops, clientv3.WithRev(keyspace.NoChange+1))...)
 		assert.Equal(t, rpctypes.ErrCompacted, err)
 	}
-	_, err = c.HashKV(ctx, c.Endpoints()[0], noChange+1)
+	_, err = c.HashKV(ctx, c.Endpoints()[0], keyspace.NoChange+1)
 	assert.Equal(t, rpctypes.ErrCompacted, err)
 }
 

@@ -10,13 +10,16 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 )
 
 // clusterServer is etcd's service Cluster. Clients connect to the addresses that it lists, so these
 // are doozer-etcd, not nodes.
 type clusterServer struct {
 	pb.UnimplementedClusterServer
-	*keyStore
+	*keyspace.Store
 	majority *majority
 	urls     []string
 	siblings *siblings // if not nil, it finds further URLs
@@ -30,13 +33,13 @@ func (s *clusterServer) MemberList(ctx context.Context, q *pb.MemberListRequest)
 		urls = s.siblings.list(ctx, urls[0])
 	}
 	answer := &pb.MemberListResponse{
-		Members: []*pb.Member{{ID: memberID, Name: "doozer", PeerURLs: urls, ClientURLs: urls}},
+		Members: []*pb.Member{{ID: keyspace.MemberID, Name: "doozer", PeerURLs: urls, ClientURLs: urls}},
 	}
 	var err error
 	if q.Linearizable {
-		answer.Header, err = s.latestHeader(ctx)
+		answer.Header, err = s.LatestHeader(ctx)
 	} else {
-		answer.Header, err = s.majority.bestHeader(ctx, s.keyStore)
+		answer.Header, err = s.majority.bestHeader(ctx, s.Store)
 	}
 	return answer, err
 }
@@ -44,24 +47,24 @@ func (s *clusterServer) MemberList(ctx context.Context, q *pb.MemberListRequest)
 // maintenanceServer is etcd's service Maintenance.
 type maintenanceServer struct {
 	pb.UnimplementedMaintenanceServer
-	*keyStore
+	*keyspace.Store
 	majority *majority
 }
 
 // Status has no leader, and an error that says so, while the cluster has no majority.
 func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	v, err := s.majority.bestView(ctx, s.keyStore)
+	v, err := s.majority.bestView(ctx, s.Store)
 	if err != nil {
 		return nil, err
 	}
-	node, err := s.client.Status(ctx)
+	node, err := s.Client.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	answer := &pb.StatusResponse{
-		Header: s.header(v.is.Changed), Version: version.Version, StorageVersion: version.APIVersion + ".0",
-		Leader: memberID, RaftTerm: 1, RaftIndex: uint64(v.is.Rev), RaftAppliedIndex: uint64(v.is.Rev),
+		Header: s.Header(v.Is.Changed), Version: version.Version, StorageVersion: version.APIVersion + ".0",
+		Leader: keyspace.MemberID, RaftTerm: 1, RaftIndex: uint64(v.Is.Rev), RaftAppliedIndex: uint64(v.Is.Rev),
 		DbSize: node.Bytes, DbSizeInUse: node.Bytes, DbSizeQuota: node.MaxBytes, DowngradeInfo: new(pb.DowngradeInfo),
 	}
 	if node.MaxBytes < 0 {
@@ -78,42 +81,42 @@ func (s *maintenanceServer) Alarm(ctx context.Context, q *pb.AlarmRequest) (*pb.
 	if q.Action != pb.AlarmRequest_GET {
 		return s.UnimplementedMaintenanceServer.Alarm(ctx, q)
 	}
-	header, err := s.latestHeader(ctx)
+	header, err := s.LatestHeader(ctx)
 	return &pb.AlarmResponse{Header: header}, err
 }
 
 // Defragment succeeds at once: the cluster has its keys in memory, and no gaps to close.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	header, err := s.majority.bestHeader(ctx, s.keyStore)
+	header, err := s.majority.bestHeader(ctx, s.Store)
 	return &pb.DefragmentResponse{Header: header}, err
 }
 
 // HashKV returns a hash of all keys as of a revision. It is the same at each doozer-etcd, but not
 // that of an etcd.
 func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	v, err := s.majority.bestView(ctx, s.keyStore)
+	v, err := s.majority.bestView(ctx, s.Store)
 	if err != nil {
 		return nil, err
 	}
-	compacted, err := v.compactedRev()
+	compacted, err := v.CompactedRev()
 	if err != nil {
 		return nil, err
 	}
 
-	now, err := v.state()
+	now, err := v.State()
 	if err != nil {
 		return nil, err
 	}
 	if q.Revision > 0 {
-		if v, err = v.past(q.Revision); err != nil {
+		if v, err = v.Past(q.Revision); err != nil {
 			return nil, err
 		}
 	}
 
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	for kv, err := range v.all() {
+	for kv, err := range v.All() {
 		if q.Revision > 0 {
-			err = pastError(err)
+			err = keyspace.PastError(err)
 		}
 		if err != nil {
 			return nil, err
@@ -125,9 +128,19 @@ func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*p
 		h.Write(content)
 	}
 	return &pb.HashKVResponse{
-		Header:          s.header(now.Changed),
+		Header:          s.Header(now.Changed),
 		Hash:            h.Sum32(),
 		CompactRevision: compacted,
 		HashRevision:    cmp.Or(q.Revision, now.Changed),
 	}, nil
+}
+
+// Snapshot sends the keys and leases as a database of etcd, which "etcdctl snapshot restore"
+// accepts. It has the latest change of each key, and no history.
+func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
+	v, err := s.majority.bestView(stream.Context(), s.Store)
+	if err != nil {
+		return err
+	}
+	return migrate.ExportSnapshot(v, stream)
 }

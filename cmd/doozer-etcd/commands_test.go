@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -135,10 +136,10 @@ func TestSnapshotWithoutFolder(t *testing.T) {
 	addr, file := startServer(t, startNode(t)), filepath.Join(t.TempDir(), "keys.db")
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "none"))
 	runScript(t, addr, "etcdctl put a b && etcdctl snapshot save "+file)
-	s, err := openSnapshot(file, false)
+	s, err := migrate.OpenSnapshot(file, false)
 	assert.Equal(t, nil, err)
 	defer s.Close()
-	assert.Equal(t, 1, len(s.contents))
+	assert.Equal(t, 1, s.Len())
 }
 
 // TestSnapshotForEtcd starts an etcd with the keys and leases of a cluster.

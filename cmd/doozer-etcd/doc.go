@@ -3,62 +3,7 @@
 // them. "doozer-etcd -h" explains its flags, and doc/etcd-api.md lists the calls and the
 // differences from etcd.
 //
-// # Keys
-//
-// Each key is one file in the directory of -dir. The name comes from etcdkey.Encode, so names have
-// the order of the keys, and a range of keys is a range of names. Other programs must not write there.
-//
-// # Revisions
-//
-// The revision of a key, of a transaction and of an answer is that of Doozer. These revisions rise
-// in the same way as etcd's, but by more than one: the cluster uses some itself. So programs can
-// compare revisions, read at them and watch from them, but not predict the next one, or count
-// changes by them.
-//
-// An answer to a read has the revision of the latest change of a key. That can be a deletion, which
-// nodes without its history do not see in the keys. So the cluster keeps the revision of the latest
-// deletion in a file: see keyStore.markDeletions.
-//
-// # What a file holds
-//
-// A file has the value of its key, so "doozer get" shows that as it is. The cluster knows which
-// revision created the file, and how often it was written. The lease is in the note of the latest
-// change: see leaseNote.
-//
-// # Transactions
-//
-// A transaction of etcd is one transaction of Doozer, and one revision. It has the comparisons and
-// the changes of the branch for success. If a comparison fails, the other branch follows, with the
-// opposite of that comparison. See proposal and kvServer.execute. The answers to reads come from
-// the state before that revision: see evaluation.
-//
-// # Watches
-//
-// A single watch of the cluster serves the watches of all clients: see feed.
-//
-// # Leases
-//
-// A lease is a session of Doozer with a lease of its own, and its keys are ephemeral files. So the
-// members of the cluster end leases, also while no doozer-etcd runs. A revoke deletes the keys at
-// one revision: see lease_seal.go.
-//
-// # Compaction
-//
-// A node keeps a limited history, and reads and watches of earlier revisions fail as if etcd had
-// compacted these. A watch continues if the keys show what it has missed: see watch_older.go. A
-// Compact also writes its revision to a file next to the keys, and all doozer-etcd refuse earlier
-// revisions from then on. Watches that have begun continue.
-//
-// # Reading order
-//
-//   - main.go, server.go, services.go: the start, and etcd's gRPC services.
-//   - keys.go, view.go, range_stream.go: keys as files, and reads.
-//   - kv.go, validation.go, proposal.go, evaluation.go: a transaction, from request to answer.
-//   - feed.go, watch*.go: watches.
-//   - lease*.go: leases.
-//   - logins.go, tokens.go, user*.go, range_rights.go: authentication and permissions.
-//   - connections.go, admission.go, sender.go, gateway*.go: connections, limits and the JSON API.
-//   - cluster.go, siblings.go, majority.go: the member list, and the loss of quorum.
-//   - child.go, load_report.go, monitoring.go, processors.go: supervision, metrics and CPU use.
-//   - import*.go, snapshot.go: migration from etcd, and back.
+// This package has the flags, the port with its logins and limits, and the services about the
+// cluster. Keys, watches and leases are in internal/keyspace, and imports and snapshots in
+// internal/migrate.
 package main

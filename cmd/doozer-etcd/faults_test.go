@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -90,9 +91,9 @@ func TestManyWatches(t *testing.T) {
 				}
 			}
 
-			for first := 0; first < each; first += maxOps {
+			for first := 0; first < each; first += keyspace.MaxOps {
 				var puts []clientv3.Op
-				for k := first; k < min(first+maxOps, each); k++ {
+				for k := first; k < min(first+keyspace.MaxOps, each); k++ {
 					puts = append(puts, clientv3.OpPut(fmt.Sprintf("/%d/%d", i, k), fmt.Sprint(k)))
 				}
 				if _, err := c.Txn(ctx).Then(puts...).Commit(); err != nil {

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
@@ -124,7 +125,7 @@ func writeJSON(w http.ResponseWriter, code int, answer any) {
 }
 
 // maxMessage limits a request of the JSON API, in bytes. JSON has values in base64.
-const maxMessage = 2 * maxRequest
+const maxMessage = 2 * keyspace.MaxRequest
 
 // webSocketCalls lets clients send a call of the JSON API by a WebSocket, as etcd does. Each
 // message has one request or answer, and both sides can send at the same time. So a program can add

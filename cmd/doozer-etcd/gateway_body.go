@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
 // This file limits the memory for requests of the JSON API, which are decoded before gRPC sees
@@ -25,7 +27,7 @@ const (
 
 var (
 	errLargeRequest = status.Errorf(codes.ResourceExhausted,
-		"the request is larger than max: it can have %d bytes, and %d as JSON", maxRequest, maxMessage)
+		"the request is larger than max: it can have %d bytes, and %d as JSON", keyspace.MaxRequest, maxMessage)
 	errSlowRequest = status.Errorf(codes.Unavailable,
 		"this large request has taken more than %v, and others need its memory", slowRequest)
 )
@@ -98,7 +100,7 @@ func (b *limitedBody) login() (string, error) {
 	if conn := portConnIn(b.call.Context()); conn != nil && conn.certified.isVerified {
 		_, done, err := b.server.logins.useCertificate(b.call.Context(), conn.certified)
 		if err != nil {
-			return "", grpcError(err)
+			return "", keyspace.GRPCError(err)
 		}
 		return conn.certified.name, done(nil)
 	}
@@ -128,7 +130,7 @@ func (b *limitedBody) refuse(why error) {
 		user := b.server.knownUser(b.call.Context(), name)
 		conn.meter.Requests.Add(1)
 		from := sender{server: b.server, conn: conn, method: b.call.URL.Path, user: user}
-		from.noteError(b.call.Context(), nil, why)
+		from.NoteError(b.call.Context(), nil, why)
 	}
 	b.endCall(why)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -131,7 +132,7 @@ func TestCorruptionFailsOnlyAtOddNode(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer c.Close()
 
-	s, mux := &server{opt: &options{healthWithin: patience}, keys: &keyStore{client: c}}, http.NewServeMux()
+	s, mux := &server{opt: &options{healthWithin: patience}, keys: &keyspace.Store{Client: c}}, http.NewServeMux()
 	s.addHealth(mux)
 	for id, want := range map[string]int{"A": http.StatusServiceUnavailable, "B": http.StatusOK} {
 		odd.Store(id)

@@ -23,6 +23,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -47,7 +49,7 @@ func startImport(t *testing.T, flags ...string) *importing {
 // startImportWithin is startImport with another limit for etcd's answers; 0: the default.
 func startImportWithin(t *testing.T, timeout time.Duration, flags ...string) *importing {
 	t.Helper()
-	opt := &options{etcd: etcdFlags{timeout: timeout}}
+	opt := &options{migration: migrate.Config{Etcd: migrate.EtcdFlags{Timeout: timeout}}}
 	assert.Equal(t, nil, opt.parseImport(flags))
 	ctx, stop := context.WithCancel(patientContext(t))
 	im := &importing{stop: stop, ended: make(chan error, 1)}
@@ -116,16 +118,16 @@ func awaitImport(t *testing.T, cluster *client.Client, source *clientv3.Client) 
 	now, err := source.Get(ctx, "x")
 	assert.Equal(t, nil, err)
 	for next := int64(1); ; {
-		text, rev, err := cluster.Get(ctx, "/etcd/"+importName)
+		text, rev, err := cluster.Get(ctx, "/etcd/"+keyspace.ImportName)
 		assert.Equal(t, nil, err)
 		if rev < next { // there is none yet, or it has not changed
-			_, err = cluster.Wait(ctx, "/etcd/"+importName, next)
+			_, err = cluster.Wait(ctx, "/etcd/"+keyspace.ImportName, next)
 			assert.Equal(t, nil, err)
 			continue
 		}
 
 		next = rev + 1
-		var state importState
+		var state migrate.ImportState
 		assert.Equal(t, nil, json.Unmarshal(text, &state))
 		if state.Copying {
 			continue
@@ -133,7 +135,7 @@ func awaitImport(t *testing.T, cluster *client.Client, source *clientv3.Client) 
 
 		var pair [2]string
 		for i, key := range pairKeys {
-			value, _, err := cluster.Get(ctx, keyDir("/etcd").path(key), client.At(rev))
+			value, _, err := cluster.Get(ctx, keyspace.Dir("/etcd").Path(key), client.At(rev))
 			assert.Equal(t, nil, err)
 			pair[i] = string(value)
 		}
@@ -197,24 +199,24 @@ func TestImport(t *testing.T) {
 	_, err = source.Compact(ctx, now.Header.Revision)
 	assert.Equal(t, nil, err)
 	_, err = importAll(t, flags...)
-	assert.T(t, errors.Is(err, errForgotten), err)
+	assert.T(t, errors.Is(err, migrate.ErrForgotten), err)
 	second := startImport(t, append(flags, "-replace")...)
 	awaitImport(t, cluster, source)
 	third := startImport(t, flags...) // while the second one writes
-	assert.Equal(t, errTakenOver, <-second.ended)
+	assert.Equal(t, migrate.ErrTakenOver, <-second.ended)
 	awaitImport(t, cluster, source)
 
 	stopWriters()
 	out, err := importAll(t, append(flags, "-finish")...)
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.HasPrefix(out, "both sides are equal: "), out)
-	assert.Equal(t, errTakenOver, <-third.ended)
+	assert.Equal(t, migrate.ErrTakenOver, <-third.ended)
 	assert.Equal(t, allKeys(t, source), allKeys(t, target))
 	list, err := target.Get(ctx, "/some/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
 	// as programs do after they have read all keys
 	events := target.Watch(ctx, "/x", clientv3.WithRev(list.Header.Revision+1))
-	for err = errImporting; status.Code(err) == codes.Unavailable && ctx.Err() == nil; {
+	for err = keyspace.ErrImporting; status.Code(err) == codes.Unavailable && ctx.Err() == nil; {
 		// the server learns of the end soon
 		_, err = target.Put(ctx, "/x", "")
 	}
@@ -243,20 +245,20 @@ func TestImportKeepsKeys(t *testing.T) {
 	assert.Equal(t, nil, err)
 	before := allKeys(t, target)
 	_, err = importAll(t, flags...)
-	assert.T(t, errors.Is(err, errNotEmpty), err)
+	assert.T(t, errors.Is(err, migrate.ErrNotEmpty), err)
 
 	for _, letter := range []string{"k", "l"} {
 		_, err = source.Put(ctx, strings.Repeat(letter, store.MaxPath), "")
 		assert.Equal(t, nil, err)
 	}
 	out, err := importAll(t, append(flags, "-replace")...)
-	assert.T(t, errors.Is(err, errUnfit), err)
+	assert.T(t, errors.Is(err, migrate.ErrUnfit), err)
 	assert.T(t, strings.Count(out, "does not fit: ") == 2 && strings.Contains(out, `lll": the key has 4096 bytes`), out)
 	assert.Equal(t, before, allKeys(t, target))
 	cluster, err := client.Dial(ctx, node)
 	assert.Equal(t, nil, err)
 	defer cluster.Close()
-	_, rev, err := cluster.Get(ctx, "/etcd/"+importName)
+	_, rev, err := cluster.Get(ctx, "/etcd/"+keyspace.ImportName)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(client.Missing), rev, "clients cannot write")
 
@@ -306,16 +308,16 @@ func TestImportFromTwin(t *testing.T) {
 	awaitImport(t, cluster, first)
 	way.MoveTo(etcds[1])
 	err = <-running.ended
-	assert.T(t, errors.Is(err, errOther) && strings.Contains(err.Error(), "the source is at revision 1"), err)
+	assert.T(t, errors.Is(err, migrate.ErrOther) && strings.Contains(err.Error(), "the source is at revision 1"), err)
 
 	fromTwin := []string{"-a", node, "-endpoints", etcds[1], "-finish"}
 	_, err = importAll(t, fromTwin...)
-	assert.T(t, errors.Is(err, errOther), err)
+	assert.T(t, errors.Is(err, migrate.ErrOther), err)
 	for i := range 10 {
 		put(twin, "/b", fmt.Sprint(i))
 	}
 	_, err = importAll(t, fromTwin...)
-	assert.T(t, errors.Is(err, errOther) && strings.Contains(err.Error(), `"/a"`), err)
+	assert.T(t, errors.Is(err, migrate.ErrOther) && strings.Contains(err.Error(), `"/a"`), err)
 
 	target := dialClient(t, startServer(t, node))
 	assert.Equal(t, []string{`"/a"="4" 0`}, allKeys(t, target))
@@ -392,9 +394,9 @@ func TestImportWhileLeaseEnds(t *testing.T) {
 func finishImportWith(t *testing.T, etcd, node string, leases clientv3.Lease) {
 	t.Helper()
 	ctx := patientContext(t)
-	opt := &options{etcd: etcdFlags{timeout: patience}}
+	opt := &options{migration: migrate.Config{Etcd: migrate.EtcdFlags{Timeout: patience}}}
 	assert.Equal(t, nil, opt.parseImport([]string{"-a", node, "-endpoints", etcd, "-finish"}))
-	source, err := dialEtcd(ctx, opt.etcd, "")
+	source, err := migrate.DialEtcd(ctx, opt.migration.Etcd, "")
 	assert.Equal(t, nil, err)
 	defer source.Close()
 	defer source.Lease.Close()
@@ -403,15 +405,8 @@ func finishImportWith(t *testing.T, etcd, node string, leases clientv3.Lease) {
 	assert.Equal(t, nil, err)
 	defer cluster.Close()
 
-	im := &importer{
-		keyStore: &keyStore{client: cluster, dir: keyDir(opt.dir)},
-		opt:      opt,
-		source:   source,
-		out:      io.Discard,
-		log:      slog.New(slog.DiscardHandler),
-	}
-	assert.Equal(t, nil, im.prepare(ctx))
-	assert.Equal(t, nil, im.run(ctx))
+	keys := &keyspace.Store{Client: cluster, Dir: keyspace.Dir(opt.dir)}
+	assert.Equal(t, nil, migrate.Import(ctx, opt.migration, source, keys, io.Discard, slog.New(slog.DiscardHandler)))
 }
 
 // TestImportSnapshot copies the file of "etcdctl snapshot save", and refuses a damaged one.
@@ -496,23 +491,11 @@ func TestImportAsUser(t *testing.T) {
 	flags := []string{"-a", node, "-endpoints", etcd, "-finish"}
 	_, err := importAll(t, flags...)
 	assert.T(t, errors.Is(err, rpctypes.ErrUserEmpty), err)
-	t.Setenv(passwordVariable, "wrong")
+	t.Setenv(migrate.PasswordVariable, "wrong")
 	_, err = importAll(t, append(flags, "-user", "root")...)
 	assert.T(t, errors.Is(err, rpctypes.ErrAuthFailed), err)
-	t.Setenv(passwordVariable, "secret")
+	t.Setenv(migrate.PasswordVariable, "secret")
 	out, err := importAll(t, append(flags, "-user", "root")...)
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.HasPrefix(out, "the keys are copied, but no users or roles: 1 key, "), out)
-}
-
-// TestImportWithoutEtcd checks that the error says why etcd does not answer.
-func TestImportWithoutEtcd(t *testing.T) {
-	t.Parallel()
-	addr, err := testcluster.FreeAddr()
-	assert.Equal(t, nil, err)
-	for _, user := range []string{"", "root"} {
-		_, err = dialEtcd(patientContext(t), etcdFlags{endpoints: "http://" + addr, user: user}, "secret")
-		assert.T(t, errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "refused") &&
-			!strings.Contains(err.Error(), "secret"), err)
-	}
 }

@@ -7,15 +7,17 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestImportNamesUsers checks that each kind of import says that it leaves etcd's users behind.
 func TestImportNamesUsers(t *testing.T) {
 	testenv.NeedsTool(t, "etcdctl")
-	t.Setenv(passwordVariable, "pw")
+	t.Setenv(migrate.PasswordVariable, "pw")
 	etcd, node, file := startEtcd(t, "--bcrypt-cost", "4"), startNode(t), filepath.Join(t.TempDir(), "db")
-	runScript(t, etcd, `unset `+passwordVariable+`; etcdctl put /a 1; etcdctl user add root:pw; etcdctl user add app:pw
+	runScript(t, etcd,
+		`unset `+migrate.PasswordVariable+`; etcdctl put /a 1; etcdctl user add root:pw; etcdctl user add app:pw
 		etcdctl role add all; etcdctl role grant-permission all read "" --from-key; etcdctl user grant-role app all
 		etcdctl snapshot save `+file+`; etcdctl auth enable`)
 

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/store"
@@ -98,7 +99,7 @@ func TestKeyOrderOfEtcd(t *testing.T) {
 	for i, k := range r.Perm(len(keys)) {
 		names[i], puts[i] = etcdkey.Encode(keys[k]), clientv3.OpPut(keys[k], "")
 	}
-	for some := range slices.Chunk(puts, maxOps) {
+	for some := range slices.Chunk(puts, keyspace.MaxOps) {
 		_, err := c.Txn(t.Context()).Then(some...).Commit()
 		assert.Equal(t, nil, err)
 	}

@@ -18,7 +18,7 @@ func (s *server) loadReport() load.Report {
 	return load.Report{
 		Rows:        load.Trim(append(s.port.load.Rows(load.Etcd), s.holders.rows()...)),
 		Relays:      s.opt.parent.relays.open(),
-		LeasePrefix: s.keys.dir.sessionPrefix(),
+		LeasePrefix: s.keys.Dir.SessionPrefix(),
 	}
 }
 

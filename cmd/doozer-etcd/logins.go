@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -64,9 +65,8 @@ func (s *server) connectUser(ctx context.Context, credential string) (*userConn,
 	if !isUser { // it is a secret of the cluster
 		name = ""
 	}
-	of := s.newServices(c, name)
+	of := s.newServices(keyspace.User{Client: c, Name: name, LogIn: verify})
 	of.user = s.knownUser(ctx, name) // a secret of the cluster can have a colon, too
-	of.watches.logIn = verify
 	return &userConn{of, verify, func() { of.close(); c.Close() }}, nil
 }
 

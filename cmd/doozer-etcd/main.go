@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/experimental"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
 	"github.com/ha/doozer/cmd/internal/secrets"
@@ -133,10 +135,8 @@ type options struct {
 	parent    *parent // nil for all others
 	certsOnly bool    // a certificate replaces the login
 
-	// Those of an import. With unhashed, the snapshot needs no hash.
-	etcd                              etcdFlags
-	snapshot                          string
-	unhashed, dryRun, replace, finish bool
+	// Those of an import.
+	migration migrate.Config
 
 	// That of the verb path.
 	prefix bool
@@ -177,9 +177,9 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs.StringVar(&opt.server.ca, "trusted-ca-file", "", "require client certificates from the CA in this `file` (mTLS)")
 	fs.BoolVar(&opt.usersOnly, "users-only", false, "refuse clients that do not log in as a user of the cluster")
 	fs.StringVar(&opt.metrics, "metrics", "", "also serve /metrics and /health at this `address`")
-	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", defaultProgressEvery,
+	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", keyspace.DefaultProgressEvery,
 		"the interval of progress notifications for idle watches. Kubernetes needs 5s")
-	fs.IntVar(&opt.maxOps, "max-txn-ops", maxOps, fmt.Sprintf(
+	fs.IntVar(&opt.maxOps, "max-txn-ops", keyspace.MaxOps, fmt.Sprintf(
 		"the maximum `number` of operations per transaction. One that writes is also limited to %d Doozer steps",
 		client.MostSteps))
 	fs.IntVar(&opt.limits.clients, "max-clients", 0,

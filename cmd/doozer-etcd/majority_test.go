@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
@@ -30,7 +32,7 @@ func TestMajority(t *testing.T) {
 		first := m.current()
 		time.Sleep(time.Minute + majorityEvery/2)
 		answer.Store(new(errors.New("no majority")))
-		time.Sleep(majorityLost - majorityEvery)
+		time.Sleep(keyspace.MajorityLost - majorityEvery)
 		assert.Equal(t, nil, first.Err())
 		time.Sleep(2 * majorityEvery)
 		assert.Equal(t, rpctypes.ErrGRPCNoLeader, context.Cause(first))
@@ -107,8 +109,8 @@ func TestMaintenanceWithoutMajority(t *testing.T) {
 	assert.Equal(t, nil, err)
 	file := filepath.Join(t.TempDir(), "db")
 	assert.Equal(t, nil, os.WriteFile(file, content, 0o600))
-	saved, err := openSnapshot(file, false)
+	saved, err := migrate.OpenSnapshot(file, false)
 	assert.Equal(t, nil, err)
 	defer saved.Close()
-	assert.Equal(t, 1, len(saved.contents))
+	assert.Equal(t, 1, saved.Len())
 }

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/load"
@@ -45,8 +46,8 @@ func (s *server) newMetrics() *metrics {
 		add.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
 	}
 	gauge("users", "Users with a connection to the cluster.", s.logins.count)
-	gauge("watches", "Watches of clients.", s.memory.watches)
-	gauge("watch_cache_bytes", "Memory for the latest changes, which are kept for watches.", s.memory.used)
+	gauge("watches", "Watches of clients.", s.memory.Watches)
+	gauge("watch_cache_bytes", "Memory for the latest changes, which are kept for watches.", s.memory.Used)
 
 	counter := func(name, help string, value func(load.Counts) int64) {
 		add.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help},
@@ -95,7 +96,7 @@ func (s *server) countLeases(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	sessions := ctl.Sessions + "/" + keyDir(s.opt.dir).sessionPrefix() + "*"
+	sessions := ctl.Sessions + "/" + keyspace.Dir(s.opt.dir).SessionPrefix() + "*"
 	page, err := c.Search(ctx, client.Search{Glob: sessions, NoFiles: true, Count: true}, client.Local())
 	if err != nil {
 		return 0, err

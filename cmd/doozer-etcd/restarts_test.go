@@ -16,6 +16,7 @@ import (
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -223,7 +224,7 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	t.Log(count.Load(), "writes were acknowledged")
 
 	assert.Equal(t, nil, w.session.Err())
-	for _, path := range []string{"/held/go", "/held/python", keyDir("/etcd").path("/held")} {
+	for _, path := range []string{"/held/go", "/held/python", keyspace.Dir("/etcd").Path("/held")} {
 		_, rev, err := j.admin.Get(ctx, path)
 		assert.T(t, err == nil && rev > 0, path, err)
 	}

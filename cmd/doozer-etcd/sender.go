@@ -13,15 +13,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
 )
-
-// errPortFull is the answer for api.ErrFull.
-var errPortFull = status.Error(codes.Unavailable,
-	"node full: this port has too many clients or watches; see doozer help doc/etcd-api.md#limits")
 
 // errNotSent has a text after which etcd's Go client repeats even a write, at its next endpoint.
 // Only a call that has had no effect may get it.
@@ -34,11 +31,10 @@ func notAdmittedError(ctx context.Context, method string) error {
 	if isGoClient && method != pb.KV_Range_FullMethodName && method != pb.Watch_Watch_FullMethodName {
 		return errNotSent
 	}
-	return errPortFull
+	return keyspace.ErrPortFull
 }
 
-// sender is the client of one call. It counts what the client does, and logs its refusals. A nil
-// sender is this program itself, which watches keys for locks and elections.
+// sender is the client of one call. It counts what the client does, and logs its refusals.
 type sender struct {
 	server  *server
 	conn    *portConn
@@ -58,11 +54,8 @@ func (c *sender) admit(of *services) (err error) {
 	return errors.Join(err, c.conn.beginCall())
 }
 
-// beginWatch counts a watch. The error matches api.ErrFull. Otherwise endWatch has to follow.
-func (c *sender) beginWatch() error {
-	if c == nil {
-		return nil
-	}
+// BeginWatch counts a watch. The error matches api.ErrFull. Otherwise EndWatch has to follow.
+func (c *sender) BeginWatch() error {
 	err := c.server.port.limits.AdmitWatch(api.Watcher{})
 	if err == nil {
 		c.conn.meter.Watches.Add(1)
@@ -70,27 +63,26 @@ func (c *sender) beginWatch() error {
 	return err
 }
 
-func (c *sender) endWatch() {
-	if c != nil {
-		c.server.port.limits.ReleaseWatch()
-		c.conn.meter.Watches.Add(-1)
-	}
+// EndWatch counts the end of a watch.
+func (c *sender) EndWatch() {
+	c.server.port.limits.ReleaseWatch()
+	c.conn.meter.Watches.Add(-1)
 }
 
-// noteError counts and logs the error of a request if it is a refusal or a failed login.
-func (c *sender) noteError(ctx context.Context, request any, err error) {
-	if c == nil || err == nil {
+// NoteError counts and logs the error of a request if it is a refusal or a failed login.
+func (c *sender) NoteError(ctx context.Context, request any, err error) {
+	if err == nil {
 		return
 	}
 	who := audit.Client{Addr: c.conn.from, Port: load.Etcd, User: c.user}
 	login, isLogin := request.(*pb.AuthenticateRequest)
-	switch answer := grpcError(err); {
+	switch answer := keyspace.GRPCError(err); {
 	case isLogin && errors.Is(answer, rpctypes.ErrGRPCAuthFailed):
 		who.User = c.server.knownUser(ctx, login.Name)
 		c.server.audit.FailedLogin(who)
 	case isRefusal(answer):
 		why := errors.New(status.Convert(err).Message())
-		c.server.audit.Refused(who, c.method, c.server.keys.dir.pathIn(request), why)
+		c.server.audit.Refused(who, c.method, pathIn(c.server.keys.Dir, request), why)
 	default:
 		return
 	}
@@ -103,7 +95,7 @@ func isRefusal(err error) bool {
 	case codes.PermissionDenied, codes.Unauthenticated, codes.ResourceExhausted:
 		return true
 	}
-	return errors.Is(err, errPortFull) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
+	return errors.Is(err, keyspace.ErrPortFull) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
 }
 
 // knownUser returns name if the cluster has such a user, or else "": see audit.Client. The name is
@@ -113,7 +105,7 @@ func (s *server) knownUser(ctx context.Context, name string) string {
 		return name
 	}
 	search := client.Search{Glob: rights.FilePath("*"), From: name, Limit: 1, NoValues: true}
-	page, err := s.keys.client.Search(ctx, search, client.Local())
+	page, err := s.keys.Client.Search(ctx, search, client.Local())
 	if err != nil || len(page.Files) == 0 || page.Files[0].Path != rights.FilePath(name) {
 		return ""
 	}
@@ -122,41 +114,41 @@ func (s *server) knownUser(ctx context.Context, name string) string {
 
 // pathIn returns the file or the glob for the keys of a request, or "". For a transaction, these
 // are the first ones.
-func (d keyDir) pathIn(request any) string {
+func pathIn(d keyspace.Dir, request any) string {
 	switch q := request.(type) {
 	case interface {
 		GetKey() []byte
 		GetRangeEnd() []byte
 	}:
-		return d.shortGlob(rangeOf(q.GetKey(), q.GetRangeEnd()))
+		return shortGlob(d, keyspace.RangeOf(q.GetKey(), q.GetRangeEnd()))
 	case interface{ GetKey() []byte }:
-		return d.shortGlob(rangeOf(q.GetKey(), nil))
+		return shortGlob(d, keyspace.RangeOf(q.GetKey(), nil))
 	case interface{ GetName() []byte }: // of a lock or an election
-		return d.shortGlob(rangeOf(q.GetName(), nil))
+		return shortGlob(d, keyspace.RangeOf(q.GetName(), nil))
 	case *pb.RequestOp_RequestRange:
-		return d.pathIn(q.RequestRange)
+		return pathIn(d, q.RequestRange)
 	case *pb.RequestOp_RequestPut:
-		return d.pathIn(q.RequestPut)
+		return pathIn(d, q.RequestPut)
 	case *pb.RequestOp_RequestDeleteRange:
-		return d.pathIn(q.RequestDeleteRange)
+		return pathIn(d, q.RequestDeleteRange)
 	case *pb.RequestOp_RequestTxn:
-		return d.pathIn(q.RequestTxn)
+		return pathIn(d, q.RequestTxn)
 	case *pb.TxnRequest:
 		if len(q.GetCompare()) > 0 {
-			return d.pathIn(q.Compare[0])
+			return pathIn(d, q.Compare[0])
 		}
 		ops := slices.Concat(q.GetSuccess(), q.GetFailure())
 		if len(ops) > 0 {
-			return d.pathIn(ops[0].GetRequest())
+			return pathIn(d, ops[0].GetRequest())
 		}
 	}
 	return ""
 }
 
 // shortGlob is glob for a log line. The time of glob grows with the square of a key's length.
-func (d keyDir) shortGlob(r keyRange) string {
+func shortGlob(d keyspace.Dir, r keyspace.Range) string {
 	const longest = 256
-	return d.glob(keyRange{r.from[:min(len(r.from), longest)], r.to[:min(len(r.to), longest+1)]})
+	return d.Glob(keyspace.Range{From: r.From[:min(len(r.From), longest)], To: r.To[:min(len(r.To), longest+1)]})
 }
 
 // noteAnswer notes which leases the client has after an answer.
@@ -193,3 +185,11 @@ func (s countedStream) SendMsg(m any) error {
 	s.sender.noteAnswer(m)
 	return s.ServerStream.SendMsg(m)
 }
+
+// clientWatches is the service Watch for one call of a client.
+type clientWatches struct {
+	*keyspace.WatchServer
+	from *sender
+}
+
+func (s clientWatches) Watch(stream pb.Watch_WatchServer) error { return s.ServeStream(stream, s.from) }

@@ -17,12 +17,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	_ "google.golang.org/grpc/encoding/gzip" // clients may compress their calls
+	_ "google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
@@ -33,7 +34,6 @@ import (
 )
 
 const (
-	maxRequest = 2 << 20         // bytes, as in etcd
 	minPing    = 5 * time.Second // between the pings of a client, as in etcd
 	endWithin  = 2 * time.Second // how long requests may continue after a signal
 	idleWithin = 2 * time.Minute // how long an HTTP connection may wait for the next request
@@ -50,7 +50,7 @@ const (
 // one takes and clears 1 MiB for each message above 32 KiB.
 func newBufferPool() mem.BufferPool {
 	var sizes []int
-	for size := 256; size <= maxRequest; size *= 2 {
+	for size := 256; size <= keyspace.MaxRequest; size *= 2 {
 		sizes = append(sizes, size)
 	}
 	return mem.NewTieredBufferPool(sizes...)
@@ -83,7 +83,7 @@ func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready fun
 		return err
 	}
 
-	log.Info("doozer-etcd serves", "addr", l.Addr(), "cluster", s.keys.client.Addr(), "dir", opt.dir)
+	log.Info("doozer-etcd serves", "addr", l.Addr(), "cluster", s.keys.Client.Addr(), "dir", opt.dir)
 	ready(s)
 
 	defer context.AfterFunc(ctx, func() { s.shutdown(endWithin) })()
@@ -107,17 +107,17 @@ type server struct {
 	conn    *grpc.ClientConn  // to calls
 	metrics *metrics
 	logins  *logins
-	memory  *feedMemory           // for the watches of all users
+	memory  *keyspace.FeedMemory  // for the watches of all users
 	end     context.CancelFunc    // of the connections of users
 	running sync.WaitGroup        // the servers for conns and calls
 	reason  atomic.Pointer[error] // why the cluster has not answered yet, or nil
 
 	// These exist once the cluster has answered.
-	keys     *keyStore // with the rights of clients without a user
-	own      *services // of these clients
+	keys     *keyspace.Store // with the rights of clients without a user
+	own      *services       // of these clients
 	grpc     *grpc.Server
-	index    leaseIndex
-	times    timeline
+	shared   *keyspace.Shared
+	times    keyspace.Timeline
 	majority *majority
 	siblings *siblings // nil unless a node has started this program, and -advertise is not set
 }
@@ -148,7 +148,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 		log:    log,
 		conns:  splitProtocols(port, cfg, noteCertificate, trail),
 		calls:  bufconn.Listen(callBuffer),
-		memory: newFeedMemory(fitMemory(maxFeedBytes)),
+		memory: keyspace.NewFeedMemory(fitMemory(keyspace.MaxFeedBytes)),
 	}
 
 	s.reason.Store(&errStarting)
@@ -230,15 +230,18 @@ func (s *server) open(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	s.majority = newMajority(ctx, s.keys.client, &s.times)
+	s.majority = newMajority(ctx, s.keys.Client, &s.times)
 	if s.opt.parent != nil && s.opt.advertise == "" {
-		s.siblings = newSiblings(s.keys.client, s.opt.clientConfig(nil), s.names)
+		s.siblings = newSiblings(s.keys.Client, s.opt.clientConfig(nil), s.names)
 	}
-	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client, "")
+	s.shared = keyspace.NewShared(s.keys, keyspace.Config{
+		Memory: s.memory, Times: &s.times, MaxOps: s.opt.maxOps, ProgressEvery: s.opt.progressEvery,
+	})
+	s.own = s.newServices(keyspace.User{Client: s.keys.Client})
 	s.grpc = grpc.NewServer(
-		grpc.MaxRecvMsgSize(maxRequest),
+		grpc.MaxRecvMsgSize(keyspace.MaxRequest),
 		grpc.StaticConnWindowSize(connWindow),
-		grpc.StaticStreamWindowSize(maxRequest),
+		grpc.StaticStreamWindowSize(keyspace.MaxRequest),
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing}),
 		grpc.UnknownServiceHandler(s.answerUnknown))
@@ -253,7 +256,7 @@ func (s *server) open(ctx context.Context) error {
 
 // serve serves all connections until shutdown or stop.
 func (s *server) serve() {
-	defer s.keys.client.Close()
+	defer s.keys.Client.Close()
 	defer s.stop()
 	for _, l := range []net.Listener{&s.conns.grpc, s.calls} {
 		s.running.Go(func() { _ = s.grpc.Serve(countedListener{l, s.metrics.conns}) }) // until stop or shutdown
@@ -295,7 +298,7 @@ func (s *server) client() (*client.Client, error) {
 	if reason := s.reason.Load(); reason != nil {
 		return nil, *reason
 	}
-	return s.keys.client, nil
+	return s.keys.Client, nil
 }
 
 // rev returns the revision of the cluster. Without the option client.Local, a majority has to
@@ -324,12 +327,12 @@ func (s *server) connect(ctx context.Context) error {
 		return err
 	}
 
-	s.keys = &keyStore{client: c, dir: keyDir(s.opt.dir)}
-	err = s.keys.open(ctx)
-	for ctx.Err() == nil && isTemporary(err) && !errors.Is(err, client.ErrPermission) {
+	s.keys = &keyspace.Store{Client: c, Dir: keyspace.Dir(s.opt.dir)}
+	err = s.keys.Open(ctx)
+	for ctx.Err() == nil && keyspace.IsTemporary(err) && !errors.Is(err, client.ErrPermission) {
 		s.notice("the cluster has no quorum yet", err)
 		wait.Sleep(ctx, noticeAfter)
-		err = s.keys.open(ctx)
+		err = s.keys.Open(ctx)
 	}
 	if err != nil {
 		c.Close()

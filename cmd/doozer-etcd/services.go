@@ -25,9 +25,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
 // services are etcd's services for clients with the same rights. They share one connection to the
@@ -37,33 +35,19 @@ type services struct {
 	byName       map[string]any // the implementation of each service
 
 	user    string // for the load and the audit log; "": none
-	watches *watchServer
+	watches *keyspace.WatchServer
 	etcd    *clientv3.Client // for locks and elections
 }
 
-// newServices returns the services that use a connection to the cluster. user is its name, or ""
-// without one. The caller must close them.
-func (s *server) newServices(c *client.Client, user string) *services {
+// newServices returns the services that use a connection to the cluster. The caller must close them.
+func (s *server) newServices(u keyspace.User) *services {
 	if s.opt.durable {
-		c = c.Durable()
+		u.Client = u.Client.Durable()
 	}
-
-	keys := &keyStore{client: c, dir: s.keys.dir, cluster: s.keys.cluster, imports: s.keys.imports}
 	secret, _ := s.opt.secrets()
-	keys.hasRules = user != "" || strings.Contains(secret, ":")
-	kv := &kvServer{keyStore: keys, maxOps: cmp.Or(s.opt.maxOps, maxOps)}
-	leases := &leaseServer{keyStore: keys, index: &s.index, times: &s.times}
-	if user != "" {
-		kv.guard = &leaseGuard{name: user, user: leases, all: &leaseServer{keyStore: s.keys, index: &s.index}}
-		leases.guard = kv.guard
-	}
-	watches := &watchServer{
-		keyStore:      keys,
-		gateway:       s.keys,
-		feed:          newFeed(keys, s.memory),
-		progressEvery: cmp.Or(s.opt.progressEvery, defaultProgressEvery),
-	}
-	watches.feed.prepare = s.keys.markDeletions
+	u.HasRules = u.Name != "" || strings.Contains(secret, ":")
+	forKeys := s.shared.NewServices(u)
+	keys, kv, leases, watches := forKeys.Store, forKeys.KV, forKeys.Leases, forKeys.Watches
 
 	of := &services{byName: make(map[string]any), watches: watches, etcd: clientv3.NewCtxClient(context.Background())}
 	of.etcd.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), of.etcd)
@@ -74,9 +58,9 @@ func (s *server) newServices(c *client.Client, user string) *services {
 	pb.RegisterWatchServer(of, watches)
 	pb.RegisterLeaseServer(of, leases)
 	urls := s.opt.urls(s.conns.Addr().String())
-	pb.RegisterClusterServer(of, &clusterServer{keyStore: keys, majority: s.majority, urls: urls, siblings: s.siblings})
-	pb.RegisterMaintenanceServer(of, &maintenanceServer{keyStore: keys, majority: s.majority})
-	pb.RegisterAuthServer(of, &authServer{keyStore: keys, logins: s.logins, required: s.opt.usersOnly})
+	pb.RegisterClusterServer(of, &clusterServer{Store: keys, majority: s.majority, urls: urls, siblings: s.siblings})
+	pb.RegisterMaintenanceServer(of, &maintenanceServer{Store: keys, majority: s.majority})
+	pb.RegisterAuthServer(of, &authServer{Store: keys, logins: s.logins, required: s.opt.usersOnly})
 	// Those for locks and elections are etcd's own, which use the same keys as its client for Go.
 	v3lockpb.RegisterLockServer(of, v3lock.NewLockServer(of.etcd))
 	v3electionpb.RegisterElectionServer(of, v3election.NewElectionServer(of.etcd))
@@ -150,7 +134,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 
 	switch {
 	case err != nil:
-		if err = grpcError(err); tokenOf(ctx) == "" {
+		if err = keyspace.GRPCError(err); tokenOf(ctx) == "" {
 			explained = from.conn.certified.explain(err)
 		}
 	case full != nil:
@@ -158,9 +142,9 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	case isRequired(ctx) && s.majority.current().Err() != nil:
 		err = done(errNoLeader)
 	default:
-		err = done(grpcError(answer(of, from)))
+		err = done(keyspace.GRPCError(answer(of, from)))
 	}
-	from.noteError(ctx, from.request, cmp.Or(full, explained, err)) // full names the limit
+	from.NoteError(ctx, from.request, cmp.Or(full, explained, err)) // full names the limit
 	if status.Code(err) == codes.Unimplemented && !errors.As(err, new(adviceError)) {
 		err = unimplemented(name)
 	}
@@ -215,70 +199,4 @@ type countedConn struct {
 func (c *countedConn) Close() error {
 	c.closed()
 	return c.Conn.Close()
-}
-
-// pastError returns the error of a read at a revision that the client has chosen. The nodes no
-// longer have all revisions.
-func pastError(err error) error {
-	if errors.Is(err, client.ErrTooLate) {
-		return rpctypes.ErrGRPCCompacted
-	}
-	return err
-}
-
-// grpcError returns the error that etcd's clients expect for an error of the cluster. It returns
-// errors of gRPC unchanged.
-func grpcError(err error) error {
-	if _, ok := status.FromError(err); ok {
-		return err
-	}
-	for _, e := range answers {
-		if errors.Is(err, e.cause) {
-			return e.answer
-		}
-	}
-
-	switch {
-	case errors.Is(err, client.ErrBadPath):
-		return status.Errorf(codes.InvalidArgument, "the key is too long: %v", err)
-	case isTemporary(err), errors.Is(err, client.ErrTooLate): // the latest revision is gone: clients can repeat this
-		return status.Errorf(codes.Unavailable, "%v", err)
-	}
-	return status.Errorf(codes.Unknown, "%v", err)
-}
-
-// answers are the errors of etcd for those of the cluster.
-var answers = []struct{ cause, answer error }{
-	{context.Canceled, rpctypes.ErrGRPCCanceled},
-	{context.DeadlineExceeded, rpctypes.ErrGRPCDeadlineExceeded},
-	{client.ErrPermission, rpctypes.ErrGRPCPermissionDenied},
-	{api.ErrFull, errPortFull},
-	{client.ErrQuota, rpctypes.ErrGRPCNoSpace},
-	{client.ErrValueTooLarge, rpctypes.ErrGRPCRequestTooLarge},
-	{client.ErrOutcomeUnknown, rpctypes.ErrGRPCTimeoutDueToConnectionLost},
-}
-
-// The reads for the answer to a request that was applied are repeated for this time, and with this
-// pause.
-const (
-	answerWithin = 10 * time.Second
-	answerPause  = 50 * time.Millisecond
-)
-
-// readAfter reads what the answer to a request needs that was applied at revision rev, and repeats
-// that after temporary errors. Clients repeat requests that fail with Unavailable. Therefore no
-// error here has that code, and each begins with a text that says what was applied.
-func readAfter(ctx context.Context, applied string, rev int64, read func() error) error {
-	for end := time.Now().Add(answerWithin); ; {
-		err := read()
-		switch {
-		case err == nil:
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case status.Code(grpcError(err)) != codes.Unavailable, time.Now().After(end):
-			return status.Errorf(codes.Unknown, applied+": %v", rev, err)
-		}
-		wait.Sleep(ctx, answerPause)
-	}
 }

@@ -20,6 +20,8 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
 // unknownOrder stands for a revision that no write of the test had.
@@ -332,7 +334,7 @@ func (r *requests) next() proto.Message {
 		return r.deleteRequest()
 	case n < 37:
 		q := r.txnRequest(r.IntN(3))
-		for _, err := writesOf(q); err != nil && !etcdRefuses(q); _, err = writesOf(q) {
+		for _, err := keyspace.WritesOf(q); err != nil && !etcdRefuses(q); _, err = keyspace.WritesOf(q) {
 			q = r.txnRequest(2)
 		}
 		return q

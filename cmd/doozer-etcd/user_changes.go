@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 )
@@ -99,23 +100,23 @@ func (s *authServer) RoleGrantPermission(_ context.Context, q *pb.AuthRoleGrantP
 	if q.Perm.GetPermType() == authpb.READ {
 		right = "read"
 	}
-	return nil, s.dir.useRule(q.Name, right, rangeOf(q.Perm.GetKey(), q.Perm.GetRangeEnd()))
+	return nil, useRule(s.Dir, q.Name, right, keyspace.RangeOf(q.Perm.GetKey(), q.Perm.GetRangeEnd()))
 }
 
 func (s *authServer) RoleRevokePermission(_ context.Context, q *pb.AuthRoleRevokePermissionRequest,
 ) (*pb.AuthRoleRevokePermissionResponse, error) {
-	return nil, s.dir.useRule(q.Role, "remove", rangeOf(q.Key, q.RangeEnd))
+	return nil, useRule(s.Dir, q.Role, "remove", keyspace.RangeOf(q.Key, q.RangeEnd))
 }
 
 // useRule returns the answer with the command that changes the rule of a role for some keys. It has
 // none for a range whose glob would match more keys.
-func (d keyDir) useRule(role, change string, r keyRange) error {
-	isAll := r.to == "" && r.from <= "\x00"
-	if !isAll && !r.isSingle() && r != prefixRange(r.from) {
+func useRule(d keyspace.Dir, role, change string, r keyspace.Range) error {
+	isAll := r.To == "" && r.From <= "\x00"
+	if !isAll && !r.IsSingle() && r != keyspace.PrefixRange(r.From) {
 		return useInstead("a rule is for a key or a prefix, and not for another range")
 	}
 	if isAll {
-		r = keyRange{}
+		r = keyspace.Range{}
 	}
-	return useCommand("rule GROUP "+change+" 'GLOB'", "", role, "GLOB", d.glob(r))
+	return useCommand("rule GROUP "+change+" 'GLOB'", "", role, "GLOB", d.Glob(r))
 }

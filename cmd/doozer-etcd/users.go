@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/text/etcdkey"
@@ -23,7 +24,7 @@ import (
 // and its rules. Its groups are roles, too.
 type authServer struct {
 	pb.UnimplementedAuthServer
-	*keyStore
+	*keyspace.Store
 	logins   *logins
 	required bool // clients without a user can do nothing
 }
@@ -50,8 +51,8 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 	if err != nil {
 		return nil, err
 	}
-	header, err := s.latestHeader(ctx)
-	return &pb.AuthenticateResponse{Header: header, Token: fitTokenToReleases(ctx, s.client, token)}, err
+	header, err := s.LatestHeader(ctx)
+	return &pb.AuthenticateResponse{Header: header, Token: fitTokenToReleases(ctx, s.Client, token)}, err
 }
 
 // credentials returns what a name and password can mean to the cluster. The likely one is first,
@@ -68,13 +69,13 @@ func (s *authServer) credentials(ctx context.Context, name, password string) []s
 }
 
 func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	header, err := s.latestHeader(ctx)
+	header, err := s.LatestHeader(ctx)
 	return &pb.AuthStatusResponse{Header: header, Enabled: s.required}, err
 }
 
 // names returns the names of all users and groups.
 func (s *authServer) names(ctx context.Context) (names []string, err error) {
-	page, err := s.client.Search(ctx, client.Search{Glob: rights.FilePath("*"), NoValues: true})
+	page, err := s.Client.Search(ctx, client.Search{Glob: rights.FilePath("*"), NoValues: true})
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (s *authServer) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	header, err := s.latestHeader(ctx)
+	header, err := s.LatestHeader(ctx)
 	return &pb.AuthUserListResponse{Header: header, Users: slices.DeleteFunc(names, rights.IsGroup)}, err
 }
 
@@ -98,7 +99,7 @@ func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	header, err := s.latestHeader(ctx)
+	header, err := s.LatestHeader(ctx)
 	return &pb.AuthRoleListResponse{Header: header, Roles: names}, err
 }
 
@@ -107,7 +108,7 @@ func (s *authServer) user(ctx context.Context, name string, missing error) (*rig
 	if rights.CheckName(strings.TrimPrefix(name, ctl.GroupMark)) != nil {
 		return nil, missing
 	}
-	text, rev, err := s.client.Get(ctx, rights.FilePath(name))
+	text, rev, err := s.Client.Get(ctx, rights.FilePath(name))
 	if err == nil && rev == client.Missing {
 		err = missing
 	}
@@ -125,7 +126,7 @@ func (s *authServer) UserGet(ctx context.Context, q *pb.AuthUserGetRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
-	header, err := s.latestHeader(ctx)
+	header, err := s.LatestHeader(ctx)
 	return &pb.AuthUserGetResponse{Header: header, Roles: append(u.Groups, u.Name)}, err
 }
 
@@ -140,18 +141,18 @@ func (s *authServer) RoleGet(ctx context.Context, q *pb.AuthRoleGetRequest) (*pb
 		all = append(all, &authpb.Permission{PermType: authpb.READWRITE, Key: []byte{0}, RangeEnd: []byte{0}})
 	}
 	for _, r := range u.Rules {
-		if p := s.dir.permission(r); p != nil {
+		if p := permission(s.Dir, r); p != nil {
 			all = append(all, p)
 		}
 	}
 
-	header, err := s.latestHeader(ctx)
+	header, err := s.LatestHeader(ctx)
 	return &pb.AuthRoleGetResponse{Header: header, Perm: all}, err
 }
 
 // permission returns a rule as etcd describes it, or nil if etcd has no words for it: those that
 // deny something, and those for other files.
-func (d keyDir) permission(r rights.Rule) *authpb.Permission {
+func permission(d keyspace.Dir, r rights.Rule) *authpb.Permission {
 	p := &authpb.Permission{PermType: authpb.READWRITE}
 	switch r.Right {
 	case rights.None:

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -286,7 +287,7 @@ func TestPermissions(t *testing.T) {
 	} {
 		u, err := rights.Parse("app", []byte(rule))
 		assert.Equal(t, nil, err)
-		got := keyDir("/etcd").permission(u.Rules[0])
+		got := permission(keyspace.Dir("/etcd"), u.Rules[0])
 		assert.Equal(t, want.String(), got.String(), rule)
 	}
 }

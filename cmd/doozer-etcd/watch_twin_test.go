@@ -10,6 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
 // watchTwin is the watches of one of the two stores. It has what each watch has received, as text
@@ -154,7 +156,7 @@ func (w *watchTwin) awaitEnd(id int64, q *pb.WatchCreateRequest, final map[strin
 	w.t.Helper()
 	last := int64(0)
 	for key, write := range final {
-		if rangeOf(q.Key, q.RangeEnd).contains(key) {
+		if keyspace.RangeOf(q.Key, q.RangeEnd).Contains(key) {
 			last = max(last, write)
 		}
 	}

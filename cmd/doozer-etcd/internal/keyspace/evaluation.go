@@ -1,0 +1,367 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// evaluation answers the requests of a transaction of etcd, one after the other. Each request sees
+// the changes of the earlier ones.
+type evaluation struct {
+	before   *View // the keys before the transaction
+	rev      int64 // the revision of the transaction; 0: it was not applied
+	outcomes outcomes
+
+	dependencies []dependency // on which the outcomes and the changes depend
+
+	// The changes by the requests so far. No key is written twice.
+	written map[string]*mvccpb.KeyValue // as if they were new
+	deleted []Range
+	changed []Range // both, in their order
+}
+
+// dependency is the keys that were found in a range.
+type dependency struct {
+	keys  Range
+	found []*mvccpb.KeyValue
+}
+
+// compare finds the outcome of a transaction, and of those inside it that it executes. All of them
+// see the state before.
+func (e *evaluation) compare(q *pb.TxnRequest) error {
+	e.outcomes[q] = allHold
+	for i, c := range q.Compare {
+		r := RangeOf(c.Key, c.RangeEnd)
+		kvs, _, err := e.before.Read(r, Part{noValues: c.Target != pb.Compare_VALUE})
+		if err == nil {
+			err = e.before.checkComparison(e.before.ctx, r, len(kvs))
+		}
+		if err != nil {
+			return err
+		}
+		e.dependencies = append(e.dependencies, dependency{r, kvs})
+		if !holds(c, kvs) {
+			e.outcomes[q] = i + 1
+			break
+		}
+	}
+
+	for _, op := range e.outcomes.branch(q) {
+		if inner := op.GetRequestTxn(); inner != nil {
+			if err := e.compare(inner); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// answer returns the answer to a transaction whose outcomes are known.
+func (e *evaluation) answer(q *pb.TxnRequest) (*pb.TxnResponse, error) {
+	answer, err := e.doBranch(q)
+	if err != nil {
+		return nil, err
+	}
+
+	rev := e.rev
+	if !e.hasChanges() {
+		is, err := e.before.State()
+		if err != nil {
+			return nil, err
+		}
+		rev = is.Changed
+	}
+	answer.Header = e.before.Header(rev)
+	return answer, nil
+}
+
+func (e *evaluation) hasChanges() bool { return len(e.written) > 0 || len(e.deleted) > 0 }
+
+// header returns the header of one answer inside a transaction.
+func (e *evaluation) header() *pb.ResponseHeader {
+	if e.hasChanges() {
+		return &pb.ResponseHeader{Revision: e.rev}
+	}
+	return &pb.ResponseHeader{Revision: cmp.Or(e.before.Is.Changed, e.before.Is.Rev)}
+}
+
+// read returns the keys of a range, and the number of all keys in the range.
+func (e *evaluation) read(r Range, want Part) ([]*mvccpb.KeyValue, int64, error) {
+	if !e.hasChanges() {
+		return e.before.Read(r, want)
+	}
+
+	kvs, _, err := e.before.Read(r, Part{noValues: want.noValues})
+	if err != nil {
+		return nil, 0, err
+	}
+
+	old := make(map[string]*mvccpb.KeyValue)
+	kvs = slices.DeleteFunc(kvs, func(kv *mvccpb.KeyValue) bool {
+		if e.written[string(kv.Key)] != nil {
+			old[string(kv.Key)] = kv
+			return true
+		}
+		return slices.ContainsFunc(e.deleted, func(d Range) bool { return d.Contains(string(kv.Key)) })
+	})
+	for key, kv := range e.written {
+		if r.Contains(key) {
+			kvs = append(kvs, successor(old[key], kv))
+		}
+	}
+
+	slices.SortFunc(kvs, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) })
+	return kvs, int64(len(kvs)), nil
+}
+
+// successor returns a written key as it is after the transaction. old is the key before, or nil.
+func successor(old, written *mvccpb.KeyValue) *mvccpb.KeyValue {
+	kv := &mvccpb.KeyValue{
+		Key: written.Key, Value: written.Value, Lease: written.Lease,
+		CreateRevision: written.ModRevision, ModRevision: written.ModRevision, Version: old.GetVersion() + 1,
+	}
+	if old != nil {
+		kv.CreateRevision = old.CreateRevision
+	}
+	return kv
+}
+
+func (e *evaluation) doRange(q *pb.RangeRequest) (*pb.RangeResponse, error) {
+	from := e
+	if q.Revision > 0 {
+		past, err := e.before.Past(q.Revision)
+		if err != nil {
+			return nil, err
+		}
+		from = &evaluation{before: past}
+	}
+
+	kvs, count, err := from.read(RangeOf(q.Key, q.RangeEnd), partOf(q))
+	if q.Revision > 0 {
+		err = PastError(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	answer := selectKeys(kvs, count, q)
+	answer.Header = e.header()
+	return answer, nil
+}
+
+func (e *evaluation) doPut(q *pb.PutRequest) (*pb.PutResponse, error) {
+	kv := &mvccpb.KeyValue{Key: q.Key, Value: q.Value, ModRevision: e.rev, Lease: q.Lease}
+	answer := new(pb.PutResponse)
+	if q.PrevKv || keepsPart(q) {
+		kvs, _, err := e.read(RangeOf(q.Key, nil), Part{})
+		if err != nil {
+			return nil, err
+		}
+		if keepsPart(q) {
+			if err := e.keepParts(kv, q, kvs); err != nil {
+				return nil, err
+			}
+		}
+		if q.PrevKv && len(kvs) > 0 {
+			answer.PrevKv = kvs[0]
+		}
+	}
+	if e.written == nil {
+		e.written = make(map[string]*mvccpb.KeyValue)
+	}
+
+	e.written[string(q.Key)] = kv
+	e.changed = append(e.changed, RangeOf(q.Key, nil))
+	answer.Header = e.header()
+	return answer, nil
+}
+
+// keepsPart reports whether a put keeps the value or the lease of the old key.
+func keepsPart(q *pb.PutRequest) bool { return q.GetIgnoreValue() || q.GetIgnoreLease() }
+
+// keepParts gives a key the value or the lease of the old one, if that exists. As etcd, it looks
+// for a new lease first.
+func (e *evaluation) keepParts(kv *mvccpb.KeyValue, q *pb.PutRequest, old []*mvccpb.KeyValue) error {
+	if q.Lease != 0 && e.rev == 0 {
+		if err := e.before.checkLease(q.Lease); err != nil {
+			return err
+		}
+	}
+	if len(old) == 0 {
+		return rpctypes.ErrGRPCKeyNotFound
+	}
+
+	e.dependencies = append(e.dependencies, dependency{RangeOf(q.Key, nil), old})
+	if q.IgnoreValue {
+		kv.Value = old[0].Value
+	}
+	if q.IgnoreLease {
+		kv.Lease = old[0].Lease
+	}
+	return nil
+}
+
+func (e *evaluation) doDelete(q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+	r := RangeOf(q.Key, q.RangeEnd)
+	kvs, count, err := e.read(r, Part{NoKeys: !q.PrevKv})
+	if err != nil {
+		return nil, err
+	}
+	if count > 0 {
+		e.deleted = append(e.deleted, r)
+		e.changed = append(e.changed, r)
+	}
+
+	answer := &pb.DeleteRangeResponse{Header: e.header(), Deleted: count}
+	if q.PrevKv {
+		answer.PrevKvs = kvs
+	}
+	return answer, nil
+}
+
+// doBranch executes one branch of a transaction. The answer has an empty header, as etcd's have for
+// transactions inside others.
+func (e *evaluation) doBranch(q *pb.TxnRequest) (*pb.TxnResponse, error) {
+	answer := &pb.TxnResponse{Header: new(pb.ResponseHeader), Succeeded: e.outcomes[q] == allHold}
+	for _, op := range e.outcomes.branch(q) {
+		result, err := e.doOp(op)
+		if err != nil {
+			return nil, err
+		}
+		answer.Responses = append(answer.Responses, result)
+	}
+	return answer, nil
+}
+
+func (e *evaluation) doOp(op *pb.RequestOp) (*pb.ResponseOp, error) {
+	switch q := op.Request.(type) {
+	case *pb.RequestOp_RequestRange:
+		a, err := e.doRange(q.RequestRange)
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: a}}, err
+	case *pb.RequestOp_RequestPut:
+		a, err := e.doPut(q.RequestPut)
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: a}}, err
+	case *pb.RequestOp_RequestDeleteRange:
+		a, err := e.doDelete(q.RequestDeleteRange)
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: a}}, err
+	case *pb.RequestOp_RequestTxn:
+		a, err := e.doBranch(q.RequestTxn)
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: a}}, err
+	}
+	return &pb.ResponseOp{}, nil
+}
+
+// partOf returns the keys that selectKeys needs for a request. The cluster takes limits of 32 bits,
+// and has fewer keys than that.
+func partOf(q *pb.RangeRequest) Part {
+	want := Part{NoKeys: q.CountOnly, noValues: q.KeysOnly && q.SortTarget != pb.RangeRequest_VALUE}
+	if q.Limit > 0 && q.Limit < math.MaxInt32 && !hasLimits(q) &&
+		(q.SortOrder == pb.RangeRequest_NONE || q.SortTarget == pb.RangeRequest_KEY) {
+		want.Limit, want.last = q.Limit+1, q.SortOrder == pb.RangeRequest_DESCEND
+	}
+	return want
+}
+
+// selectKeys returns the answer to a request for a range with count keys: it filters, sorts and
+// limits kvs, which are those of partOf.
+func selectKeys(kvs []*mvccpb.KeyValue, count int64, q *pb.RangeRequest) *pb.RangeResponse {
+	answer := &pb.RangeResponse{Count: count}
+	if q.CountOnly {
+		return answer
+	}
+	if hasLimits(q) {
+		kvs = slices.DeleteFunc(kvs, func(kv *mvccpb.KeyValue) bool {
+			return !isBetween(kv.ModRevision, q.MinModRevision, q.MaxModRevision) ||
+				!isBetween(kv.CreateRevision, q.MinCreateRevision, q.MaxCreateRevision)
+		})
+	}
+	if q.SortOrder == pb.RangeRequest_NONE && !hasLimits(q) && q.Limit > 0 && int64(len(kvs)) > q.Limit {
+		kvs = kvs[:q.Limit+1] // etcd sorts only these, if the request names a target and no order
+	}
+
+	sortKeys(kvs, q.SortTarget, q.SortOrder)
+	if answer.More = q.Limit > 0 && int64(len(kvs)) > q.Limit; answer.More {
+		kvs = kvs[:q.Limit]
+	}
+	if q.KeysOnly {
+		for _, kv := range kvs {
+			kv.Value = nil
+		}
+	}
+
+	answer.Kvs = kvs
+	return answer
+}
+
+// hasLimits reports whether a request excludes keys by their revisions.
+func hasLimits(q *pb.RangeRequest) bool {
+	return q.MinModRevision != 0 || q.MaxModRevision != 0 || q.MinCreateRevision != 0 || q.MaxCreateRevision != 0
+}
+
+// isBetween reports whether a revision is within limits, of which 0 is none.
+func isBetween(rev, least, most int64) bool { return rev >= least && (most == 0 || rev <= most) }
+
+func sortKeys(kvs []*mvccpb.KeyValue, by pb.RangeRequest_SortTarget, order pb.RangeRequest_SortOrder) {
+	if by == pb.RangeRequest_KEY && order != pb.RangeRequest_DESCEND {
+		return // ranges have this order
+	}
+	target := by.String()
+	slices.SortStableFunc(kvs, func(a, b *mvccpb.KeyValue) int {
+		if order == pb.RangeRequest_DESCEND {
+			a, b = b, a
+		}
+		return compareBy(target, a, b)
+	})
+}
+
+// compareBy compares two keys by a property, which has the same name for sorting and for
+// comparisons.
+func compareBy(target string, a, b *mvccpb.KeyValue) int {
+	switch target {
+	case "VERSION":
+		return cmp.Compare(a.Version, b.Version)
+	case "CREATE":
+		return cmp.Compare(a.CreateRevision, b.CreateRevision)
+	case "MOD":
+		return cmp.Compare(a.ModRevision, b.ModRevision)
+	case "VALUE":
+		return bytes.Compare(a.Value, b.Value)
+	case "LEASE":
+		return cmp.Compare(a.Lease, b.Lease)
+	}
+	return bytes.Compare(a.Key, b.Key)
+}
+
+// holds reports whether a comparison succeeds for each key of its range. A range without keys
+// counts as one key with a 0 for each number, and a comparison of its value fails.
+func holds(c *pb.Compare, kvs []*mvccpb.KeyValue) bool {
+	if len(kvs) == 0 {
+		return c.Target != pb.Compare_VALUE && holdsFor(c, new(mvccpb.KeyValue))
+	}
+	return !slices.ContainsFunc(kvs, func(kv *mvccpb.KeyValue) bool { return !holdsFor(c, kv) })
+}
+
+func holdsFor(c *pb.Compare, kv *mvccpb.KeyValue) bool {
+	order := compareBy(c.Target.String(), kv, &mvccpb.KeyValue{
+		Key: kv.Key, Value: c.GetValue(), Lease: c.GetLease(),
+		CreateRevision: c.GetCreateRevision(), ModRevision: c.GetModRevision(), Version: c.GetVersion(),
+	})
+
+	switch c.Result {
+	case pb.Compare_EQUAL:
+		return order == 0
+	case pb.Compare_NOT_EQUAL:
+		return order != 0
+	case pb.Compare_GREATER:
+		return order > 0
+	case pb.Compare_LESS:
+		return order < 0
+	}
+	return true
+}

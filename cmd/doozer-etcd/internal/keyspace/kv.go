@@ -1,0 +1,206 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozer/client"
+)
+
+// kvServer is etcd's service KV.
+type kvServer struct {
+	pb.UnimplementedKVServer
+	*Store
+	maxOps int // of a transaction
+	guard  *leaseGuard
+}
+
+func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResponse, error) {
+	if err := checkRange(q); err != nil {
+		return nil, err
+	}
+	answer, err := (&evaluation{before: s.Latest(ctx, readOptionsOf(q)...)}).doRange(q)
+	if err != nil {
+		return nil, err
+	}
+	answer.Header = s.Header(answer.Header.Revision)
+	return answer, nil
+}
+
+// readOptionsOf returns the options for the first read of a request.
+func readOptionsOf(q *pb.RangeRequest) []client.ReadOption {
+	if q.Serializable {
+		return []client.ReadOption{client.Local()}
+	}
+	return nil
+}
+
+func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
+	if err := checkPut(q); err != nil {
+		return nil, err
+	}
+	if err := s.guard.checkAttach(ctx, q.Lease); err != nil {
+		return nil, err
+	}
+	if !q.PrevKv && !q.IgnoreValue && !q.IgnoreLease {
+		if answer, err := s.putBlindly(ctx, q); !errors.Is(err, client.ErrRevMismatch) {
+			return answer, err
+		}
+	}
+
+	op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: q}}
+	answer, err := s.Execute(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{op}})
+	if err != nil {
+		return nil, err
+	}
+	put := answer.Responses[0].GetResponsePut()
+	put.Header = answer.Header
+	return put, nil
+}
+
+// putBlindly writes a key whose old state is of no interest. The error is client.ErrRevMismatch
+// if its lease is missing or sealed.
+func (s *kvServer) putBlindly(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
+	var t client.Txn
+	if q.Lease != 0 {
+		s.Dir.requireUnsealed(&t, q.Lease)
+	}
+	s.Dir.AddPut(&t, string(q.Key), q.Value, q.Lease)
+	rev, err := s.commit(ctx, &t)
+	return &pb.PutResponse{Header: s.Header(rev)}, err
+}
+
+func (s *kvServer) DeleteRange(ctx context.Context, q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+	if err := checkDelete(q); err != nil {
+		return nil, err
+	}
+	if r := RangeOf(q.Key, q.RangeEnd); !q.PrevKv && !r.IsSingle() && !r.isEmpty() {
+		if answer, err := s.deleteCounted(ctx, r); answer != nil || err != nil {
+			return answer, err
+		}
+	}
+
+	op := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: q}}
+	answer, err := s.Execute(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{op}})
+	if err != nil {
+		return nil, err
+	}
+	deleted := answer.Responses[0].GetResponseDeleteRange()
+	deleted.Header = answer.Header
+	return deleted, nil
+}
+
+// deleteCounted counts the keys of a range, and deletes them if the range has not changed since. To
+// count them afterwards, the cluster would have to look at each one. The answer is nil if there are
+// no keys, or others have changed them.
+func (s *kvServer) deleteCounted(ctx context.Context, r Range) (*pb.DeleteRangeResponse, error) {
+	v := s.Latest(ctx)
+	_, count, err := v.Read(r, Part{NoKeys: true})
+	if err != nil || count == 0 {
+		return nil, err
+	}
+
+	files := s.Dir.files(r)
+	rev, err := s.commit(ctx, new(client.Txn).CheckRange(files, v.Is.Rev, int(count)).DelRange(files, client.Clobber))
+	if errors.Is(err, client.ErrRevMismatch) {
+		return nil, nil
+	}
+	return &pb.DeleteRangeResponse{Header: s.Header(rev), Deleted: count}, err
+}
+
+func (s *kvServer) Txn(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
+	if err := checkOps(q, s.maxOps); err != nil {
+		return nil, err
+	}
+	if _, err := WritesOf(q); err != nil {
+		return nil, err
+	}
+	if err := s.guard.checkTxn(ctx, q); err != nil {
+		return nil, err
+	}
+	return s.Execute(ctx, q)
+}
+
+func (s *kvServer) Compact(ctx context.Context, q *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+	rev, err := s.Store.Compact(ctx, q.Revision)
+	return &pb.CompactionResponse{Header: s.Header(rev)}, err
+}
+
+// maxAttempts limits how often a transaction starts again because others changed the keys on which
+// its outcome depends.
+const maxAttempts = 1000
+
+// Execute executes a transaction. It expects that all comparisons succeed, and proposes these
+// together with the changes. If the cluster finds that a comparison fails, it proposes the opposite
+// together with the other branch. So the changes of others can delay a transaction only if they
+// reverse the result of a comparison each time. The few transactions that need more than that are
+// evaluated first, and apply if the keys on which they depend have not changed since.
+func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
+	expected := make(outcomes)
+	for range maxAttempts {
+		p := newProposal(s.Dir, q, expected)
+		if !p.writes {
+			e := &evaluation{before: s.Latest(ctx), outcomes: expected}
+			if err := e.compare(q); err != nil {
+				return nil, err
+			}
+			answer, err := e.answer(q)
+			if err != nil || !e.hasChanges() {
+				return answer, err
+			}
+			p = e.newProposal()
+		}
+		if p.Len() > client.MostSteps {
+			return nil, status.Errorf(codes.InvalidArgument, "%s: the cluster needs %d steps for it, and takes %d",
+				rpctypes.ErrorDesc(rpctypes.ErrGRPCTooManyOps), p.Len(), client.MostSteps)
+		}
+
+		rev, err := s.commit(ctx, &p.Txn)
+		if err == nil {
+			return s.answerApplied(ctx, rev, q, expected)
+		}
+		if !errors.Is(err, client.ErrRevMismatch) {
+			return nil, err
+		}
+
+		step, _ := client.FailedStep(err)
+		switch {
+		case step >= p.checks:
+			if err := s.unseal(ctx, p.leases[step]); err != nil {
+				return nil, err
+			}
+			continue
+		case p.evaluated: // others have changed a key
+			continue
+		case expected[q] != allHold: // the comparison that was expected to fail has succeeded
+			expected[q] = allHold
+		default:
+			expected[q] = step + 1
+		}
+
+		if at, ok := client.FailedAt(err); ok && expected.onlyReads(q) {
+			e := &evaluation{before: s.asOf(ctx, at), outcomes: expected} // the comparison has failed at that revision
+			return e.answer(q)
+		}
+	}
+
+	return nil, status.Errorf(codes.Unavailable,
+		"others changed the keys of this request %d times before it could be applied", maxAttempts)
+}
+
+// answerApplied returns the answer to a transaction that was applied at revision rev. Its reads are
+// of the state before, and come after the changes, so that it needs no lock.
+func (s *Store) answerApplied(ctx context.Context, rev int64, q *pb.TxnRequest, o outcomes,
+) (answer *pb.TxnResponse, err error) {
+	const applied = "the request was applied at revision %d, but what its answer needs cannot be read"
+	err = readAfter(ctx, applied, rev, func() (err error) {
+		answer, err = (&evaluation{before: s.asOf(ctx, rev-1), rev: rev, outcomes: o}).answer(q)
+		return PastError(err)
+	})
+	return answer, err
+}

@@ -1,0 +1,449 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+)
+
+// The limits of a lease in seconds. A shorter one gets MinTTL, as in etcd. A longer one is refused,
+// also as in etcd.
+const (
+	MinTTL = 2                                           // that of etcd with its default settings
+	MaxTTL = int64(ctl.MaxSessionLifetime / time.Second) // the file of a session has a lifetime
+)
+
+// Session returns the name of the session that is a lease.
+func (d Dir) Session(id int64) string {
+	return fmt.Sprintf("%s%016x", d.SessionPrefix(), uint64(id))
+}
+
+// SessionPrefix is different for each directory, since all share the cluster's sessions.
+func (d Dir) SessionPrefix() string { return strings.ReplaceAll(string(d[1:]), "/", ":") + ":" }
+
+// SessionFile returns the path of the session that stands for a lease.
+func (d Dir) SessionFile(id int64) string { return ctl.Sessions + "/" + d.Session(id) }
+
+// leaseOf returns the lease that a session is.
+func (d Dir) leaseOf(session string) (id int64, ok bool) {
+	text, ok := strings.CutPrefix(session, d.SessionPrefix())
+	n, err := strconv.ParseUint(text, 16, 64)
+	return int64(n), ok && err == nil
+}
+
+// LinkOf returns the path of the file that ties a file to its session.
+func LinkOf(path string) string { return ctl.Links + path }
+
+// LeaseServer is etcd's service Lease.
+type LeaseServer struct {
+	pb.UnimplementedLeaseServer
+	*Store
+	index *leaseIndex // nil: each search reads all links
+	times *Timeline   // LeaseTimeToLive needs it
+	guard *leaseGuard
+}
+
+// LeaseGrant implements pb.LeaseServer.
+func (s *LeaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+	if q.TTL > MaxTTL {
+		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
+	}
+
+	id, ttl := q.ID, max(q.TTL, MinTTL)
+	for id == 0 {
+		id = rand.Int64()
+	}
+
+	header, err := s.LatestHeader(ctx) // as in etcd, that before the change: a lease is no key
+	if err != nil {
+		return nil, err
+	}
+
+	session, lifetime := s.Dir.Session(id), time.Duration(ttl)*time.Second
+	_, err = s.commit(ctx, new(client.Txn).
+		Check(ctl.Ended+"/"+session, client.Missing).
+		Set(s.Dir.SessionFile(id), client.Missing, sessionText(lifetime)).
+		Set(ctl.SessionLease(session), client.Clobber, ctl.FormatLifetime(lifetime)))
+	if errors.Is(err, client.ErrRevMismatch) {
+		return nil, rpctypes.ErrGRPCLeaseExist
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &pb.LeaseGrantResponse{Header: header, ID: id, TTL: ttl}, nil
+}
+
+// sessionText returns the content of the file of a session that is created or renewed now.
+func sessionText(lifetime time.Duration) []byte {
+	return (&ctl.Session{Deadline: time.Now().Add(lifetime), Label: leaseLabel}).Text()
+}
+
+const leaseLabel = "lease of etcd's API"
+
+// EachLease calls found with the text of each lease's file, among those whose paths have a prefix.
+func (v *View) EachLease(prefix string, found func(id int64, text string)) error {
+	for f, err := range v.Client.Walk(v.ctx, prefix+"*", v.Opts...) {
+		if err != nil {
+			return err
+		}
+		if id, ok := v.Dir.leaseOf(path.Base(f.Path)); ok {
+			found(id, string(f.Value))
+		}
+	}
+	return nil
+}
+
+// checkLease returns ErrGRPCLeaseNotFound unless a lease exists.
+func (v *View) checkLease(id int64) error {
+	session, err := v.file(v.Dir.SessionFile(id))
+	if err == nil && session.Rev == client.Missing {
+		return rpctypes.ErrGRPCLeaseNotFound
+	}
+	return err
+}
+
+// granted returns how long a lease lives without a renewal, or 0 if it does not exist.
+func (v *View) granted(id int64) (time.Duration, error) {
+	f, err := v.file(ctl.SessionLease(v.Dir.Session(id)))
+	lifetime, _ := ctl.ParseLifetime(string(f.Value))
+	return lifetime, err
+}
+
+// renewable is granted, or longer during a planned outage. etcd's clients count on the TTL in the
+// answer to each renewal.
+func (v *View) renewable(id int64) (time.Duration, error) {
+	own, err := v.granted(id)
+	if err != nil || own == 0 || own >= ctl.OutageLease {
+		return own, err
+	}
+	lease, err := v.file(ctl.Lease)
+	if err != nil || proto.Lease(lease.Value) < ctl.OutageLease {
+		return own, err
+	}
+	planned, err := v.file(ctl.Planned)
+	if errors.Is(err, client.ErrPermission) { // a node of 1.4.0 or older
+		return own, nil
+	}
+	return ctl.OwnLease(own, lease.Rev, planned.Rev), err
+}
+
+// LeaseKeepAlive implements pb.LeaseServer.
+func (s *LeaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
+	return renewEach(stream, s.renew)
+}
+
+// maxRenewals is how many leases a client can renew at the same time by one stream. etcd's clients
+// have one stream for all their leases.
+const maxRenewals = 64
+
+// renewEach answers the requests of a stream, each as soon as its lease is renewed. The first error
+// ends the stream.
+func renewEach(
+	stream pb.Lease_LeaseKeepAliveServer,
+	renew func(context.Context, int64) (*pb.LeaseKeepAliveResponse, error),
+) error {
+	renewals, ctx := errgroup.WithContext(stream.Context())
+	renewals.SetLimit(maxRenewals)
+	var sending sync.Mutex
+	for {
+		var q *pb.LeaseKeepAliveRequest
+		if err := ReceiveUntil(ctx, func() (err error) { q, err = stream.Recv(); return err }); err != nil {
+			if failed := renewals.Wait(); failed != nil || errors.Is(err, io.EOF) {
+				return failed
+			}
+			return err
+		}
+
+		renewals.Go(func() error {
+			answer, err := renew(ctx, q.ID)
+			if err != nil {
+				return GRPCError(err)
+			}
+			sending.Lock()
+			defer sending.Unlock()
+			return stream.Send(answer)
+		})
+	}
+}
+
+// renew renews a lease. The answer has a TTL of 0 if it does not exist.
+func (s *Store) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
+	v := s.Latest(ctx)
+	is, err := v.State()
+	if err != nil {
+		return nil, err
+	}
+
+	lifetime, err := v.renewable(id)
+	if err != nil {
+		return nil, err
+	}
+	if file := s.Dir.SessionFile(id); lifetime > 0 {
+		_, err = s.Client.Commit(ctx,
+			new(client.Txn).Check(file, client.Clobber).Set(file, client.Clobber, sessionText(lifetime)))
+	}
+	if errors.Is(err, client.ErrRevMismatch) {
+		lifetime, err = 0, nil
+	}
+	if err == nil && lifetime == ctl.OutageLease { // the planned outage may have ended before the commit
+		lifetime, err = s.Latest(ctx).renewable(id)
+	}
+	return &pb.LeaseKeepAliveResponse{Header: s.Header(is.Changed), ID: id, TTL: int64(lifetime / time.Second)}, err
+}
+
+// LeaseTimeToLive implements pb.LeaseServer.
+func (s *LeaseServer) LeaseTimeToLive(
+	ctx context.Context,
+	q *pb.LeaseTimeToLiveRequest,
+) (*pb.LeaseTimeToLiveResponse, error) {
+	v := s.Latest(ctx)
+	session, err := v.file(s.Dir.SessionFile(q.ID))
+	if err != nil {
+		return nil, err
+	}
+
+	is, err := v.State()
+	if err != nil {
+		return nil, err
+	}
+
+	answer := &pb.LeaseTimeToLiveResponse{Header: s.Header(is.Changed), ID: q.ID, TTL: -1}
+	if session.Rev == client.Missing {
+		return answer, nil
+	}
+
+	lifetime, err := v.granted(q.ID)
+	if err != nil {
+		return nil, err
+	}
+
+	cluster, err := v.file(ctl.ID)
+	if err != nil {
+		return nil, err
+	}
+
+	left := s.timeLeft(&session, &cluster, lifetime)
+	// Programs take 0 for a lease that has ended.
+	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), max(int64(left/time.Second), 1)
+	if q.Keys {
+		if err := s.guard.checkList(ctx, q.ID); err != nil {
+			return nil, err
+		}
+		links, err := s.keysOf(v, q.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, link := range links {
+			key, _ := s.Dir.key(strings.TrimPrefix(link.Path, ctl.Links))
+			answer.Keys = append(answer.Keys, []byte(key))
+		}
+	}
+	return answer, nil
+}
+
+// timeLeft returns how long a lease lives without another renewal. Its file has the exact time, but
+// by the clock of the doozer-etcd that has renewed it. The timeline tells whether that clock can be
+// right. cluster is the file ctl.ID, which a recovery writes: that gives each lease its full time
+// again, and can leave the file of a much earlier renewal.
+//
+// The time of an outage does not count for the cluster. But an outage may have been only one of
+// this program's connection. So it counts here unless the lease has outlived its time.
+func (s *LeaseServer) timeLeft(session, cluster *client.File, lifetime time.Duration) time.Duration {
+	now := time.Now()
+	age := lifetime - ctl.ParseSession(string(session.Value)).Deadline.Sub(now)
+	if recovered, _ := cluster.Origin(); cluster.Rev > session.Rev {
+		age = min(age, now.Sub(recovered))
+	}
+	least, most := s.times.Bounds(max(session.Rev, cluster.Rev), now)
+	if age = min(max(age, least), most); age >= lifetime {
+		age -= s.times.outageSince(now.Add(-age))
+	}
+	return min(max(lifetime-age, 0), lifetime)
+}
+
+// keysOf returns the files that tie keys to a lease, in the order of the keys.
+func (s *LeaseServer) keysOf(v *View, id int64) (links []client.File, err error) {
+	session, glob := s.Dir.Session(id), LinkOf(string(s.Dir))+"/*"
+	isOther := func(link client.File) bool { return string(link.Value) != session }
+	page, err := s.Client.Search(v.ctx, client.Search{Glob: glob, Limit: fewLinks, Count: true}, v.Opts...)
+	if err != nil {
+		return nil, err
+	}
+
+	v.Choose(client.State{Rev: page.Rev})
+	if !page.More {
+		return slices.DeleteFunc(page.Files, isOther), nil
+	}
+	if s.index != nil && page.Count <= maxLinks {
+		if paths, ok := s.index.find(v.ctx, session, page.Changed); ok && len(paths) <= fewLinks {
+			links, err = s.readLinks(v, paths)
+			return slices.DeleteFunc(links, isOther), err
+		}
+	}
+
+	for link, err := range s.Client.Walk(v.ctx, glob, v.Opts...) {
+		if err != nil {
+			return nil, err
+		}
+		if !isOther(link) {
+			links = append(links, link)
+		}
+	}
+	return links, nil
+}
+
+// readLinks reads files, except those that the client may not read.
+func (s *LeaseServer) readLinks(v *View, paths []string) ([]client.File, error) {
+	links := make([]client.File, len(paths))
+	group, ctx := errgroup.WithContext(v.ctx)
+	group.SetLimit(linksAtOnce)
+	for i, path := range paths {
+		group.Go(func() error {
+			link, _, err := s.Client.GetFile(ctx, path, v.Opts...)
+			if errors.Is(err, client.ErrPermission) {
+				return nil
+			}
+			links[i] = link
+			return err
+		})
+	}
+	return links, group.Wait()
+}
+
+const linksAtOnce = 32 // are read at a time
+
+// LeaseLeases implements pb.LeaseServer.
+func (s *LeaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+	v := s.Latest(ctx)
+	is, err := v.State()
+	if err != nil {
+		return nil, err
+	}
+
+	answer := &pb.LeaseLeasesResponse{Header: s.Header(is.Changed)}
+	deadlines := make(map[int64]time.Time)
+	err = v.EachLease(ctl.Sessions+"/"+s.Dir.SessionPrefix(), func(id int64, text string) {
+		answer.Leases = append(answer.Leases, &pb.LeaseStatus{ID: id})
+		deadlines[id] = ctl.ParseSession(text).Deadline
+	})
+
+	slices.SortFunc(answer.Leases, func(a, b *pb.LeaseStatus) int { return deadlines[a.ID].Compare(deadlines[b.ID]) })
+	return answer, err
+}
+
+// LeaseRevoke implements pb.LeaseServer.
+func (s *LeaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
+	rev, keys, err := s.revoke(ctx, q.ID)
+	if err != nil {
+		return nil, err
+	}
+
+	answer := new(pb.LeaseRevokeResponse)
+	const applied = "the lease was revoked at revision %d, but some of its keys may not be deleted yet"
+	return answer, readAfter(ctx, applied, rev, func() (err error) {
+		if err = s.awaitCleanUp(ctx, s.Dir.Session(q.ID), rev); err == nil {
+			answer.Header, err = s.revokedHeader(ctx, rev, keys)
+		}
+		return err
+	})
+}
+
+// revokedAtOnce is how many keys fit into the transaction that deletes their lease.
+const revokedAtOnce = (client.MostSteps - 2) / 2
+
+// revokedHeader returns the header for a lease with some keys that was deleted at revision rev. It
+// has the revision of their deletion or, without keys, that of the latest change before. If the
+// members had to delete the rest, it has a revision at which all are gone.
+func (s *LeaseServer) revokedHeader(ctx context.Context, rev int64, keys int) (*pb.ResponseHeader, error) {
+	switch {
+	case keys == 0:
+		if is, err := s.asOf(ctx, rev).State(); !errors.Is(err, client.ErrTooLate) {
+			return s.Header(is.Changed), err
+		}
+	case keys <= revokedAtOnce:
+		return s.Header(rev), nil
+	}
+	return s.LatestHeader(ctx)
+}
+
+// revoke deletes a lease and its keys in one transaction: see lease_seal.go. If there are too many
+// for that, the members of the cluster delete the rest. keys is how many the lease had.
+func (s *LeaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int, err error) {
+	for attempt := 0; ; attempt++ {
+		sealed := int64(client.Clobber)
+		if attempt < maxSeals {
+			if sealed, err = s.seal(ctx, id); err != nil {
+				return 0, 0, err
+			}
+		}
+		if rev, keys, err = s.deleteLease(ctx, id, sealed); !errors.Is(err, client.ErrRevMismatch) {
+			return rev, keys, err
+		}
+	}
+}
+
+// deleteLease is one attempt of revoke. The error is client.ErrRevMismatch if a key has got another
+// lease, or if the file of the lease no longer has the revision sealed.
+func (s *LeaseServer) deleteLease(ctx context.Context, id, sealed int64) (rev int64, keys int, err error) {
+	v := s.Latest(ctx)
+	if err := v.checkLease(id); err != nil {
+		return 0, 0, err
+	}
+
+	links, err := s.keysOf(v, id)
+	if err != nil {
+		return 0, 0, err
+	}
+
+	file := s.Dir.SessionFile(id)
+	t := new(client.Txn).Check(file, sealed).Del(file, client.Clobber)
+	for _, link := range links[:min(len(links), revokedAtOnce)] {
+		t.Check(link.Path, link.Rev).Del(strings.TrimPrefix(link.Path, ctl.Links), client.Clobber)
+	}
+	rev, err = s.commit(ctx, t)
+	return rev, len(links), err
+}
+
+// awaitCleanUp waits until all files of a session are deleted, which ended at revision rev.
+func (s *LeaseServer) awaitCleanUp(ctx context.Context, session string, rev int64) error {
+	note := ctl.Ended + "/" + session
+	for {
+		_, is, err := s.Client.Stat(ctx, note)
+		if err != nil || is == client.Missing {
+			return err
+		}
+		ev, err := s.Client.Wait(ctx, note, max(is, rev)+1)
+		if err != nil || ev.Del {
+			return err
+		}
+	}
+}
+
+// ReceiveUntil returns the result of receive, or the cause of ctx if that ends first. Then receive
+// continues until the call of its stream ends.
+func ReceiveUntil(ctx context.Context, receive func() error) error {
+	received := make(chan error, 1)
+	go func() { received <- receive() }()
+	select {
+	case err := <-received:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,99 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// leaseGuard keeps a user from the leases of others, by etcd's rules: the user must have the right
+// for all keys that a lease has. The cluster cannot check that, because it hides these keys. A nil
+// guard is that of clients without a user, and allows everything.
+type leaseGuard struct {
+	name string       // of the user
+	user *LeaseServer // with the rights of the user
+	all  *LeaseServer // with those of this program
+}
+
+// checkAttach returns client.ErrPermission if a lease of another user has keys that the user may
+// not write.
+func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
+	if g == nil || id == 0 {
+		return nil
+	}
+	v := g.all.Latest(ctx)
+	session, err := v.file(v.Dir.SessionFile(id))
+	if err != nil || session.Rev == client.Missing {
+		return err
+	}
+	if _, author := session.Origin(); strings.HasPrefix(author, g.name+"@") {
+		return nil
+	}
+
+	links, err := g.all.keysOf(v, id)
+	if err != nil {
+		return err
+	}
+	for part := range slices.Chunk(links, revokedAtOnce) {
+		// The cluster checks the rights for all steps, and then the first one always fails.
+		t := new(client.Txn).Check(ctl.ID, client.Missing)
+		for _, link := range part {
+			t.Del(strings.TrimPrefix(link.Path, ctl.Links), client.Missing)
+		}
+		if _, err := g.user.Client.Commit(ctx, t); !errors.Is(err, client.ErrRevMismatch) {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkTxn is checkAttach for the puts in both branches of a transaction.
+func (g *leaseGuard) checkTxn(ctx context.Context, q *pb.TxnRequest) error {
+	if g == nil {
+		return nil
+	}
+	ids := leasesIn(q, nil)
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if err := g.checkAttach(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leasesIn appends the leases of all puts in a transaction.
+func leasesIn(q *pb.TxnRequest, ids []int64) []int64 {
+	for _, op := range slices.Concat(q.GetSuccess(), q.GetFailure()) {
+		ids = leasesIn(op.GetRequestTxn(), append(ids, op.GetRequestPut().GetLease()))
+	}
+	return ids
+}
+
+// checkList returns client.ErrPermission if a lease has keys that the user may not read.
+func (g *leaseGuard) checkList(ctx context.Context, id int64) error {
+	if g == nil {
+		return nil
+	}
+	v := g.all.Latest(ctx)
+	links, err := g.all.keysOf(v, id)
+	if err != nil {
+		return err
+	}
+
+	paths := make([]string, len(links))
+	for i, link := range links {
+		paths[i] = link.Path
+	}
+	visible, err := g.user.readLinks(g.user.asOf(ctx, v.Is.Rev), paths)
+	if err == nil && slices.ContainsFunc(visible, func(link client.File) bool { return link.Rev == client.Missing }) {
+		return client.ErrPermission
+	}
+	return err
+}

@@ -1,0 +1,50 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// A revoke lists the keys of its lease, and then deletes the lease and these keys at one revision.
+// No key may get the lease in between, and no step of a transaction can check that. So the revoke
+// first seals the lease, and the deletion requires that the seal is still there. A put fails at a
+// sealed lease. It renews the lease, which removes the seal, and tries again. So a revoke that was
+// interrupted blocks nothing, and puts pay nothing at other times.
+//
+// The seal is the deadline 0 in the file of the lease. The cluster ignores deadlines, and all other
+// ones begin with a higher digit.
+
+// maxSeals limits how often a revoke begins again with a seal. Then it does without one, so that
+// puts and renewals cannot delay it without limit.
+const maxSeals = 10
+
+// seal seals a lease, and returns the new revision of its file.
+func (s *Store) seal(ctx context.Context, id int64) (rev int64, err error) {
+	file, text := s.Dir.SessionFile(id), (&ctl.Session{Deadline: time.Unix(0, 0), Label: leaseLabel}).Text()
+	rev, err = s.commit(ctx, new(client.Txn).Check(file, client.Clobber).Set(file, client.Clobber, text))
+	if errors.Is(err, client.ErrRevMismatch) {
+		return 0, rpctypes.ErrGRPCLeaseNotFound
+	}
+	return rev, err
+}
+
+// requireUnsealed adds a step that fails if a lease is missing or sealed.
+func (d Dir) requireUnsealed(t *client.Txn, id int64) {
+	t.CompareValue(d.SessionFile(id), client.Equal|client.Greater, []byte("1"))
+}
+
+// unseal removes the seal of a lease. It returns ErrGRPCLeaseNotFound if the lease is missing, or
+// if it is that of another user, who has begun to revoke it.
+func (s *Store) unseal(ctx context.Context, id int64) error {
+	renewed, err := s.renew(ctx, id)
+	if err == nil && renewed.TTL == 0 || errors.Is(err, client.ErrPermission) {
+		return rpctypes.ErrGRPCLeaseNotFound
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package keyspace
+
+import (
+	"maps"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// MaxOps is how many comparisons and requests a transaction can have, with those of the
+// transactions inside it. It is etcd's default for -max-txn-ops.
+const MaxOps = 128
+
+func checkRange(q *pb.RangeRequest) error {
+	_, order := pb.RangeRequest_SortOrder_name[int32(q.SortOrder)]
+	_, target := pb.RangeRequest_SortTarget_name[int32(q.SortTarget)]
+	switch {
+	case len(q.Key) == 0:
+		return rpctypes.ErrGRPCEmptyKey
+	case !order || !target:
+		return rpctypes.ErrGRPCInvalidSortOption
+	}
+	return nil
+}
+
+func checkPut(q *pb.PutRequest) error {
+	switch {
+	case len(q.Key) == 0:
+		return rpctypes.ErrGRPCEmptyKey
+	case q.IgnoreValue && len(q.Value) > 0:
+		return rpctypes.ErrGRPCValueProvided
+	case q.IgnoreLease && q.Lease != 0:
+		return rpctypes.ErrGRPCLeaseProvided
+	}
+	return nil
+}
+
+func checkDelete(q *pb.DeleteRangeRequest) error {
+	if len(q.Key) == 0 {
+		return rpctypes.ErrGRPCEmptyKey
+	}
+	return nil
+}
+
+// checkOps returns an error for a transaction with a wrong request, or with more than ops requests.
+func checkOps(q *pb.TxnRequest, ops int) error {
+	most := max(len(q.Compare), len(q.Success), len(q.Failure))
+	if most > ops {
+		return rpctypes.ErrGRPCTooManyOps
+	}
+
+	for _, c := range q.Compare {
+		if len(c.Key) == 0 {
+			return rpctypes.ErrGRPCEmptyKey
+		}
+	}
+
+	for _, branch := range [][]*pb.RequestOp{q.Success, q.Failure} {
+		for _, op := range branch {
+			if err := checkOp(op, ops-most); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func checkOp(op *pb.RequestOp, ops int) error {
+	switch q := op.Request.(type) {
+	case *pb.RequestOp_RequestRange:
+		return checkRange(q.RequestRange)
+	case *pb.RequestOp_RequestPut:
+		return checkPut(q.RequestPut)
+	case *pb.RequestOp_RequestDeleteRange:
+		return checkDelete(q.RequestDeleteRange)
+	case *pb.RequestOp_RequestTxn:
+		return checkOps(q.RequestTxn, ops)
+	}
+	return rpctypes.ErrGRPCKeyNotFound // as etcd answers an empty request
+}
+
+// writes is the keys that some requests can write, and the ranges that they can delete. Nested
+// transactions can have 100,000 keys, so these are in a set.
+type writes struct {
+	puts    map[string]bool
+	deleted []Range
+}
+
+func (w *writes) deletes(key string) bool {
+	return slices.ContainsFunc(w.deleted, func(r Range) bool { return r.Contains(key) })
+}
+
+// overlaps reports whether both write the same key. Both can delete it.
+func (w *writes) overlaps(other *writes) bool {
+	for key := range other.puts {
+		if w.puts[key] || w.deletes(key) {
+			return true
+		}
+	}
+	for key := range w.puts {
+		if other.deletes(key) {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *writes) add(more *writes) {
+	maps.Copy(w.puts, more.puts)
+	w.deleted = append(w.deleted, more.deleted...)
+}
+
+// WritesOf returns the writes of both branches of a transaction, or an error if a branch writes a
+// key twice. Only one branch is executed, so both can write the same key.
+func WritesOf(q *pb.TxnRequest) (*writes, error) {
+	all := &writes{puts: make(map[string]bool)}
+	for _, branch := range [][]*pb.RequestOp{q.Success, q.Failure} {
+		w := &writes{puts: make(map[string]bool)}
+		for _, op := range branch {
+			more := new(writes)
+			switch q := op.Request.(type) {
+			case *pb.RequestOp_RequestPut:
+				more.puts = map[string]bool{string(q.RequestPut.Key): true}
+			case *pb.RequestOp_RequestDeleteRange:
+				more.deleted = []Range{RangeOf(q.RequestDeleteRange.Key, q.RequestDeleteRange.RangeEnd)}
+			case *pb.RequestOp_RequestTxn:
+				var err error
+				if more, err = WritesOf(q.RequestTxn); err != nil {
+					return nil, err
+				}
+			}
+			if w.overlaps(more) {
+				return nil, rpctypes.ErrGRPCDuplicateKey
+			}
+			w.add(more)
+		}
+		all.add(w)
+	}
+	return all, nil
+}
+
+// MaxRequest is the size of the largest request, in bytes, as in etcd.
+const MaxRequest = 2 << 20

@@ -1,0 +1,269 @@
+package migrate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/store"
+)
+
+// gatherTime is how long the first change that arrives waits for others.
+const gatherTime = time.Millisecond
+
+// follow copies the changes of an etcd after the revision of the state, until ctx ends or an error
+// occurs.
+func (im *importer) follow(ctx context.Context, e *RunningEtcd) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := e.Watch(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithRev(im.state.Revision+1))
+	im.inStep = false
+	for reported := (time.Time{}); ; {
+		if time.Since(reported) >= reportEvery {
+			if err := im.reportLag(ctx); err != nil {
+				return err
+			}
+			reported = time.Now()
+		}
+		revs, err := nextRevisions(answers)
+		for len(revs) > 0 {
+			changes, n := foldRevisions(im.Dir, revs)
+			if err := im.writeRevision(ctx, changes, revs[n-1].rev); err != nil {
+				return err
+			}
+			revs = revs[n:]
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// nextRevisions waits for changes, or for the time of the next report. It also returns those that
+// follow soon, to write them together.
+func nextRevisions(answers clientv3.WatchChan) (revs []etcdRevision, err error) {
+	for late := time.After(reportEvery); ; {
+		select {
+		case a, open := <-answers:
+			if !open {
+				return revs, cli.ErrInterrupted
+			}
+			if err := a.Err(); err != nil {
+				return revs, fmt.Errorf("watch etcd: %w", err)
+			}
+			if len(revs) == 0 {
+				late = time.After(gatherTime)
+			}
+			revs = append(revs, revisionsOf(a.Events)...)
+		case <-late:
+			return revs, nil
+		}
+	}
+}
+
+// writeRevision writes the changes of one or more transactions of etcd, if all of them fit into the
+// cluster.
+func (im *importer) writeRevision(ctx context.Context, changes []keyChange, rev int64) error {
+	for _, c := range changes {
+		if reason := unfitReason(im.Dir, c.key(), c.want.GetValue()); reason != "" {
+			return fmt.Errorf("%w: %.200q at revision %d: %s", ErrUnfit, c.key(), rev, reason)
+		}
+	}
+	_, err := im.write(ctx, rev, eachChange(changes))
+	return err
+}
+
+func eachChange(changes []keyChange) iter.Seq2[keyChange, error] {
+	return func(yield func(keyChange, error) bool) {
+		for _, c := range changes {
+			if !yield(c, nil) {
+				return
+			}
+		}
+	}
+}
+
+// reportLag logs how far the cluster is behind etcd. It returns ErrTakenOver if another import has
+// begun, and ErrOther if another etcd answers.
+func (im *importer) reportLag(ctx context.Context) error {
+	if now, _, err := im.readState(ctx); err == nil && now.Importer != im.state.Importer {
+		return ErrTakenOver
+	}
+
+	rev, err := im.source.revision(ctx)
+	if err == nil {
+		err = im.state.reachedBy(rev)
+	}
+
+	wasInStep := im.inStep
+	im.inStep = err == nil && rev == im.state.Revision
+	switch {
+	case ctx.Err() != nil, errors.Is(err, ErrOther):
+		return cmp.Or(ctx.Err(), err)
+	case err != nil:
+		im.log.Warn("the import has no answer from etcd", "err", err, "revision", im.state.Revision)
+	case !im.inStep:
+		im.log.Info("the import follows etcd", "behind", rev-im.state.Revision, "revision", im.state.Revision)
+	case !wasInStep:
+		im.log.Info("the import has all changes of etcd", "revision", im.state.Revision)
+	}
+	return nil
+}
+
+// keyChange is a key to write or to delete. want is the key in the source, or nil for a deletion.
+// have is the key in the cluster, or nil if that lacks it or was not asked. One of them is there.
+type keyChange struct{ want, have *mvccpb.KeyValue }
+
+func (c keyChange) key() string { return string(cmp.Or(c.want, c.have).Key) }
+
+// txnSize is what some changes need of the limits of a transaction.
+type txnSize struct{ steps, bytes, names int }
+
+// ownSteps is the steps of a transaction that are for the state of the import: see ImportState.
+const ownSteps = 2
+
+func (s txnSize) fits() bool {
+	return s.steps+ownSteps <= client.MostSteps && s.bytes <= store.LargestValue-maxStateBytes &&
+		s.names <= store.MaxTxnNames-maxStateNames
+}
+
+func (s txnSize) plus(c keyChange, dir keyspace.Dir) txnSize {
+	return txnSize{s.steps + 1, s.bytes + len(c.want.GetValue()), s.names + strings.Count(dir.Path(c.key()), "/")}
+}
+
+// addChanges adds the steps of some changes.
+func addChanges(d keyspace.Dir, t *client.Txn, changes []keyChange) {
+	for _, c := range changes {
+		if c.want == nil {
+			t.Del(d.Path(c.key()), client.Clobber)
+		} else {
+			d.AddPut(t, c.key(), c.want.Value, 0)
+		}
+	}
+}
+
+// inTransactions groups changes, so that each group fits into a transaction.
+func inTransactions(d keyspace.Dir, changes iter.Seq2[keyChange, error]) iter.Seq2[[]keyChange, error] {
+	return func(yield func([]keyChange, error) bool) {
+		var group []keyChange
+		var size txnSize
+		for c, err := range changes {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if size = size.plus(c, d); len(group) > 0 && !size.fits() {
+				if !yield(group, nil) {
+					return
+				}
+				group, size = nil, txnSize{}.plus(c, d)
+			}
+			group = append(group, c)
+		}
+		if len(group) > 0 {
+			yield(group, nil)
+		}
+	}
+}
+
+// foldRevisions returns the changes of the first revisions, as many as fit into one transaction,
+// and their number, which is at least 1. Of the changes of a key it returns the last one.
+func foldRevisions(d keyspace.Dir, revs []etcdRevision) (changes []keyChange, n int) {
+	var size txnSize
+	places := make(map[string]int) // in changes
+	for n < len(revs) {
+		for _, c := range revs[n].changes {
+			size = size.plus(c, d)
+		}
+		if n > 0 && !size.fits() {
+			break
+		}
+		for _, c := range revs[n].changes {
+			if i, ok := places[c.key()]; ok {
+				changes[i] = c
+				continue
+			}
+			places[c.key()] = len(changes)
+			changes = append(changes, c)
+		}
+		n++
+	}
+	return changes, n
+}
+
+// differences returns the keys that one of two lists lacks, or has with another value. The lists
+// have the same order. During an import no key in the cluster has a lease.
+func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[keyChange, error] {
+	return func(yield func(keyChange, error) bool) {
+		nextWanted, stop := iter.Pull2(want)
+		defer stop()
+		nextPresent, stop := iter.Pull2(have)
+		defer stop()
+
+		w, wantErr, _ := nextWanted()
+		h, haveErr, _ := nextPresent()
+		for wantErr == nil && haveErr == nil && (w != nil || h != nil) {
+			order := 0
+			switch {
+			case w == nil:
+				order = 1
+			case h == nil:
+				order = -1
+			default:
+				order = bytes.Compare(w.Key, h.Key)
+			}
+
+			differ := order != 0 || !bytes.Equal(w.Value, h.Value) || h.Lease != 0
+			var d keyChange
+			if order <= 0 {
+				d.want = w
+				w, wantErr, _ = nextWanted()
+			}
+			if order >= 0 {
+				d.have = h
+				h, haveErr, _ = nextPresent()
+			}
+			if differ && !yield(d, nil) {
+				return
+			}
+		}
+		if err := cmp.Or(wantErr, haveErr); err != nil {
+			yield(keyChange{}, err)
+		}
+	}
+}
+
+// missingIn returns the keys of have that want does not have with the same value.
+func missingIn(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[*mvccpb.KeyValue, error] {
+	return func(yield func(*mvccpb.KeyValue, error) bool) {
+		for d, err := range differences(want, have) {
+			same := d.want != nil && d.have != nil &&
+				string(d.want.Value) == string(d.have.Value) // only the lease differs
+			if (err != nil || d.have != nil && !same) && !yield(d.have, err) {
+				return
+			}
+		}
+	}
+}
+
+// unfitReason says why the cluster cannot store a key, or returns "".
+func unfitReason(d keyspace.Dir, key string, value []byte) string {
+	if err := store.CheckPath(keyspace.LinkOf(d.Path(key))); err != nil {
+		return fmt.Sprintf("the key has %d bytes, which is too long: %v", len(key), err)
+	}
+	if len(value) > store.LargestValue-maxStateBytes {
+		return fmt.Sprintf("the value has %d bytes, and may have %d", len(value), store.LargestValue-maxStateBytes)
+	}
+	return ""
+}

@@ -1,0 +1,189 @@
+package migrate
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/ha/doozer/client"
+)
+
+// ImportState is the content of a file next to the keys, which exists while an import is in
+// progress. Each transaction of the import checks that the file has not changed. So a second import
+// ends the first one, and a delayed write of an earlier import never applies.
+//
+// Each key in the cluster is as the source had it at Revision or, while Copying is set, at Target.
+// See checkOrigin.
+type ImportState struct {
+	Source   string `json:"source"`
+	Revision int64  `json:"revision"`         // of the source: the cluster has all changes up to it
+	Copying  bool   `json:"copying"`          // the cluster may have some changes after the revision, too
+	Target   int64  `json:"target,omitempty"` // the revision that is copied; 0: none yet
+	Importer string `json:"importer"`         // a random name
+}
+
+// revisions returns those revisions of the source from which the keys in the cluster are.
+func (s ImportState) revisions() (revs []int64) {
+	if s.Copying && s.Target > 0 {
+		revs = append(revs, s.Target)
+	}
+	if s.Revision > 0 {
+		revs = append(revs, s.Revision)
+	}
+	return revs
+}
+
+// Upper bounds of what the file adds to a transaction.
+const (
+	maxStateBytes = 1024
+	maxStateNames = 256
+)
+
+const useReplace = "To replace them by those of the source, use -replace"
+
+// The reasons why an import leaves a directory as it is.
+var (
+	ErrNotEmpty  = errors.New("there are keys already. " + useReplace)
+	ErrOther     = errors.New("the keys that are there come from another etcd. " + useReplace)
+	ErrForgotten = errors.New(
+		"the keys that are there may come from another etcd: the source has compacted the revision that would tell. " +
+			useReplace,
+	)
+	ErrTakenOver = errors.New("another import has taken over")
+)
+
+// readState returns the state of the import in progress, and the revision of its file, or
+// client.Missing.
+func (im *importer) readState(ctx context.Context) (s ImportState, rev int64, err error) {
+	text, rev, err := im.Client.Get(ctx, im.Dir.ImportState())
+	if err == nil && rev != client.Missing {
+		if err = json.Unmarshal(text, &s); err != nil {
+			err = fmt.Errorf("%s: %w", im.Dir.ImportState(), err)
+		}
+	}
+	return s, rev, err
+}
+
+// claim makes this program the only import into the directory. It refuses a directory with keys
+// that are not from an import of the same source, unless they may be replaced. After an error it
+// claims the directory again, and returns ErrTakenOver if another import has done that since.
+func (im *importer) claim(ctx context.Context) error {
+	own := im.state.Importer
+	checked := "" // the importer that wrote the keys. It may still run, and change the state each moment
+	for {
+		old, rev, err := im.readState(ctx)
+		switch {
+		case err != nil:
+			return err
+		case own != "" && old.Importer != own:
+			return ErrTakenOver
+		case own == "" && (old.Source != im.source.identity() || im.cfg.Replace):
+			old = ImportState{Source: im.source.identity(), Copying: true}
+		}
+
+		if checked == "" || checked != old.Importer {
+			err := im.checkOrigin(ctx, old, rev)
+			if own != "" && errors.Is(err, ErrForgotten) { // within one import, the cluster ID has to do
+				err = nil
+			}
+			if err != nil {
+				if _, now, readErr := im.readState(ctx); readErr == nil && now != rev {
+					continue // the check has seen keys of another state
+				}
+				return fmt.Errorf("%s: %w", im.Dir, err)
+			}
+			checked = old.Importer
+		}
+
+		im.stateRev = rev
+		old.Importer = rand.Text() // also so that no delayed write applies
+		// With ErrTakenOver, the import that still runs has just written the state.
+		if err := im.commit(ctx, old); !errors.Is(err, ErrTakenOver) {
+			return err
+		}
+	}
+}
+
+// checkOrigin returns an error if the cluster has keys that are not from the source. The ID of an
+// etcd does not tell that: it is a hash of the members' addresses, so etcds that were started with
+// the same settings have the same ID. stateRev is the revision of the state's file. Errors:
+// ErrNotEmpty, ErrOther, ErrForgotten.
+func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int64) error {
+	revs := s.revisions()
+	if len(revs) == 0 {
+		n, err := im.countKeys(ctx)
+		if err == nil && n > 0 && !im.cfg.Replace {
+			err = ErrNotEmpty
+		}
+		return err
+	}
+
+	now, err := im.source.revision(ctx)
+	if err == nil {
+		err = s.reachedBy(now)
+	}
+	if err != nil || im.cfg.Replace {
+		return err
+	}
+
+	present := im.Latest(ctx)
+	if stateRev > 0 && !s.Copying { // otherwise it has written keys since
+		if present, err = present.Past(stateRev); err != nil {
+			return err
+		}
+	}
+
+	left := present.All()
+	for _, rev := range revs {
+		left = missingIn(im.source.keys(ctx, rev), left)
+	}
+
+	for kv, err := range left {
+		if errors.Is(err, rpctypes.ErrCompacted) {
+			return ErrForgotten
+		}
+		if err != nil {
+			return err
+		}
+		return fmt.Errorf("the source did not have the key %.200q with its value: %w", kv.Key, ErrOther)
+	}
+	return nil
+}
+
+// reachedBy returns ErrOther if the latest revision of the source is before one from which there
+// are keys.
+func (s ImportState) reachedBy(now int64) error {
+	if copied := max(s.Revision, s.Target); now < copied {
+		return fmt.Errorf("the source is at revision %d, and there are keys from revision %d: %w",
+			now, copied, ErrOther)
+	}
+	return nil
+}
+
+// commit writes the next state, and some changes of keys, in one transaction. If its outcome is
+// unknown, it finds out.
+func (im *importer) commit(ctx context.Context, next ImportState, changes ...keyChange) error {
+	text, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+
+	path := im.Dir.ImportState()
+	t := new(client.Txn).Check(path, im.stateRev).Set(path, im.stateRev, text)
+	addChanges(im.Dir, t, changes)
+	rev, err := im.Client.Commit(ctx, t)
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		rev, err = im.Client.SettleCommit(ctx, t, path)
+	}
+	if errors.Is(err, client.ErrRevMismatch) {
+		return ErrTakenOver
+	}
+	if err == nil {
+		im.state, im.stateRev = next, rev
+	}
+	return err
+}

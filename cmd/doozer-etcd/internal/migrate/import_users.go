@@ -1,0 +1,92 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+)
+
+// accounts are the users and roles of a source. An import cannot copy them, because the cluster
+// cannot check etcd's hashes of passwords. It has to say so: the keys are unprotected without them.
+type accounts struct {
+	users, roles []string
+	hidden       bool // the source requires logins, and only its user root may list them
+}
+
+// maxNamed is how many users or roles a warning names.
+const maxNamed = 20
+
+// warning returns what an import leaves behind, or "".
+func (a accounts) warning() string {
+	var left []string
+	if a.hidden {
+		left = append(left, "users and roles")
+	}
+	if len(a.users) > 0 {
+		left = append(left, listNames(a.users, "user", "users"))
+	}
+	if len(a.roles) > 0 {
+		left = append(left, listNames(a.roles, "role", "roles"))
+	}
+	if len(left) == 0 {
+		return ""
+	}
+	return "the import does not copy etcd's " + strings.Join(left, " and ") +
+		`. Create them with "doozer user add", give the nodes a secret,` +
+		" and start a separate doozer-etcd with -users-only." +
+		" Otherwise each program that reaches its port can read and write all keys"
+}
+
+// listNames returns a text such as `2 users ["app" "root"]`.
+func listNames(names []string, one, many string) string {
+	text := fmt.Sprintf("%s %q", cli.Plural(len(names), one, many), names[:min(len(names), maxNamed)])
+	if len(names) > maxNamed {
+		text += "..."
+	}
+	return text
+}
+
+func (e *RunningEtcd) accounts(ctx context.Context) (accounts, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	users, err := e.UserList(ctx)
+	switch {
+	case errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty),
+		errors.Is(err, rpctypes.ErrUserNotFound):
+		return accounts{hidden: true}, nil
+	case status.Code(err) == codes.Unimplemented: // another store with etcd's API
+		return accounts{}, nil
+	case err != nil:
+		return accounts{}, fmt.Errorf("read etcd's users: %w", err)
+	}
+
+	roles, err := e.RoleList(ctx)
+	if err != nil {
+		return accounts{}, fmt.Errorf("read etcd's roles: %w", err)
+	}
+	return accounts{users: users.Users, roles: roles.Roles}, nil
+}
+
+func (s *SnapshotFile) accounts(context.Context) (accounts, error) {
+	return accounts{users: s.namesIn("authUsers"), roles: s.namesIn("authRoles")}, nil
+}
+
+// namesIn returns the names of all entries in a bucket, which may be missing.
+func (s *SnapshotFile) namesIn(bucket string) (names []string) {
+	b := s.tx.Bucket([]byte(bucket))
+	if b == nil {
+		return nil
+	}
+	c := b.Cursor()
+	for name, _ := c.First(); name != nil; name, _ = c.Next() {
+		names = append(names, string(name))
+	}
+	return names
+}

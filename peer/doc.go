@@ -47,10 +47,10 @@
 // node of another cluster, or with another secret, window or protocol version, is refused.
 //
 // A link never blocks the loop. Messages that do not fit into its queue are dropped, as on any
-// network, and consensus sends them again. Forwarded writes are sent only once, so they are limited
-// to the size of the queue. Frames are split (package wire), so that a heartbeat does not wait
-// behind a large value. Silent links are closed, and lost ones are dialed again, less and less
-// often.
+// network, and consensus sends them again. Forwarded writes are limited to the size of the queue,
+// because only repeatable ones are sent again, when their member fails (consensus/forward.go).
+// Frames are split (package wire), so that a heartbeat does not wait behind a large value. Silent
+// links are closed, and lost ones are dialed again, less and less often.
 //
 // # Snapshots
 //

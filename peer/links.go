@@ -15,8 +15,8 @@ import (
 
 // maxQueued limits the bytes that wait to be written to one node. Above it, messages with a value
 // are dropped, as on any network, and consensus sends them again. Above twice the limit, all
-// messages are dropped. Forwarded writes and their results are never sent again, but they are
-// small, or limited by consensus.Config.MaxInflight to less than this.
+// messages are dropped. Forwarded writes and their results are not sent again after a drop, but
+// they are small, or limited by consensus.Config.MaxInflight to less than this.
 const maxQueued = 16 << 20
 
 // link is the connection between this node and another one.

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/difflog"
 	"github.com/ha/doozer/internal/test/kit/memdisk"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto"
 )
@@ -46,10 +47,24 @@ func TestDifferingTree(t *testing.T) {
 		},
 		"does not outvote a journal": func(c flipped) {
 			c.doSteps(delayLinks.on("c").by(200 * time.Millisecond))
-			// a first has to apply b's last write: see prepareOwnTree in package bootstrap.
-			c.doSteps(stop.on("b"), awaitEnd.on("b"), seconds(2), start.on("b"), expectWhole.on(""))
+			c.doSteps(restarted("b")...)
 			c.expectValue("bc", rightValue)
 			c.expect(strings.Contains(c.log.String(), "so it asks the other members"), "the far member was not needed")
+		},
+		"does not replace a journal that is ahead": func(c flipped) {
+			a, b := c.hosts['a'], c.hosts['b']
+			c.net.SetRoute(c.hosts['c'].net, a.net, memnet.Route{Way: 800 * time.Millisecond})
+			c.net.Cut(b.net, a.net)
+			time.Sleep(3 * time.Second)
+			c.must(c.ask(b, func(ctx context.Context, at *client.Client) error {
+				rev, err := at.Durable().Set(ctx, "/sim/last", client.Clobber, nil)
+				c.expect(err != nil || a.tree.Load().View().Applied() < rev, "a is not behind")
+				return err
+			}))
+			c.doSteps(cutPower.on("b"))
+			c.net.Reconnect()
+			c.doSteps(start.on("b"), seconds(2), reconnect.on(""), expectWhole.on(""), seconds(20))
+			c.expectValue("bc", rightValue)
 		},
 		"does not reach an empty disk": func(c flipped) {
 			time.Sleep(20 * time.Second)

@@ -53,5 +53,8 @@ func (d *dispute) isOutvoted() bool {
 
 // isLost reports whether the node has to give up its tree, if a handshake takes some time.
 func (d *dispute) isLost(handshake time.Duration) bool {
-	return d.isOutvoted() || time.Since(d.since) >= disputeTime+4*handshake
+	return d.isOutvoted() || time.Since(d.since) >= opinionTime(handshake)
 }
+
+// opinionTime returns how long a node waits for a tree to compare its own with.
+func opinionTime(handshake time.Duration) time.Duration { return disputeTime + 4*handshake }

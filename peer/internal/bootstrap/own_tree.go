@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -153,6 +154,24 @@ func (s *seeker) ownTree(ctx context.Context) *ownTree {
 	return own
 }
 
+// errSendersBehind is why a node asks again before it takes a tree.
+var errSendersBehind = &waitError{proto.ReasonStarting, "the other nodes have not reached the end of its journal"}
+
+// withoutLaggards returns addrs without the nodes of this tree's cluster that were behind it in a
+// round, as they can be within a round trip of a stop. They would send all files, and nothing would
+// compare these with this tree.
+func (own *ownTree) withoutLaggards(addrs []string, round []seedReply) []string {
+	if own.st == nil {
+		return addrs
+	}
+	v := own.st.View()
+	return slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool {
+		return slices.ContainsFunc(round, func(w seedReply) bool {
+			return w.Addr == addr && w.Tree == recovery.ClusterOf(v) && w.Offer.GetFirstKept() > 0 && w.Offer.Highest < v.Rev()
+		})
+	})
+}
+
 // undoLostFounding takes the tree back to the state that it continues, if it is of a recovered cluster
 // without a founding record, and no node in a round has that cluster. Two nodes can found one each.
 // The winner's history lacks the loser's revisions, so the loser would copy all files, and lose its
@@ -183,9 +202,6 @@ func (own *ownTree) undoLostFounding(cfg *Config, round []seedReply) {
 // prepareOwnTree reads the journal, unless the nodes at addrs have said in a round that their
 // histories do not reach back to it. Then reading would only delay the copy. It returns addrs with
 // those first whose histories do.
-//
-// The journal is also not read if it is ahead of those nodes, as it can be within a round trip of a
-// stop. The copy is then not compared with it, and only the regular checksums show a wrong tree.
 func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []seedReply) []string {
 	rev := s.reader.lastRev(ctx)
 	if rev == 0 {
@@ -210,14 +226,14 @@ func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []see
 	return addrs
 }
 
-// historiesFirst returns addrs, beginning with the nodes that can send the changes after a revision
+// historiesFirst returns addrs, beginning with the nodes whose histories reach back to a revision
 // by their replies. useful reports whether there is one.
 func historiesFirst(addrs []string, round []seedReply, rev int64) (sorted []string, useful bool) {
 	var others []string
 	for _, addr := range addrs {
 		if slices.ContainsFunc(round, func(w seedReply) bool {
 			first := w.Offer.GetFirstKept()
-			return w.Addr == addr && 0 < first && first <= rev && rev <= w.Offer.Highest
+			return w.Addr == addr && 0 < first && first <= rev
 		}) {
 			sorted = append(sorted, addr)
 		} else {

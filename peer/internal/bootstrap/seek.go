@@ -424,7 +424,13 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 	o, err := s.guardedTree(next.Decision, func() (*snapshot.State, error) {
 		own := s.ownTree(ctx)
 		own.undoLostFounding(s.cfg, round)
-		return own.attach(ctx, s.cfg, s.me.Load(), addrs)
+		me := s.me.Load()
+		if s.failing.IsZero() || time.Since(s.failing) < opinionTime(me.Times.Longest()) { // a stuck node never catches up
+			if addrs = own.withoutLaggards(addrs, round); len(addrs) == 0 {
+				return nil, errSendersBehind
+			}
+		}
+		return own.attach(ctx, s.cfg, me, addrs)
 	})
 	if err != nil {
 		s.failing = cmp.Or(s.failing, time.Now())

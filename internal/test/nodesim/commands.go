@@ -32,6 +32,9 @@ func (w *world) restoreBackup(h *host, alone bool) error {
 
 	cfg := h.nodeConfig()
 	cfg.Addr, cfg.Attach, cfg.Drain = ipOf(h.name)+":1", nil, 0 // no node knows this port
+	if !alone {
+		cfg.Members = 0 // as in a container, which has no file of settings
+	}
 	cfg.Restore = &peer.Restore{
 		Rev: first, FromID: t.Head.Id, FromRev: t.Head.Rev, Files: allFiles(t), Unstarted: !alone,
 	}

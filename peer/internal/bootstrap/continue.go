@@ -172,6 +172,7 @@ func (s *seeker) continueCluster(
 	now := me.Clock.FoundingTime(clock.PassedIn(v))
 	report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
 	own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
+	next.Size = s.cfg.Members
 	return continueTree(treeIn(st), first, members, own, next).build(s.cfg.Limits, me, now)
 }
 

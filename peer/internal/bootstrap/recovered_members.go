@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -58,13 +59,25 @@ func lastAddr(v store.View, journal string) (addr string) {
 	return addr
 }
 
+// slotsOf returns the slots of an old tree. A restore without -members has made only its own slot.
+// The nodes that begin that cluster then decide: it gets free slots up to their size.
+func slotsOf(v store.View, size int) []registry.Slot {
+	slots := registry.Slots(v)
+	if len(slots) == 1 && recovery.StateOf(v).IsUnbound() {
+		for i := 1; i < size; i++ {
+			slots = append(slots, registry.Slot{Path: ctl.SlotFile(strconv.Itoa(i))})
+		}
+	}
+	return slots
+}
+
 // fillSlots returns the slots of the old tree with the new members. A member has the slot of its
 // predecessor, if that had one. Otherwise it gets a free slot if its journal is in the last group.
 // The other members were leaving the cluster, or had not replaced a member yet. They get slots that
 // the cluster deletes when it serves, so no recovery undoes the deletion of a slot.
-func fillSlots(v store.View, members []founder, last recovery.JournalGroup) (files []store.File) {
+func fillSlots(v store.View, slots []registry.Slot, members []founder, last recovery.JournalGroup) (files []store.File) {
 	var free []int // indices of files
-	for _, slot := range registry.Slots(v) {
+	for _, slot := range slots {
 		journal := recovery.JournalOf(v, slot.ID)
 		i := slices.IndexFunc(members, func(m founder) bool { return journal != "" && m.journal == journal })
 		switch {

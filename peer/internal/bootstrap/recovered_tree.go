@@ -137,7 +137,7 @@ func continueTree(
 		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
 	}
 
-	next.added = append(next.added, fillSlots(v, members, groups[len(groups)-1])...)
+	next.added = append(next.added, fillSlots(v, slotsOf(v, plan.Size), members, groups[len(groups)-1])...)
 	if old.store != nil && (v.Rev() == state.Rev || !old.hasUsersFilesAbove(state.Rev)) {
 		next.old = old.store
 	}

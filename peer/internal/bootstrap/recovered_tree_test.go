@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -192,6 +193,33 @@ func groupsAllow(v store.View, members []string) bool {
 
 // The members are those of all journal groups, whatever the slots are at the moment. The slots of
 // the old tree stay as many, and the others are marked for deletion.
+func TestRestoreWithoutSizeGetsThatOfItsFounders(t *testing.T) {
+	for name, c := range map[string]struct {
+		members   int
+		unstarted bool
+		want      int
+	}{
+		"without -members":      {0, true, 3},
+		"with -members":         {5, true, 5},
+		"it has served clients": {0, false, 1},
+	} {
+		cfg := Config{Members: c.members, Recover: "journal", Log: slog.New(slog.DiscardHandler)}
+		cfg.Restore = &Restore{Rev: 1000, Unstarted: c.unstarted, Files: func(func(store.File, error) bool) {}}
+		restorer, founders := foundersOf("A")[0], foundersOf("A", "B", "C")
+		restored, err := cfg.restoreCluster(t.Context(), identityOf(restorer), restorer)
+		assert.Equal(t, nil, err)
+
+		plan := &recovery.RecoveredCluster{Regroups: true, Size: 3}
+		begun, err := continueTree(treeIn(restored.Store), 1_000_000, founders, nil, plan).
+			build(store.Config{}, identityOf(founders[0]), time.Now())
+		assert.Equal(t, nil, err)
+		lasting := slices.DeleteFunc(registry.Slots(begun.Store.View()), func(s registry.Slot) bool {
+			return recovery.IsSurplusSlot(s.Path)
+		})
+		assert.Equal(t, c.want, len(lasting), name)
+	}
+}
+
 func TestRecoveredClusterSlots(t *testing.T) {
 	was := foundersOf("A", "B", "C", "D")
 	ids := map[string]string{"": ""}

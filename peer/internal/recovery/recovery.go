@@ -159,6 +159,8 @@ type RecoveredCluster struct {
 	Absent   []string // with Regroups: the addresses of further members, whose journals are unknown
 	Forced   bool     // an operator has decided to continue without a majority
 	Declared bool     // and has declared that the cluster supersedes the other members
+
+	Size int // the founder's number of members, which a restored state without one gets
 }
 
 // HasData reports whether a node without a tree offers any. Then no empty cluster may be founded.

@@ -215,56 +215,11 @@ func (u *undoer) checkSaved(saved *journal.Tree, cluster runningCluster, root st
 	// Only the revisions of one cluster and its descendants can be compared.
 	isSame := place.ID != "" && place.ID == cluster.ID
 	if isSame || !u.foreign && place.ID != "" && cluster.ID != "" {
-		// A restore can bring back a deleted file with its old creation, so that it looks like a hidden
-		// one. It counts as hidden only if the saved tree lacks the users, too.
-		isRestored := !isSame && (!cluster.Recovered || cluster.restored > saved.Head.Rev)
-		byCreation := !isRestored || cluster.hasUsers && !hasAny(ctl.Users)
-		if hidden := unsavedFiles(saved, is, byCreation); len(hidden) > 0 {
+		if hidden := cluster.hiddenFiles(saved, is); len(hidden) > 0 {
 			return cli.Usagef("the saved state lacks %s that existed then, such as %s, as when its user may read only "+
 				"a part of the tree. So that none is deleted, nothing was written: name only paths that it has",
 				cli.Plural(len(hidden), "file", "files"), slices.Min(hidden))
 		}
 	}
 	return nil
-}
-
-// unsavedFiles returns the present files that a saved tree lacks, although they existed at its
-// revision: by their creation, or else by their latest change.
-func unsavedFiles(saved *journal.Tree, is undo.Tree, byCreation bool) (paths []string) {
-	for path, f := range is {
-		since := f.Rev
-		if byCreation && f.Created > 0 {
-			since = f.Created
-		}
-		if _, isSaved := saved.Files[path]; !isSaved && since <= saved.Head.Rev && f.Session == "" {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
-// runningCluster is what checkSaved has to know about the cluster that undo changes.
-type runningCluster struct {
-	lineage.Cluster
-	restored int64 // the revision of its latest restore; 0: none
-	hasUsers bool
-}
-
-func readRunningCluster(ctx context.Context, c *client.Client) (cluster runningCluster, failure error) {
-	get := func(path string) ([]byte, int64) {
-		value, rev, err := c.Get(ctx, path)
-		if failure == nil && !errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
-			failure = err
-		}
-		return value, rev
-	}
-	cluster.Cluster = lineage.Parse(get)
-	_, cluster.restored = get(ctl.Restored)
-
-	_, _, err := c.Get(ctx, ctl.Users)
-	cluster.hasUsers = errors.Is(err, client.ErrIsDir) || errors.Is(err, client.ErrPermission)
-	if !cluster.hasUsers {
-		failure = cmp.Or(failure, err)
-	}
-	return cluster, failure
 }

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"slices"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+// A backup by a user with rules lacks files, and does not say so. This file finds these files, so
+// that undo does not take them for new ones, and delete them.
+
+// runningCluster is what checkSaved has to know about the cluster that undo changes.
+type runningCluster struct {
+	lineage.Cluster
+	restored int64      // the revision of its latest restore; 0: none
+	source   ctl.Source // the state that was restored
+
+	users      []*rights.User
+	hidesUsers bool // from this client
+}
+
+// hiddenFiles returns the present files that a saved tree lacks, although they existed at its revision.
+func (c *runningCluster) hiddenFiles(saved *journal.Tree, is undo.Tree) (paths []string) {
+	// The restore of an older state can bring back a deleted file with its old creation. Such a file
+	// counts as hidden only if the rights of a user explain its absence.
+	isRestored := saved.Head.Id != c.ID && (!c.Recovered || c.restored > saved.Head.Rev)
+	mayBeRevived := isRestored && (c.source.Cluster != saved.Head.Id || c.source.Rev < saved.Head.Rev)
+	var savers []*rights.User
+	if mayBeRevived {
+		savers = c.possibleSavers(saved)
+	}
+
+	for path, f := range is {
+		since := f.Rev
+		if !mayBeRevived || slices.ContainsFunc(savers, func(u *rights.User) bool { return !mayRead(u, path) }) {
+			since = cmp.Or(f.Created, f.Rev)
+		}
+		if _, isSaved := saved.Files[path]; !isSaved && since <= saved.Head.Rev && f.Session == "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// possibleSavers returns the users who may read all files of a saved tree. If the users are unknown,
+// one without rights stands for them, unless the tree has a file that no rule can show.
+func (c *runningCluster) possibleSavers(saved *journal.Tree) []*rights.User {
+	missesFile := func(u *rights.User) bool {
+		for path := range saved.Files {
+			if !mayRead(u, path) {
+				return true
+			}
+		}
+		return false
+	}
+	if c.hidesUsers {
+		if widest, err := rights.Parse(ctl.GroupMark+"all", []byte("write /**")); err != nil || !missesFile(widest) {
+			return []*rights.User{rights.Nobody()}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.users), missesFile)
+}
+
+func mayRead(u *rights.User, path string) bool {
+	ok, _ := u.May(rights.Read, path)
+	return ok
+}
+
+func readRunningCluster(ctx context.Context, c *client.Client) (cluster runningCluster, failure error) {
+	get := func(path string) ([]byte, int64) {
+		value, rev, err := c.Get(ctx, path)
+		if failure == nil && !errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+			failure = err
+		}
+		return value, rev
+	}
+	cluster.Cluster = lineage.Parse(get)
+	cluster.source = ctl.Source{Cluster: cluster.From, Rev: cluster.FromRev}
+	source, restored := get(ctl.Restored)
+	if cluster.restored = restored; cluster.Recovered {
+		cluster.source = ctl.ParseOrigin(source)
+	}
+
+	var err error
+	cluster.users, err = readUsers(ctx, c)
+	if cluster.hidesUsers = errors.Is(err, client.ErrPermission); cluster.hidesUsers {
+		err = nil
+	}
+	return cluster, cmp.Or(failure, err)
+}
+
+// readUsers returns the users of a cluster, with the rules of their groups.
+func readUsers(ctx context.Context, c *client.Client) (users []*rights.User, err error) {
+	var files []store.File
+	for f, err := range c.Walk(ctx, ctl.Users+"/*") {
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, store.File{Path: f.Path, Value: f.Value, Rev: 1})
+	}
+	st, err := store.Restore(store.Config{}, 1, 1, slices.Values(files))
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		if name := path.Base(f.Path); !rights.IsGroup(name) {
+			users = append(users, rights.UserIn(st.View(), name))
+		}
+	}
+	return users, nil
+}

@@ -82,6 +82,9 @@ func formatOfName(name string) format {
 	return unknownFormat
 }
 
+// IsYAML reports whether CheckFile parses a file with this name as YAML.
+func IsYAML(name string) bool { return formatOfName(name) == yamlFormat }
+
 // CheckFile returns the first problem of a file whose extension says JSON or YAML, or nil. It takes
 // a text of any size.
 func CheckFile(name string, text []byte) *Problem {

@@ -151,9 +151,18 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 }
 
 // checkTexts warns of broken JSON and YAML files, or returns as an error what the flags refuse.
+// YAML takes many times longer to parse than to import, so mere warnings cover only its first files.
 func (im *importer) checkTexts() error {
 	var refused, invalidJSON, others validate.Problems
+	yamlLeft, unchecked := editcheck.MaxYAML, 0
 	for _, f := range im.files {
+		if editcheck.IsYAML(f.Path) && !im.strictAll {
+			if len(f.Value) > yamlLeft {
+				unchecked++
+				continue
+			}
+			yamlLeft -= len(f.Value)
+		}
 		problem := editcheck.CheckFile(f.Path, f.Value)
 		if problem == nil {
 			continue
@@ -173,6 +182,10 @@ func (im *importer) checkTexts() error {
 	}
 	if err := others.Err(); err != nil {
 		im.Warn("%v (-strict-all refuses that)", err)
+	}
+	if unchecked > 0 {
+		im.Report("the YAML of %s was not checked: beyond %d KiB, only -strict-all does that",
+			subcmd.FilesText(unchecked), editcheck.MaxYAML>>10)
 	}
 	return refused.Err()
 }

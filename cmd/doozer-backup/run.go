@@ -104,6 +104,7 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 				} else if err := cfg.chooseCluster(e); err != nil {
 					return err
 				}
+				cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr)
 
 				if err := settings.CheckNewFolder(cfg.dir); err != nil {
 					return cli.Usagef("%v", err)

@@ -51,6 +51,7 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 		return err
 	}
 
+	from.file.PreferOpenReads(ctx, from.clientConfig(), from.addr)
 	var c *client.Client
 	var opts []client.ReadOption
 	if cfg := from.clientConfig(); local {

@@ -19,7 +19,8 @@ type ClientFile struct {
 	File *clientfile.File // set by Choose; nil: none applies
 	Path string           // of the flag
 
-	source *clientfile.Source // of File, for all clients of the tool
+	source    *clientfile.Source // of File, for all clients of the tool
+	isUnasked bool               // File is a default file that lists the address of -a
 }
 
 // AddFlag adds the flag that names the file.
@@ -37,8 +38,8 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 	given := c.given()
 	given.Addr, given.HasCA = addr, own.CA != ""
 	addr, c.File, err = given.Choose()
-	isUnasked := c.File != nil && given.Addr != "" && c.Path == "" && os.Getenv(clientfile.Variable) == ""
-	if isUnasked && len(c.File.CAs) > 0 && isPlainOnLoopback(addr, c.File.TLS(own)) {
+	c.isUnasked = c.File != nil && given.Addr != "" && c.Path == "" && os.Getenv(clientfile.Variable) == ""
+	if c.isUnasked && len(c.File.CAs) > 0 && isPlainOnLoopback(addr, c.File.TLS(own)) {
 		c.File = nil // it is left from an earlier cluster at that address
 	}
 	if c.File != nil {

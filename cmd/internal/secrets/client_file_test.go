@@ -13,8 +13,10 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto/access"
 )
 
 func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
@@ -53,5 +55,38 @@ func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
 		assert.Equal(t, nil, err)
 		cfg := file.Apply(client.Config{TLS: tls})
 		assert.Equal(t, []bool{c.applies, c.applies}, []bool{cfg.TLS.CA != "", cfg.Secret != ""}, c)
+	}
+}
+
+func TestCopiesPreferOpenReads(t *testing.T) {
+	const password = "a secret of twenty-six letters"
+	for _, c := range []struct {
+		readers, inFile string
+		stays           bool
+	}{
+		{"", "ann:" + password, false},
+		{"ro", "ann:" + password, true},
+		{"", "rw", true},
+	} {
+		guard, err := access.New("rw", c.readers)
+		assert.Equal(t, nil, err)
+		addr := memcluster.StartNode(t, peer.Config{Secrets: guard}).Addr
+		admin, err := client.Config{Secret: "rw"}.Dial(t.Context(), addr)
+		assert.Equal(t, nil, err)
+		defer admin.Close()
+		secret, err := rights.NewSecret("1", password)
+		assert.Equal(t, nil, err)
+		_, err = admin.Set(t.Context(), rights.FilePath("ann"), client.Clobber, []byte(secret.String()+"\nread /a"))
+		assert.Equal(t, nil, err)
+
+		home := t.TempDir()
+		t.Setenv("HOME", home)
+		f := clientfile.File{Nodes: []string{addr}, Secret: c.inFile}
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(home, ".doozer-client"), []byte(f.Text()), 0o600))
+		var file ClientFile
+		_, err = file.Choose(addr, new(client.Files))
+		assert.Equal(t, nil, err)
+		file.PreferOpenReads(t.Context(), file.Apply(client.Config{}), addr)
+		assert.Equal(t, c.stays, file.Apply(client.Config{}).Secret != "", c)
 	}
 }

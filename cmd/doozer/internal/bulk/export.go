@@ -24,7 +24,7 @@ import (
 // ExportVerb is "doozer export".
 var ExportVerb = subcmd.Verb{
 	Name: "export", Args: "<path> <dir|file.jsonl|->", Min: 2, Max: 2,
-	AtRev: true, AtNode: true, CleansUpOnSignal: true,
+	AtRev: true, AtNode: true, CleansUpOnSignal: true, SavesTree: true,
 	Force: "overwrite existing files",
 	Brief: "save to a local directory, or as JSON",
 	Help: `Saves a file or directory to a local directory. To a .jsonl file or standard

@@ -111,6 +111,9 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 	defer inv.HangUp()
 	defer func() { err = InTime(ctx, NameVerb(v.Name, err)) }()
 
+	if v.SavesTree {
+		inv.File.PreferOpenReads(ctx, inv.ClientConfig(false), inv.Addr)
+	}
 	if !v.Connects && !v.Runs {
 		if err := inv.Connect(ctx, v.Waits); err != nil {
 			return err

@@ -31,6 +31,7 @@ type Verb struct {
 	Compares         bool   // the second argument is a revision, for Invocation.Rev
 	Connects         bool   // it connects itself, after it has checked its arguments, or needs no node
 	ChoosesCluster   bool   // it reads its client file itself, or needs none
+	SavesTree        bool   // it reads without the user of a default client file, if that shows more
 	Waits            bool   // it waits while no node can be reached; one that connects itself decides that itself
 	SurvivesOutage   bool   // its command or rendering continues when no node can be reached
 	CleansUpOnSignal bool   // a signal ends its context, in place of the process

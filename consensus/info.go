@@ -96,3 +96,8 @@ func (m *Machine) IsWeak(id ID) bool {
 	x := m.byID[id]
 	return x != nil && x.IsWeak()
 }
+
+// HearsQuorum reports whether this node hears a majority of the members, and is not partitioned.
+func (m *Machine) HearsQuorum() bool {
+	return !m.self.IsPartitioned() && m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsHeard() })
+}

@@ -45,6 +45,7 @@ type loop struct {
 	fetchAt  int64 // no snapshot is fetched before
 
 	unapplied unappliedFiles
+	isolation isolation
 
 	hasWrongClock bool // the log has said so
 }

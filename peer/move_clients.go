@@ -57,13 +57,35 @@ func (n *node) hasOtherMembers() bool {
 	return slices.ContainsFunc(registry.Members(n.st.View()), func(id consensus.ID) bool { return id != n.me.ID })
 }
 
-// noteSickness publishes whether this node is sick, or stays behind. Its answers then say so, and
-// each client decides whether to move, since only the client knows how far away the other nodes are.
+// noteSickness publishes whether this node is sick, stays behind, or is isolated. Its answers then
+// say so, and each client decides whether to move, since only the client knows how far away the other
+// nodes are. An error would end the watches of released clients.
 func (l *loop) noteSickness() {
-	l.node.sick.Store(l.machine.IsWeak(l.me.ID))
+	isIsolated := l.isolation.check(l.now, l.st.View().Applied(), l.machine.HearsQuorum())
+	l.node.sick.Store(isIsolated || l.machine.IsWeak(l.me.ID))
 }
 
-// Sickness reports whether the node is sick or stays behind, and if so, the time over
+// isolatedAfter is how long a node is without quorum and without changes before it is isolated.
+const isolatedAfter = time.Second
+
+// isolation finds out whether the watches at a node may be missing changes. A node without quorum
+// that still learns the changes through another member is not isolated.
+type isolation struct {
+	applied   int64
+	isStalled bool
+	since     int64 // the first check of the stall, so a pause of this process does not count
+}
+
+// check notes the node's state, and reports whether the node is isolated.
+func (i *isolation) check(now, applied int64, hearsQuorum bool) bool {
+	if !i.isStalled {
+		i.since = now
+	}
+	i.isStalled, i.applied = !hearsQuorum && applied == i.applied, applied
+	return i.isStalled && now-i.since >= int64(isolatedAfter)
+}
+
+// Sickness reports whether the node marks its answers as sick, and if so, the time over
 // which its clients should spread their moves to other nodes. A nil Local is not sick.
 func (l *Local) Sickness() (spread time.Duration, isSick bool) {
 	if l == nil || !l.node.sick.Load() {

@@ -103,8 +103,8 @@ type Config struct {
 	// HasTLS says that clients connect with TLS. They then get more time to move: see Spread.
 	HasTLS bool
 
-	// Sick is true while a majority of the members calls the node sick. Each response says so then.
-	// nil: the node is never sick.
+	// Sick is true while a majority of the members calls the node sick, or the node has lost quorum.
+	// Each response says so then. nil: the node is never sick.
 	Sick *atomic.Bool
 
 	// TakesIDs says that Node heeds Proposal.ID. Otherwise clients get no stamps, and repeat no write.

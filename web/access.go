@@ -59,6 +59,7 @@ func (rq *request) route() error {
 	if forced != "" {
 		h.Set(forcedHeader, forced)
 	}
+	h.Set(nodeHeader, rq.cfg.ID)
 	rq.setSickHeader(h)
 	if err := rq.admit(); err != nil { // only now: a stranger gets none
 		return err
@@ -75,6 +76,10 @@ func (rq *request) route() error {
 func (rq *request) isForOwnHost() bool {
 	return rq.hosts.Allows(rq.r.Host) || rq.cfg.Keys != nil && rq.cfg.Keys.Names((&url.URL{Host: rq.r.Host}).Hostname())
 }
+
+// nodeHeader has the node's id. It tells a client behind a load balancer that a new connection has
+// reached the same node again.
+const nodeHeader = "Doozer-Node"
 
 // clusterHeader names the cluster that refuses a secret, by its id before any recovery. So a mirror
 // can keep the saved copy of another one.

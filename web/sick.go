@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// sickHeader says that a majority of the members calls this node sick. Its value is the time in
-// milliseconds over which clients should spread their moves to other nodes.
+// sickHeader says that a majority of the members calls this node sick, or that it has lost quorum.
+// Its value is the time in milliseconds over which clients should spread their moves to other nodes.
 const sickHeader = "Doozer-Sick"
 
 // sicknessNode is a Node that knows whether it is sick. Other nodes never are.

@@ -25,7 +25,7 @@ func TestSickNodeMarksAnswersAndBeats(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/a", "x")
 	node := &ailingNode{lone: lone{w}}
-	s, url := start(t, Config{Store: w.Store, Node: node})
+	s, url := start(t, Config{Store: w.Store, Node: node, ID: "N1"})
 	watch := get(t, url+"/v1/watch?glob=/a")
 	stream := bufio.NewReader(watch.Body)
 	first, err := stream.ReadString('\n')
@@ -41,6 +41,7 @@ func TestSickNodeMarksAnswersAndBeats(t *testing.T) {
 		answer := get(t, url+path)
 		assert.Equal(t, status, answer.StatusCode)
 		assert.Equal(t, "300", answer.Header.Get(sickHeader))
+		assert.Equal(t, "N1", answer.Header.Get(nodeHeader))
 	}
 	assert.Equal(t, ready, get(t, url+"/readyz").StatusCode)
 

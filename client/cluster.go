@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/proto"
 )
 
 // ErrOtherCluster means that the client has moved to another cluster since a request began, or
@@ -239,8 +241,16 @@ func (q *request) checkCluster(from, to *cluster) error {
 		return nil // the node decides by the glob
 	case q.repeatable():
 		return otherCluster{ErrTooLate, to.move}
+	case to.continues(from) && to.undone == from.undone && !q.hasRev(to.hasDropped):
+		return nil // the files have kept their revisions, so the node can compare them
 	}
 	return otherCluster{ErrRevMismatch, to.move}
+}
+
+// hasRev reports whether a revision of a write, or of one of its steps, matches.
+func (q *request) hasRev(matches func(rev int64) bool) bool {
+	return matches(q.msg.GetRev()) ||
+		slices.ContainsFunc(q.msg.Steps, func(st *proto.Step) bool { return matches(st.GetRev()) })
 }
 
 // highestRev returns the highest revision in the request that the caller must have read before,

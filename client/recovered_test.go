@@ -119,6 +119,36 @@ func TestWaitEndsAfterUndoneChange(t *testing.T) {
 	})
 }
 
+// A compare-and-set begins while all nodes are down.
+func TestWhichRecoveriesWaitingWritesCross(t *testing.T) {
+	for name, c := range map[string]struct {
+		continues string
+		rev       int64
+		crosses   bool
+	}{
+		"lossless":                      {"A 1001 B 2000", 1001, true},
+		"a restore":                     {"", 1001, false},
+		"its revision was dropped":      {"A 1001 B 2000", 1002, false},
+		"a reported change was dropped": {"A 1000 B 2000", 900, false},
+	} {
+		for _, write := range []func(*testing.T, *Client) error{
+			func(t *testing.T, db *Client) error { return db.Del(t.Context(), "/m/a", c.rev) },
+			func(t *testing.T, db *Client) error {
+				return errorOf(db.Commit(t.Context(), new(Txn).Set("/m/a", c.rev, nil)))
+			},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				w, db, _, replace := beforeRecovery(t)
+				replace(setDown(true))
+				synctest.Wait()
+				time.AfterFunc(time.Second, func() { w.do("a:1", recoveredNode("B", 3000, c.continues)) })
+				err := write(t, db)
+				assert.Equal(t, []bool{c.crosses, !c.crosses}, []bool{err == nil, errors.Is(err, ErrOtherCluster)}, name, err)
+			})
+		}
+	}
+}
+
 // A client with OneCluster writes to a cluster of the same root, however many it has missed.
 func TestOneClusterFollowsItsRoot(t *testing.T) {
 	nodeOf := func(root, id string, first int64) func(*fakeMember) {

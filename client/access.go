@@ -12,6 +12,9 @@ import (
 // the client connects to later. It replaces the previous secret. If the node refuses it, the error
 // matches [ErrPermission] and [ErrWrongSecret], and the previous secret stays.
 func (c *Client) Access(ctx context.Context, secret string) error {
+	if !c.conns.cfg.Pinned {
+		_, _ = c.Self(ctx) // it leaves a silent node, which a login cannot; any lasting error returns below
+	}
 	cn := c.conns.current.Load()
 	for {
 		err := cn.presentSecret(ctx, secret, secret)

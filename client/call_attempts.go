@@ -39,6 +39,30 @@ func (r *reply) verdict(stamped bool) verdict {
 	return noEffect
 }
 
+// outcome is what the ended attempts of a call have shown. The other clients and the web UI have the
+// same rule for writes, and testdata/resend.json tests all four.
+type outcome struct {
+	doubt   error // why the write may have happened; nil: only the open attempts can have an effect
+	stopped bool  // no further attempt begins
+}
+
+// noteReply notes the end of an attempt while so many others are open. It reports whether that end is
+// the result of all.
+func (o *outcome) noteReply(r *reply, stamped bool, open int) bool {
+	switch r.verdict(stamped) {
+	case settled:
+		return true
+	case inDoubt:
+		o.doubt = cmp.Or(o.doubt, r.err)
+	case forgotten:
+		o.stopped = true
+	}
+	return o.doubt == nil && open == 0
+}
+
+// staysUnknown reports whether no attempt is left that could settle the write.
+func (o *outcome) staysUnknown(open int) bool { return o.doubt != nil && o.stopped && open == 0 }
+
 // askNode sends a call to a node. If the call is late, or is a stamped write that loses its answer,
 // it asks further nodes. It returns the reply, and the connection that was current for it. Unless
 // that reply leaves the outcome unknown, no other attempt can have an effect of its own.
@@ -92,8 +116,7 @@ type attempts struct {
 	pause    <-chan time.Time
 	recheck  <-chan time.Time // the open attempts may be late by then
 	failures int
-	doubt    error // why the write may have happened; nil: only the open attempts can have an effect
-	stopped  bool  // no further attempt begins
+	outcome
 }
 
 // awaitResult makes attempts until one settles the call, all have had no effect, or time is up.
@@ -105,7 +128,7 @@ func (a *attempts) awaitResult() attempt {
 	}
 	for expired := false; ; {
 		current, changed, failure := a.conns.latestConn()
-		if a.doubt != nil && (expired || len(a.open) == 0 && (a.stopped || failure != nil)) {
+		if a.staysUnknown(len(a.open)) || a.doubt != nil && (expired || len(a.open) == 0 && failure != nil) {
 			return a.unknown(failure)
 		}
 		a.askFurther(current)
@@ -169,22 +192,18 @@ func (a *attempts) begin(cn, current *conn, ask func() reply) {
 // noteEnd notes the end of an attempt, and reports whether that is the end of all.
 func (a *attempts) noteEnd(last attempt) bool {
 	a.open = slices.DeleteFunc(a.open, func(cn *conn) bool { return cn == last.conn })
-	switch last.verdict(a.call.isStamped()) {
-	case settled:
-		if last.conn != last.current && (last.err == nil || isAnswer(last.err)) {
-			a.conns.moveToSecond(a.ctx, last.conn)
-		}
-		return true
-	case inDoubt:
-		a.doubt = cmp.Or(a.doubt, last.err)
-	case forgotten:
-		a.stopped = true
+	stamped := a.call.isStamped()
+	if a.call.fallsBack && errors.Is(last.err, ErrNoJournals) {
+		last.recorded = true // no further attempt would get another answer
 	}
-	if a.doubt == nil && len(a.open) == 0 {
+	if last.verdict(stamped) == settled && last.conn != last.current && (last.err == nil || isAnswer(last.err)) {
+		a.conns.moveToSecond(a.ctx, last.conn)
+	}
+	if a.noteReply(&last.reply, stamped, len(a.open)) {
 		return true
 	}
 
-	if a.call.isStamped() && !a.stopped && (isAnswer(last.err) || last.err == errCannotResend) {
+	if stamped && !a.stopped && (isAnswer(last.err) || last.err == errCannotResend) {
 		a.conns.suggestMove(last.conn)
 	}
 	a.failures++

@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -210,4 +212,54 @@ func TestIdleClientKeepsStampFresh(t *testing.T) {
 		assert.Equal(t, nil, err)
 		w.expectSent(t, 1, "second")
 	})
+}
+
+// The second node has lost the race for the client, but still gives the answer. The client has to know
+// that revision, or a read at it would count as one that waits for the future, and never be late.
+func TestRevisionOfHedgeIsNoted(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.answerFirstAfter(time.Second, refusedWith(errStaleStamp, false))
+		w.answerAfter(w.other, 1, 2*time.Second, written)
+		assert.Equal(t, nil, errorOf(w.set()))
+		assert.Equal(t, []any{w.own, int64(writtenRev)}, []any{w.at(), w.c.conns.currentCluster().seen.Load()})
+	})
+}
+
+func TestSharedCasesOfResending(t *testing.T) {
+	var table struct {
+		Cases []struct {
+			Name, Result string
+			Ends         []struct {
+				End  string
+				Open int
+			}
+		}
+	}
+	text, err := os.ReadFile("testdata/resend.json")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, json.Unmarshal(text, &table))
+	assert.NotEqual(t, 0, len(table.Cases))
+	errs := map[string]error{
+		"written": nil, "recorded": ErrRevMismatch, "refused": ErrQuota, "stale": errStaleStamp,
+		"unknown": ErrOutcomeUnknown, "lost": lostError(os.ErrClosed),
+	}
+
+	for _, c := range table.Cases {
+		o, result := outcome{}, "resend"
+		for _, e := range c.Ends {
+			assert.T(t, result == "resend" || result == "wait", c.Name, "has ended early:", result)
+			r := reply{err: errs[e.End], sent: true, recorded: e.End == "recorded"}
+			switch isResult := o.noteReply(&r, true, e.Open); {
+			case isResult && r.nextStep(false) == retryWithNewStamp:
+				result = "new id"
+			case isResult:
+				result = e.End
+			case o.staysUnknown(e.Open):
+				result = "unknown"
+			case o.stopped:
+				result = "wait"
+			}
+		}
+		assert.Equal(t, c.Result, result, c.Name)
+	}
 }

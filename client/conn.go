@@ -42,6 +42,7 @@ type openRequest struct {
 	follows   bool // it waits for changes, and its sink is a changeFollower
 	past      bool // the node's journal may have to answer it
 	noRepeat  bool // the request must not be sent to another node
+	checkin   bool // it is a CHECKIN that renews, whose answer is too late to show a failure
 	stays     bool // see request.stays
 	kind      callKind
 	valueSize int            // bytes of its values
@@ -269,6 +270,7 @@ func (c *conn) addRequest(q *request, s sink, many bool) {
 		past:      q.readsJournal(),
 		noRepeat:  !q.repeatable(),
 		stays:     q.stays,
+		checkin:   q.verb == proto.Request_CHECKIN && q.idempotent,
 		valueSize: q.valueSize(),
 	}
 	c.valueBytes += p.valueSize
@@ -433,7 +435,7 @@ func (c *conn) drain(keepReads bool) {
 	c.mu.Lock()
 	c.draining, c.keepsReads = true, keepReads
 	c.mu.Unlock()
-	c.moveRequests(func(p openRequest) bool { return p.follows || !p.noRepeat && !keepReads })
+	c.moveRequests(func(p openRequest) bool { return p.follows || p.checkin || !p.noRepeat && !keepReads })
 	c.checkLateness()
 }
 

@@ -13,10 +13,11 @@ import (
 type callKind uint8
 
 const (
-	neverLate callKind = iota // it waits on purpose, is about one node, or must not be repeated
+	neverLate callKind = iota // it waits on purpose, may take long, or must not be repeated
 	localRead
 	quorumRead
 	quorumWrite
+	longRead // of the journal, the history, or the load
 	callKinds
 )
 
@@ -27,6 +28,12 @@ func (q *request) kind(seen int64) callKind {
 		return neverLate
 	case q.isStamped(), q.verb == proto.Request_NOP, q.verb == proto.Request_TXN && q.idempotent:
 		return quorumWrite
+	case q.verb == proto.Request_SELF, q.verb == proto.Request_STATUS:
+		return localRead
+	case q.readsJournal() && q.verb != proto.Request_WALK && q.verb != proto.Request_GETDIR && q.msg.Local == nil:
+		return longRead // a list cannot be open at two nodes, and only this one may have its revision
+	case q.msg.Until != nil && *q.msg.Until <= seen, q.verb == proto.Request_CLIENTS:
+		return longRead
 	case q.info.Does != verbs.Reads, q.readsJournal(), q.msg.Durable != nil, q.msg.GetRev() > seen:
 		return neverLate
 	case q.msg.Local != nil, q.msg.Rev != nil:
@@ -42,16 +49,22 @@ type lateCalls struct {
 	backlogs [callKinds]reconnect.Backlog
 	timer    *time.Timer
 	timerSet bool
+	probing  bool // a workProbe is open
 
 	frame, received uint64 // at the last check: see notePartialAnswer
 }
 
 // lateAt returns when the calls of a kind are late.
-func (l *lateCalls) lateAt(kind callKind) reconnect.Time { return l.backlogs[kind].LateAt(l.least) }
+func (l *lateCalls) lateAt(kind callKind) reconnect.Time {
+	if kind == longRead {
+		return l.backlogs[kind].LateAt(2 * l.least) // the second half is for a workProbe
+	}
+	return l.backlogs[kind].LateAt(l.least)
+}
 
 // firstLateAt returns when any call is late.
 func (l *lateCalls) firstLateAt() reconnect.Time {
-	return min(l.lateAt(localRead), l.lateAt(quorumRead), l.lateAt(quorumWrite))
+	return min(l.lateAt(localRead), l.lateAt(quorumRead), l.lateAt(quorumWrite), l.lateAt(longRead))
 }
 
 // age is the clock of the connection's calls.
@@ -109,6 +122,37 @@ func (c *conn) notePartialAnswer(now reconnect.Time) {
 	l.frame, l.received = frame, received
 }
 
+// largeValues is the number of bytes in open writes from which a second upload costs more than a
+// question to the node.
+const largeValues = 16 << 10
+
+// workProbe is a linearizable read on behalf of calls that are costly to repeat: large writes, and
+// long reads. Its answer shows that the node has received them, has quorum, and applies
+// changes. So they get more time. A second attempt would only add to the load.
+type workProbe struct{ conn *conn }
+
+// needsProbe reports whether such calls will soon be late. mu is held.
+func (c *conn) needsProbe(now reconnect.Time) bool {
+	l := &c.calls
+	soon := now + 2*l.least + reconnect.TransferTime(c.bytesInTransitLocked())/2
+	return !l.probing && (l.lateAt(longRead) <= soon || c.valueBytes >= largeValues && l.lateAt(quorumWrite) <= soon)
+}
+
+// takeReply implements sink.
+func (p workProbe) takeReply(r reply) {
+	c := p.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.calls.probing = false; r.err != nil {
+		return
+	}
+	c.calls.backlogs[longRead].NoteProgress(c.age(), c.bytesInTransitLocked())
+	if c.valueBytes >= largeValues {
+		c.calls.backlogs[quorumWrite].NoteProgress(c.age(), c.bytesInTransitLocked())
+	}
+	c.reviseLateness()
+}
+
 // isOnTime reports whether no call is late.
 func (c *conn) isOnTime() bool {
 	c.mu.Lock()
@@ -146,8 +190,13 @@ func (c *conn) checkLateness() {
 	if c.late.Swap(isLate) != isLate {
 		notify(c.wake)
 	}
+	probes := c.needsProbe(now)
+	l.probing = l.probing || probes
 	c.mu.Unlock()
 
+	if probes {
+		c.postRequest(&newCall(proto.Request_REV).request, workProbe{c})
+	}
 	if isLate && replaced {
 		c.wakeLateCalls()
 		c.moveRequests(func(p openRequest) bool { return p.isStream && now >= l.lateAt(p.kind) })

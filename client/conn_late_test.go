@@ -66,9 +66,7 @@ func TestWaitingCallsAreNeverLate(t *testing.T) {
 		w.freeze()
 		go w.c.Wait(t.Context(), "/x", 1)
 		go w.c.Get(t.Context(), "/x", At(1000))
-		go w.c.LastChange(t.Context(), "/x")
 		go w.c.Checkin(t.Context(), "s", Clobber)
-		go w.c.Status(t.Context())
 		time.Sleep(2 * time.Second)
 		assert.Equal(t, 0, w.got(w.other, proto.Request_SELF))
 	})
@@ -106,11 +104,48 @@ func TestWhatGivesCallsMoreTime(t *testing.T) {
 		inStampWorld(t, Config{Keepalive: c.keepalive}, func(t *testing.T, w *stampWorld) {
 			w.answerFirstAfter(c.earlier+1, written)
 			assert.Equal(t, nil, errorOf(w.set()))
+			w.freeze()
 			begun := time.Now()
 			_, err := w.c.Set(t.Context(), "/x", Clobber, make([]byte, c.size))
 			assert.Equal(t, []any{nil, c.want}, []any{err, time.Since(begun).Round(time.Millisecond)})
 		})
 	}
+}
+
+// A large write that waits for its turn is uploaded once. It moves if its node has no quorum.
+func TestLargeWriteStaysWhileNodeMakesProgress(t *testing.T) {
+	for _, size := range []int{30_000, 1_000_000} {
+		inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+			w.answerFirstAfter(9*time.Second, written)
+			assert.Equal(t, nil, errorOf(w.c.Set(t.Context(), "/x", Clobber, make([]byte, size))))
+			assert.Equal(t, 0, w.got(w.other, proto.Request_SELF))
+		})
+		inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+			w.do(w.own, func(a *fakeMember) {
+				a.answer = func(q *proto.Request) []*proto.Response {
+					if q.GetVerb() == proto.Request_SET || q.GetVerb() == proto.Request_REV && !q.GetLocal() {
+						return []*proto.Response{}
+					}
+					return nil
+				}
+			})
+			begun := time.Now()
+			assert.Equal(t, nil, errorOf(w.c.Set(shortContext(t), "/x", Clobber, make([]byte, size))))
+			assert.Equal(t, lateAfter+time.Duration(size)*time.Second/slowest, time.Since(begun))
+		})
+	}
+}
+
+func TestJournalReadStaysWhileNodeMakesProgress(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.do(w.own, ignoreVerb(proto.Request_LOG))
+		go w.c.Log(t.Context(), "/x", proto.LogFilter{})
+		time.Sleep(time.Minute)
+		assert.Equal(t, 0, w.got(w.other, proto.Request_SELF))
+		w.freeze()
+		time.Sleep(3 * lateAfter)
+		assert.Equal(t, 1, w.got(w.other, proto.Request_LOG))
+	})
 }
 
 // The hint comes with each stamp, so a client needs no watch for it.

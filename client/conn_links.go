@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/clientlog"
+	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/proto"
 )
 
@@ -34,6 +35,7 @@ type linkLoop struct {
 	move     *move            // the latest one that the machine has got
 
 	prefetched reconnect.Addresses
+	rotation   lookup.Rotation // of the shared addresses
 }
 
 // link is an attempt to connect, and the connection that it becomes.
@@ -50,10 +52,10 @@ type link struct {
 	late  bool // the same
 }
 
-func newLinkLoop(cm *connManager) *linkLoop {
+func newLinkLoop(cm *connManager, startWithin time.Duration) *linkLoop {
 	cfg := reconnect.Config{
 		Keepalive: cm.cfg.Keepalive, MaxBackoff: cm.cfg.MaxBackoff, GiveUp: cm.cfg.GiveUp,
-		Pinned: cm.cfg.Pinned, Patient: cm.cfg.Patient, AnyDistance: cm.cfg.Journal != "",
+		Pinned: cm.cfg.Pinned, Patient: cm.cfg.Patient, AnyDistance: cm.cfg.Journal != "", StartWithin: startWithin,
 	}
 	timer := time.NewTimer(0)
 	return &linkLoop{
@@ -172,7 +174,7 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 	for _, action := range lp.machine.Step(time.Since(lp.epoch), e) {
 		switch a := action.(type) {
 		case reconnect.Connect:
-			lp.connectLink(a.Link, a.Addr)
+			lp.connectLink(a)
 		case reconnect.Handshake:
 			lp.beginHandshake(lp.findLink(a.Link), a.Limit)
 		case reconnect.Repeat:
@@ -188,7 +190,7 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 		case reconnect.Ping:
 			lp.findLink(a.Link).conn.postRequest(&localCall(proto.Request_REV).askForStamp().request, nil)
 		case reconnect.CheckQuorum:
-			lp.checkQuorum(lp.current.Load())
+			lp.checkQuorum(lp.current.Load(), a.Timed)
 		case reconnect.AskProgress:
 			if cn := lp.current.Load(); a.WithRenewal {
 				cn.progressDue.Store(true)
@@ -299,16 +301,21 @@ func (lp *linkLoop) postResult(l *link, handle func()) bool {
 	handled := make(chan bool, 1)
 	return lp.post(l.ctx, func(*linkLoop) {
 		isOpen := l.ctx.Err() == nil
-		if handled <- isOpen; isOpen {
+		if isOpen {
 			handle()
 		}
+		handled <- isOpen
 	}) && <-handled
 }
 
 // connectLink begins a link.
-func (lp *linkLoop) connectLink(id reconnect.LinkID, addr string) {
+func (lp *linkLoop) connectLink(to reconnect.Connect) {
+	id, addr := to.Link, to.Addr
 	l := &link{id: id, addr: addr}
 	l.ctx, l.cancel = context.WithCancel(lp.dialing)
+	if to.Shared {
+		l.ctx = lookup.WithRotation(l.ctx, &lp.rotation)
+	}
 	lp.links = append(lp.links, l)
 	lp.running.Go(func() {
 		nc, distance, err := lp.dialer.connect(l.ctx, addr)
@@ -335,7 +342,8 @@ func (lp *linkLoop) beginHandshake(l *link, limit time.Duration) {
 			}
 		}
 
-		about, proof, err := lp.dialer.handshake(ctx, cn)
+		identified := func() { lp.postResult(l, func() { lp.step(reconnect.Identified{Link: l.id, Node: cn.id}) }) }
+		about, proof, err := lp.dialer.handshake(ctx, cn, identified)
 		if !lp.postResult(l, func() { lp.endHandshake(l, cn, about, err) }) {
 			cn.close(ErrClosed)
 		} else if err == nil {
@@ -382,7 +390,7 @@ func (lp *linkLoop) failLink(l *link, why error) {
 	if l.ctx.Err() == nil { // it was an attempt
 		lp.failures[l.addr] = why
 	}
-	lp.step(reconnect.Ended{Link: l.id})
+	lp.step(reconnect.Ended{Link: l.id, Broken: isBroken(why)})
 }
 
 // useLink makes a link the current connection, and drains the one before.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
@@ -131,7 +132,7 @@ func TestSilentNodeBehindBalancer(t *testing.T) {
 			w.do("a:1", setMute(true))
 			begun := time.Now()
 			assert.Equal(t, nil, c.Nop(t.Context()))
-			limit := maxSilent*DefaultKeepalive + firstJitter + misses*(answerTimeout+DefaultMaxBackoff)
+			limit := lateAfter + misses*reconnect.Stagger
 			assert.T(t, time.Since(begun) <= limit, time.Since(begun))
 		})
 	}

@@ -50,10 +50,13 @@ type quorumCheck struct {
 	conn  *conn
 }
 
-// checkQuorum sends a quorumCheck, unless one is open.
-func (cm *connManager) checkQuorum(cn *conn) {
-	if !cn.quorumAsked.Swap(true) {
-		cn.postRequest(&newCall(proto.Request_REV).askForStamp().request, quorumCheck{cm, cn})
+// checkQuorum sends a quorumCheck, unless one is open. A timed one, which can be late, is left out
+// only while calls are late already.
+func (cm *connManager) checkQuorum(cn *conn, timed bool) {
+	if !cn.quorumAsked.Swap(true) || timed && !cn.late.Load() {
+		check := newCall(proto.Request_REV).askForStamp()
+		check.hedges = timed
+		cn.postRequest(&check.request, quorumCheck{cm, cn})
 	}
 }
 

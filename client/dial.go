@@ -61,7 +61,8 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	}
 
 	if err = l.beginLookUp(ctx); err == nil {
-		err = newLinkLoop(l).start(ctx)
+		deadline, _ := ctx.Deadline()
+		err = newLinkLoop(l, max(time.Until(deadline), 0)).start(ctx)
 	}
 	if err != nil {
 		l.stop()
@@ -111,7 +112,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := d.handshake(ctx, cn); err != nil {
+	if _, _, err := d.handshake(ctx, cn, func() {}); err != nil {
 		cn.close(ErrClosed)
 		return nil, err
 	}
@@ -189,11 +190,16 @@ func (d *dialer) askNodeID(ctx context.Context, cn *conn) error {
 }
 
 // handshake logs in, and asks about the node's cluster and its quorum. It can be repeated on a
-// connection that is not in use.
-func (d *dialer) handshake(ctx context.Context, cn *conn) (clusterFacts, *quorumProof, error) {
+// connection that is not in use. It calls identified when the node has told its id.
+func (d *dialer) handshake(ctx context.Context, cn *conn, identified func()) (clusterFacts, *quorumProof, error) {
 	cn.mu.Lock()
 	cn.cluster = new(cluster)
 	cn.mu.Unlock()
+	if err := d.askNodeID(ctx, cn); err != nil {
+		return clusterFacts{}, nil, err
+	}
+	identified()
+
 	secret := d.secret.Load()
 	if err := d.logIn(ctx, cn, *secret); err != nil {
 		return clusterFacts{}, nil, secretError{err, secret}
@@ -207,11 +213,8 @@ func (d *dialer) handshake(ctx context.Context, cn *conn) (clusterFacts, *quorum
 	return about, proof, err
 }
 
-// logIn asks for the node's id, presents the secret, and calls Config.Admit.
+// logIn presents the secret, and calls Config.Admit.
 func (d *dialer) logIn(ctx context.Context, cn *conn, secret string) error {
-	if err := d.askNodeID(ctx, cn); err != nil {
-		return err
-	}
 	if secret != "" {
 		if err := d.presentSecret(ctx, cn, secret); err != nil {
 			if err = callError(proto.Request_ACCESS, "", err); d.cfg.denied != nil && errors.Is(err, ErrPermission) {

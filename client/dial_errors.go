@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"slices"
@@ -73,6 +74,18 @@ func (f failures) roundError() error {
 		return fmt.Errorf("%w: no other node is known", ErrUnreachable)
 	}
 	return unreachableError(f)
+}
+
+// isBroken reports whether an attempt has failed for a cause that the next node behind the same
+// address may not have. A wrong name, certificate or secret would fail there too.
+func isBroken(err error) bool {
+	if _, isLookup := errors.AsType[*net.DNSError](err); isLookup {
+		return false
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // the others are alerts of TLS
+	}
+	return isAny(err, io.EOF, io.ErrUnexpectedEOF, ErrLost) && !isAnswer(err)
 }
 
 func noAnswerError(addr string, limit time.Duration) error {

@@ -71,6 +71,10 @@
 // (/ctl/node/*/addr), follows changes of that list, and keeps the addresses that it was given. It
 // refuses nodes of clusters with another name (/ctl/name). Config.Admit can refuse more.
 //
+// One address can also be that of a load balancer, or a name with several IP addresses. If the nodes'
+// own addresses do not work, the client opens further connections to that one, until it reaches
+// another node: eight in quick succession, and then with growing pauses.
+//
 // The client uses a near node, and a random one of those that are equally near. While its node is
 // far, it looks for a nearer one at least every 30 s. It leaves a node that the members call sick,
 // or that has too many clients, if a healthy one is about as near.
@@ -78,6 +82,7 @@
 // A call is late after 0.15 s without an answer, or four times the recent latency. The client then
 // repeats it at one more node, and moves there if that node answers first. Large values get more
 // time, and so does a node with a hundred clients or more. Calls that wait for a change are never late.
+// A large write, or a read of the journal, is not repeated while its node answers linearizable reads.
 //
 // When the connection closes, the client connects to another node within 25 ms. If the node had
 // many clients, they spread that over a longer time: 1 s for 1,000 clients with TLS, less without,
@@ -91,7 +96,7 @@
 // Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).
 // The node may only be busy, so the client returns to that connection if it answers before another
 // node does. For the same reason the client waits up to 30 s for each answer of a handshake, and
-// tries further nodes meanwhile. It also leaves a node that has lost the majority of its cluster.
+// tries further nodes meanwhile. It also leaves a node that has lost quorum, within about 3 s.
 // This is how calls and watches notice it:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
@@ -101,7 +106,8 @@
 //     for the exceptions.
 //
 // Contexts limit all of this. Config.GiveUp limits calls without a deadline. [Dial] fails if no
-// node answers. With Config.Patient it waits for the cluster instead. A client with Config.Pinned
+// node answers. While its only address is silent, it tries until shortly before its deadline, or for
+// 5 s without one. With Config.Patient it waits for the cluster instead. A client with Config.Pinned
 // uses a single connection: when that ends, all calls and watches return [ErrLost].
 //
 // If several nodes refuse a request, their refusal is the answer, such as [ErrNoQuorum] or

@@ -22,6 +22,11 @@ import (
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 
+const (
+	lanSecret    = "the secret of the cluster"
+	balancerHost = "doozer.test"
+)
+
 // lan is three members with TLS, and a host with the programs of a restricted user.
 type lan struct {
 	*memnet.Network
@@ -33,11 +38,10 @@ type lan struct {
 }
 
 func newLAN(t *testing.T) *lan {
-	const adminSecret = "the secret of the cluster"
 	ca := securetest.New(t, "ca")
-	keys, err := secure.Open(ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.1", "10.0.0.2", "10.0.0.3"))
+	keys, err := secure.Open(ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.1", "10.0.0.2", "10.0.0.3", balancerHost))
 	assert.Equal(t, nil, err)
-	secrets, err := access.New(adminSecret, "")
+	secrets, err := access.New(lanSecret, "")
 	assert.Equal(t, nil, err)
 	cfg := steadyConfig()
 	cfg.Addr, cfg.Keys, cfg.Secrets = "10.0.0.1:8046", keys, secrets
@@ -50,7 +54,7 @@ func newLAN(t *testing.T) *lan {
 	l.programs = l.AddHost("10.0.1.1")
 	process := l.programs.Start()
 	l.user = Config{
-		TLS: Files{CA: ca.File()}, Secret: adminSecret,
+		TLS: Files{CA: ca.File()}, Secret: lanSecret,
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return process.Dial(ctx, addr) },
 	}
 
@@ -96,15 +100,20 @@ func keepWriting(t *testing.T, c *Client, path string, span time.Duration) (long
 	return longest
 }
 
-// However a node fails, no call fails or takes 0.4 s, and no write happens twice.
-func TestFailureOfNodeGoesUnnoticed(t *testing.T) {
-	for name, fail := range map[string]func(*testing.T, *lan){
+// nodeFailures returns the ways in which the first node can fail.
+func nodeFailures() map[string]func(*testing.T, *lan) {
+	return map[string]func(*testing.T, *lan){
 		"killed":  func(t *testing.T, l *lan) { l.nodes[0].Crash(t) },
 		"frozen":  func(_ *testing.T, l *lan) { l.failing.SetPaused(true) },
 		"dropped": func(_ *testing.T, l *lan) { l.cutOff(append(l.members, l.programs), true) },
 		"deaf":    func(_ *testing.T, l *lan) { l.cutOff(append(l.members, l.programs), false) },
 		"cut off": func(_ *testing.T, l *lan) { l.cutOff(l.members, true) },
-	} {
+	}
+}
+
+// However a node fails, no call fails or takes 0.4 s, and no write happens twice.
+func TestFailureOfNodeGoesUnnoticed(t *testing.T) {
+	for name, fail := range nodeFailures() {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				l := newLAN(t)

@@ -30,6 +30,7 @@ type request struct {
 	hedges    bool // it may go to a second node while it is open, if its kind allows that
 	isRepeat  bool // it is such a further attempt
 	withoutID bool // it is a write that gets no id
+	fallsBack bool // after ErrNoJournals the caller writes again, whatever other attempts have done
 	write     writeID
 	sent      reconnect.Time // by conn.age, if it is stamped or can be late
 }
@@ -39,7 +40,7 @@ func (q *request) setVerb(verb proto.Request_Verb) {
 	q.msg.Reset()
 	q.verb, q.info, q.path, q.from, q.idempotent = verb, verbs.Protocol().Info(verb), "", nil, false
 	q.msg.Tag, q.msg.Verb, q.shown, q.stays = &q.tag, &q.verb, 0, false
-	q.hedges, q.withoutID = false, false
+	q.hedges, q.withoutID, q.fallsBack = false, false, false
 }
 
 func (q *request) setPath(path string) {

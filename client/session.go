@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // Reasons for the end of a session.
@@ -237,7 +238,9 @@ func (s *Session) startBackground(f func()) {
 // releases the nodes are of, and whichever attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
 	return retry(ctx, isUnknown, func() error {
-		err := c.Durable().Del(ctx, path, Clobber)
+		del := c.Durable().callAt(proto.Request_DEL, path, Clobber, nil)
+		del.fallsBack = true
+		_, err := c.do(ctx, del)
 		if errors.Is(err, errOldNode) { // nodes of such a release have no journals
 			return nil
 		}

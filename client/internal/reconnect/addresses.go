@@ -95,8 +95,27 @@ func (b *addressBook) allFailed(now Time) bool {
 // that is about to stop is not listed.
 func (b *addressBook) isRegistered(id string) bool { return len(b.Found) == 0 || b.Found[id] != "" }
 
-// mayBalance reports whether an address may be a load balancer's, so that the next connection can
-// reach another node: the program has given no other one, and the cluster does not list it.
+// isListed reports whether the cluster lists a node at an address.
+func (b *addressBook) isListed(addr string) bool {
+	for _, listed := range b.Found {
+		if listed == addr {
+			return true
+		}
+	}
+	return false
+}
+
+// mayHaveOtherNode is false if the cluster lists only the node with this id.
+func (b *addressBook) mayHaveOtherNode(id string) bool { return len(b.Found) != 1 || b.Found[id] == "" }
+
+// mayBalance reports whether an address may be shared, so that the next connection can reach another
+// node: the cluster does not list it, and the program has given too few addresses to name each member.
 func (b *addressBook) mayBalance(addr string) bool {
-	return slices.Equal(b.Given, []string{addr}) && !slices.Contains(slices.Collect(maps.Values(b.Found)), addr)
+	tooFew := len(b.Given) == 1 || len(b.Given) == 2 && len(b.Found) > 2
+	return tooFew && slices.Contains(b.Given, addr) && !b.isListed(addr)
+}
+
+// sharedAddrs returns the addresses for which mayBalance holds.
+func (b *addressBook) sharedAddrs() []string {
+	return slices.DeleteFunc(slices.Clone(b.Given), func(addr string) bool { return !b.mayBalance(addr) })
 }

@@ -20,8 +20,8 @@
 //     nodes fit. Distance is measured by TCP's handshake alone.
 //
 // Rule 2 has two exceptions. A connection can break without notice, so the client dials its own node
-// if no other one accepts an attempt: see mayRedial. A load balancer may have chosen a node that
-// hangs, so its attempts begin with a short limit: see mayBalance.
+// if no other one accepts an attempt: see mayDialOwnNode. And a load balancer may have chosen a node
+// that has failed, so its address counts as several candidates: see redial.go.
 //
 // # Files
 //
@@ -31,6 +31,7 @@
 //	search.go     the reasons, the rounds of a search, and the choice of the winner
 //	survey.go     the choice of the next address, by near_rule.go
 //	addresses.go  the known addresses, and their order
+//	redial.go     further connections to an address that several nodes share
 //	health.go     the regular checks of a connection
 //	late.go       when a call is late, and asks another node
 //	crowded.go    when the client leaves a node with too many clients

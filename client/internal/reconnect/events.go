@@ -30,6 +30,12 @@ type (
 		Distance time.Duration
 	}
 
+	// Identified says which node has given the first answer of a handshake.
+	Identified struct {
+		Link LinkID
+		Node string
+	}
+
 	// NotReady ends a handshake whose node runs, but does not serve yet.
 	NotReady struct{ Link LinkID }
 
@@ -56,7 +62,10 @@ type (
 	}
 
 	// Ended says that a link has failed, or was closed.
-	Ended struct{ Link LinkID }
+	Ended struct {
+		Link   LinkID
+		Broken bool // the network has refused or ended it; another node may accept the client
+	}
 
 	// Tick comes [TicksPerKeepalive] times in Config.Keepalive, for each link that was put to use.
 	Tick struct {
@@ -117,8 +126,9 @@ type Action interface{ isAction() }
 type (
 	// Connect begins a link. Connected or Ended is the answer, within [ConnectLimit] after the lookup.
 	Connect struct {
-		Link LinkID
-		Addr string
+		Link   LinkID
+		Addr   string
+		Shared bool // it may lead to several nodes, so the IP addresses of a name take turns
 	}
 
 	// Handshake begins the handshake of a link, or repeats its questions without TLS's part. Proved,
@@ -158,7 +168,9 @@ type (
 	Ping struct{ Link LinkID }
 
 	// CheckQuorum asks whether the current node has quorum. A refusal leads to CallRefused.
-	CheckQuorum struct{}
+	CheckQuorum struct {
+		Timed bool // the question can be late, as a call can
+	}
 
 	// AskProgress asks the current node how far the watches have come, and for its Hint.
 	AskProgress struct {

@@ -33,7 +33,7 @@ func (e Tick) applyTo(m *Machine) {
 	}
 
 	tick := max(m.cfg.Keepalive/TicksPerKeepalive, 1)
-	transfer := int(transferTime(e.ValueBytes) / tick)
+	transfer := int(TransferTime(e.ValueBytes) / tick)
 	switch {
 	case h.suspended:
 	case !h.pinged && h.silent >= m.pace.ticksUntilPing():
@@ -58,7 +58,7 @@ func (e Tick) applyTo(m *Machine) {
 func (m *Machine) askRegularly(h *health, needsProgress bool) {
 	checks, proven := h.ticks%checkTicks == 0, h.ticks <= h.provenUntil
 	if checks && !proven {
-		m.emit(CheckQuorum{})
+		m.emit(CheckQuorum{Timed: m.current.sick})
 	}
 	switch crowded := m.pace.isCrowded() && !needsProgress; {
 	case crowded && checks:

@@ -29,7 +29,7 @@ func (b *Backlog) Add(now Time, valueBytes int) {
 func (b *Backlog) Remove() { b.open-- }
 
 // NoteProgress notes an answer, or a part of one.
-func (b *Backlog) NoteProgress(now Time, valueBytes int) { b.since = now + transferTime(valueBytes) }
+func (b *Backlog) NoteProgress(now Time, valueBytes int) { b.since = now + TransferTime(valueBytes) }
 
 // NoteLatency notes how long a call took. The estimate rises quickly, so that the second call on a
 // slow network is not late.

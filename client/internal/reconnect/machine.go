@@ -29,6 +29,8 @@ type Config struct {
 	Pinned, Patient               bool
 
 	AnyDistance bool // the client looks for no nearer node, and no healthier one
+
+	StartWithin time.Duration // until the deadline of an impatient start, or 0
 }
 
 // phase says how far a link has come.
@@ -55,6 +57,7 @@ type link struct {
 	since    Time          // the begin of the phase
 	limit    time.Duration // of the latest handshake
 	lingers  bool          // it drains for as long as its node answers: see Use
+	heard    bool          // its node has answered a step of the handshake
 	distance time.Duration
 	admitted Admitted // of the latest handshake, or zero
 	proved   Proved   // the same
@@ -114,6 +117,7 @@ type Machine struct {
 
 	lateSearchAt Time // when a client with late calls asks another node
 	crowding     crowding
+	redials      redials
 
 	refusals, lateCalls, lateRenewals limiter // of the searches for these reasons
 }
@@ -237,11 +241,31 @@ func (e Connected) applyTo(m *Machine) {
 	}
 }
 
-func (e NotReady) applyTo(m *Machine) { m.advanceLink(e.Link, handshaking, parked) }
+func (e Identified) applyTo(m *Machine) {
+	l, why := m.findLink(e.Link), m.search.reason()
+	if l == nil || l.phase != handshaking {
+		return
+	}
+	l.heard = true
+	if e.Node == m.current.admitted.Node && !why.fitsOwnNode() {
+		m.dropLink(l) // before the login, from which on the node would count it as one more client
+	}
+}
+
+func (e NotReady) applyTo(m *Machine) {
+	if l := m.advanceLink(e.Link, handshaking, parked); l != nil {
+		m.noteNotReady(l)
+	}
+}
 
 func (e Admitted) applyTo(m *Machine) {
-	if l := m.advanceLink(e.Link, handshaking, proving); l != nil {
-		l.admitted = e
+	l := m.advanceLink(e.Link, handshaking, proving)
+	if l == nil {
+		return
+	}
+	l.admitted, l.heard = e, true
+	if e.Node != m.current.admitted.Node && m.book.isListed(l.addr) {
+		m.search.skipsRedials = true
 	}
 }
 
@@ -250,6 +274,9 @@ func (e Proved) applyTo(m *Machine) {
 	if l == nil {
 		return
 	}
+	if !e.Quorum && l.admitted.Node != m.current.admitted.Node && m.pace.isCrowded() {
+		m.search.skipsRedials = true // probably no node has quorum
+	}
 	switch l.proved = e; {
 	case l.sick && m.search.reason() == Far:
 		m.postponeMeasure()
@@ -257,7 +284,10 @@ func (e Proved) applyTo(m *Machine) {
 	case !m.fitsReason(l):
 		m.dropLink(l)
 	case l.sick && m.search.reason() == Start: // it stays parked, as the second choice
+	case e.Quorum && m.search.reason() == LateCall && m.racingLink() != nil:
+		m.dropLink(l)
 	case e.Quorum && m.search.reason() == LateCall:
+		m.redials = redials{}
 		m.setPhase(l, racing)
 		m.emit(Repeat{l.id})
 	case e.Quorum && !l.admitted.Foreign:
@@ -277,6 +307,7 @@ func (e Ended) applyTo(m *Machine) {
 	if wasBusy {
 		m.book.noteFailure(m.now, l)
 		m.search.noteTried(l.addr)
+		m.noteFailedAttempt(l, e)
 	}
 	if l == m.current {
 		if m.shortLinks++; m.now-l.since >= StableAfter {
@@ -385,6 +416,9 @@ func (m *Machine) useLink(winner *link) {
 	}
 	if why == Crowded {
 		m.crowding.noteMove(m.now)
+	}
+	if winner.proved.Quorum {
+		m.redials = redials{}
 	}
 	m.setPhase(winner, inUse)
 	for _, l := range m.links {

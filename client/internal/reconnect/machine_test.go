@@ -21,10 +21,11 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 	}
 	if rarely() && m.State() != Starting {
 		events = []Event{
-			NotReady{l.id}, Ended{l.id}, Heard{l.id}, Hint{time.Duration(r.IntN(2)) * time.Second},
+			NotReady{l.id}, Ended{Link: l.id}, Heard{l.id}, Hint{time.Duration(r.IntN(2)) * time.Second},
 			Measured{Distance: 10 * NearMargin}, CallRefused{}, CallWaits{}, NodeLeaves{},
 			RenewalLate{Within: time.Duration(r.IntN(2)) * Stagger}, RenewalDone{},
 			Lateness{m.current.id, true}, Lateness{l.id, rarely()}, Overtook{l.id}, NodeCrowded{},
+			Identified{l.id, l.addr},
 		}
 	}
 	return events[r.IntN(len(events))]
@@ -74,7 +75,7 @@ func TestAnyOrderOfEvents(t *testing.T) {
 				}
 				step(Timer{})
 			case l.addr != "a":
-				step(Ended{l.id})
+				step(Ended{Link: l.id})
 			default:
 				step(Connected{Link: l.id})
 				step(Admitted{Link: l.id, Node: l.addr})

@@ -86,3 +86,21 @@ func (f *fleet) beginCalls(pause time.Duration) {
 	}
 	f.runFor(2 * pause)
 }
+
+// checkQuorum asks whether the node has quorum. One that is cut off refuses after some seconds.
+func (l *modelLink) checkQuorum(timed bool) {
+	c := l.client
+	if timed {
+		l.send(&modelCall{then: func() {}})
+	}
+	l.ask(func() {
+		if !l.node.cutOff {
+			return
+		}
+		c.after(ConnectLimit, func() {
+			if l == c.current {
+				c.step(CallRefused{})
+			}
+		})
+	})
+}

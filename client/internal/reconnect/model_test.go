@@ -44,14 +44,35 @@ type fleet struct {
 	nodes   []*modelNode
 	clients []*modelClient
 
+	balancer *rand.Rand    // chooses the node of each connection; nil: clients have all addresses
 	apart    time.Duration // what another region adds to a round trip
 	moves    int           // of all clients
 	computed int           // handshakes, by all nodes
 	patience time.Duration // if not 0, a planted bug: clients give a handshake up after it
 
 	neverLate    bool // calls ask no second node, as in the clients up to 1.4.0
+	asReleased   bool // as up to 1.5.0: no redials, and a node without quorum marks no answer
 	ignoresHints bool // a planted bug
 	longestCall  time.Duration
+}
+
+// hideNodes lets clients reach the nodes only through a load balancer, which notices no failure.
+func (f *fleet) hideNodes() {
+	f.balancer = f.clients[0].machine.random
+	for _, c := range f.clients {
+		c.machine.current.addr = "lb"
+		c.step(Addresses{Found: c.machine.book.Found, Given: []string{"lb"}})
+	}
+}
+
+func (f *fleet) nodeAt(addr string) *modelNode {
+	switch {
+	case f.balancer == nil:
+		return f.nodes[addr[0]-'a']
+	case addr == "lb":
+		return f.nodes[f.balancer.IntN(len(f.nodes))]
+	}
+	return &modelNode{fleet: f, refuses: true}
 }
 
 func (f *fleet) after(d time.Duration, do func()) {
@@ -142,7 +163,7 @@ func (n *modelNode) kill() {
 	for _, c := range n.fleet.clients {
 		for _, id := range slices.Sorted(maps.Keys(c.links)) {
 			if l := c.links[id]; l != nil && l.node == n {
-				c.step(Ended{id})
+				c.step(Ended{Link: id})
 			}
 		}
 	}
@@ -230,8 +251,13 @@ func (l *modelLink) logIn() {
 			l.client.step(NotReady{l.id})
 			return
 		}
+		l.client.step(Identified{l.id, l.node.name})
 		l.client.step(Admitted{Link: l.id, Node: l.node.name})
-		l.client.step(Proved{Link: l.id, Quorum: true})
+		if !l.node.cutOff {
+			l.client.step(Proved{Link: l.id, Quorum: true})
+		} else {
+			l.node.after(ConnectLimit, func() { l.client.step(Proved{Link: l.id}) })
+		}
 	})
 }
 
@@ -261,6 +287,9 @@ func (c *modelClient) wakeAt(timer *Time, at Time, do func()) {
 }
 
 func (c *modelClient) step(e Event) {
+	if c.asReleased {
+		c.machine.redials.latest = Never / 2
+	}
 	for _, action := range c.machine.Step(c.now, e) {
 		c.carryOut(action)
 	}
@@ -274,12 +303,12 @@ func (c *modelClient) step(e Event) {
 func (c *modelClient) carryOut(action Action) {
 	switch a := action.(type) {
 	case Connect:
-		n := c.nodes[a.Addr[0]-'a']
+		n := c.nodeAt(a.Addr)
 		c.links[a.Link] = &modelLink{client: c, node: n, id: a.Link, checkAt: Never}
 		distance := c.links[a.Link].distance()
 		c.after(distance, func() {
 			if n.refuses {
-				c.step(Ended{a.Link})
+				c.step(Ended{Link: a.Link, Broken: true})
 			} else {
 				c.step(Connected{a.Link, distance})
 			}
@@ -304,7 +333,7 @@ func (c *modelClient) carryOut(action Action) {
 	case Ping:
 		c.links[a.Link].ask(func() {})
 	case CheckQuorum:
-		c.current.ask(func() {})
+		c.current.checkQuorum(a.Timed)
 	case AskProgress:
 		if a.WithRenewal {
 			c.current.progressDue = true
@@ -337,7 +366,7 @@ func (c *modelClient) beginHandshake(l *modelLink, limit time.Duration) {
 	}
 	c.after(limit, func() {
 		if !l.loggedIn {
-			c.step(Ended{l.id})
+			c.step(Ended{Link: l.id})
 		}
 	})
 }
@@ -356,7 +385,7 @@ func (c *modelClient) renew() {
 		if l := c.links[id]; l.renewal > c.renewed {
 			open = append(open, c.now-l.renewal)
 		} else if l.used && l != c.current {
-			c.step(Ended{id})
+			c.step(Ended{Link: id})
 		}
 	}
 
@@ -370,6 +399,9 @@ func (c *modelClient) renew() {
 			c.askProgress(l)
 		}
 		l.ask(func() {
+			if l.node.cutOff {
+				return
+			}
 			c.renewed, l.renewed = max(c.renewed, l.renewal), true
 			c.step(RenewalDone{})
 		})

@@ -25,6 +25,7 @@ var update = flag.Bool("update", false, "write the machine's actions into the sc
 //
 //	new           a machine that has had no event
 //	at a 20ms     a machine that knows a, b and c, and uses a at this distance
+//	behind        a machine that knows only the address lb, and uses the node a there
 //
 // "wait 1s" lets time pass, and "+25ms" is the time of an action within it. "serves b" is "admitted b"
 // and "proved b". "x5" repeats an input. parseEvent has the others.
@@ -111,6 +112,11 @@ func (p *player) playVerb(verb string) []string {
 			p.playLine(in)
 		}
 		p.words = unknown
+	case "behind":
+		p.newMachine()
+		for _, in := range []string{"found given=lb", "connected lb", "serves lb node=a"} {
+			p.playLine(in)
+		}
 	case "wait":
 		return p.wait(p.takeTime("", 0))
 	case "serves":
@@ -128,6 +134,7 @@ func (p *player) newMachine() {
 	p.machine = New(Config{
 		Keepalive: p.takeTime("keepalive=", keepalive), MaxBackoff: maxBackoff, GiveUp: p.takeTime("give-up=", 0),
 		Pinned: p.takeFlag("pinned"), Patient: p.takeFlag("patient"), AnyDistance: p.takeFlag("any-distance"),
+		StartWithin: p.takeTime("deadline=", 0),
 	}, rand.New(highest{}))
 	p.now, p.names, p.ids, p.progress = 0, map[LinkID]string{}, map[string]LinkID{}, map[LinkID]uint64{}
 }
@@ -188,13 +195,16 @@ func (p *player) parseLinkEvent(verb, name string) Event {
 		return Connected{id, p.takeTime("", 0)}
 	case "not-ready":
 		return NotReady{id}
+	case "identified":
+		node, _ := p.takeValue("node=")
+		return Identified{id, cmp.Or(node, name)}
 	case "admitted":
 		node, _ := p.takeValue("node=")
 		return Admitted{id, cmp.Or(node, strings.TrimRight(name, "'")), p.takeFlag("foreign")}
 	case "proved":
 		return Proved{id, !p.takeFlag("no-quorum"), p.takeFlag("no-history"), p.takeFlag("long-read")}
 	case "ended":
-		return Ended{id}
+		return Ended{id, p.takeFlag("broken")}
 	case "sick", "healthy":
 		return Sickness{id, verb == "sick"}
 	case "late-call", "answered":
@@ -250,6 +260,8 @@ func (p *player) describeAction(action Action) string {
 		return p.names[a.Link]
 	case Ping:
 		return p.names[a.Link]
+	case CheckQuorum:
+		return textIf(a.Timed, "timed")
 	case AskProgress:
 		return textIf(a.WithRenewal, "with-renewal")
 	case Stay:

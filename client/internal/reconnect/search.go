@@ -62,6 +62,9 @@ func (r Reason) String() string {
 // blocksCalls reports whether calls have no connection during a search for this reason.
 func (r Reason) blocksCalls() bool { return r >= Silent }
 
+// fitsOwnNode reports whether a new connection to the same node can end a search for this reason.
+func (r Reason) fitsOwnNode() bool { return r.blocksCalls() || r == LateRenewal }
+
 // stage says what a search waits for, at most until search.at.
 type stage int
 
@@ -87,7 +90,8 @@ type search struct {
 	survey     survey
 	latest     *link // the attempt of the stage waiting
 
-	hasAskedAll bool // a round has ended since begun
+	hasAskedAll  bool // a round has ended since begun
+	skipsRedials bool // a listed address works, or a shared one has failed for a lasting cause
 
 	within      time.Duration // see RenewalLate
 	urgentUntil Time          // when that limit ends, unless the session repeats it
@@ -121,6 +125,7 @@ func (m *Machine) addReason(why Reason, pause, spread time.Duration) {
 	}
 	if s.reasons&why == 0 {
 		s.reasons, s.begun, s.tried, s.hasAskedAll = s.reasons|why, m.now, nil, false
+		s.skipsRedials = false
 	}
 }
 
@@ -161,8 +166,20 @@ func (m *Machine) stepSearch() bool {
 		m.beginSurvey(addrs)
 		return true
 	}
+	addr, redialAt := m.nextRedial()
+	if m.now >= redialAt {
+		m.beginRedial(addr)
+		return true
+	}
 	m.endRound()
+	s.at = min(s.at, redialAt)
+	s.earliest = min(s.earliest, s.at)
 	return false
+}
+
+// repeatsRounds reports whether a failed round leads to another one.
+func (m *Machine) repeatsRounds() bool {
+	return m.search.reasons&(LateRenewal|Silent|Lost) != 0 || m.search.reason() == Start && m.cfg.Patient
 }
 
 // awaitsLatest reports whether the latest attempt still has its turn.
@@ -186,16 +203,15 @@ func (m *Machine) nextAddrs() []string {
 	switch {
 	case why == Far && rank < rankFailed && !isTaken(m.current.addr):
 		return append([]string{m.current.addr}, addrs...) // first, so it wins against equally near ones
-	case why == Far, rank == rankOwn && !m.mayRedial():
+	case why == Far, rank == rankOwn && !m.mayDialOwnNode():
 		return nil
 	}
 	return addrs
 }
 
-// mayRedial reports whether the client may dial its own node. A connection can be broken without
-// notice, and the address can be that of a load balancer. But while other nodes are silent too, the
-// connection is not the cause.
-func (m *Machine) mayRedial() bool {
+// mayDialOwnNode reports whether the client may dial its own node. A connection can be broken
+// without notice. But while other nodes are silent too, the connection is not the cause.
+func (m *Machine) mayDialOwnNode() bool {
 	switch m.search.reason() {
 	case Lost:
 		return true
@@ -242,7 +258,7 @@ func (m *Machine) fitsReason(l *link) bool {
 	case l.admitted.Foreign:
 		return false
 	case node == m.current.admitted.Node:
-		return why == LateRenewal
+		return why.fitsOwnNode()
 	case why == Far && l.proved.InLongRead:
 		return false
 	case why <= Sick:
@@ -282,7 +298,7 @@ func (l *link) isBetterSpare(other *link) bool {
 func (m *Machine) endRound() {
 	s, why := &m.search, m.search.reason()
 	s.stage, s.at = exhausted, Never
-	repeats := s.reasons&(LateRenewal|Silent|Lost) != 0 || why == Start && m.cfg.Patient
+	repeats := m.repeatsRounds()
 	isOpen := m.firstLink((*link).isBusy) != nil || why == Start && !repeats && m.book.More
 	if spare, _ := m.bestSpare(); spare != nil {
 		if !isOpen {

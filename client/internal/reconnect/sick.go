@@ -6,6 +6,9 @@ package reconnect
 //
 // A client that needs any node soon also takes a sick one, and leaves it afterwards. Only a new
 // client looks further at once, since it may not live long enough to move.
+//
+// A node without quorum sets the same mark, and its watches miss changes. So the mark prompts a check
+// of the quorum. If that check is late, the client moves as for a late call, to a node at any distance.
 
 func (e Sickness) applyTo(m *Machine) {
 	l := m.findLink(e.Link)
@@ -16,6 +19,9 @@ func (e Sickness) applyTo(m *Machine) {
 	if l == m.current {
 		m.removeReasons(Sick)
 		m.planSickSearch()
+		if l.sick {
+			m.emit(CheckQuorum{Timed: true})
+		}
 	}
 }
 

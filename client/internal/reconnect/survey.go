@@ -30,7 +30,7 @@ func (m *Machine) beginProbes(count int) {
 			m.lastID++
 			l = &link{id: m.lastID, addr: addr, begun: m.now, since: m.now}
 			m.links = append(m.links, l)
-			m.emit(Connect{l.id, addr})
+			m.emit(Connect{l.id, addr, m.book.mayBalance(addr)})
 		}
 		v.probes = append(v.probes, l)
 	}

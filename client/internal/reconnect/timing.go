@@ -43,6 +43,12 @@ const (
 	crowdedStay     = time.Minute      // after a search that has found no node
 	maxCrowdedPause = time.Hour
 
+	// Redials of a shared address. If each connection reaches the failed one of three nodes by chance,
+	// one search in 6,561 needs more than the quick ones.
+	quickRedials   = 8
+	maxRedialPause = 4 * time.Second // below ConnectLimit, so a silent address always has an open attempt
+	redialSpreads  = 20              // extend that pause, so a crowd's redials take 5 % of a node's time
+
 	// Late calls.
 	lateFactor    = 4                       // times the recent latency, until a call is late: see Backlog
 	minLateSpread = 2400 * time.Millisecond // of the searches of a crowd
@@ -82,8 +88,8 @@ const (
 	SlowestRate = 256 << 10
 )
 
-// transferTime is the longest time that values may take to a node.
-func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / SlowestRate }
+// TransferTime is the longest time that values may take to a node.
+func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / SlowestRate }
 
 // LateAfter is the least time after which a call is late: 0.15 s, which is more than a cluster needs
 // to go on without a member. A Keepalive above the default extends it.
@@ -204,6 +210,14 @@ func (p pace) pauseAfterTrouble(searches int) time.Duration {
 func (p pace) pauseAfterRound(rounds int, maxBackoff time.Duration) time.Duration {
 	pause := Backoff(rounds, FirstBackoff+p.spread, maxBackoff)
 	return pause + 2*min(pause, p.rest/2)
+}
+
+// pauseAfterRedial is the longest pause after so many redials in a row.
+func (p pace) pauseAfterRedial(redials int) time.Duration {
+	if !p.isCrowded() {
+		redials -= quickRedials - 1
+	}
+	return Backoff(redials, Stagger+p.patience, maxRedialPause+redialSpreads*p.spread)
 }
 
 // waitOfRefusedCall is how long a refused call waits for a better node.

@@ -36,6 +36,7 @@ func (r *Resolver) Dial(ctx context.Context, network, addr string) (net.Conn, er
 		return nil, &net.OpError{Op: "dial", Net: network, Err: known.err}
 	}
 	nc, err := raceAddrs(ctx, q, known.ips, func(ctx context.Context, ip string) (net.Conn, error) {
+		rotationOf(ctx).noteDial(ip)
 		return r.system.Dial(ctx, network, net.JoinHostPort(ip, port))
 	})
 	err = orTimeout(ctx, network, err)
@@ -85,7 +86,7 @@ func raceAddrs(
 			answered, ips = nil, q.after.ips
 		}
 		var silent <-chan time.Time
-		if ip := nextAddr(ips, tried); ip != "" {
+		if ip := nextAddr(rotationOf(ctx).order(ips), tried); ip != "" {
 			tried, silent = append(tried, ip), time.After(stagger)
 			open++
 			go func() {

@@ -1,0 +1,71 @@
+//go:build !race
+
+package reconnect
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+func (n *modelNode) loseQuorum() { n.cutOff, n.sick = true, !n.asReleased }
+
+// Redials, and the mark of a node without quorum, cost a crowd at most a third more handshakes.
+func TestRedialsStartNoStorm(t *testing.T) {
+	testenv.SkipIfShort(t)
+	for name, trouble := range map[string]func(*fleet){
+		"slow network": slowNetwork,
+		"overload":     overload,
+		"kill":         func(f *fleet) { f.nodes[0].kill(); f.runFor(15 * time.Second) },
+		"hung node":    func(f *fleet) { f.nodes[0].stopped = true; f.runFor(15 * time.Second) },
+		"cut off":      func(f *fleet) { f.nodes[0].loseQuorum(); f.runFor(15 * time.Second) },
+		"pause":        func(f *fleet) { pauseAll(f, func(recovery) { f.runFor(5 * time.Second) }) },
+		"no quorum":    func(f *fleet) { f.eachNode((*modelNode).loseQuorum); f.runFor(30 * time.Second) },
+		"one left": func(f *fleet) {
+			f.nodes[0].loseQuorum()
+			f.nodes[1].kill()
+			f.nodes[2].kill()
+			f.runFor(30 * time.Second)
+		},
+	} {
+		for _, hidden := range []bool{false, true} {
+			if !hidden && name != "cut off" && name != "no quorum" {
+				continue // neither rule has an effect
+			}
+			t.Run(fmt.Sprint(name, "/balancer=", hidden), func(t *testing.T) {
+				count := func(asReleased bool) int {
+					return handshakesOf(t, 450, false, func(f *fleet) {
+						if f.asReleased = asReleased; hidden {
+							f.hideNodes()
+						}
+						trouble(f)
+					})
+				}
+				before, now := count(true), count(false)
+				t.Logf("%d handshakes, and %d without redials", now, before)
+				require.Less(t, now, before*4/3)
+			})
+		}
+	}
+}
+
+func TestFewClientsLeaveFailedNodeBehindBalancer(t *testing.T) {
+	for _, fail := range []func(*modelNode){
+		(*modelNode).kill, (*modelNode).loseQuorum, func(n *modelNode) { n.stopped = true },
+	} {
+		f := newFleet(t, 5*fewClients, 0)
+		f.hideNodes()
+		f.beginCalls(100 * time.Millisecond)
+		moving := f.nodes[0].clients
+		fail(f.nodes[0])
+		f.runFor(10 * time.Second)
+		assert.Equal(t, moving, f.moves)
+		require.Less(t, f.computed, 2*moving)
+		require.Less(t, f.longestCall, 1700*time.Millisecond)
+	}
+}

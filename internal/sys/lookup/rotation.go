@@ -1,0 +1,52 @@
+package lookup
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// maxRotation is the number of addresses that a Rotation remembers. Older ones count as unused.
+const maxRotation = 32
+
+// Rotation makes the addresses of a name take turns. A dial cannot tell that a server hangs, since
+// its kernel still accepts connections. The zero value is ready for use by any goroutine.
+type Rotation struct {
+	mu     sync.Mutex
+	dialed []string // the latest one last
+}
+
+type rotationKey struct{}
+
+// WithRotation returns a context whose dials begin with the address that r has least recently dialed.
+func WithRotation(ctx context.Context, r *Rotation) context.Context {
+	return context.WithValue(ctx, rotationKey{}, r)
+}
+
+// rotationOf returns the Rotation of a context, or else an empty one.
+func rotationOf(ctx context.Context) *Rotation {
+	if r, ok := ctx.Value(rotationKey{}).(*Rotation); ok {
+		return r
+	}
+	return new(Rotation)
+}
+
+func (r *Rotation) noteDial(ip string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.dialed = append(slices.DeleteFunc(r.dialed, func(other string) bool { return other == ip }), ip)
+	r.dialed = r.dialed[max(0, len(r.dialed)-maxRotation):]
+}
+
+// order sorts addresses by their latest dial. The system's choice of IPv4 or IPv6 stays first.
+func (r *Rotation) order(ips []string) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rank := func(ip string) int {
+		if isIPv4(ip) != isIPv4(ips[0]) {
+			return maxRotation + 1 + slices.Index(r.dialed, ip)
+		}
+		return slices.Index(r.dialed, ip)
+	}
+	return slices.SortedStableFunc(slices.Values(ips), func(a, b string) int { return rank(a) - rank(b) })
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -15,7 +14,9 @@ import (
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -78,7 +79,7 @@ func (l *lan) cutOff(hosts []*memnet.Host, bothWays bool) {
 }
 
 // keepWriting writes a file, reads it and awaits its event, for a time. It returns the longest step.
-func keepWriting(t *testing.T, c *Client, path string, span time.Duration) (longest time.Duration) {
+func keepWriting(t *testing.T, random seeded.Rand, c *Client, path string, span time.Duration) (longest time.Duration) {
 	ctx := shortContext(t)
 	rev, err := c.Rev(ctx)
 	assert.Equal(t, nil, err)
@@ -86,7 +87,7 @@ func keepWriting(t *testing.T, c *Client, path string, span time.Duration) (long
 	assert.Equal(t, nil, err)
 	defer w.Close()
 
-	for end := time.Now().Add(span); time.Now().Before(end); time.Sleep(rand.N(40 * time.Millisecond)) {
+	for end := time.Now().Add(span); time.Now().Before(end); time.Sleep(random.Duration(40 * time.Millisecond)) {
 		begun := time.Now()
 		rev, err := c.Set(ctx, path, Clobber, nil)
 		assert.Equal(t, nil, err)
@@ -117,11 +118,12 @@ func TestFailureOfNodeGoesUnnoticed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				l := newLAN(t)
+				random := modeltest.Rand(t)
 				var programs sync.WaitGroup
 				for i, node := range []int{0, 0, 0, 0, 1, 2} {
 					c := dialClient(t, l.user, l.nodes[node].Addr)
 					programs.Go(func() {
-						longest := keepWriting(t, c, fmt.Sprint("/app/", i), 1600*time.Millisecond)
+						longest := keepWriting(t, random, c, fmt.Sprint("/app/", i), 1600*time.Millisecond)
 						t.Logf("a client of node %d: %v", node, longest)
 						require.Less(t, longest, 400*time.Millisecond)
 					})

@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -22,6 +23,7 @@ type lockFight struct {
 	ctx  context.Context
 	stop context.CancelFunc
 	wg   sync.WaitGroup
+	rand seeded.Rand
 
 	mu    sync.Mutex
 	held  map[*Lock]bool // that were not given up
@@ -32,7 +34,7 @@ type lockFight struct {
 }
 
 func newBrawl(t *testing.T) *lockFight {
-	b := &lockFight{t: t, held: make(map[*Lock]bool)}
+	b := &lockFight{t: t, rand: modeltest.Rand(t), held: make(map[*Lock]bool)}
 	b.ctx, b.stop = context.WithCancel(t.Context())
 	t.Cleanup(b.stop)
 	return b
@@ -94,7 +96,7 @@ func (b *lockFight) write(c *Client, l *Lock) error {
 		return err
 	}
 
-	time.Sleep(rand.N(workTime))
+	time.Sleep(b.rand.Duration(workTime))
 	_, err = c.Commit(b.ctx, l.Check(new(Txn).Set("/guarded", rev, fmt.Append(nil, l.Token()))))
 	b.note(func() {
 		if errors.Is(err, ErrRevMismatch) {

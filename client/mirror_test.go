@@ -17,6 +17,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
@@ -155,9 +156,10 @@ func TestMirrorTooLate(t *testing.T) {
 		scribe := others[0].pinnedClient(t)
 		its.Kill(t)
 		final := make(map[string]string)
+		random := modeltest.Rand(t)
 		for i := range 400 { // more than the history holds, before the client is back for sure
-			path, value := fmt.Sprintf("/m/%d", rand.N(20)), fmt.Sprint(i)
-			if rand.N(4) == 0 {
+			path, value := fmt.Sprintf("/m/%d", random.IntN(20)), fmt.Sprint(i)
+			if random.IntN(4) == 0 {
 				assert.Equal(t, nil, scribe.Del(shortContext(t), path, Clobber))
 				delete(final, path)
 				continue

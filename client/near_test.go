@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"testing"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/proto"
 )
 
@@ -20,6 +21,7 @@ type distantCluster struct {
 	*fakeCluster
 	trips map[string]time.Duration
 	noise time.Duration // each round trip takes up to so much longer
+	rand  seeded.Rand
 
 	keepalive time.Duration // of its clients
 }
@@ -30,6 +32,7 @@ func withDistances(t *testing.T, a, b, c time.Duration, test func(t *testing.T, 
 	synctest.Test(t, func(t *testing.T) {
 		w := &distantCluster{
 			fakeCluster: newWorld(t, "a:1", "b:1", "c:1"),
+			rand:        modeltest.Rand(t),
 			trips:       map[string]time.Duration{"a:1": a * ms, "b:1": b * ms, "c:1": c * ms},
 		}
 		test(t, w)
@@ -52,7 +55,7 @@ func (c slowConn) Write(b []byte) (int, error) {
 // connect returns a client that knows all nodes.
 func (w *distantCluster) connect() *Client {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		trip := func() time.Duration { return w.trips[addr] + rand.N(w.noise+1) }
+		trip := func() time.Duration { return w.trips[addr] + w.rand.Duration(w.noise+1) }
 		if !sleep(ctx, trip()) {
 			return nil, ctx.Err()
 		}

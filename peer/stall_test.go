@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -29,10 +29,11 @@ func TestWritesContinueAfterStalls(t *testing.T) {
 					go keepWriting(t.Context(), r.dial(t))
 				}
 
+				random := modeltest.Rand(t)
 				for _, d := range []time.Duration{200 * time.Millisecond, 3 * time.Second, 8 * time.Second} {
-					time.Sleep(rand.N(200 * time.Millisecond))
+					time.Sleep(random.Duration(200 * time.Millisecond))
 					var stalls sync.WaitGroup
-					for _, i := range rand.Perm(3)[:stalled] {
+					for _, i := range random.Perm(3)[:stalled] {
 						stalls.Go(func() { stall(t, nodes[i], d) })
 					}
 					stalls.Wait()

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -42,6 +42,7 @@ func TestMemberKills(t *testing.T) {
 		}
 	}()
 
+	random := modeltest.Rand(t)
 	for i := range kills {
 		before := savedRev(n, id)
 		cmd := exec.Command("doozer-backup", "run", "-member", "-d", dir, "-a", n.Addr, "-segment", "100kB",
@@ -52,7 +53,7 @@ func TestMemberKills(t *testing.T) {
 			assert.T(t, time.Now().Before(late), "no report")
 		}
 
-		time.Sleep(time.Duration(rand.IntN(1500)) * time.Millisecond)
+		time.Sleep(random.Duration(1500 * time.Millisecond))
 		sig := syscall.SIGKILL
 		if i%4 == 3 {
 			sig = syscall.SIGTERM

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 )
 
 // unknownOrder stands for a revision that no write of the test had.
@@ -350,24 +351,25 @@ func (r *requests) next() proto.Message {
 // apart from the numbers of the revisions.
 func TestTwin(t *testing.T) {
 	t.Parallel()
-	compareTwins(t, startServer(t, startNode(t)))
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) { compareTwins(t, seed, startServer(t, startNode(t))) })
 }
 
 // TestTwinOfCluster does so with a cluster of three nodes, and a doozer-etcd for each. The client
 // changes between them.
 func TestTwinOfCluster(t *testing.T) {
 	t.Parallel()
-	var servers []string
-	for _, n := range startCluster(t) {
-		servers = append(servers, startServer(t, n.Addr))
-	}
-	compareTwins(t, servers...)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+		var servers []string
+		for _, n := range startCluster(t) {
+			servers = append(servers, startServer(t, n.Addr))
+		}
+		compareTwins(t, seed, servers...)
+	})
 }
 
-func compareTwins(t *testing.T, servers ...string) {
+func compareTwins(t *testing.T, seed uint64, servers ...string) {
 	ctx := patientContext(t)
 	etcd, doozer := dialTwin(t, startEtcd(t)), dialTwin(t, servers...)
-	seed := rand.Uint64()
 	r := &requests{Rand: rand.New(rand.NewPCG(seed, 24)), linearizable: len(servers) > 1}
 	for i := range 2000 {
 		q := r.next()

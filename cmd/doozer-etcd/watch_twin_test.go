@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 )
 
 // watchTwin is the watches of one of the two stores. It has what each watch has received, as text
@@ -98,9 +99,12 @@ func (r *requests) anyWrite() proto.Message {
 // must send the same events.
 func TestWatchTwin(t *testing.T) {
 	t.Parallel()
+	modeltest.Run(t, 1, compareWatches)
+}
+
+func compareWatches(t *testing.T, seed uint64) {
 	ctx := patientContext(t)
 	etcd, doozer := dialTwin(t, startEtcd(t)), dialTwin(t, startServer(t, startNode(t)))
-	seed := rand.Uint64()
 	r := &requests{Rand: rand.New(rand.NewPCG(seed, 24))}
 	write := func(times int) {
 		for range times {

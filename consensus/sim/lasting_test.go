@@ -1,17 +1,14 @@
 package sim
 
 import (
-	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/ha/doozer/consensus"
 )
 
-// TestQuorumServes runs schedules whose faults never end, of fixed and of new seeds, or replays one.
+// TestQuorumServes runs schedules whose faults never end.
 //
 // Promise: connected-quorum-serves
 func TestQuorumServes(t *testing.T) {
@@ -22,22 +19,7 @@ func TestQuorumServes(t *testing.T) {
 		}
 		return RunLasting(seed, trace)
 	}
-	if *seed != 0 {
-		replay(t, run, *seed)
-		return
-	}
-
-	workers, fixed := runtime.GOMAXPROCS(0), lastFixed
-	if testing.Short() {
-		fixed = 30
-	}
-	report(t, "lasting faults, fixed seeds", runSeeds(run, 1, fixed, time.Time{}, workers))
-	if testing.Short() && *schedules == 0 {
-		return
-	}
-	first := uint64(time.Now().UnixNano())
-	report(t, fmt.Sprintf("lasting faults, seeds from %d on", first),
-		runSeeds(RunLasting, first, *schedules, time.Now().Add(*simtime/2), workers))
+	checkSchedules(t, run, 30, lastFixed)
 }
 
 // The only member that a follower reaches is cut off for a moment, and refuses its writes meanwhile.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"io"
+	"iter"
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
@@ -165,33 +166,29 @@ const maxFailed = 8
 // schedules, or, if count is 0, those that start before the deadline. It stops early if many have
 // failed.
 func RunMany(first uint64, count int, deadline time.Time, workers int) Summary {
-	return runSeeds(Run, first, count, deadline, workers)
+	return runSeeds(Run, func(yield func(uint64) bool) {
+		for i := 0; ; i++ {
+			over := count > 0 && i >= count || count == 0 && time.Now().After(deadline)
+			if over || !yield(first+uint64(i)) {
+				return
+			}
+		}
+	}, workers)
 }
 
-// runSeeds is RunMany for the schedules of run.
-func runSeeds(run func(uint64, io.Writer) Result, first uint64, count int, deadline time.Time, workers int) Summary {
+// runSeeds is RunMany for any seeds, and the schedules of run.
+func runSeeds(run func(uint64, io.Writer) Result, seeds iter.Seq[uint64], workers int) Summary {
 	var (
-		mu   sync.Mutex // guards sum and next
+		mu   sync.Mutex // guards sum
 		sum  Summary
-		next = first
 		from = time.Now()
 		wg   sync.WaitGroup
 	)
 
-	take := func() (uint64, bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		over := count > 0 && next-first >= uint64(count) || count == 0 && time.Now().After(deadline)
-		if over || len(sum.Failed) >= maxFailed {
-			return 0, false
-		}
-		next++
-		return next - 1, true
-	}
-
-	for range workers {
+	queue := make(chan uint64)
+	for range max(workers, 1) {
 		wg.Go(func() {
-			for seed, ok := take(); ok; seed, ok = take() {
+			for seed := range queue {
 				res := run(seed, nil)
 				mu.Lock()
 				sum.add(res)
@@ -199,6 +196,16 @@ func runSeeds(run func(uint64, io.Writer) Result, first uint64, count int, deadl
 			}
 		})
 	}
+	for seed := range seeds {
+		mu.Lock()
+		failed := len(sum.Failed)
+		mu.Unlock()
+		if failed >= maxFailed {
+			break
+		}
+		queue <- seed
+	}
+	close(queue)
 	wg.Wait()
 	sum.Took = time.Since(from)
 	return sum

@@ -1,11 +1,8 @@
 package sim
 
 import (
-	"fmt"
-	"runtime"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/consensus"
@@ -13,19 +10,7 @@ import (
 
 // Promise: slow-member-delays-no-writes
 func TestWeakMembersCostNothing(t *testing.T) {
-	if *seed != 0 {
-		replay(t, RunWeak, *seed)
-		return
-	}
-
-	workers := runtime.GOMAXPROCS(0)
-	report(t, "weak members, fixed seeds", runSeeds(RunWeak, 1, 4, time.Time{}, workers))
-	if testing.Short() && *schedules == 0 {
-		return
-	}
-	first := uint64(time.Now().UnixNano())
-	report(t, fmt.Sprintf("weak members, seeds from %d on", first),
-		runSeeds(RunWeak, first, *schedules, time.Now().Add(*simtime/4), workers))
+	checkSchedules(t, RunWeak, 1, 4)
 }
 
 // narrow is a link of 1 Mbit/s, which carries a quarter of steady.

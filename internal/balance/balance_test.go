@@ -1,13 +1,15 @@
 package balance
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 // habit is how a simulated program behaves.
@@ -37,10 +39,11 @@ type simulation struct {
 	members  []Member
 	programs []*program
 	round    int
+	rand     seeded.Rand
 }
 
-func simulate(h habit, counts ...int) *simulation {
-	s := &simulation{nodes: make([]Balancer, len(counts))}
+func simulate(t *testing.T, h habit, counts ...int) *simulation {
+	s := &simulation{nodes: make([]Balancer, len(counts)), rand: modeltest.Rand(t)}
 	for node, count := range counts {
 		s.members = append(s.members, Member{ID: strconv.Itoa(node), Age: Round, IsHealthy: true})
 		s.addPrograms(h, node, count)
@@ -83,7 +86,7 @@ func (s *simulation) run(d time.Duration) (hints int) {
 			}
 			hints, p.hints = hints+1, p.hints+1
 			if !p.stays {
-				s.connect(p, (p.node+1+rand.N(len(s.nodes)-1))%len(s.nodes))
+				s.connect(p, (p.node+1+s.rand.IntN(len(s.nodes)-1))%len(s.nodes))
 			}
 		}
 	}
@@ -111,7 +114,7 @@ func TestClientsSpreadAndThenStay(t *testing.T) {
 			{24, 24, 0}, {30, 18, 0}, {48, 0, 0}, {21, 20, 7}, {600, 600, 0}, {200, 200, 200, 0, 0},
 			{200, 200, 200, 200, 0, 0, 0},
 		} {
-			s := simulate(h, start...)
+			s := simulate(t, h, start...)
 			share := len(s.programs) / len(start)
 			assert.Equal(t, 0, s.run(time.Minute), h, start)
 			moves := s.run(4 * time.Minute)
@@ -124,7 +127,7 @@ func TestClientsSpreadAndThenStay(t *testing.T) {
 }
 
 func TestCrowdMovesAtBoundedRate(t *testing.T) {
-	s := simulate(busy, 5000, 5000, 0)
+	s := simulate(t, busy, 5000, 5000, 0)
 	for range 5 * time.Minute / Round {
 		assert.T(t, s.run(Round) <= 2*maxAsked)
 	}
@@ -133,7 +136,7 @@ func TestCrowdMovesAtBoundedRate(t *testing.T) {
 
 func TestEvenClusterAsksNoClient(t *testing.T) {
 	for _, start := range [][]int{{100}, {0, 0, 0}, {7, 0, 0}, {16, 16, 16}, {22, 15, 11}, {130, 100, 70}} {
-		assert.Equal(t, 0, simulate(busy, start...).run(10*time.Minute), start)
+		assert.Equal(t, 0, simulate(t, busy, start...).run(10*time.Minute), start)
 	}
 }
 
@@ -145,7 +148,7 @@ func TestUnfitMemberCausesNoHint(t *testing.T) {
 		"flapping":   func(m *Member) { m.IsHealthy = !m.IsHealthy },
 		"restarting": func(m *Member) { m.ID += "'" },
 	} {
-		s := simulate(busy, 24, 24, 0)
+		s := simulate(t, busy, 24, 24, 0)
 		for range 10 {
 			spoil(&s.members[2])
 			assert.Equal(t, 0, s.run(50*time.Second), name)
@@ -155,7 +158,7 @@ func TestUnfitMemberCausesNoHint(t *testing.T) {
 
 // The pinned clients are older and busier, and their node stays crowded.
 func TestPinnedClientsStarveNoOthers(t *testing.T) {
-	s := simulate(pinned, 200, 0, 0)
+	s := simulate(t, pinned, 200, 0, 0)
 	s.run(Round)
 	s.addPrograms(watching, 0, 20)
 	s.run(3 * time.Minute)
@@ -169,7 +172,7 @@ func TestPinnedClientsStarveNoOthers(t *testing.T) {
 
 func TestHintIsWithdrawn(t *testing.T) {
 	for _, isWithdrawn := range []bool{false, true} {
-		s := simulate(pinned, 30, 0)
+		s := simulate(t, pinned, 30, 0)
 		s.run(time.Minute)
 		s.nodes[0].AskClients(s.members[1:])
 		if isWithdrawn {

@@ -11,10 +11,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-var (
-	fleetSize = flag.Int("clients", 10_000, "the size of the simulated fleet")
-	fleetSeed = flag.Uint64("seed", 0, "the seed of the simulated fleet; 0: a fresh one")
-)
+var fleetSize = flag.Int("clients", 10_000, "the size of the simulated fleet")
 
 // detection is the longest silence before a client in a crowd suspects its node.
 const detection = 6 * keepalive

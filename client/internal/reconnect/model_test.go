@@ -1,13 +1,13 @@
 package reconnect
 
 import (
-	"cmp"
 	"container/heap"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 )
 
 // The model of a fleet: each client has a real Machine, and a session without locks.
@@ -94,15 +94,13 @@ func (f *fleet) runFor(d time.Duration) {
 
 // newFleet returns a fleet at rest, whose clients have started at the rate of one node.
 func newFleet(t *testing.T, size int, apart time.Duration) *fleet {
-	seed := cmp.Or(*fleetSeed, rand.Uint64())
-	t.Log("-seed", seed)
 	f := &fleet{t: t, apart: apart}
 	found := make(map[string]string)
 	for _, name := range []string{"a", "b", "c"} {
 		f.nodes = append(f.nodes, &modelNode{fleet: f, name: name})
 		found[name] = name
 	}
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := modeltest.Rand(t).Rand
 	for i := range size {
 		c := &modelClient{
 			fleet: f, links: make(map[LinkID]*modelLink), timerAt: Never, renewAt: Never,

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/consistency"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -68,6 +69,7 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 		fmt.Printf("no namespaces: %v\n", why)
 	}
 	c := &campaign{options: opt, dir: dir, net: w, members: members, fast: opt.seed/2%2 == 1}
+	c.rand = seeded.New(opt.seed)
 	c.began = time.Now()
 	if w.canCut() {
 		c.can = canCut
@@ -203,8 +205,8 @@ const (
 // changeLease makes the lease short, and long again for a moment, until the context ends. So some
 // outages undo that after sessions were renewed. If the lease were long more often, the sessions
 // that such outages end would keep the lock from all others.
-func changeLease(ctx context.Context, one *client.Client) {
-	for lease, most := shortLease, time.Second; wait.Sleep(ctx, rand.N(most)); {
+func (c *campaign) changeLease(ctx context.Context, one *client.Client) {
+	for lease, most := shortLease, time.Second; wait.Sleep(ctx, c.rand.Duration(most)); {
 		short, cancel := context.WithTimeout(ctx, opTime)
 		_, err := one.Set(short, ctl.Lease, client.Clobber, []byte(lease))
 		cancel()
@@ -281,7 +283,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		return err
 	}
 	if c.seed%2 == 0 {
-		c.background.Go(func() { changeLease(ctx, one) })
+		c.background.Go(func() { c.changeLease(ctx, one) })
 	} else if _, err := one.Set(ctx, ctl.Lease, client.Clobber, []byte(longLease)); err != nil {
 		return err
 	}

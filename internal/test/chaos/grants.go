@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -27,12 +26,12 @@ func (h *history) takeGrants() []consistency.Grant {
 // grant. It stops early once isHeld returns false.
 func (h *history) holdLock(ctx context.Context, holder int, token int64, isHeld func() bool) {
 	longest := 500 * time.Millisecond
-	if rand.IntN(10) == 0 {
+	if h.rand.IntN(10) == 0 {
 		longest = 8 * time.Second
 	}
 
 	g := consistency.Grant{Holder: holder, Token: token, From: h.now()}
-	for now, end := g.From, g.From+rand.N(longest); now < end && ctx.Err() == nil && isHeld(); now = h.now() {
+	for now, end := g.From, g.From+h.rand.Duration(longest); now < end && ctx.Err() == nil && isHeld(); now = h.now() {
 		g.Until = now
 		wait.Sleep(ctx, 5*time.Millisecond)
 	}
@@ -43,7 +42,7 @@ func (h *history) holdLock(ctx context.Context, holder int, token int64, isHeld 
 
 // runHolder takes the lock again and again until the context ends.
 func (h *history) runHolder(ctx context.Context, holder int, one *client.Client) {
-	for wait.Sleep(ctx, rand.N(100*time.Millisecond)) {
+	for wait.Sleep(ctx, h.rand.Duration(100*time.Millisecond)) {
 		if s, err := one.NewSession(ctx); err == nil {
 			h.holdInSession(ctx, holder, s)
 		}

@@ -4,11 +4,13 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/test/kit/consistency"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 // history is what all clients record, on one clock.
 type history struct {
 	began  time.Time
+	rand   seeded.Rand // for the pauses and choices of the lock's holders
 	ops    consistency.Notes[consistency.Op]
 	served consistency.Notes[time.Duration] // when writes of the probes were answered
 	grants consistency.Notes[consistency.Grant]

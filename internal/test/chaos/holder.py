@@ -6,7 +6,8 @@ import time
 
 import doozer
 
-client_file, path = sys.argv[1:]
+client_file, path, seed = sys.argv[1:]
+random.seed(seed)
 db = doozer.Client.from_file(client_file)
 while True:
     time.sleep(random.random() / 10)

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -29,7 +28,7 @@ func (c *campaign) startWebHolders(ctx context.Context) {
 	}
 
 	c.background.Go(func() {
-		if err := c.runPython(ctx, 4, c.cluster.User.File); err != nil {
+		if err := c.runPython(ctx, 4, c.seed, c.cluster.User.File); err != nil {
 			c.ended.Add(err.Error())
 		}
 	})
@@ -48,7 +47,7 @@ type httpHolder struct {
 
 // run takes the lock again and again until the context ends.
 func (h *httpHolder) run(ctx context.Context) {
-	for wait.Sleep(ctx, rand.N(100*time.Millisecond)) {
+	for wait.Sleep(ctx, h.rand.Duration(100*time.Millisecond)) {
 		for err := h.renew(ctx, "POST", "/v1/sessions"); err == nil; {
 			err = h.holdOnce(ctx)
 		}
@@ -122,7 +121,7 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 	}()
 
 	urls := h.cluster.URLs()
-	resp, body, err := askOverHTTP(ctx, h.cluster, most, method, urls[rand.IntN(len(urls))]+path)
+	resp, body, err := askOverHTTP(ctx, h.cluster, most, method, urls[h.rand.IntN(len(urls))]+path)
 	if err != nil {
 		return err
 	}
@@ -145,8 +144,8 @@ var pythonHolder string
 const pythonClient = "client/python/src"
 
 // runPython lets a program in Python take the lock until the context ends.
-func (h *history) runPython(ctx context.Context, holder int, clientFile string) error {
-	cmd := exec.CommandContext(ctx, "python3", "-c", pythonHolder, clientFile, lockPath)
+func (h *history) runPython(ctx context.Context, holder int, seed uint64, clientFile string) error {
+	cmd := exec.CommandContext(ctx, "python3", "-c", pythonHolder, clientFile, lockPath, fmt.Sprint(seed))
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+pythonClient)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/journal"
@@ -162,7 +162,7 @@ func TestBackupUnderFire(t *testing.T) {
 		l.through(n.addr, 3)
 	}
 	rounds := transact(t, uri(nodes...))
-	rnd := rand.New(rand.NewPCG(1, uint64(time.Now().UnixNano())))
+	rnd := modeltest.Rand(t)
 	for i := range 12 {
 		pause(time.Duration(rnd.IntN(400)) * time.Millisecond)
 		if i == 6 {

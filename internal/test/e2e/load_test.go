@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 // write is a write that was sent. Its value is unique.
@@ -38,6 +39,7 @@ type load struct {
 	stop context.CancelFunc
 	ctx  context.Context
 	wg   sync.WaitGroup
+	rand seeded.Rand
 
 	restUntil atomic.Int64 // in nanoseconds since 1970: see restBefore
 
@@ -55,6 +57,7 @@ func newLoad(t *testing.T, pace time.Duration) *load {
 	l := &load{
 		t:       t,
 		pace:    pace,
+		rand:    seeded.New(0),
 		ctx:     ctx,
 		stop:    stop,
 		unknown: make(map[string][]write),

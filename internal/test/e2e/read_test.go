@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -25,7 +24,7 @@ func (l *load) readThrough(addr string) {
 // read reads once, and reports whether the reader should continue.
 func (l *load) read(c *client.Client, addr string) bool {
 	l.mu.Lock()
-	path := fmt.Sprintf("/load/own/%d", 1+rand.IntN(max(1, l.writers)))
+	path := fmt.Sprintf("/load/own/%d", 1+l.rand.IntN(max(1, l.writers)))
 	acked := l.latest[path]
 	l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

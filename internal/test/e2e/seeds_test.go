@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -137,15 +137,16 @@ func TestOneCommandLine(t *testing.T) {
 func TestOneCommandLineRaced(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 3)
+	random := modeltest.Rand(t)
 	for range 4 {
-		unlucky := rand.IntN(3)
-		for _, i := range rand.Perm(3) {
+		unlucky := random.IntN(3)
+		for _, i := range random.Perm(3) {
 			m.on(i)
-			pause(rand.N(30 * time.Millisecond))
+			pause(random.Duration(30 * time.Millisecond))
 		}
-		pause(rand.N(150 * time.Millisecond))
+		pause(random.Duration(150 * time.Millisecond))
 		m.off(unlucky)
-		pause(rand.N(100 * time.Millisecond))
+		pause(random.Duration(100 * time.Millisecond))
 		m.on(unlucky)
 		m.together()
 		for i := range m.procs {

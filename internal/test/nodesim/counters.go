@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/consistency"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 // This file checks that a write happens once, though clients and nodes send it again.
@@ -22,7 +22,7 @@ import (
 func (w *world) startCounter(ctx context.Context, name string, p *process) error {
 	dialing, cancel := context.WithTimeout(p.ctx, w.patience)
 	defer cancel()
-	loser := &answerLoser{process: p}
+	loser := &answerLoser{process: p, rand: seeded.New(w.seed + uint64(len(w.load.counters)))}
 	c, err := client.Config{DialContext: loser.dial, Patient: true}.Dial(dialing, strings.Join(w.layout.seeds(), ","))
 	if err != nil {
 		return err
@@ -32,7 +32,7 @@ func (w *world) startCounter(ctx context.Context, name string, p *process) error
 	w.load.counters = append(w.load.counters, counter)
 	w.load.running.Go(func() {
 		defer c.Close()
-		for wait.Sleep(ctx, rand.N(2*pace)) {
+		for wait.Sleep(ctx, loser.rand.Duration(2*pace)) {
 			limited, cancel := context.WithTimeout(ctx, requestTime)
 			_ = counter.Increment(limited, c) // the counter has what counts
 			cancel()
@@ -46,6 +46,7 @@ func (w *world) startCounter(ctx context.Context, name string, p *process) error
 // can come before its next attempt.
 type answerLoser struct {
 	process *process
+	rand    seeded.Rand
 	returns atomic.Int64 // when the client may connect again, in Unix nanoseconds
 }
 
@@ -71,7 +72,7 @@ type losingConn struct {
 
 // Write implements net.Conn.
 func (c *losingConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte(consistency.Counters)) && rand.N(4) == 0 {
+	if bytes.Contains(b, []byte(consistency.Counters)) && c.loser.rand.IntN(4) == 0 {
 		c.losesNext.Store(true)
 	}
 	return c.Conn.Write(b)
@@ -83,7 +84,7 @@ func (c *losingConn) Read(b []byte) (int, error) {
 	if !c.losesNext.Load() {
 		return n, err
 	}
-	c.loser.returns.Store(time.Now().Add(rand.N(longestAbsence)).UnixNano())
+	c.loser.returns.Store(time.Now().Add(c.loser.rand.Duration(longestAbsence)).UnixNano())
 	c.Close()
 	return 0, net.ErrClosed
 }

@@ -77,7 +77,7 @@
 //
 // In TestRandomWeakMembers a minority has narrow links, and the load is above or below their
 // capacity. The other members have to stay quick, and the weak ones have to stay members. Large
-// clusters are costly, so with a -simtime below a minute it runs one cluster of three.
+// clusters are costly, so its fixed seed has a cluster of three.
 //
 // # Incidents
 //

@@ -25,11 +25,7 @@ type idleCluster struct{ *rivals }
 // The journals of an idle cluster save the nodes' pulses within a second, and an idle node notices
 // within 10 s that its journal cannot sync.
 func TestRandomIdleness(t *testing.T) {
-	if testing.Short() {
-		runIdle(t, 0)
-		return
-	}
-	modeltest.Run(t, 0, runIdle)
+	modeltest.Run(t, 1, runIdle)
 }
 
 func runIdle(t *testing.T, seed uint64) {

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 )
 
@@ -120,10 +121,8 @@ func (r *rivals) expectBound(next func() (up, down time.Duration)) {
 
 // Promise: bounded-expiry-under-lapses
 func TestRandomLapses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tries fresh seeds")
-	}
-	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		draws := rand.New(rand.NewPCG(seed, 0))
 		upTo := func(most time.Duration) time.Duration { return time.Duration(draws.Int64N(int64(most))) }
 		longestUp := time.Second + upTo(6*time.Second)
@@ -140,10 +139,8 @@ func TestRandomLapses(t *testing.T) {
 // Members that have only lost each other continue with their votes and their history. When the
 // network returns, a member's request for a newer tree can arrive before its link.
 func TestRandomPartitionsEndNoMember(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tries fresh seeds")
-	}
-	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		draws := rand.New(rand.NewPCG(seed, 0))
 		withRivalsIn(t, withSpares(drawMembers(draws), draws.IntN(2)), func(r *rivals) {
 			r.seed = seed

@@ -4,14 +4,13 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // A connected majority serves on a slow network, while the other nodes and links stay broken.
 func TestRandomLastingFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tries fresh seeds")
-	}
-	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		mustPass(t, drawLasting(seed), seed)
 	})
 }

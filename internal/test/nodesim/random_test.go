@@ -70,10 +70,8 @@ func runRandom(t *testing.T, seed uint64) {
 
 // A cluster keeps its promises under the faults that a seed draws, and gets over them by itself.
 func TestRandomFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tries fresh seeds")
-	}
-	modeltest.Run(t, 0, runRandom)
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, runRandom)
 }
 
 // quickSeed returns the first of seed, seed+stride and so on that draws at most three members. Larger
@@ -109,10 +107,8 @@ func runIncident(t *testing.T, seed uint64) {
 
 // No node gives up durable data unless a person says so, whatever that person has done before.
 func TestRandomIncidents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tries fresh seeds")
-	}
-	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		t.Run(incidentOf(seed).name, func(t *testing.T) { runIncident(t, seed) })
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/seeded"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 var (
@@ -80,12 +82,10 @@ func TestMemberScripts(t *testing.T) {
 // The members' journals are those that count, even if a node registers while its slot is being
 // written. If the slot comes first, the members free it after -timeout.
 func TestSlotForStartingNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tries fresh seeds")
-	}
-	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		l := layout{members: 3, spares: 1, shortTimeout: true, distances: distances{topology: continents}}
-		s := on(l, stopped("d")...).then(start.on("d"), sleep(time.Duration(seed%uint64(300*time.Millisecond))),
+		s := on(l, stopped("d")...).then(start.on("d"), sleep(seeded.New(seed).Duration(300*time.Millisecond)),
 			replaceEarly.on("d"), expectWhole.on("")).within(100 * time.Second)
 		mustPass(t, s, seed)
 	})

@@ -2,9 +2,11 @@ package nodesim
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 // withSpares returns a layout in which -timeout is longer than any script.
@@ -104,13 +106,14 @@ func TestOutageWhileSpareTakesSlot(t *testing.T) {
 	for _, outage := range []action{cutPower, stop} {
 		for members, hosts := range map[int]struct{ gone, left string }{1: {"", "ab"}, 3: {"a", "bcd"}} {
 			t.Run(fmt.Sprint(outage, " ", members), func(t *testing.T) {
-				seed := rand.Uint64()
-				moment := 500*time.Millisecond + time.Duration(seed%uint64(200*time.Millisecond))
-				s := on(withSpares(members, 1), terminated(hosts.gone)...).
-					then(slowDisk.on(hosts.left).by(30*time.Millisecond), stop.on(hosts.left[:1]), sleep(moment),
-						outage.on(hosts.left), awaitEnd.on(hosts.left)).survivesOn(hosts.left).
-					then(terminated(hosts.left[:1])...).survivesOn(hosts.left[1:])
-				mustPass(t, s, seed)
+				modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+					moment := 500*time.Millisecond + seeded.New(seed).Duration(200*time.Millisecond)
+					s := on(withSpares(members, 1), terminated(hosts.gone)...).
+						then(slowDisk.on(hosts.left).by(30*time.Millisecond), stop.on(hosts.left[:1]), sleep(moment),
+							outage.on(hosts.left), awaitEnd.on(hosts.left)).survivesOn(hosts.left).
+						then(terminated(hosts.left[:1])...).survivesOn(hosts.left[1:])
+					mustPass(t, s, seed)
+				})
 			})
 		}
 	}

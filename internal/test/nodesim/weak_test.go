@@ -269,14 +269,13 @@ func (r *weakRun) checkCopies() error {
 // Promise: slow-member-keeps-its-vote
 func TestRandomWeakMembers(t *testing.T) {
 	testenv.SkipIfShort(t)
-	if !modeltest.HasTimeFor(time.Minute) {
-		k := weakness{capacities: []int64{megabit}, rate: 50, size: 8000}
-		k.layout = layout{members: 3, spares: 1, shortTimeout: true, smallLog: true}
-		runWeakness(t, k, 0, (*weakRun).expectHidden)
-		return
-	}
-	modeltest.Run(t, 0, func(t *testing.T, seed uint64) {
-		runWeakness(t, drawWeakness(seed), seed, (*weakRun).expectHidden)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+		k := drawWeakness(seed)
+		if seed == 0 { // the fixed seed gets a small cluster, since a large one can take a minute
+			k = weakness{capacities: []int64{megabit}, rate: 50, size: 8000}
+			k.layout = layout{members: 3, spares: 1, shortTimeout: true, smallLog: true}
+		}
+		runWeakness(t, k, seed, (*weakRun).expectHidden)
 	})
 }
 

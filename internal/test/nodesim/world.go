@@ -92,6 +92,7 @@ func newWorld(s scenario, seed uint64) *world {
 	w := &world{
 		layout:    l,
 		seed:      seed,
+		net:       memnet.Network{Seed: seed},
 		patience:  s.patience,
 		rand:      rand.New(rand.NewPCG(seed, 0)),
 		began:     time.Now(),

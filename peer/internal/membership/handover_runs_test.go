@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -37,9 +38,9 @@ func leavePlanOf(seed uint64) leavePlan {
 // tree stays, and the nodes continue with it.
 func TestHandOverSimulated(t *testing.T) {
 	testenv.SkipIfRace(t)
-	base, over := rand.Uint64(), 0
-	const runs = 100
-	for seed := base; seed < base+runs; seed++ {
+	runs, over := 0, 0
+	modeltest.Run(t, 100, func(t *testing.T, seed uint64) {
+		runs++
 		w := simulateLeaving(seed, leavePlanOf(seed))
 		if w.failed != nil {
 			t.Fatalf("seed %d, %+v: %v\n%s", seed, w.leavePlan, w.failed, strings.Join(w.trace, "\n"))
@@ -47,7 +48,7 @@ func TestHandOverSimulated(t *testing.T) {
 		if w.over {
 			over++
 		}
-	}
+	})
 	assert.T(t, over < runs/5, "in too many runs all nodes were away for longer than -drain", over)
 }
 

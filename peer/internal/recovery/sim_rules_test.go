@@ -1,14 +1,13 @@
 package recovery_test
 
 import (
-	"flag"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 )
@@ -42,31 +41,24 @@ func planOf(seed uint64) simPlan {
 	}
 }
 
-var (
-	seedFlag = flag.Uint64("seed", 0, "replay the run of this seed, with a trace")
-	simtime  = flag.Duration("simtime", 3*time.Second, "how long to simulate runs of fresh seeds")
-)
-
 // Promise: no-split-brain
 func TestRecoverySimulated(t *testing.T) {
 	testenv.SkipIfRace(t)
-	if *seedFlag != 0 {
-		w := simulate(*seedFlag, planOf(*seedFlag))
-		t.Logf("%+v\n%s", w.simPlan, w.log())
-		assert.Equal(t, nil, w.failed)
-		return
+	fixed := uint64(100)
+	if testing.Short() {
+		fixed = 20
 	}
 
 	runs, successors, served, changes, restarts := 0, 0, 0, 0, 0
-	const fewest, most = 20, 1000 // a few seeds may have no change of Sets, by chance
-	isVaried := func() bool { return served > runs/2 && changes > runs/20 }
-	needsMore := func() bool { return runs < fewest || !isVaried() && runs < most }
-	for begun := time.Now(); needsMore() || !testing.Short() && time.Since(begun) < *simtime; runs++ {
-		seed := rand.Uint64()
+	for seed := range modeltest.Seeds(t, fixed) {
 		w := simulate(seed, planOf(seed))
-		if w.failed != nil {
-			t.Fatalf("run %d: %v\n%s\nreplay it with -seed %d", runs, w.failed, w.log(), seed)
+		if w.failed != nil || modeltest.IsReplay() {
+			t.Logf("%+v\n%s", w.simPlan, w.log())
 		}
+		if w.failed != nil {
+			t.Fatalf("%v\n%s", w.failed, modeltest.Advice(t, seed))
+		}
+		runs++
 		successors += w.clusters
 		served += len(w.servedBy) - 1
 		changes += w.changes
@@ -74,7 +66,7 @@ func TestRecoverySimulated(t *testing.T) {
 	}
 	t.Logf("%d runs with %d successors, of which %d served clients, %d changes of Sets, and %d nodes that a person restarted",
 		runs, successors, served, changes, restarts)
-	assert.T(t, isVaried(), served, changes)
+	assert.T(t, modeltest.IsReplay() || served > runs/2 && changes > runs/20, served, changes)
 }
 
 // The power is cut when recovery has just been turned on, and no journal has the first group yet.

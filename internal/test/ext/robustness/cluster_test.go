@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/relay"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -29,7 +30,8 @@ const (
 
 // cluster is three hosts, and the server of the witness. Only one goroutine may use it.
 type cluster struct {
-	dir      string // for journals and logs
+	dir      string      // for journals and logs
+	rand     seeded.Rand // for the faults
 	net      *network
 	nodes    *testcluster.Cluster
 	hosts    []*host

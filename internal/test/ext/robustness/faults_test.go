@@ -3,11 +3,11 @@ package robustness
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"syscall"
 	"time"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 // fault is a kind of fault.
@@ -31,19 +31,19 @@ const writesInFault = 3
 
 // chooseHosts returns the hosts in a random order.
 func (c *cluster) chooseHosts() (first, second, third *host) {
-	order := rand.Perm(members)
+	order := c.rand.Perm(members)
 	return c.hosts[order[0]], c.hosts[order[1]], c.hosts[order[2]]
 }
 
 // choosePrograms returns the node of a host, its server, or both.
-func (h *host) choosePrograms() []*program {
-	return [][]*program{{h.node}, {h.server}, {h.node, h.server}}[rand.IntN(3)]
+func (h *host) choosePrograms(random seeded.Rand) []*program {
+	return [][]*program{{h.node}, {h.server}, {h.node, h.server}}[random.IntN(3)]
 }
 
 // endure lets a fault last while a host of the majority takes writes, and for a random time. That
 // can be above the second after which a server leaves a silent node.
-func (h *host) endure(ctx context.Context) error {
-	end := time.Now().Add(rand.N(1500 * time.Millisecond))
+func (h *host) endure(ctx context.Context, random seeded.Rand) error {
+	end := time.Now().Add(random.Duration(1500 * time.Millisecond))
 	err := h.awaitWrites(ctx, writesInFault)
 	wait.Sleep(ctx, time.Until(end))
 	return err
@@ -51,10 +51,10 @@ func (h *host) endure(ctx context.Context) error {
 
 func killSome(ctx context.Context, c *cluster) (string, error) {
 	victim, other, _ := c.chooseHosts()
-	programs := victim.choosePrograms()
+	programs := victim.choosePrograms(c.rand)
 	what := fmt.Sprint("kill ", programs)
 	kill(programs...)
-	if err := other.endure(ctx); err != nil {
+	if err := other.endure(ctx, c.rand); err != nil {
 		return what, err
 	}
 	return what, c.start(ctx, programs...)
@@ -62,10 +62,10 @@ func killSome(ctx context.Context, c *cluster) (string, error) {
 
 func pauseSome(ctx context.Context, c *cluster) (string, error) {
 	victim, other, _ := c.chooseHosts()
-	programs := victim.choosePrograms()
+	programs := victim.choosePrograms(c.rand)
 	signal(syscall.SIGSTOP, programs...)
 	defer signal(syscall.SIGCONT, programs...)
-	return fmt.Sprint("pause ", programs), other.endure(ctx)
+	return fmt.Sprint("pause ", programs), other.endure(ctx, c.rand)
 }
 
 // partition cuts a host off from the others or, less often, from one of them. Clients still reach
@@ -73,14 +73,14 @@ func pauseSome(ctx context.Context, c *cluster) (string, error) {
 func partition(ctx context.Context, c *cluster) (string, error) {
 	victim, second, third := c.chooseHosts()
 	from := []*program{second.node}
-	if rand.IntN(4) > 0 {
+	if c.rand.IntN(4) > 0 {
 		from = append(from, third.node)
 	}
 	for _, p := range from {
 		c.net.cut(victim.node.host, p.host)
 	}
 	defer c.net.restore()
-	return fmt.Sprintf("partition %v from %v", victim.node, from), third.endure(ctx)
+	return fmt.Sprintf("partition %v from %v", victim.node, from), third.endure(ctx, c.rand)
 }
 
 // restartInTurn restarts the programs of one host after the other, as an upgrade does.
@@ -106,7 +106,7 @@ func restartInTurn(ctx context.Context, c *cluster) (string, error) {
 // machines, and their watches have to continue.
 func cutPower(ctx context.Context, c *cluster) (string, error) {
 	what, programs := "power cut", c.programs()
-	if rand.IntN(2) == 0 {
+	if c.rand.IntN(2) == 0 {
 		what, programs = "power cut of the nodes", nil
 		for _, h := range c.hosts {
 			programs = append(programs, h.node)

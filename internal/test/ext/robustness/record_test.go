@@ -17,6 +17,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 )
 
 const (
@@ -37,6 +38,7 @@ type scenario struct {
 	name    string // of the traffic
 	traffic traffic.Traffic
 	faults  []fault
+	rand    seeded.Rand // draws their victims and times
 }
 
 // history is what a run has recorded, with the revisions of Doozer.
@@ -58,6 +60,7 @@ func record(ctx context.Context, dir string, s scenario) (h *history, err error)
 		return h, err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
+	c.rand = s.rand
 	if err := c.open(ctx); err != nil {
 		return h, err
 	}

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -20,6 +19,8 @@ import (
 	"go.etcd.io/etcd/tests/v3/robustness/traffic"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -66,14 +67,16 @@ func scenarios() []scenario {
 // that has passed, so a pass cannot come from a checker that sees nothing.
 func TestEachFault(t *testing.T) {
 	needsCluster(t)
-	for _, s := range scenarios() {
+	for kind, s := range scenarios() {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			s.faults = faults()
-			rand.Shuffle(len(s.faults), func(i, j int) { s.faults[i], s.faults[j] = s.faults[j], s.faults[i] })
-			h, err := run(t.Context(), t.Output(), "run", s)
-			assert.T(t, err == nil, err)
-			checkFalsified(t, h)
+			modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+				s.faults, s.rand = faults(), seeded.New(seed+uint64(kind))
+				s.rand.Shuffle(len(s.faults), func(i, j int) { s.faults[i], s.faults[j] = s.faults[j], s.faults[i] })
+				h, err := run(t.Context(), t.Output(), "run", s)
+				assert.T(t, err == nil, err)
+				checkFalsified(t, h)
+			})
 		})
 	}
 }
@@ -88,10 +91,12 @@ func TestInARow(t *testing.T) {
 	group, failed := errgroup.WithContext(t.Context())
 	group.SetLimit(*atOnce)
 	var passed atomic.Int64
+	random := modeltest.Rand(t)
 	for i := range *runs {
 		all, kinds := scenarios(), faults()
 		s := all[i%len(all)]
-		s.faults = []fault{kinds[i/len(all)%len(kinds)], kinds[rand.IntN(len(kinds))]}
+		s.rand = seeded.New(random.Uint64())
+		s.faults = []fault{kinds[i/len(all)%len(kinds)], kinds[random.IntN(len(kinds))]}
 		group.Go(func() error {
 			if failed.Err() != nil {
 				return nil

@@ -70,10 +70,6 @@ func Rand(t testing.TB) seeded.Rand {
 // IsReplay reports whether -seed is given.
 func IsReplay() bool { return len(flags.seeds) > 0 }
 
-// HasTimeFor reports whether Run has given seeds, or at least a time for fresh ones. Otherwise a test
-// whose seeds can take that long should run a cheap one.
-func HasTimeFor(d time.Duration) bool { return IsReplay() || flags.simtime >= d }
-
 // Advice says what to do with a seed that has failed a test.
 func Advice(t testing.TB, seed uint64) string {
 	return fmt.Sprintf("repeat it with -run '^%s$' -seed %d; a fresh seed belongs in %s",

@@ -1,12 +1,11 @@
-// Suite runs parts of the test suite, which are targets of the Makefile: first one alone, and
-// then three at a time. It prints a line for each part that passes, and the output of each part
-// that fails. At the end it names the tests that were skipped, and repeats the lines that say what
-// failed.
+// Suite runs parts of the test suite, which are targets of the Makefile. When a part ends, it prints
+// a line, and after a failure also the part's output. At the end it names the tests that were skipped,
+// and repeats the lines that say what failed.
 //
-//	go run ./internal/test/suite -needs race=gcc lint e2e unit race
+//	go run ./internal/test/suite -needs race=gcc compile 'lint unit race' e2e
 //
-// The first part compiles what the others need. If they began together, each would compile the same
-// packages.
+// Each argument is a stage, which begins when the previous one has ended. The parts of a stage run
+// three at a time. So a part with a stage of its own has the machine to itself.
 //
 // A part that needs a program which the machine lacks is skipped, too.
 package main
@@ -52,7 +51,7 @@ func main() {
 	}
 }
 
-func runSuite(ctx context.Context, out io.Writer, needs map[string]string, parts []string) error {
+func runSuite(ctx context.Context, out io.Writer, needs map[string]string, stages []string) error {
 	skipped, err := os.CreateTemp("", "skipped-tests-")
 	if err != nil {
 		return err
@@ -71,13 +70,15 @@ func runSuite(ctx context.Context, out io.Writer, needs map[string]string, parts
 		},
 	}
 
-	s.runParts(ctx, parts)
+	for _, stage := range stages {
+		s.runParts(ctx, strings.Fields(stage))
+	}
 	if err := reportSkipped(out, skipped); err != nil {
 		return err
 	}
 
 	fmt.Fprint(out, s.failures.String())
-	fmt.Fprintf(out, "parts: %d passed, %d failed, %d skipped\n", len(parts)-s.failed-s.skipped, s.failed, s.skipped)
+	fmt.Fprintf(out, "parts: %d passed, %d failed, %d skipped\n", s.passed, s.failed, s.skipped)
 	if s.failed > 0 {
 		return errors.New("not all parts passed")
 	}
@@ -92,21 +93,18 @@ type suite struct {
 
 	mu       sync.Mutex // guards what follows
 	out      io.Writer
+	passed   int
 	failed   int
 	failures strings.Builder // excerpts from the output of failed parts
 	skipped  int
 }
 
+// runParts runs the parts of a stage, and waits for all of them.
 func (s *suite) runParts(ctx context.Context, parts []string) {
-	if len(parts) == 0 {
-		return
-	}
-	s.runPart(ctx, parts[0])
-
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	places := make(chan struct{}, partsAtOnce)
-	for _, part := range parts[1:] {
+	for _, part := range parts {
 		places <- struct{}{}
 		wg.Go(func() {
 			s.runPart(ctx, part)
@@ -134,7 +132,9 @@ func (s *suite) runPart(ctx context.Context, part string) {
 		fmt.Fprintf(&s.failures, "\nFailures of %s:\n%s\n", part, excerptFailures(string(output)))
 		return
 	}
-	fmt.Fprintf(s.out, "ok    %-10s %4.0f s\n", part, took)
+	s.passed++
+	cpu := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	fmt.Fprintf(s.out, "ok    %-10s %4.0f s  %4.0f s of CPU\n", part, took, cpu.Seconds())
 }
 
 // skipsPart reports whether a part is skipped, and notes that. Where nothing may be skipped, the

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -23,13 +24,38 @@ func TestRunParts(t *testing.T) {
 	s.runParts(t.Context(), []string{"echo quiet", "echo loud; exit 3", "true"})
 	assert.Equal(t, 1, s.failed)
 	for _, line := range []string{
-		`ok +echo quiet +\d+ s\n`,
+		`ok +echo quiet +\d+ s +\d+ s of CPU\n`,
 		`FAIL +echo loud; exit 3 +\d+ s +exit status 3\nloud\n`,
-		`ok +true +\d+ s\n`,
+		`ok +true +\d+ s +\d+ s of CPU\n`,
 	} {
 		assert.T(t, regexp.MustCompile(line).MatchString(out.String()), out.String())
 	}
 	assert.Equal(t, 4, strings.Count(out.String(), "\n"), out.String())
+}
+
+// The parts of a stage run together, and the next stage waits for them. A failure is printed at once:
+// here another part waits for that.
+func TestStages(t *testing.T) {
+	testenv.NeedsTool(t, "make")
+	t.Chdir(t.TempDir())
+	makefile := `waiting:
+	@until grep -q 'FAIL  failing' output; do sleep 0.01; done
+failing:
+	@false
+alone:
+	@grep -q 'ok    waiting' output
+`
+	assert.Equal(t, nil, os.WriteFile("Makefile", []byte(makefile), 0o600))
+	out, err := os.Create("output")
+	assert.Equal(t, nil, err)
+	defer out.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	assert.NotEqual(t, nil, runSuite(ctx, out, nil, []string{"waiting failing", "alone"}))
+	text, err := os.ReadFile("output")
+	assert.Equal(t, nil, err)
+	assert.T(t, strings.HasSuffix(string(text), "parts: 2 passed, 1 failed, 0 skipped\n"), string(text))
 }
 
 // A part whose program is missing is skipped, and named at the end. If nothing may be skipped, it

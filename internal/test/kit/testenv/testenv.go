@@ -55,7 +55,7 @@ func NeedsLoopbackRange(t testing.TB) {
 }
 
 // SkipIfShort leaves a test to `make test-rest`: it takes seconds of processor time, and
-// `make test` must end within four minutes.
+// `make test` must end within ten minutes on two cores, of which compilers and linters take half.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

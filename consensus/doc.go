@@ -97,7 +97,7 @@
 // # To change it
 //
 //  1. Run `go test -short ./consensus/...`, which also checks that the planted bugs in sim/mutants
-//     still apply: they quote lines of the code. Then run `make sim`.
+//     still apply: they quote lines of the code. Then run `make sim soak`.
 //  2. If the interface of Machine changes, change its three drivers: peer/loop.go, sim/node.go and
 //     machine_test.go. On each turn a driver passes on links, messages, proposals and reads, and
 //     calls Tick if that is due. It applies the entries from Entries and calls Applied, until

@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, fuzz, vuln, vet-darwin, test]
+        target: [fuzz, vuln, vet-darwin, test]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -27,14 +27,33 @@ jobs:
         with:
           go-version: "1.26"
           check-latest: true # govulncheck also checks the standard library
-      # Each test of a simulator takes SIMTIME, one after the other. That fills about half of the job's time.
-      - run: make ${{ matrix.target }} SIMTIME=5m FUZZTIME=2m
+      - run: make ${{ matrix.target }} FUZZTIME=2m
       - name: Keep the failing inputs
         if: failure() && matrix.target == 'fuzz'
         uses: actions/upload-artifact@v5
         with:
           name: fuzz-inputs
           path: "**/testdata/fuzz"
+
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init # the fault tests create namespaces
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - name: Give the clone and the caches to root
+        run: chown -R root:root . "$HOME"
+      - run: make tools
+      # Each test of a simulator takes SIMTIME, one after the other. That fills about half of the job's time.
+      - run: make soak SIMTIME=5m
 
   recipes:
     runs-on: ubuntu-24.04

@@ -9,7 +9,6 @@ RELEASED := 9b232274
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 SBOM      := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 VERSION   ?= $(shell internal/release/version.sh)
-TRIM      := -trimpath
 STAMP      = -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)
 LDFLAGS    = -s -w $(STAMP)
 CONTAINER ?= podman
@@ -28,9 +27,8 @@ SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windo
 api:
 	internal/release/api.sh $(RELEASED)
 
-# Build packages for Debian and Red Hat in bin/packages, and test them. This adds neither -trimpath nor default.pgo,
-# with which everything would be compiled again.
-packages: TRIM =
+# Build packages for Debian and Red Hat in bin/packages, and test them. They get the flags of the tests, without
+# default.pgo, with which everything would be compiled again.
 packages: pack
 	$(GO) $(TEST) -count=1 ./internal/release -packages ../../bin/packages
 
@@ -97,8 +95,8 @@ version:
 
 # Build the programs for a release. They run on any Linux without other files.
 static:
-	$(TOOLCHAIN) CGO_ENABLED=0 GOOS=linux $(GO) build $(TRIM) -ldflags '$(LDFLAGS)' -o bin/linux/$(ARCH)/ ./cmd/doozer ./cmd/doozerd ./cmd/doozer-backup
-	$(TOOLCHAIN) CGO_ENABLED=0 GOOS=linux $(GO) -C $(ETCD) build $(TRIM) -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/linux/$(ARCH)/ .
+	$(TOOLCHAIN) CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/linux/$(ARCH)/ ./cmd/doozer ./cmd/doozerd ./cmd/doozer-backup
+	$(TOOLCHAIN) CGO_ENABLED=0 GOOS=linux $(GO) -C $(ETCD) build -trimpath -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/linux/$(ARCH)/ .
 	mkdir -p bin/completion
 	for shell in bash zsh fish; do \
 		GOARCH= $(GO) run ./cmd/doozer completion $$shell >bin/completion/doozer.$$shell && \

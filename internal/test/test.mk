@@ -2,13 +2,14 @@
 
 .PHONY: test test-rest test-all tools lint unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
-.PHONY: bench bench-peers bench-regions profile scale
+.PHONY: compile vet programs gateway clients bench bench-peers bench-regions profile scale
 
-STATIC := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATIC := -exec 'nice env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
 VULN   := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 
-# The time for each random test of the simulators.
-SIMTIME ?= 20s
+# How long `make soak` gives fresh seeds to each random test of the simulators, and to each other one.
+SIMTIME   ?= 20s
+MODELTIME ?= 10s
 
 # With SHORT=-short, tests leave out what takes long and finds few errors: see "Test" in doc/hacking.md.
 SHORT ?=
@@ -16,10 +17,10 @@ SHORT ?=
 # With REST=1, only the tests run that SHORT leaves out or shortens.
 REST ?=
 
-# With RACED set, `make unit` and `make modules` leave out the tests that `make race` runs.
+# With RACED set, `make unit`, `make programs` and `make gateway` leave out the tests that `make race` runs.
 RACED ?=
 
-# A command that runs its arguments without the privileges of root, for `make unit` and `make race`.
+# A command that runs its arguments without the privileges of root, for `make unit`, `make programs` and `make race`.
 UNPRIVILEGED ?=
 
 # The arguments for `go test` that select the tests in the folders $(1), by REST.
@@ -28,24 +29,39 @@ tests_in = $(if $(REST),$$($(GO) run ./internal/test/longtests $(1) || echo -no-
 # The same for the tests that opt out of the race detector. Go's cache would miss a change of the programs that they start.
 unraced_in = -count=1 $$($(GO) run ./internal/test/longtests -norace $(1) || echo -no-tests)
 
+# One of these two, by RACED.
+units_in = $(call $(if $(RACED),unraced_in,tests_in),$(1))
+
+# The same for the tests that can take fresh seeds.
+seeded_in = -count=1 $$($(GO) run ./internal/test/longtests -seeded $(1) || echo -no-tests)
+
 # Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
 TEST := test -vet=off -timeout 30m
 
-# The packages of the main module. UNITS leaves out the simulators and the tests of whole systems, which have targets of their own.
-PACKAGES = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|')
-UNITS    = $(filter-out ./consensus/sim% ./internal/test/nodesim% ./internal/test/e2e ./internal/test/kubernetes,$(PACKAGES))
+# The packages of the main module. UNITS leaves out those that have targets of their own.
+PACKAGES   = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|')
+SIMULATORS = ./consensus/sim ./internal/test/nodesim
+PROGRAMS   = ./cmd/doozer ./cmd/doozerd ./cmd/doozer-backup ./internal/test/examples
+UNITS      = $(filter-out $(addsuffix %,$(SIMULATORS)) $(PROGRAMS) ./internal/test/e2e ./internal/test/kubernetes,$(PACKAGES))
+
+ETCD_PACKAGES = $$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)
 
 # Many tests wait for nodes, so more packages run at a time than there are cores.
 AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 
 # The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
-WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client|TrackPrograms
+WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|TrackPrograms
+WEB_SHORT := $(WEB_SHORT)|Python(Client|LateCalls)|TypeScript(Client|ResendsAndHedges)
+WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$')
 
-# The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
-# the longest ones follow.
-PARTS      := lint unit e2e browser sim kubernetes mutants
-REST_PARTS := api race modules robustness e2e packages unit browser kubernetes darwin shortchaos mutants sim
-ALL_PARTS  := lint race e2e packages unit modules browser sim kubernetes mutants robustness shortchaos darwin api
+# The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
+# processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
+PARTS      := compile 'unit lint sim mutants kubernetes' programs gateway e2e clients browser
+REST_PARTS := compile 'race modules e2e packages unit robustness browser gateway programs kubernetes shortchaos sim mutants api darwin' clients
+ALL_PARTS  := compile 'race lint e2e modules packages unit sim browser gateway programs kubernetes robustness mutants shortchaos api darwin' clients
+
+SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
+	-needs browser=chromium,chromium-browser,google-chrome
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop rpm shellcheck spin systemd unbound zsh
@@ -60,8 +76,14 @@ CONDA_TOOLS  := actionlint==1.7.12 kubernetes-helm==4.2.0 kubernetes-server==1.3
 CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
-# Tests need no default.pgo, and with it everything would be compiled once more.
-$(ALL_PARTS) vet-darwin soak fuzz recipes maintenance: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+# Half of a first run is compilation. So the linters, the tests and the programs that these build have one set of flags, and share
+# their packages. Those of a release have no cgo either. default.pgo would compile all imports of doozerd again, and -trimpath lets
+# copies of a source share a result. No debugger runs here. The compiler, the linker and vet get more memory, which saves time.
+# Like all that only computes, they run under nice, so that tests in real time get the processor first.
+TEST_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=nice -n 5 env GOGC=600'
+WITH_FLAGS := $(subst ',,$(ALL_PARTS)) test test-rest test-all vet vet-darwin soak fuzz recipes maintenance
+$(WITH_FLAGS): export GOFLAGS := $(strip $(subst $(TEST_FLAGS),,$(shell $(GO) env GOFLAGS)) $(TEST_FLAGS))
+$(WITH_FLAGS): export CGO_ENABLED := 0
 
 # These directories are separate modules, so that Doozer does not depend on what they import.
 EXT   := internal/test/ext
@@ -71,22 +93,20 @@ PROOF := internal/test/etcd
 test: export SHORT = -short
 test: export REST =
 test:
-	@$(GO) run ./internal/test/suite $(PARTS)
+	@$(SUITE) $(PARTS)
 
 # The tests that `make test` leaves out.
 test-rest: export SHORT =
 test-rest: export REST = 1
 test-rest:
-	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(REST_PARTS)
+	@$(SUITE) $(REST_PARTS)
 
 # The tests of both targets. A unit test runs once: with the race detector, unless it opts out.
 test-all: export SHORT =
 test-all: export REST =
 test-all: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
 test-all:
-	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
-
-test-rest test-all: export NODE_SIMTIME = 1s
+	@$(SUITE) $(ALL_PARTS)
 
 # Install the tools that some tests need, on Debian, as root. Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
 # A file notes the installed versions, since micromamba can take minutes to load its index.
@@ -114,16 +134,32 @@ $(CHECKERS)/bin/resolvectl:
 		dpkg-deb -x *.deb $(CHECKERS)/resolved
 	ln -sf ../resolved/usr/bin/resolvectl $@
 
-# Check the Go code of the main module, and the files in other languages.
-lint:
-	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && { [ -z "$$files" ] || { echo "FAIL: run gofmt -w" $$files; false; }; }
+# Fill the build cache with the packages, tests and programs that several parts need. Otherwise each would compile them.
+compile:
+	$(GO) list -export -deps -test ./... >/dev/null
+	$(GO) -C $(ETCD) list -export -deps -test ./... >/dev/null
+	for program in $(filter ./cmd/%,$(PROGRAMS)); do $(GO) run -exec true $$program || exit; done
+
+vet:
 	$(GO) vet ./...
+
+# Check the Go code of the main module, and the files in other languages.
+lint: vet
+	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && { [ -z "$$files" ] || { echo "FAIL: run gofmt -w" $$files; false; }; }
 	$(GO) run $(STATIC) ./...
-	$(GO) run ./internal/test/lint
+	nice $(GO) run ./internal/test/lint
 
 # The long tests of REST and RACED mostly compute.
 unit:
-	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(if $(REST)$(RACED),,$(AT_ONCE)) $(call $(if $(RACED),unraced_in,tests_in),$(UNITS))
+	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(if $(REST)$(RACED),,$(AT_ONCE)) $(call units_in,$(UNITS))
+
+# Test the commands and the examples, which start real nodes.
+programs:
+	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(call units_in,$(PROGRAMS))
+
+# Test doozer-etcd.
+gateway:
+	$(GO) -C $(ETCD) $(TEST) $(SHORT) $(call units_in,$(ETCD_PACKAGES))
 
 # Test the Helm chart. Its pods need root.
 kubernetes:
@@ -131,15 +167,15 @@ kubernetes:
 
 # Check that the code and its tests compile for macOS.
 darwin:
-	$(GO) run ./internal/test/typecheck darwin ./...
+	nice $(GO) run ./internal/test/typecheck darwin ./...
 
 # Also run vet for macOS, which compiles everything once more.
 vet-darwin:
 	GOOS=darwin $(GO) vet ./...
 
-# Test the web UI in Chromium, and then the clients for Python and TypeScript.
-browser:
-	$(GO) -C $(EXT) $(TEST) -p 1 $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$') ./browser ./clients
+# Test the web UI in Chromium, or the clients for Python and TypeScript.
+browser clients:
+	$(GO) -C $(EXT) $(TEST) $(WEB_TESTS) ./$@
 
 # Check the other modules.
 modules:
@@ -148,20 +184,23 @@ modules:
 	$(GO) -C $(EXT) $(TEST) ./bench ./prometheus
 	$(GO) -C $(ETCD) vet ./...
 	$(GO) -C $(ETCD) run $(STATIC) ./...
-	$(GO) -C $(ETCD) $(TEST) $(if $(RACED),$(call unraced_in,$$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)),./...)
 	$(GO) -C $(PROOF) vet ./...
 	$(GO) -C $(PROOF) run $(STATIC) ./...
 	$(GO) -C $(PROOF) $(TEST) ./clients ./coredns
 
-# Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones.
+# Run the simulators of consensus and of whole nodes: their scripts, and their fixed seeds.
 sim:
-	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./consensus/sim) -simtime $(SIMTIME)
-	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) -simtime $(or $(NODE_SIMTIME),$(SIMTIME))
+	nice $(GO) $(TEST) $(SHORT) $(call tests_in,$(SIMULATORS))
 
-# Give each simulator fresh seeds for SIMTIME. Several tests take that time each, so there is no timeout.
-soak: TEST += -timeout 0
-soak: sim
-	$(GO) $(TEST) -count=1 ./peer/internal/recovery -run RecoverySimulated -simtime $(SIMTIME)
+# Give each random test fresh seeds. Many tests take their time in turn, so there is no timeout.
+soak: SOAK = $(TEST) -timeout 0 -p 1
+soak: SIMULATORS += ./peer/internal/recovery
+soak:
+	$(GO) $(SOAK) -v $(call seeded_in,$(SIMULATORS)) -simtime $(SIMTIME)
+	$(GO) $(SOAK) $(call seeded_in,$(filter-out $(SIMULATORS),$(PACKAGES))) -simtime $(MODELTIME)
+	$(GO) -C $(ETCD) $(SOAK) $(call seeded_in,$(ETCD_PACKAGES)) -simtime $(MODELTIME)
+	$(GO) -C $(EXT) $(SOAK) $(call seeded_in,$(abspath $(EXT)/clients $(EXT)/robustness)) -simtime $(MODELTIME)
+	$(MAKE) shortchaos STORM_SEED= OUTAGE_SEED=
 
 # Run each fuzz test for FUZZTIME. Go saves a failing input in the package's testdata/fuzz.
 fuzz: FUZZTIME ?= 10s
@@ -179,7 +218,7 @@ vuln:
 
 # Check that the simulator finds planted bugs. With SHORT, only check that they still fit the code.
 mutants:
-	$(GO) $(TEST) $(SHORT) ./consensus/sim/mutants ./internal/test/nodesim/mutants
+	nice $(GO) $(TEST) $(SHORT) ./consensus/sim/mutants ./internal/test/nodesim/mutants
 
 # Test doozer-etcd with Kubernetes, and with Patroni and PostgreSQL. This needs RECIPE_TOOLS, and takes half an hour.
 etcd-proof: kubernetes-proof
@@ -204,17 +243,17 @@ recipe-tools: tools
 robustness:
 	$(GO) -C $(EXT) $(TEST) ./robustness
 
-# Run that checker RUNS times, each time on a new cluster with two faults, and end at the first failure. Further options go into
-# ROBUSTNESS, as in ROBUSTNESS="-at-once 1".
+# Run that checker RUNS times, each time on a new cluster with two fresh faults, and end at the first failure. Further options go
+# into ROBUSTNESS, as in ROBUSTNESS="-at-once 1".
 etcd-robustness: RUNS ?= 200
 etcd-robustness:
-	$(GO) -C $(EXT)/robustness test -vet=off -timeout 0 -run TestInARow -runs $(RUNS) $(ROBUSTNESS)
+	$(GO) -C $(EXT)/robustness test -vet=off -timeout 0 -run TestInARow -simtime 1s -runs $(RUNS) $(ROBUSTNESS)
 
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
 # In virtual time, Go 1.26's detector can crash when two threads run timers that are due at once (https://go.dev/issue/78156).
 # So packages get one thread, except those that have few such timers and share much between threads.
 race: THREADED := ./proto ./server ./store
-race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED) GORACE=atexit_sleep_ms=0'
+race: RACE := -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 race:
 	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED),$(PACKAGES))
 	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(THREADED)
@@ -232,10 +271,13 @@ chaos-program:
 chaos: product chaos-program
 	./bin/chaos $(CHAOS)
 
+# A short storm in the fast mode, and a few outages in the durable mode. The seed chooses the mode.
+shortchaos: STORM_SEED  = -seed 3
+shortchaos: OUTAGE_SEED = -seed 4
 shortchaos:
 	$(GO) build -o bin/test/ ./internal/test/chaos ./cmd/doozerd ./cmd/doozer-backup
-	./bin/test/chaos -doozerd ./bin/test/doozerd -nodes 3 -time 12s -timeout 1s $(CHAOS)
-	./bin/test/chaos -doozerd ./bin/test/doozerd -recoveries 5 -round 3 -longest 1s -bound 30s
+	./bin/test/chaos -doozerd ./bin/test/doozerd -nodes 3 -time 12s -timeout 1s $(STORM_SEED) $(CHAOS)
+	./bin/test/chaos -doozerd ./bin/test/doozerd -recoveries 5 -round 3 -longest 1s -bound 30s $(OUTAGE_SEED)
 
 # Outages that cost a majority of the nodes their memory, for half an hour. The second run has a larger tree.
 outages: product chaos-program

@@ -7,7 +7,8 @@
 // Each argument is a stage, which begins when the previous one has ended. The parts of a stage run
 // three at a time. So a part with a stage of its own has the machine to itself.
 //
-// A part that needs a program which the machine lacks is skipped, too.
+// A part that needs a program which the machine lacks is skipped, too. With a list, as in
+// -needs clients=python3,node, one of the programs is enough.
 package main
 
 import (
@@ -140,19 +141,22 @@ func (s *suite) runPart(ctx context.Context, part string) {
 // skipsPart reports whether a part is skipped, and notes that. Where nothing may be skipped, the
 // part runs, and fails.
 func (s *suite) skipsPart(part string) bool {
-	program, _, _ := strings.Cut(s.needs[part], " ") // as in CC="gcc -m64"
-	if program == "" || os.Getenv(testenv.NoSkip) != "" {
+	need, _, _ := strings.Cut(s.needs[part], " ") // as in CC="gcc -m64"
+	if need == "" || os.Getenv(testenv.NoSkip) != "" {
 		return false
 	}
-	if _, err := exec.LookPath(program); err == nil {
-		return false
+	programs := strings.Split(need, ",")
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err == nil {
+			return false
+		}
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.skipped++
 	fmt.Fprintf(s.out, "skip  %s\n", part)
-	if err := testenv.AppendSkipped(s.skippedTests, program, "make "+part); err != nil {
+	if err := testenv.AppendSkipped(s.skippedTests, strings.Join(programs, " or "), "make "+part); err != nil {
 		fmt.Fprintln(s.out, err)
 	}
 	return true

@@ -68,7 +68,7 @@ func TestPartWithoutItsProgram(t *testing.T) {
 		s := &suite{
 			out:          &out,
 			skippedTests: skipped,
-			needs:        map[string]string{"exit 3": "no-such-compiler -m64", "true": "sh"},
+			needs:        map[string]string{"exit 3": "no-such-compiler -m64", "true": "no-such-shell,sh"},
 			command: func(ctx context.Context, part string) *exec.Cmd {
 				return exec.CommandContext(ctx, "sh", "-c", part)
 			},

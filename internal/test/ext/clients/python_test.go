@@ -2,9 +2,11 @@ package clients
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +15,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -62,7 +65,10 @@ func checkPython(t *testing.T, env []string, args ...string) {
 	t.Helper()
 	command := strictPython(args...)
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), env...)
+	cmd.Env = slices.Concat(os.Environ(), []string{
+		"PYTHONPATH=" + os.Getenv("PYTHONPATH") + ":" + absolute(t, pythonTests+"seeded"),
+		fmt.Sprint("TEST_SEED=", modeltest.Rand(t).Uint64()),
+	}, env)
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	assert.Equal(t, "all is well\n", string(out))

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -21,7 +23,8 @@ import (
 // runNodeTest runs a test program of the client for TypeScript, in a folder of its own.
 func runNodeTest(t *testing.T, name string, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "node", append([]string{name}, args...)...)
+	seed := fmt.Sprint("--random-seed=", modeltest.Rand(t).Int32()|1) // for Math.random; 0 means none
+	cmd := exec.CommandContext(t.Context(), "node", append([]string{seed, name}, args...)...)
 	cmd.Dir = webtest.BundleTypeScript(t, "tests/"+name, "tests/fake_node.mjs", "tests/stalls.mjs")
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))

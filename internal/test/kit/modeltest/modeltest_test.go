@@ -84,3 +84,16 @@ func TestFailedSeedsHaveTests(t *testing.T) {
 		assert.T(t, grepRepository(t, "-F", "func "+test+"(", "--", "*_test.go") != "", "there is no", test)
 	}
 }
+
+// The functions of math/rand have no seed, so a test that uses them can fail by chance.
+func TestNoTestDrawsWithoutSeed(t *testing.T) {
+	const unseeded = `[^.[:alnum:]]rand\.((N|Int[0-9N]*|Uint[0-9N]*|[A-Za-z]*Float[0-9]+|Perm|Shuffle)\(|New.*time\.Now)`
+	found := grepRepository(t, "-n", "-E", unseeded, "--", "*_test.go", "internal/test/*.go",
+		// These draw seeds.
+		":!internal/test/kit/modeltest", ":!internal/test/chaos/main.go", ":!internal/test/nodesim/mutants",
+		// These draw addresses, which have to differ between processes.
+		":!internal/test/kit/freeaddr", ":!internal/test/examples/shell_test.go",
+		// These make load for measurements and screenshots.
+		":!internal/test/ext/bench", ":!internal/test/ext/browser/pictures_test.go")
+	assert.T(t, found == "", "use modeltest.Run or modeltest.Rand:\n"+found)
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
 )
 
@@ -229,6 +230,7 @@ func TestCrowdFinishesSlowMove(t *testing.T) {
 // The clients of a large fleet dial rarely while all nodes are down. They return soon, also if a
 // minority stays down or hangs.
 func TestCrowdSlowsDownInOutage(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, c := range []struct {
 		nodes  int
 		hangs  bool

@@ -62,6 +62,7 @@ func (f *diskFile) Truncate(size int64) error {
 // The disk is full after any number of bytes. Commit fails until there is room again. No durable
 // data is lost, and no other data counts as durable.
 func TestDiskFull(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
 	for room := range 3000 {

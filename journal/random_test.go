@@ -325,6 +325,7 @@ func (w *cluster) step(gaps, power bool) string {
 // After any sequence of commits, failures and crashes, all durable revisions are available, and
 // Verify finds no loss.
 func TestRandomCrashes(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
 	seeds := 20

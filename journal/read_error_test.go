@@ -95,6 +95,7 @@ func TestReadErrorHidesTheEnd(t *testing.T) {
 // Whichever reads fail, a reader gets all that was durable, or an error that is not that of an
 // empty journal. The writer continues at the end, or with a snapshot.
 func TestReadErrorsNeverShortenAJournal(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
 	const end = begin + 3*killedRecords

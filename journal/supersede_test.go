@@ -99,6 +99,7 @@ func assertOneCluster(t *testing.T, d Disk) *Head {
 // The power is cut at each call of Supersede. The journal always has a tree that counts, never
 // mixes two clusters, and follows at the next attempt.
 func TestSupersedeWithPowerCuts(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	for _, c := range []interrupted{
 		{name: "one record", successor: true},

@@ -23,6 +23,7 @@ func closeWithoutMark(t *testing.T, j *Journal) {
 
 // Each byte before the last batch is known to be durable, and no byte of that batch is.
 func TestLaterBatchProvesSync(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	dir := memoryDir(t)
 	j := based(t, dir, Config{})

@@ -11,11 +11,13 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // The last member has no clients, as after a rolling restart. The clients only wait for a change.
 func TestIdleClientsSpreadAgain(t *testing.T) {
+	testenv.SkipIfShort(t)
 	virtual.Run(t, func(t *testing.T) {
 		nodes, processes := startOnHosts(t, 3)
 		ctx, pinned := t.Context(), dialFrom(t, processes[0], nodes[0])

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/recovery"
 )
@@ -16,6 +17,7 @@ import (
 // A follower without a journal and without Members keeps its tree while the members are gone, and
 // joins each cluster that they recover. It finds one that has moved to another of its addresses.
 func TestFollowerJoinsRecoveredCluster(t *testing.T) {
+	testenv.SkipIfShort(t)
 	virtual.Run(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
 		member, moved, follower := hosts[0], hosts[1], hosts[2]
@@ -57,6 +59,7 @@ func TestFollowerJoinsRecoveredCluster(t *testing.T) {
 // The recovered cluster can be gone again when a follower has given up its tree for it. The
 // follower then attaches to no older cluster and to no new one, however long it has to wait.
 func TestFollowerRejoinsNoOtherCluster(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, other := range []string{"older", "empty"} {
 		t.Run(other, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) { testRejoinsNoOtherCluster(t, other == "older") })

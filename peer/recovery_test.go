@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -344,6 +345,7 @@ func TestSecondNodeWithJournal(t *testing.T) {
 // because it refuses nodes of release 98bc8ec3. If it did not, such a node could have granted a
 // lock in the fast mode that no disk has, so new ones wait for a lease.
 func TestLocksAfterPowerCut(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, mode := range map[string]struct {
 		fast    bool
 		changes map[string]string // of the tree of the new cluster

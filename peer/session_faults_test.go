@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -56,6 +57,7 @@ func ephemeralCluster(t *testing.T, members, n int, linksOnly bool, file func(in
 // in which the members end some of them does not count as a pause. If there is a single member, no
 // other can act for it.
 func TestManySessionsExpireAtOnce(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, members := range []int{1, 3} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) { expireMany(t, members) })

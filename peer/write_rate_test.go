@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
@@ -27,6 +28,7 @@ func maxWritePause(r *running) time.Duration { return 2 * r.node.cfg.Fill }
 // After it, writes have their usual rate. The tests in internal/test/e2e have the same events with
 // real processes, whose speed depends on the machine.
 func TestWriteRate(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		members int
 		timeout time.Duration

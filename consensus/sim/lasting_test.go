@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestQuorumServes runs schedules whose faults never end.
@@ -24,6 +25,7 @@ func TestQuorumServes(t *testing.T) {
 
 // The only member that a follower reaches is cut off for a moment, and refuses its writes meanwhile.
 func TestFollowerOnSlowNetworkGetsOverRefusals(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for seed := range uint64(8) {
 		p := drawLasting(seed)
 		p.Members, p.Extra, p.OpEvery, p.PRead = 3, 1, 25*ms, 0
@@ -60,6 +62,7 @@ func TestFollowerOnSlowNetworkGetsOverRefusals(t *testing.T) {
 // Members 0 and 1 have no link, and each has a quorum with 2 and 3. If each filled the entries of the
 // other before these can be relayed, a write would need many attempts.
 func TestBrokenLinkOnSlowNetworkFailsNoWrite(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for seed := range uint64(8) {
 		p := drawLasting(seed)
 		p.Members, p.Extra, p.OpEvery, p.PRead = 5, 0, 100*ms, 0

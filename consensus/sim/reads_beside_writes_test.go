@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestReadsBesideARareWriter: all members read, one writes every 20 ms, and another one now and
@@ -11,6 +13,7 @@ import (
 // question. If a write left a member behind, reads there would wait for the next write or
 // heartbeat.
 func TestReadsBesideARareWriter(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, members := range []int{3, 4, 5, 7} {
 		for rare := 1; rare < members; rare++ {
 			t.Run(fmt.Sprintf("%d of %d", rare, members), func(t *testing.T) {

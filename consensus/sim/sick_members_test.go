@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // outage is the first part of each period.
@@ -133,6 +134,7 @@ func (h *ailingHardware) latency(first int, q float64) int64 {
 }
 
 func TestSickMemberDelaysNobody(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, members := range []int{3, 5} {
 		for _, a := range ailments {
 			t.Run(fmt.Sprint(a.name, " of ", members), func(t *testing.T) {
@@ -187,6 +189,7 @@ func TestFollowerLeavesSickMember(t *testing.T) {
 }
 
 func TestNoneIsSickIfAllAil(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, a := range ailments {
 		h := newAiling(t, Params{Members: 3}, nextDoor)
 		h.ails = [8]ailment{a, a, a}
@@ -196,6 +199,7 @@ func TestNoneIsSickIfAllAil(t *testing.T) {
 }
 
 func TestDistanceIsNoSickness(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, sites := range [][]int{{0, 0, 2}, {0, 1, 2}, {0, 0, 1, 1, 2}} {
 		h := newAiling(t, Params{Members: len(sites)}, regions([][]int64{{}, {20}, {140, 200}}, sites...))
 		h.ails[len(sites)-1] = ailment{loss: 0.002, jitter: 2 * ms}

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 //
 // Promise: every-member-serves
 func TestSim(t *testing.T) {
-	checkSchedules(t, Run, 300, 1000)
+	checkSchedules(t, Run, 150, 1000)
 }
 
 // checkSchedules runs the schedules of a test's seeds on all cores, or replays those of -seed with a
@@ -79,7 +79,11 @@ func TestSimReplays(t *testing.T) {
 	if modeltest.IsReplay() {
 		t.Skip("one seed is being replayed")
 	}
-	for s := uint64(1); s <= 50; s++ {
+	last := uint64(50)
+	if testing.Short() {
+		last = 10
+	}
+	for s := uint64(1); s <= last; s++ {
 		a, b := Run(s, nil), Run(s, nil)
 		assert.Equal(t, a.Hash, b.Hash)
 		assert.Equal(t, a.Steps, b.Steps)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // The tests in this file measure what a slow or distant member costs the others. Their clusters
@@ -107,6 +108,7 @@ func quantileOf(values []int64, q float64) int64 { return values[int(q*float64(l
 // TestSlowMemberDelaysNobody: lone writes, many writes and reads at a healthy member are nearly as
 // fast beside a slow member as without one.
 func TestSlowMemberDelaysNobody(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, members := range []int{3, 5} {
 		h := newUneven(t, members, nextDoor)
 		alone := h.writeOften(t, 1, 1, ms, time.Second)
@@ -185,6 +187,7 @@ func TestNearestMajorityIsEnough(t *testing.T) {
 // do not delay those of others. When it is quick again, it reads and writes by itself, and
 // revisions do not jump. The checker compares the order.
 func TestSlowMembersClients(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, slow := range []int{0, 2} {
 		h := newUneven(t, 3, nextDoor)
 		other := (slow + 1) % 3
@@ -255,6 +258,7 @@ func (h *unevenHardware) checkQuick(t *testing.T, member int, usual int64) {
 // TestPulsesDoNotLeap: members in several regions, or slow ones, skip their slots ahead of use. In
 // a cluster without load the log then stands still, and grows little by the pulse.
 func TestPulsesDoNotLeap(t *testing.T) {
+	testenv.SkipIfShort(t)
 	three := regions([][]int64{{}, {30}, {70, 90}}, 0, 1, 2)
 	ring := func(from, to int) int64 {
 		return []int64{0, 30, 50, 50, 30}[(from-to+5)%5] * ms

@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // Promise: slow-member-delays-no-writes
@@ -64,6 +65,7 @@ func TestFarMemberIsNotBehind(t *testing.T) {
 
 // Promise: writes-wait-for-needed-member
 func TestQuorumWaitsForWeakMember(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, c := range []struct {
 		members  int
 		logBytes int64
@@ -101,6 +103,7 @@ func TestQuorumWaitsForWeakMember(t *testing.T) {
 }
 
 func TestWeakMemberCopiesRarely(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for _, weak := range []weakness{narrow, {writes: 100}} {
 		w := startWeak(Params{Members: 3, LogBytes: 1 << 20}, steady, weak)
 		w.measure(20_000 * ms)
@@ -117,6 +120,7 @@ func TestWeakMemberCopiesRarely(t *testing.T) {
 
 // The other weak member applies nothing, which is no sign that the load has ended.
 func TestWeakMemberCopiesNoStuckMember(t *testing.T) {
+	testenv.SkipIfShort(t)
 	s := weakSchedule{
 		Params{Seed: 1798711738907415616, Members: 6, Alpha: 2048, LogBytes: 1 << 20},
 		weakLoad{rate: 1071, bytes: 4000, nodes: 4}, []weakness{{outbound: minLinkSpeed}, {writes: 370}},
@@ -126,6 +130,7 @@ func TestWeakMemberCopiesNoStuckMember(t *testing.T) {
 
 // The member lacks more writes than the log has, and the log has less than an eighth of a window.
 func TestWeakMemberBeyondTheLog(t *testing.T) {
+	testenv.SkipIfShort(t)
 	load := weakLoad{rate: 1144, writers: 32, bytes: 4000, nodes: 1}
 	w := startWeak(Params{Seed: 1798686311205743573, Members: 3, LogBytes: 1 << 20}, load, weakness{inbound: 895_528})
 	w.measure(weakSettle)
@@ -145,6 +150,7 @@ func TestOnsetOfWeaknessCostsOnePause(t *testing.T) {
 
 // The member is a fraction of a second behind when its window is full.
 func TestWeakMemberSetsNoPace(t *testing.T) {
+	testenv.SkipIfShort(t)
 	load := weakLoad{rate: 8000, writers: 32, bytes: 100, nodes: 1}
 	w := startWeak(Params{Members: 3, Alpha: 2048}, load, weakness{inbound: 1_200_000})
 	w.measure(3000 * ms)
@@ -154,6 +160,7 @@ func TestWeakMemberSetsNoPace(t *testing.T) {
 
 // The member's queue is so short that it counts as quick, at least at times.
 func TestMemberNearItsCapacity(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, s := range map[string]weakSchedule{
 		"its own skips would overload its link": {
 			Params{Seed: 1798698647479578685, Members: 5},
@@ -172,6 +179,7 @@ func TestMemberNearItsCapacity(t *testing.T) {
 
 // Each value takes longer on the link than a member may be silent.
 func TestWeakMemberGetsLargeValuesOnce(t *testing.T) {
+	testenv.SkipIfShort(t)
 	load := weakLoad{rate: 3, bytes: 200_000, nodes: 1}
 	w := startWeak(Params{Members: 3}, load, narrow)
 	w.measure(20_000 * ms)
@@ -182,6 +190,7 @@ func TestWeakMemberGetsLargeValuesOnce(t *testing.T) {
 }
 
 func TestNeededMemberCopiesSmallTree(t *testing.T) {
+	testenv.SkipIfShort(t)
 	w := startWeak(Params{Members: 3}, steady, narrow)
 	w.nodes[1].m.NoteTreeBytes(100_000)
 	w.nodes[2].m.NoteTreeBytes(100_000)

@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const fewClients = 18 // their nodes send no hint
@@ -42,6 +43,7 @@ func handshakesOf(t *testing.T, size int, neverLate bool, trouble func(*fleet)) 
 
 // A crowd makes at most a third more handshakes than one whose calls are never late.
 func TestLateCallsStartNoStorm(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, trouble := range map[string]func(*fleet){
 		"slow network": slowNetwork,
 		"overload":     overload,

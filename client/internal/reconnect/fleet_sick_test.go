@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const (
@@ -47,6 +48,7 @@ func TestFlappingMemberCostsOneHandshake(t *testing.T) {
 // If all near nodes are sick, clients stay. Their pauses double from at least half a second, so four
 // minutes have up to nine searches.
 func TestSearchesWithoutHealthyNodeBackOff(t *testing.T) {
+	testenv.SkipIfShort(t)
 	f := newFleet(t, smallFleet, 0)
 	f.eachNode(func(n *modelNode) { n.sick = true })
 	f.runFor(4 * time.Minute)
@@ -79,6 +81,7 @@ func overloadInTurn(f *fleet, limit int, afterEpisode func()) (episodes int) {
 // The clients of a sick node overload the next one. Their moves die down. The planted bug, clients
 // that forget their moves, passes the sickness on without end.
 func TestMovesDoNotCascade(t *testing.T) {
+	testenv.SkipIfShort(t)
 	const size, endless = 2 * smallFleet, 8
 	f := newFleet(t, size, 0)
 	episodes := overloadInTurn(f, endless, func() {})

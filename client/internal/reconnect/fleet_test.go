@@ -144,6 +144,7 @@ func TestFleetReturns(t *testing.T) {
 
 // The planted bug: a client gives a handshake up after 5 s, and dials again.
 func TestImpatientFleetFails(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	broken := simulate(t, pauseAll, 5*time.Second)
 	if !strings.Contains(fmt.Sprint(broken), "a client has begun") {

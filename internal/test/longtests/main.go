@@ -50,7 +50,7 @@ const withoutRace = "!race"
 
 // shortMarks returns the names by which a test depends on -short.
 func shortMarks() []string {
-	return []string{"testing.Short", "testenv.SkipIfShort", "modeltest.Run", "modeltest.Seeds"}
+	return []string{"testing.Short", "testenv.SkipIfShort", "testenv.SelectForShort", "modeltest.Run", "modeltest.Seeds"}
 }
 
 // seedMarks returns the names by which a test depends on -simtime.

@@ -16,6 +16,9 @@ var showLog = flag.Bool("log", false, "print the log of each run")
 
 func TestMain(m *testing.M) {
 	testenv.SelectForRace("TestFixedSeeds", "TestFirstNodeReturnsWithNewDisk", "TestWitnessCorrectsReportOfRecovery")
+	testenv.SelectForShort("TestFixedSeeds", "TestScripts", "TestChecksFindFalsifiedHistories", "TestChecksFindMissingSyncs",
+		"TestClusterIsFoundedOnce", "TestFirstNodeReturnsWithNewDisk", "TestLockThatAnOutageReturnsHasOneHolder",
+		"TestSettledWriteThatAnOutageDrops", "TestForcedQuorumListsWritesOfBackup", "TestDrillLeavesClusterAlone")
 	debug.SetGCPercent(400) // the heap is small, and changes quickly
 	os.Exit(m.Run())
 }
@@ -83,7 +86,7 @@ func quickSeed(drawKind func(uint64) scenario, seed, stride uint64) uint64 {
 	return seed
 }
 
-// The same, with the same faults each time.
+// The same, with small clusters.
 func TestFixedSeeds(t *testing.T) {
 	for i := range uint64(4) {
 		seed := quickSeed(draw, i, 4)

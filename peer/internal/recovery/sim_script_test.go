@@ -44,6 +44,7 @@ var simBugList = []struct {
 // TestRecoveryRulesAreNeeded runs each script without its bug for several seeds, and with it until
 // a run notices it.
 func TestRecoveryRulesAreNeeded(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	const leastSeeds = 4 // of the runs without a bug
 

@@ -1,7 +1,6 @@
 package testenv
 
 import (
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -32,23 +31,9 @@ func SkipIfRace(t testing.TB) {
 // It panics if the package lacks one of the tests, which a new name would take out of that run.
 func SelectForRace(tests ...string) {
 	flag.Parse()
-	run := flag.Lookup("test.run").Value
-	if !hasDetector || run.String() != "" {
-		return
+	if hasDetector {
+		selectTests(tests)
 	}
-
-	var source []byte
-	paths, _ := filepath.Glob("*_test.go") // after an error here or below, a test is not found
-	for _, path := range paths {
-		text, _ := os.ReadFile(path)
-		source = append(source, text...)
-	}
-	for _, test := range tests {
-		if !bytes.Contains(source, []byte("\nfunc "+test+"(")) {
-			panic("SelectForRace: the package has no " + test)
-		}
-	}
-	_ = run.Set("^(" + strings.Join(tests, "|") + ")$") // a string flag takes any value
 }
 
 // RunsInThisBuild is for a test of which only some cases opt out of the race detector. It reports

@@ -3,11 +3,15 @@
 package testenv
 
 import (
+	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -61,6 +65,36 @@ func SkipIfShort(t testing.TB) {
 	if testing.Short() {
 		t.Skip("only make test-rest runs it")
 	}
+}
+
+// SelectForShort is for the TestMain of a package in which most tests would need SkipIfShort. With
+// -short only the named tests run, unless -run is given.
+func SelectForShort(tests ...string) {
+	flag.Parse()
+	if testing.Short() {
+		selectTests(tests)
+	}
+}
+
+// selectTests sets -run, unless it is given. It panics if the package lacks one of the tests.
+func selectTests(tests []string) {
+	run := flag.Lookup("test.run").Value
+	if run.String() != "" {
+		return
+	}
+
+	var source []byte
+	paths, _ := filepath.Glob("*_test.go") // after an error here or below, a test is not found
+	for _, path := range paths {
+		text, _ := os.ReadFile(path)
+		source = append(source, text...)
+	}
+	for _, test := range tests {
+		if !bytes.Contains(source, []byte("\nfunc "+test+"(")) {
+			panic("TestMain selects a test that the package lacks: " + test)
+		}
+	}
+	_ = run.Set("^(" + strings.Join(tests, "|") + ")$") // a string flag takes any value
 }
 
 // SkipWithout skips the test because the machine lacks something other than a program, such as root

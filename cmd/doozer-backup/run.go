@@ -104,7 +104,6 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 				} else if err := cfg.chooseCluster(e); err != nil {
 					return err
 				}
-				cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr)
 
 				if err := settings.CheckNewFolder(cfg.dir); err != nil {
 					return cli.Usagef("%v", err)
@@ -119,6 +118,7 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 				if *check {
 					return cfg.checkListen()
 				}
+				cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr)
 				return cfg.runWriter(ctx, e.errs)
 			}
 		},

@@ -4,21 +4,24 @@
 //     belongs there. They share internal/subcmd, and do not import each other.
 //  2. Export a variable of type subcmd.Verb from the file of its subject, or from a new file. Give
 //     it Name, Args, Min, Max, Brief, Help and Run. Its help needs an example: an indented line that
-//     begins with "$ doozer <name>". RevVerb in admin/status.go is a short model. CpVerb in
-//     bulk/cp.go has a flag of its own, which must take a value if a flag of that name does in
-//     another verb. WalkVerb in files/read.go reads a glob. -r and -local work only if reads get
-//     inv.ReadOptions().
-//  3. In Run, use inv.Client, which is connected, and print with inv.PrintLine or another method in
+//     begins with "$ doozer <name>". RevVerb in admin/status.go is a short model, and WalkVerb in
+//     files/read.go reads a glob.
+//  3. Add its flags. Fields turn on the shared ones, such as Formats for -o. AtRev (-r) and AtNode
+//     (-local) work only if reads get inv.ReadOptions(). For flags of its own, set Setup in place
+//     of Run, as CpVerb in bulk/cp.go does. Flags of one name take a value in all verbs, or in none.
+//  4. In Run, use inv.Client, which is connected, and print with inv.PrintLine or another method in
 //     subcmd/output.go. A verb that writes sets Durable, and uses inv.Writer(). If one write does
 //     not cover its result, it needs a subcmd.DiskWait. Return errors: subcmd/exit.go prints them,
 //     and chooses the exit status.
-//  4. List the variable under a heading of the help in program, below. The help and the completion
-//     follow from that. help.go names the verbs that wait for a lost cluster, and those that run a
-//     command. Remove a row of habits.go that treats the new name as a wrong guess.
-//  5. Run "make man", which writes internal/release/man/doozer.1 and doc/commands/doozer.md.
-//  6. Test it with a script in testdata: go test ./cmd/doozer -run TestScripts/<script>. A script
-//     that needs real nodes goes into testdata/cluster, and runs as TestCluster/<script>. Tests
-//     that run no command line lie in the verb's package.
+//  5. List the variable under a heading of the help in program, below. The help and the completion
+//     follow from that. If the verb sets Waits or Runs, add it to the list of such verbs in help.go.
+//     Remove a row of habits.go that treats the new name as a wrong guess.
+//  6. Run "make man", which writes internal/release/man/doozer.1 and doc/commands/doozer.md.
+//  7. Test it with a script, testdata/<name>.txtar: go test ./cmd/doozer -run TestScripts/<name>.
+//     globs.txtar is a short model. The language is that of package testscript, and main_test.go
+//     adds a node and commands such as "fails". A script that needs real nodes goes into
+//     testdata/cluster, and runs as TestCluster/<name>. Tests that run no command line lie in the
+//     verb's package.
 //
 // A new verb of the protocol is another matter: see internal/api/verbs.
 

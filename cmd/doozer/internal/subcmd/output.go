@@ -66,7 +66,7 @@ func (inv *Invocation) Report(format string, args ...any) {
 	fmt.Fprintf(inv.Errs, "doozer: "+format+"\n", args...)
 }
 
-// Warn is report for a warning.
+// Warn is Report for a warning.
 func (inv *Invocation) Warn(format string, args ...any) {
 	cli.Warn(inv.Errs, "doozer", fmt.Sprintf(format, args...))
 }

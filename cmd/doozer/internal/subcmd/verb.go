@@ -11,7 +11,7 @@ import (
 type Verb struct {
 	Name     string
 	Args     string // as its help shows them
-	Min, Max int    // number of arguments; max below 0: any
+	Min, Max int    // number of arguments; Max below 0: any
 	Brief    string // one line
 	Help     string // the output, an example, and special cases as a list
 	Hint     string // follows the usage line after a wrong number of arguments
@@ -22,7 +22,7 @@ type Verb struct {
 	AtNode  bool   // it takes -local
 	Durable bool   // it writes, and takes -durable
 	Force   string // the meaning of -f, if it takes that
-	Formats string // the formats of -o besides text
+	Formats string // the formats of -o besides text, as in "json, raw"
 
 	// GroupFlags adds the flags that it shares only with verbs of its package; can be nil.
 	GroupFlags func(fs *flag.FlagSet, inv *Invocation)

@@ -35,14 +35,14 @@ func (c *runningCluster) hiddenFiles(saved *journal.Tree, is undo.Tree) (paths [
 	// counts as hidden only if the rights of a user explain its absence.
 	isRestored := saved.Head.Id != c.ID && (!c.Recovered || c.restored > saved.Head.Rev)
 	mayBeRevived := isRestored && (c.source.Cluster != saved.Head.Id || c.source.Rev < saved.Head.Rev)
-	var savers []*rights.User
+	mayBeHidden := func(string) bool { return true }
 	if mayBeRevived {
-		savers = c.possibleSavers(saved)
+		mayBeHidden = c.hiddenFromSaver(saved)
 	}
 
 	for path, f := range is {
 		since := f.Rev
-		if !mayBeRevived || slices.ContainsFunc(savers, func(u *rights.User) bool { return !mayRead(u, path) }) {
+		if mayBeHidden(path) {
 			since = cmp.Or(f.Created, f.Rev)
 		}
 		if _, isSaved := saved.Files[path]; !isSaved && since <= saved.Head.Rev && f.Session == "" {
@@ -52,9 +52,8 @@ func (c *runningCluster) hiddenFiles(saved *journal.Tree, is undo.Tree) (paths [
 	return paths
 }
 
-// possibleSavers returns the users who may read all files of a saved tree. If the users are unknown,
-// one without rights stands for them, unless the tree has a file that no rule can show.
-func (c *runningCluster) possibleSavers(saved *journal.Tree) []*rights.User {
+// hiddenFromSaver returns a test for files that rules may have hidden from the client that saved a tree.
+func (c *runningCluster) hiddenFromSaver(saved *journal.Tree) func(file string) bool {
 	missesFile := func(u *rights.User) bool {
 		for path := range saved.Files {
 			if !mayRead(u, path) {
@@ -63,12 +62,29 @@ func (c *runningCluster) possibleSavers(saved *journal.Tree) []*rights.User {
 		}
 		return false
 	}
-	if c.hidesUsers {
-		if widest, err := rights.Parse(ctl.GroupMark+"all", []byte("write /**")); err != nil || !missesFile(widest) {
-			return []*rights.User{rights.Nobody()}
+	if widest, err := rights.Parse(ctl.GroupMark+"all", []byte("write /**")); err == nil && missesFile(widest) {
+		return func(string) bool { return false } // the tree has a file that no rule can show
+	}
+	if len(c.users) == 0 {
+		return func(string) bool { return c.hidesUsers }
+	}
+
+	savers := slices.DeleteFunc(slices.Clone(c.users), func(u *rights.User) bool { return u.IsAdmin() || missesFile(u) })
+	if len(savers) > 0 {
+		return func(file string) bool {
+			return slices.ContainsFunc(savers, func(u *rights.User) bool { return !mayRead(u, file) })
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(c.users), missesFile)
+
+	// The client had the secret for reading, or its user is gone, as after the restore of a state
+	// without users. Only the saved directories tell what it could see.
+	seen := map[string]bool{}
+	for file := range saved.Files {
+		for dir := path.Dir(file); !seen[dir]; dir = path.Dir(dir) {
+			seen[dir] = true
+		}
+	}
+	return func(file string) bool { return !seen[path.Dir(file)] }
 }
 
 func mayRead(u *rights.User, path string) bool {

@@ -57,3 +57,15 @@ func TestUndoKeepsFilesThatWereHiddenFromTheBackup(t *testing.T) {
 		assert.T(t, err == nil || strings.Contains(err.Error(), "1 file that existed then, such as /hidden"), err)
 	}
 }
+
+func TestUndoKeepsDirectoriesThatAFormerUserHasNotSaved(t *testing.T) {
+	user, err := rights.Parse(ctl.GroupMark+"g", []byte("read /web/**"))
+	assert.Equal(t, nil, err)
+	restored := runningCluster{Cluster: lineage.Cluster{ID: "B", Root: "A"}, users: []*rights.User{user}}
+	saved := &journal.Tree{Head: &journal.Head{Id: "A", Rev: 100}, Files: map[string]store.File{"/app/db/host": {Rev: 50}}}
+	is := undo.Tree{"/app/revived": {Rev: 5000, Created: 90}, "/other/hidden": {Rev: 5000, Created: 90}}
+	assert.Equal(t, []string{"/other/hidden"}, restored.hiddenFiles(saved, is))
+
+	saved.Files[rights.FilePath("ann")] = store.File{Rev: 50} // so an administrator has saved it
+	assert.Equal(t, 0, len(restored.hiddenFiles(saved, is)))
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -168,13 +169,15 @@ func (c *sender) noteAnswer(answer any) {
 // countedStream counts each message of a client as a request.
 type countedStream struct {
 	grpc.ServerStream
-	sender *sender
+	sender  *sender
+	hasRead *atomic.Bool // set by the first message
 }
 
 // RecvMsg implements grpc.ServerStream.
 func (s countedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
 	if err == nil {
+		s.hasRead.Store(true)
 		s.sender.conn.meter.Requests.Add(1)
 	}
 	return err

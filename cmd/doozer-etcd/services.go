@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -104,13 +105,18 @@ func (s *server) register(d *grpc.ServiceDesc) {
 	for i, m := range d.Streams {
 		name := "/" + d.ServiceName + "/" + m.StreamName
 		routed.Streams[i].Handler = func(_ any, stream grpc.ServerStream) error {
-			return s.call(stream.Context(), name, func(of *services, from *sender) error {
+			var hasRead atomic.Bool
+			err := s.call(stream.Context(), name, func(of *services, from *sender) error {
 				service := of.byName[d.ServiceName]
 				if service == of.watches {
 					service = clientWatches{of.watches, from}
 				}
-				return s.majority.answer(service, countedStream{stream, from}, m.Handler)
+				return s.majority.answer(service, countedStream{stream, from, &hasRead}, m.Handler)
 			})
+			if name == pb.Watch_Watch_FullMethodName && needsLogin(err) && !hasRead.Load() {
+				return s.refuseWatches(stream, err)
+			}
+			return err
 		}
 	}
 
@@ -150,6 +156,25 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	}
 	s.metrics.calls.WithLabelValues(name, status.Code(err).String()).Inc()
 	return err
+}
+
+// needsLogin reports whether a call has failed for want of a valid token.
+func needsLogin(err error) bool {
+	return errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
+}
+
+// refuseWatches refuses each watch of a stream, as etcd does. Some clients take a failed stream for
+// a lost connection, and retry silently with the same token.
+func (s *server) refuseWatches(stream grpc.ServerStream, why error) error {
+	conn := s.port.connOf(stream.Context())
+	if conn == nil {
+		return why
+	}
+	defer conn.endCall()
+	if conn.beginCall() != nil {
+		return why
+	}
+	return s.keys.RefuseWatches(stream, why)
 }
 
 // answerUnknown answers calls of services that are not registered. Clients can make up any name, so

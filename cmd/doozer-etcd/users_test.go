@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -157,6 +158,42 @@ func TestExpiredTokenOnlyRenewsLeases(t *testing.T) {
 	setUser(t, admin, "another secret of the user")
 	_, err = renew(expired)
 	require.ErrorIs(t, err, rpctypes.ErrGRPCInvalidAuthToken)
+}
+
+func TestWatchWithoutValidTokenIsCanceled(t *testing.T) {
+	t.Parallel()
+	uri, admin := startGuarded(t)
+	addr, _ := startWith(t, uri, &options{dir: "/etcd", usersOnly: true})
+	_, err := logIn(t, "app", appSecret, addr) // the gateway keeps this user's connection
+	assert.Equal(t, nil, err)
+	const newSecret = "another secret of the user"
+	setUser(t, admin, newSecret)
+	keys, err := newTokenKeys(rootSecret, "")
+	assert.Equal(t, nil, err)
+
+	watches := pb.NewWatchClient(dialClient(t, addr).ActiveConnection())
+	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("/app/web")}}
+	for name, c := range map[string]struct {
+		token string
+		want  error
+	}{
+		"none":       {"", rpctypes.ErrGRPCUserEmpty},
+		"expired":    {keys.newToken("app:"+newSecret, time.Now().Add(-time.Hour)), rpctypes.ErrGRPCInvalidAuthToken},
+		"old secret": {keys.newToken("app:"+appSecret, time.Now().Add(time.Hour)), rpctypes.ErrGRPCInvalidAuthToken},
+	} {
+		ctx := metadata.AppendToOutgoingContext(patientContext(t), rpctypes.TokenFieldNameGRPC, c.token)
+		stream, err := watches.Watch(ctx)
+		assert.Equal(t, nil, err)
+		for range 2 {
+			assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: create}), name)
+			a, err := stream.Recv()
+			assert.T(t, err == nil && a.Created && a.Canceled && a.WatchId == clientv3.InvalidWatchID, name, a, err)
+			assert.Equal(t, []any{c.want.Error(), int64(0)}, []any{a.CancelReason, a.Header.Revision}, name)
+		}
+		assert.Equal(t, nil, stream.CloseSend())
+		_, err = stream.Recv()
+		require.ErrorIs(t, err, io.EOF)
+	}
 }
 
 // TestLogins checks who can log in, and that a login ends when the secret changes.

@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -217,7 +218,31 @@ func (ws *watchStream) deny(q *pb.WatchCreateRequest, why error, rev int64) erro
 
 // refuse answers that there is no new watch.
 func (ws *watchStream) refuse(reason string, rev int64) error {
-	return ws.send(&pb.WatchResponse{WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason}, rev)
+	return ws.send(refusal(reason), rev)
+}
+
+func refusal(reason string) *pb.WatchResponse {
+	return &pb.WatchResponse{WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason}
+}
+
+// RefuseWatches answers each request for a watch with an error of gRPC, until the client has sent
+// its last request. It reads nothing from the cluster, so the answers have no revision.
+func (s *Store) RefuseWatches(stream grpc.ServerStream, why error) error {
+	answer := refusal(why.Error())
+	answer.Header = s.Header(0)
+	for {
+		q := new(pb.WatchRequest)
+		err := stream.RecvMsg(q)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil && q.GetCreateRequest() != nil {
+			err = stream.SendMsg(answer)
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // add gives the watch an id. It returns false if the client chose one that another watch has.

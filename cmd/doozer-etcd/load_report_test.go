@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/client"
@@ -171,4 +172,36 @@ func TestHTTPAndEtcdAreCountedAndAudited(t *testing.T) {
 			})
 		})
 	}
+}
+
+// For a read or a watch of the past, the gateway looks for the latest Compact, which rules can hide.
+func TestAllowedCallsAreNotAudited(t *testing.T) {
+	t.Parallel()
+	ctx, n := patientContext(t), startWithUsers(t)
+	secret, err := rights.NewSecret("1", appSecret)
+	assert.Equal(t, nil, err)
+	for user, glob := range map[string]string{"prefix": "/etcd/.app.**", "key": "/etcd/.app.a", "all": "/etcd/**"} {
+		setRules(t, n.client, user, secret.String()+"\nwrite "+glob)
+		c, err := logIn(t, user, appSecret, n.etcdAddr())
+		assert.Equal(t, nil, err)
+		first, err := c.Put(ctx, "/app/a", "1")
+		assert.Equal(t, nil, err)
+		second, err := c.Put(ctx, "/app/a", "2")
+		assert.Equal(t, nil, err)
+
+		past := clientv3.WithRev(first.Header.Revision)
+		read, err := c.Get(ctx, "/app/a", past)
+		assert.T(t, err == nil && string(read.Kvs[0].Value) == "1", user, err)
+		assert.NotEqual(t, 0, len((<-c.Watch(ctx, "/app/a", past)).Events), user)
+		if user == "all" {
+			_, err = c.Compact(ctx, second.Header.Revision)
+			assert.Equal(t, nil, err)
+			_, err = c.Get(ctx, "/app/a", past)
+			assert.Equal(t, rpctypes.ErrCompacted, err)
+		}
+	}
+
+	n.ask(new(http.Transport), "key", appSecret, "GET /v1/files/last", "") // the log has all lines before this one
+	n.awaitLog(`audit=refused .*path=/last`)
+	assert.Equal(t, 1, strings.Count(n.Stderr.String(), "audit=refused"), n.Stderr.String())
 }

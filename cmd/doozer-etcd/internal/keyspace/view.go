@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"iter"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -337,10 +338,31 @@ func (v *View) file(path string) (client.File, error) {
 	return f, err
 }
 
+// fileIfVisible is file for a name next to the keys. A file that the user's rules hide is missing: a
+// plain read would leave a refusal in the audit log, although the client has not asked for it.
+func (v *View) fileIfVisible(name string) (client.File, error) {
+	dir, path := string(v.Dir), string(v.Dir)+"/"+name
+	if !v.hasRules {
+		return v.file(path)
+	}
+	top, _, _ := strings.Cut(name, "/")
+	page, err := v.Client.Search(v.ctx, client.Search{Glob: dir + "/**", From: top, To: top + firstName}, v.Opts...)
+	if err != nil {
+		return client.File{}, err
+	}
+	v.Choose(client.State{Rev: page.Rev})
+	for _, f := range page.Files {
+		if f.Path == path {
+			return f, nil
+		}
+	}
+	return client.File{}, nil
+}
+
 // CompactedRev returns the revision of the latest Compact, or 0. Users who may not read it can read
 // all revisions that the nodes have.
 func (v *View) CompactedRev() (int64, error) {
-	f, err := v.file(v.Dir.compacted())
+	f, err := v.fileIfVisible(compactedName)
 	if errors.Is(err, client.ErrPermission) {
 		return 0, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/cmd/internal/settings"
 )
 
 // importVerb is the first argument that imports keys instead of serving them.
@@ -19,12 +20,14 @@ const importVerb = "import"
 func (opt *options) importFlagSet() *flag.FlagSet {
 	fs := newFlagSet("doozer-etcd " + importVerb)
 	opt.addClusterFlags(fs)
+	fs.Lookup("a").Usage = "the `address` of a node (default: DOOZER_URI, the client file, or else 127.0.0.1:8046)"
 	opt.addImportFlags(fs)
 	return fs
 }
 
 // addImportFlags adds the flags that only an import has.
 func (opt *options) addImportFlags(fs *flag.FlagSet) {
+	opt.file.AddFlag(fs)
 	fs.StringVar(&opt.migration.Etcd.Endpoints, "endpoints", "", "etcd's comma-separated `URLs`")
 	fs.StringVar(&opt.migration.Etcd.TLS.TrustedCAFile, "cacert", "", "etcd's CA certificate, a PEM `file`")
 	fs.StringVar(&opt.migration.Etcd.TLS.CertFile, "cert", "", "the client certificate for etcd, a PEM `file`")
@@ -41,17 +44,24 @@ func (opt *options) addImportFlags(fs *flag.FlagSet) {
 
 // parseImport reads and checks the command line of an import.
 func (opt *options) parseImport(args []string) error {
-	if err := cmp.Or(parseOnlyFlags(opt.importFlagSet(), args), opt.migration.Etcd.Check()); err != nil {
+	fs := opt.importFlagSet()
+	if err := cmp.Or(parseOnlyFlags(fs, args), opt.migration.Etcd.Check()); err != nil {
 		return err
 	}
 	if (opt.migration.Etcd.Endpoints == "") == (opt.migration.Snapshot == "") {
 		return cli.UsageError("which keys? (either -endpoints or -snapshot)")
 	}
+	if !settings.Given(fs)["a"] {
+		opt.cluster = "" // importKeys chooses it
+	}
 	return opt.checkDir()
 }
 
-func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) error {
+func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) (err error) {
 	if err := secrets.FromFiles(); err != nil {
+		return err
+	}
+	if opt.cluster, err = opt.file.Choose(opt.cluster, &opt.tls); err != nil {
 		return err
 	}
 
@@ -61,7 +71,7 @@ func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logg
 	}
 
 	defer source.Close()
-	cfg := opt.clientConfig(log)
+	cfg := opt.file.Apply(opt.clientConfig(log))
 	cfg.Patient, cfg.GiveUp = false, cli.GiveUp
 	c, err := cfg.Dial(ctx, opt.cluster)
 	if err != nil {

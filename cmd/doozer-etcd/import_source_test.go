@@ -1,12 +1,16 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 func TestImportFlagsAsPeopleTypeThem(t *testing.T) {
@@ -23,4 +27,28 @@ func TestImportFlagsAsPeopleTypeThem(t *testing.T) {
 		assert.NotEqual(t, nil, err, c.args)
 		assert.T(t, strings.Contains(err.Error(), c.want) && !strings.Contains(err.Error(), "s3cret"), err)
 	}
+}
+
+func TestImportUsesClientFile(t *testing.T) {
+	ctx, j, source := patientContext(t), startJournaled(t, 1, testcluster.TLS), startServer(t, startNode(t))
+	_, err := dialClient(t, source).Put(ctx, "a", "1")
+	assert.Equal(t, nil, err)
+	ca, err := os.ReadFile(j.CA)
+	assert.Equal(t, nil, err)
+	file := &clientfile.File{Nodes: []string{j.admin.Addr()}, Secret: j.Admin.Secret, CAs: []string{string(ca)}}
+	path := filepath.Join(t.TempDir(), "client")
+	assert.Equal(t, nil, os.WriteFile(path, []byte(file.Text()), 0o600))
+
+	importTo := func(dir string, flags ...string) {
+		t.Helper()
+		_, err := importAll(t, append(flags, "-endpoints", source, "-dir", dir, "-finish")...)
+		assert.Equal(t, nil, err)
+		value, _, err := j.admin.Get(ctx, dir+"/a")
+		assert.Equal(t, []any{"1", nil}, []any{string(value), err})
+	}
+	importTo("/flag", "-client-file", path)
+	t.Setenv("DOOZER_URI", "")
+	t.Setenv(clientfile.Variable, path)
+	importTo("/variable")
+	importTo("/address", "-a", j.admin.Addr())
 }

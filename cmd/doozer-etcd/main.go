@@ -95,7 +95,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 0
 	}
 
-	cli.Report(stderr, p.Name, secrets.Explain(err, opt.cluster))
+	cli.Report(stderr, p.Name, opt.file.Explain(err, opt.cluster))
 	switch {
 	case errors.As(err, new(cli.UsageError)):
 		return cli.ExitUsage
@@ -137,6 +137,7 @@ type options struct {
 
 	// Those of an import.
 	migration migrate.Config
+	file      secrets.ClientFile
 
 	// That of the verb path.
 	prefix bool

@@ -234,6 +234,7 @@ func (s *server) open(ctx context.Context) error {
 	if s.opt.parent != nil && s.opt.advertise == "" {
 		s.siblings = newSiblings(s.keys.Client, s.opt.clientConfig(nil), s.names)
 	}
+	go s.keys.KeepDeletions(ctx)
 	s.shared = keyspace.NewShared(s.keys, keyspace.Config{
 		Memory: s.memory, Times: &s.times, MaxOps: s.opt.maxOps, ProgressEvery: s.opt.progressEvery,
 	})

@@ -29,7 +29,7 @@ func trimHistory(t *testing.T, admin *client.Client) {
 	})
 }
 
-// A user with rules may not learn when keys were deleted. So only a key that exists is a proof.
+// A user with rules may not learn when hidden keys were deleted. So a range with some has no proof.
 func TestKeysStandInForHistoryOfUser(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -48,7 +48,8 @@ func TestKeysStandInForHistoryOfUser(t *testing.T) {
 	trimHistory(t, admin)
 	from := clientv3.WithRev(put.Header.Revision)
 	assert.Equal(t, 1, len((<-app.Watch(ctx, "/app/a", from)).Events))
-	assert.NotEqual(t, int64(0), (<-app.Watch(ctx, "/app/absent", from)).CompactRevision)
+	assert.Equal(t, 1, len((<-app.Watch(ctx, "/app/a", from, clientv3.WithPrefix())).Events))
+	assert.NotEqual(t, int64(0), (<-app.Watch(ctx, "/app/", from, clientv3.WithPrefix())).CompactRevision)
 }
 
 // A client lists a store without keys, and begins its watch after others have written some.

@@ -66,6 +66,10 @@ const Deletions = Dir + "/deleted" // Deletions/<dir>/-: see DeletionMark
 // that revision, too.
 func DeletionMark(dir string) string { return Deletions + strings.TrimSuffix(dir, "/") + "/-" }
 
+// DeletedKeys returns the file in which doozer-etcd notes which keys of a directory were deleted.
+// It is not below Deletions, because a restore must not copy its revisions.
+func DeletedKeys(dir string) string { return Dir + "/deleted-keys" + dir + "/-" }
+
 // NoDeletion is the value with which to create the DeletionMark of a directory that has had no
 // files yet. Until the store sets the mark, its revision then means nothing.
 const NoDeletion = "none"

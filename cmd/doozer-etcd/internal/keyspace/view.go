@@ -27,8 +27,9 @@ type Store struct {
 	cluster uint64         // its ID for etcd's clients
 	imports *client.Mirror // of the file that exists while an import is in progress; nil for the import itself
 
-	hasRules bool        // client is that of a user, so some keys may be hidden
-	isMarked atomic.Bool // markDeletions has succeeded
+	hasRules  bool        // client is that of a user, so some keys may be hidden
+	isMarked  atomic.Bool // markDeletions has succeeded
+	deletions deletions
 }
 
 // Open prepares the cluster for keys, and reads what the store needs to know.

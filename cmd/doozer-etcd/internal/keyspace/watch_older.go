@@ -198,8 +198,8 @@ func (v *View) history(paths ...string) (lineage.History, error) {
 }
 
 // changesByKeys returns all changes of a watch from a revision on, if the present keys prove what
-// these are: no key was deleted since then, and none has changed later. So each change is a put at
-// that revision. ok is false without a proof.
+// these are: none of its keys was deleted since then, or has changed later. So each change is a put
+// at that revision. ok is false without a proof.
 func (w *watch) changesByKeys(v *View, from int64) (changes []*change, ok bool, err error) {
 	files := w.Dir.files(w.keys)
 	search := client.Search{Glob: w.Dir.all(), From: files.From, To: files.To, Limit: fewKeys, NoValues: true}
@@ -228,9 +228,21 @@ func (w *watch) changesByKeys(v *View, from int64) (changes []*change, ok bool, 
 	if w.keys.IsSingle() && search.After != "" || v.Is.Changed == NoChange {
 		return changes, true, nil
 	}
-	// Users with rules may not read the mark: it would tell them when hidden keys are deleted.
-	mark, err := v.file(ctl.DeletionMark(string(w.Dir)))
-	return changes, err == nil && mark.Rev > 0 && mark.Rev < from, err
+	ok, err = w.missedNoDeletion(from)
+	return changes, ok, err
+}
+
+// missedNoDeletion reports whether it is certain that no key of the watch was deleted from a
+// revision on. The user must be allowed to read all of them, or the answer would reveal hidden keys.
+func (w *watch) missedNoDeletion(from int64) (bool, error) {
+	if err := w.checkSearch(w.ctx, w.keys, client.Search{AllReadable: true}); err != nil {
+		return false, err
+	}
+	ok, err := w.gateway.noneDeletedSince(w.ctx, w.keys, from)
+	if errors.Is(err, client.ErrPermission) { // the user can have more rights than the gateway
+		return w.noneDeletedSince(w.ctx, w.keys, from)
+	}
+	return ok, err
 }
 
 // putOf returns the latest change of a key's file. It returns nil unless that is of revision rev,

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -27,14 +28,14 @@ const (
 // another server would answer for the service, and counts as a failure. Certificates are verified.
 func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 	u, err := url.Parse(rawURL)
-	if err != nil && strings.Contains(rawURL, "://") {
+	if err != nil && strings.Contains(rawURL, "://") && !strings.Contains(rawURL, "@") {
 		return nil, fmt.Errorf("health check: %w", innermost(err)) // without the URL, which may have a password
 	}
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, errors.New("health check: the URL is not of the form http://host:port/path")
 	}
 
-	shown := withoutSecrets(u)
+	shown, secrets := withoutSecrets(u), secretsInURL(u)
 	c := &http.Client{
 		Transport: &http.Transport{
 			DialContext:       lookup.New(context.Background()).Dial,
@@ -51,19 +52,57 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 		req.Header.Set("User-Agent", "doozer-health-check")
 		resp, err := c.Do(req)
 		if err != nil {
-			return fmt.Errorf("GET %s: %w", shown, innermost(err))
+			err = innermost(err)
+			if text := cutAtSecret(err.Error(), secrets); text != err.Error() {
+				err = errors.New(text)
+			}
+			return fmt.Errorf("GET %s: %w", shown, err)
 		}
 		defer resp.Body.Close()
 		if resp.StatusCode/100 == 2 {
 			return nil
 		}
-		return fmt.Errorf("GET %s: %s", shown, describeResponse(resp))
+		return fmt.Errorf("GET %s: %s", shown, cutAtSecret(describeResponse(resp), secrets))
 	}, nil
 }
 
 // withoutSecrets returns the parts of a URL that have no secrets.
 func withoutSecrets(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}
+
+// leastSecret is the number of bytes by which a secret is recognized. A shorter value of a query is
+// no secret.
+const leastSecret = 8
+
+// secretsInURL returns the login and the query, in the forms in which a service receives them.
+func secretsInURL(u *url.URL) (secrets []string) {
+	if u.RawQuery != "" {
+		secrets = append(secrets, "?"+u.RawQuery)
+	}
+	for _, values := range u.Query() {
+		for _, value := range values {
+			if len(value) >= leastSecret {
+				secrets = append(secrets, value)
+			}
+		}
+	}
+	password, _ := u.User.Password()
+	if secret := cmp.Or(password, u.User.Username()); secret != "" {
+		secrets = append(secrets, secret, base64.StdEncoding.EncodeToString([]byte(u.User.Username()+":"+password)))
+	}
+	return secrets
+}
+
+// cutAtSecret ends a text where a secret begins: a service may repeat the request in its answer,
+// also in part.
+func cutAtSecret(text string, secrets []string) string {
+	for _, secret := range secrets {
+		if before, _, found := strings.Cut(text, secret[:min(len(secret), leastSecret)]); found {
+			text = before + "..."
+		}
+	}
+	return text
 }
 
 // describeResponse returns the status of a response, with the beginning of its text or the target

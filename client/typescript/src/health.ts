@@ -1,6 +1,7 @@
 import { Names } from "./names.js";
 import { sleep } from "./time.js";
 import { fetchOrDial } from "./transport.js";
+import { decode, toBase64 } from "./values.js";
 
 /** Finds out whether a registered service works. */
 export interface HealthCheck {
@@ -18,17 +19,22 @@ const firstPause = 100; // milliseconds after the first failure of a service tha
 const reasonInterval = 10_000; // milliseconds between two changes of the reason of an unhealthy service
 const longestReason = 500; // characters of a reason in the tree
 const longestText = 300; // characters of an answer that become a part of the reason
+const leastSecret = 8; // characters by which a secret is recognized; a shorter value of a query is none
 
-/** Returns a health check that sends a GET request. The service works if the status is 2xx. Redirects are not followed. */
+/** Returns a health check that sends a GET request. The service works if the status is 2xx. Redirects are not followed. A login in the URL is sent as a header. */
 export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): HealthCheck {
-  const { protocol, origin, pathname } = new URL(url);
-  if (protocol !== "http:" && protocol !== "https:") throw new TypeError("the URL of a health check has the form http://host:port/path");
+  const { origin, pathname, search, searchParams, username, password } = parseCheckURL(url);
   const shown = `GET ${origin}${pathname}`; // the query can have secrets
+  const login = (username || password) && toBase64(unescapeBytes(`${username}:${password}`));
+  const secrets = [search, login, decode(unescapeBytes(password || username)), ...[...searchParams.values()].filter(({ length }) => length >= leastSecret)];
   const transport = fetchOrDial(new Names());
   const run = async (signal: AbortSignal): Promise<void> => {
     let problem: string;
     try {
-      const ask = (headers: Record<string, string>) => transport(url, { redirect: "manual", cache: "no-store", headers, signal, isStream: true });
+      const ask = (more: Record<string, string>) => {
+        const headers = { ...more, ...(login && { Authorization: `Basic ${login}` }) };
+        return transport(origin + pathname + search, { redirect: "manual", cache: "no-store", headers, signal, isStream: true });
+      };
       // An old connection may have broken, though the service works. Node.js before 18.14 refuses this header.
       const answer = await ask({ Connection: "close" }).catch((why) => {
         if (why.cause?.code === "UND_ERR_INVALID_ARG") return ask({});
@@ -42,9 +48,30 @@ export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): 
     } catch (why) {
       problem = describe((why as { cause?: unknown }).cause ?? why); // Node.js puts the reason into the cause
     }
-    throw new Error(`${shown}: ${problem}`);
+    throw new Error(`${shown}: ${secrets.reduce(cutAtSecret, problem)}`);
   };
   return { ...options, run };
+}
+
+function parseCheckURL(text: string): URL {
+  try {
+    const url = new URL(text);
+    if (/^https?:$/.test(url.protocol)) return url;
+  } catch {
+    // that error has the whole URL
+  }
+  throw new TypeError("the URL of a health check has the form http://host:port/path");
+}
+
+/** Returns the bytes of a part of a URL. Unlike `decodeURIComponent`, it accepts a lone "%". */
+function unescapeBytes(text: string): Uint8Array {
+  return Uint8Array.from(text.match(/%[0-9a-f]{2}|./gi) ?? [], (part) => (part.length > 1 ? Number.parseInt(part.slice(1), 16) : part.charCodeAt(0)));
+}
+
+/** Ends a text where a secret begins: a service may repeat the request in its answer, also in part. */
+function cutAtSecret(text: string, secret: string): string {
+  const at = secret ? text.indexOf(secret.slice(0, leastSecret)) : -1;
+  return at < 0 ? text : `${text.slice(0, at)}...`;
 }
 
 /** Throws unless a health check can be used. An empty variable in its place would list a server that nothing checks. */

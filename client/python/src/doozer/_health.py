@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import inspect
 import logging
 import ssl
 import string
 import time
 from typing import Callable
-from urllib.parse import quote, urlsplit
+from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
 
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
@@ -18,6 +19,7 @@ log = logging.getLogger(__package__)
 
 MAX_REASON = 500  # characters of a reason in the tree
 MAX_TEXT = 300  # bytes of an answer that are read, for the reason
+LEAST_SECRET = 8  # characters by which a secret is recognized; a shorter value of a query is none
 FIRST_PAUSE = 0.1  # seconds after the first failure of a service that starts; then twice as long each time
 REASON_INTERVAL = 10.0  # seconds between two changes of the reason of an unhealthy service
 
@@ -51,17 +53,25 @@ class HealthCheck:
 
     @classmethod
     def http(cls, url: str, interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> HealthCheck:
-        """Send a GET request. The service works if the status is 2xx. Redirects are not followed."""
-        parts = urlsplit(url)
+        """Send a GET request. The service works if the status is 2xx. Redirects are not followed. A login in the URL is sent as a header."""
+        try:
+            parts = urlsplit(url)
+            port = parts.port or (443 if parts.scheme == "https" else 80)
+        except ValueError:  # its text can have a part of the password
+            parts, port = urlsplit(""), 0
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise ValueError("the URL of a health check has the form http://host:port/path")
         # As http.client does: programs replace this function to trust the certificate of their own service (PEP 476).
         name, tls = parts.hostname, ssl._create_default_https_context() if parts.scheme == "https" else None
-        port = parts.port or (80 if tls is None else 443)
         host = f"[{name}]" if ":" in name else name.encode("idna").decode()
         headers = {"Host": host + (f":{parts.port}" if parts.port else ""), "User-Agent": "doozer-health-check"}
         target = quote((parts.path or "/") + (f"?{parts.query}" if parts.query else ""), safe=string.punctuation)
         shown = f"GET {parts.scheme}://{host}{f':{parts.port}' if parts.port else ''}{parts.path}"  # the query can have secrets
+        secrets = ["".join(target.partition("?")[1:]), *(value for _, value in parse_qsl(parts.query) if len(value) >= LEAST_SECRET)]
+        if password := parts.password or parts.username:
+            login = base64.b64encode(unquote_to_bytes(f"{parts.username}:{parts.password or ''}")).decode()
+            headers["Authorization"] = f"Basic {login}"
+            secrets += [login, unquote(password)]
 
         async def probe(runtime: Runtime, timeout: float) -> None:
             connection = None
@@ -74,7 +84,7 @@ class HealthCheck:
                     text = (await answer.read(MAX_TEXT)).decode("utf-8", "replace").strip() if is_text else ""
                     raise RuntimeError(f"{answer.status} {answer.reason}" + (f": {text}" if text else ""))
             except Exception as why:
-                raise RuntimeError(f"{shown}: {why}") from why
+                raise RuntimeError(f"{shown}: {_cut_at_secret(str(why), secrets)}") from why
             finally:
                 if connection is not None:
                     connection.close()
@@ -193,6 +203,14 @@ class Monitor:
             result = await result
         if result is False:
             raise RuntimeError("the check returned false")
+
+
+def _cut_at_secret(text: str, secrets: list[str]) -> str:
+    """End a text where a secret begins: a service may repeat the request in its answer, also in part."""
+    for secret in filter(None, secrets):
+        before, found, _ = text.partition(secret[:LEAST_SECRET])
+        text = before + (found and "...")
+    return text
 
 
 def _line(why: Exception) -> str:

@@ -148,13 +148,7 @@ export class Client {
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**"): Promise<Walk> {
-    return this.walkUntil(glob, undefined);
-  }
-
-  private async walkUntil(glob: string, signal: AbortSignal | undefined): Promise<Walk> {
-    const walk = await readFiles(this, glob, { signal });
-    for (const file of walk.files) this.seenChanges.note(walk.rev, file);
-    return walk;
+    return walkUntil(this, glob, undefined);
   }
 
   /**
@@ -184,37 +178,7 @@ export class Client {
    * If the nodes no longer have all changes, as after a long outage, or if the rights of the user change, it yields the difference.
    */
   follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
-    return this.nodes.closers.whileYielding(options.signal, (end) => this.followUntil(glob, end));
-  }
-
-  private async *followUntil(glob: string, end: AbortController): AsyncGenerator<Change, void, undefined> {
-    const { signal } = end;
-    let known: Map<string, number> | undefined;
-    let seen: number | undefined; // the revision of the files; undefined: they have to be read
-    for (const backoff = new Backoff(); !signal.aborted; await sleep(backoff.next(), signal)) {
-      try {
-        const isFirst = !known;
-        if (seen === undefined || !known) {
-          // A program's own `walk` comes first, although it takes no signal.
-          const { files, rev } = await (this.walk === builtInWalk ? this.walkUntil(glob, signal) : this.walk(glob));
-          const before = known ?? new Map<string, number>();
-          [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
-          for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };
-          for (const file of files) if (before.get(file.path) !== file.rev && !signal.aborted) yield { path: file.path, value: file.value, rev: file.rev };
-        }
-        for await (const change of this.watchAfter(glob, { signal, rev: seen + 1 }, { seen, keepsCopy: true }, isFirst)) {
-          if (change.value) known.set(change.path, change.rev);
-          else known.delete(change.path);
-          yield change;
-        }
-      } catch (why) {
-        if (why instanceof TooLate) seen = undefined;
-        else if (!signal.aborted && !(known && why instanceof Unavailable)) { // a watch throws that only before its first change
-          end.abort();
-          throw why;
-        }
-      }
-    }
+    return this.nodes.closers.whileYielding(options.signal, (end) => followUntil(this, this.watchAfter.bind(this), glob, end));
   }
 
   /**
@@ -272,5 +236,43 @@ export class Client {
 }
 
 const builtInWalk = Client.prototype.walk;
+
+// Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
+
+async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk> {
+  const walk = await readFiles(client, glob, { signal });
+  for (const file of walk.files) client.seenChanges.note(walk.rev, file);
+  return walk;
+}
+
+async function* followUntil(client: Client, watchAfter: Client["watchAfter"], glob: string, end: AbortController): AsyncGenerator<Change, void, undefined> {
+  const { signal } = end;
+  let known: Map<string, number> | undefined;
+  let seen: number | undefined; // the revision of the files; undefined: they have to be read
+  for (const backoff = new Backoff(); !signal.aborted; await sleep(backoff.next(), signal)) {
+    try {
+      const isFirst = !known;
+      if (seen === undefined || !known) {
+        // A program's own `walk` comes first, although it takes no signal.
+        const { files, rev } = await (client.walk === builtInWalk ? walkUntil(client, glob, signal) : client.walk(glob));
+        const before = known ?? new Map<string, number>();
+        [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
+        for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };
+        for (const file of files) if (before.get(file.path) !== file.rev && !signal.aborted) yield { path: file.path, value: file.value, rev: file.rev };
+      }
+      for await (const change of watchAfter(glob, { signal, rev: seen + 1 }, { seen, keepsCopy: true }, isFirst)) {
+        if (change.value) known.set(change.path, change.rev);
+        else known.delete(change.path);
+        yield change;
+      }
+    } catch (why) {
+      if (why instanceof TooLate) seen = undefined;
+      else if (!signal.aborted && !(known && why instanceof Unavailable)) { // a watch throws that only before its first change
+        end.abort();
+        throw why;
+      }
+    }
+  }
+}
 
 const revOf = async (answer: Response): Promise<number> => ((await answer.json()) as { rev: number }).rev;

@@ -36,3 +36,11 @@ export const counting: Requester = {
 };
 export const ownSession: SessionOf = await Session.begin(counting, {});
 export const ownLock: LockOf = await ownSession.lock("/job");
+
+// A subclass can use any name that its base class did not have.
+export class Follower extends Client {
+  followUntil(rev: number): number {
+    return rev;
+  }
+  walkUntil = "the end";
+}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.server
 import json
+import random
 import socket
 import threading
 import time
@@ -18,10 +19,12 @@ from stalls import ignore_stalls, skip
 import doozer
 from doozer import _nodes
 from doozer._failover import Failover, Failure
+from doozer._inbox import Budget, Inbox
 from doozer._lateness import Lateness
 from doozer._request import Request
+from doozer._threads import Threads
 
-# An answer has a status, JSON and headers. An event in its place delays OK until it is set.
+# An answer has a status, JSON and headers. An event in its place delays OK until it is set, and a function returns the answer.
 OK = 200, {"rev": 7}, {}
 LOST = 0, {}, {}
 STALE = 409, {"error": "OTHER", "reason": "STALE_STAMP"}, {"Doozer-Stamp": "fresh"}
@@ -70,6 +73,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
         if url.path.endswith(node.scripted):
             node.queries.append(dict(parse_qsl(url.query)))
             answer = node.answers.pop(0) if node.answers else OK
+        answer = answer() if callable(answer) else answer
         status, told, headers = answer if isinstance(answer, tuple) else answer.wait() and OK
         self.close_connection = not status
         body = json.dumps({**told, "session": "a", "lease_ms": 3_000_000})
@@ -138,11 +142,52 @@ def check_stamps() -> None:
 
 
 def check_proxy_without_route() -> None:
-    """A write works if a proxy refuses the request for a stamp."""
-    for status in (403, 404, 503):
+    """A write works if a proxy refuses or drops the request for a stamp."""
+    for status in (0, 403, 404, 429, 503):
         node = Node(*[(status, {}, {"Doozer-Stamp": ""})] * 100)
         node.scripted = "/v1/stamp"
         assert write(doozer.Client(node.url, timeout=60)) == 7 and len(node.queries) <= 3
+
+
+def check_silent_stamp_route() -> None:
+    """A proxy that is silent at that route delays only the first write."""
+    node = Node(*[NEVER] * 100)
+    node.scripted, db = "/v1/stamp", doozer.Client(node.url, timeout=3600)
+    result = THREADS.submit(write, db)
+    until(lambda: skip(0.02) or result.done())
+    skip(31)
+    assert result.result() == 7 and not db._nodes._stamps.is_due()
+
+
+def check_seeded_program() -> None:
+    """Programs that seed their generator alike draw different ids."""
+    node = Node()
+    db = connect(node, late=3600)
+    for _ in range(2):
+        random.seed(1)
+        write(db)
+    assert node.queries[0]["id"] != node.queries[1]["id"]
+
+
+def check_open_hedge_counts() -> None:
+    """The refusal of a first attempt does not fail a write that a hedge can still carry out."""
+    slow = threading.Event()
+    other = Node(slow)
+    db = connect(Node(lambda: until(lambda: other.queries) or DENIED), other)
+    result = THREADS.submit(write, db)
+    until(lambda: other.queries and not db._nodes._pools[0].requests.is_busy)
+    slow.set()
+    assert result.result() == 7
+
+
+def check_idle_reader() -> None:
+    """Of a watch's beats, only those that end a problem wake its reader. The position advances with all of them."""
+    inbox, rings = Inbox(Threads(), Budget(), "/a", "1", 0, ""), []
+    inbox.bell.ring = lambda: rings.append(inbox.spec["after"])
+    for position, problem in enumerate([None, None, doozer.Unavailable(""), None, None, None]):
+        inbox.spec["after"] = str(position)
+        inbox.take_state(problem)
+    assert rings == ["0", "2", "3"] and inbox.idle_position == "5"
 
 
 def check_internal_error() -> None:

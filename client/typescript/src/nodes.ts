@@ -259,6 +259,7 @@ export class Nodes {
       const winner = await new Race(this.choice, this.callOf(r, read, failover)).run(index);
       if (!winner) continue;
       if (attempt) this.choice.beginWith(winner.node);
+      failover.write?.noteSuccess();
       return winner.result;
     }
     throw failover.errorAfter(Math.floor(attempt / count));
@@ -366,16 +367,20 @@ export class Nodes {
     const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
     if (!needsStamp && !needsPing) return;
     const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
-    const patience = needsPing ? Math.min(connectTime, share) + hiddenSteps : patienceFor(r);
+    const patience = Math.min(needsPing ? connectTime : maxOvertime, needsStamp ? r.timeout / 3 : share) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
     const headers = needsStamp ? { ...this.headers, ...(login && { Authorization: login }) } : {};
     const init = { headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
-    const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier);
+    const noteMiss = () => write?.noteMiss(end - performance.now() < r.timeout / 2);
+    const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier).catch((why: NotSent) => {
+      if (needsStamp && !r.signal?.aborted && !neverSent(why.cause)) noteMiss();
+      throw why;
+    });
     if (!write || !needsStamp) return;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
     if (answer.status < 500) return this.choice.lateness.noteLatency("read", attempt.silence);
-    write.noteMiss();
+    noteMiss();
     if (write.needsStamp) throw new NotSent(`${stampPath}: ${answer.status} ${answer.statusText}`);
   }
 
@@ -548,7 +553,7 @@ function describe(why: unknown): string {
 
 /**
  * Reports whether a request certainly did not reach a node: its name has no address, it does not accept connections, or its
- * certificate was refused. Browsers and Deno do not say that.
+ * certificate was refused. An open connection can report an unreachable host, too, so there the system call decides. Browsers and Deno do not say that.
  */
 function neverSent(why: unknown): boolean {
   const { cause, errors, code = "", syscall = "", message } = why as Failure;
@@ -559,4 +564,4 @@ function neverSent(why: unknown): boolean {
 }
 
 const unsent =
-  /^(ENOTFOUND|EAI_\w+|ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused|ERR_TLS_CERT\w+|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_\w+_ALERT_(NO_APPLICATION_PROTOCOL|HANDSHAKE_FAILURE|PROTOCOL_VERSION)|(CERT|CRL|UNABLE_TO|ERROR_IN_C|SELF_SIGNED|DEPTH_ZERO|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH|HOSTNAME_MISMATCH)\w*)$/;
+  /^(ENOTFOUND|EAI_\w+|ECONNREFUSED|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused|ERR_TLS_CERT\w+|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_\w+_ALERT_(NO_APPLICATION_PROTOCOL|HANDSHAKE_FAILURE|PROTOCOL_VERSION)|(CERT|CRL|UNABLE_TO|ERROR_IN_C|SELF_SIGNED|DEPTH_ZERO|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH|HOSTNAME_MISMATCH)\w*)$/;

@@ -44,6 +44,8 @@ export const maxPatience = 300_000;
 export const resendTime = 10_000;
 /** Milliseconds after which a write asks for a new stamp. */
 export const stampFresh = 30_000;
+/** No write asks for a stamp for so long if a proxy blocks that route. */
+export const blockedTime = 600_000;
 
 // Late requests
 

@@ -1,7 +1,7 @@
 // Writes that can be sent again. The cluster applies only one of the attempts with the same id and stamp: see doc/http.md.
 import { importBuiltin } from "./disk.js";
 import { type DoozerError, OutcomeUnknown } from "./errors.js";
-import { stampFresh } from "./timeouts.js";
+import { blockedTime, stampFresh } from "./timeouts.js";
 
 /** The route that only returns a stamp. */
 export const stampPath = "/v1/stamp";
@@ -21,11 +21,17 @@ export class Stamps {
   latest: string | undefined;
 
   private receivedAt = -Infinity;
+  private blockedUntil = -Infinity;
   private random: Crypto | undefined;
 
   /** Whether a write should first ask for a stamp. */
   get isDue(): boolean {
-    return this.latest !== "" && performance.now() - this.receivedAt > stampFresh;
+    return this.latest !== "" && performance.now() > Math.max(this.receivedAt + stampFresh, this.blockedUntil);
+  }
+
+  /** Notes that a write has worked although its requests for a stamp have failed. Answers bring stamps, too. */
+  noteBlocked(): void {
+    this.blockedUntil = performance.now() + blockedTime;
   }
 
   /** Notes the headers of an answer. `isExpected`: they would have a stamp if the cluster gave any. */
@@ -71,9 +77,14 @@ export class Write {
     return this.query ? !this.isStale : this.inFlight.size === 0;
   }
 
-  /** Notes that a request for a stamp got an error. A proxy may not know its route. */
-  noteMiss(): void {
-    this.misses++;
+  /** Notes that a request for a stamp has failed. A proxy may block its route. `isLast`: the write needs the remaining time. */
+  noteMiss(isLast: boolean): void {
+    this.misses = isLast ? maxMisses : this.misses + 1;
+  }
+
+  /** Notes that the write has succeeded. */
+  noteSuccess(): void {
+    if (!this.query && this.misses >= maxMisses) this.stamps.noteBlocked();
   }
 
   /** Counts an attempt as in flight, and returns its parameters. Undefined: it must not be sent. `id` is for a write that has none. */

@@ -126,6 +126,25 @@ for (const status of [403, 404, 503]) {
   assert.deepEqual(asked.filter(({ path }) => path !== "/v1/stamp").map(({ id }) => id), [undefined]);
 }
 
+// A proxy that drops or limits that route stops no write, and delays only the first one.
+for (const nodes of [[0], [0, 1, 2]]) {
+  for (const block of [lost, silent, json(429, {})]) {
+    db = await connect(null, { nodes });
+    for (const most of [9000, 10]) {
+      answerWith(({ path }) => (path === "/v1/stamp" ? block() : ok()));
+      assert.deepEqual([await db.set("/a", "x"), now - begun < most], [7, true]);
+      await sleep(31_000);
+    }
+  }
+}
+
+// An unreachable host means "not sent" only before there is a connection.
+for (const [syscall, result] of [["connect", Unavailable], ["read", OutcomeUnknown]]) {
+  db = await connect(okWith({}));
+  answerWith(() => Promise.reject(new Error("fetch failed", { cause: { code: "EHOSTUNREACH", syscall } })));
+  await assert.rejects(db.set("/a", "x"), result);
+}
+
 /** Begins a watch, and returns its request. */
 async function watch() {
   void db.watch("/a").next();

@@ -47,6 +47,7 @@ class Failover:
         """earlier is of the same write with a stale stamp."""
         self._is_write, self._repeatable, self._has_id = request.method in ("PUT", "DELETE"), request.repeatable, request.has_id
         self.count = 1  # of the nodes
+        self.misses = 0  # attempts that were sent, and that no node has answered
         self.end = end  # when the time of the request is over
         self.too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
         self.late_end = inf  # until when other nodes are asked after the first of these
@@ -79,6 +80,7 @@ class Failover:
     def _note_failure(self, node: int, failure: Failure, now: float) -> None:
         kind, error = failure
         self._last = error
+        self.misses += kind != "not sent" and not error.status
         if kind in ("refused", "recorded"):
             if error.status not in (0, 503) and not (error.status == 504 and self._repeatable):
                 raise error

@@ -5,12 +5,14 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
+from math import inf
 from typing import Any, Optional
 
 from ._errors import DoozerError
 from ._runtime import Runtime
 from ._sharing import Subscription, size_of
 from ._stream import Change, Event, Stream, change_in
+from ._timeouts import CONFIRM_PAUSE
 from ._weak import WeakBag
 
 # Beyond these bytes, a watch continues on its own connection, where the node waits for the reader.
@@ -54,9 +56,10 @@ class Inbox(Subscription):
         self.size = 0  # of the unread changes
         self.has_ended = False  # no further delivery comes
         self.end: Event | None = None  # the node's reason for that
-        self.bell = runtime.bell()  # rings after each change of these
+        self.bell = runtime.bell()  # rings after each change of these, except for a mere beat
         self._spare: list[Stream] = []  # at most one; pop gives it to one thread
         self._is_level = False  # the node has sent the backlog
+        self._confirm_at = 0.0 if until else inf  # when a beat next wakes the reader: a copy of files has to know its age
         budget.inboxes.add(self)
 
     @property
@@ -88,13 +91,29 @@ class Inbox(Subscription):
             budget.enforce()
         budget.room -= size
         self._put((event["id"], change_in(event, told), told.get("more", False), size, None, time.time() if self._is_level else 0))
+        self.bell.ring()
         return has_room
 
     def take_state(self, problem: DoozerError | None) -> None:
         """See Subscription."""
+        was_level = self._is_level
         self._is_level = is_level = problem is None
         is_confirmed = is_level and self.stream is not None and self.stream.is_proven
         self._put((self.spec["after"] if is_level else "", None, False, 0, problem, time.time() if is_confirmed else 0))
+        if is_confirmed and (now := time.monotonic()) >= self._confirm_at:
+            self._confirm_at = now + CONFIRM_PAUSE
+        elif was_level and is_level:
+            return
+        self.bell.ring()
+
+    @property
+    def idle_position(self) -> str:
+        """The position of an unread beat that no change precedes, or "". It takes no lock, so the garbage collector can ask."""
+        try:
+            position, change, *_ = self._unread[0]
+        except IndexError:
+            return ""
+        return position if change is None else ""
 
     def take_gap(self) -> None:
         """See Subscription."""
@@ -124,11 +143,11 @@ class Inbox(Subscription):
             if self.has_ended:
                 return
             if unread and unread[-1][1] is None:
-                position = unread.pop()[0]
-                delivery = (delivery[0] or position, *delivery[1:])
+                absorbed = unread.pop()
+                if not delivery[0]:
+                    delivery = (absorbed[0], *delivery[1:5], absorbed[5])
             unread.append(delivery)
             self.size += delivery[3]
-        self.bell.ring()
 
     def take(self) -> Delivery | None:
         """Return the next delivery, if there is one."""

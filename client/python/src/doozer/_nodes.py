@@ -306,16 +306,24 @@ class Nodes:
                 raise outcome.error
             return outcome
 
-        if request.takes_id:
-            if self._stamps.is_due():
-                failover.end = await self._fetch_stamp(timeout)
-            for _ in range(MAX_FAILURES):
-                write = self._stamps.add_id(request)
-                failover = Failover(write, failover.end, failover)
-                with contextlib.suppress(StaleStamp):
-                    return await self._send_in_rounds(write, write.read_answer, attempts, failover)
-            failover = Failover(request, failover.end, failover)
-        return await self._send_in_rounds(request, request.read_answer, attempts, failover)
+        if not request.takes_id:
+            return await self._send_in_rounds(request, request.read_answer, attempts, failover)
+        if self._stamps.is_due():
+            failover.end = await self._fetch_stamp(timeout)
+        is_blocked = self._stamps.is_due()
+        answer = await self._send_write(request, attempts, failover)
+        if is_blocked:
+            self._stamps.note_blocked()
+        return answer
+
+    async def _send_write(self, request: Request, attempts: Attempts, failover: Failover) -> Answer:
+        """Send a write with an id, and with another one after a stale stamp."""
+        for _ in range(MAX_FAILURES):
+            write = self._stamps.add_id(request)
+            failover = Failover(write, failover.end, failover)
+            with contextlib.suppress(StaleStamp):
+                return await self._send_in_rounds(write, write.read_answer, attempts, failover)
+        return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, failover.end, failover))
 
     async def _fetch_stamp(self, timeout: float) -> float:
         """Ask for a stamp, unless another request brings one first. Return when timeout seconds are over, without the time in queues."""
@@ -327,8 +335,12 @@ class Nodes:
             return True
 
         request, attempts = Request("GET", STAMP_PATH, {}, {}, None, timeout, True), Attempts(self._runtime)
-        attempts.is_needed = lambda: self._stamps.is_due() and attempts.unanswered < MAX_FAILURES  # a proxy may lack the route
         failover = Failover(request, time.monotonic() + timeout)
+
+        def is_needed() -> bool:  # a proxy may block the route, so the write keeps some of the time
+            return self._stamps.is_due() and failover.misses < (MAX_FAILURES if failover.end - time.monotonic() > timeout / 2 else 1)
+
+        attempts.is_needed = is_needed
         try:
             await self._send_in_rounds(request, read, attempts, failover)
         except OutcomeUnknown as why:

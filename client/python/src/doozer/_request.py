@@ -82,6 +82,8 @@ class Request(NamedTuple):
         """How many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
         if not self.repeatable or self.node is not None:
             return self.timeout
+        if self.path == STAMP_PATH:  # a proxy may be silent at this route alone
+            return min(self.timeout / 3, MAX_OVERTIME)
         if wait := float(self.query.get("wait") or 0):
             return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
         wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0

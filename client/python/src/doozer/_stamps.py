@@ -7,10 +7,10 @@ import time
 from math import inf
 
 from ._request import Request
-from ._timeouts import STAMP_AGE
+from ._timeouts import BLOCKED_TIME, STAMP_AGE
 
 STAMP = "Doozer-Stamp"
-MAX_FAILURES = 3  # stale stamps of one write, or lost answers to its request for one, after which it is sent without one
+MAX_FAILURES = 3  # stale stamps of one write, or failed requests for one, after which it is sent without one
 
 
 class Stamps:
@@ -19,10 +19,15 @@ class Stamps:
     def __init__(self) -> None:
         self._stamp = ""
         self._due_at = -inf
+        self._blocked_until = -inf
 
     def is_due(self) -> bool:
         """Return whether a write has to ask for a stamp first."""
-        return time.monotonic() >= self._due_at
+        return time.monotonic() >= max(self._due_at, self._blocked_until)
+
+    def note_blocked(self) -> None:
+        """Note that a write has worked although its requests for a stamp have failed. Answers bring stamps, too."""
+        self._blocked_until = time.monotonic() + BLOCKED_TIME
 
     def note(self, stamp: str) -> None:
         """Note the stamp of an answer. An empty one means that the cluster gives none, until an answer has one."""

@@ -19,6 +19,7 @@ REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not re
 LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
 MAX_OVERTIME = 3.0  # seconds that a node may be silent after the end of a long poll
 STAMP_AGE = 30.0  # seconds after which a write asks for a new stamp
+BLOCKED_TIME = 600.0  # seconds for which no write does that, if a proxy blocks the route
 
 # Late calls
 LEAST_LATE = 0.15  # seconds of silence before which no call is late
@@ -51,6 +52,7 @@ USUAL_BEAT = 3.0  # a shorter one shows that the node has few clients
 QUICK_MARGIN = 0.25  # replaces the second BEAT_MARGIN at such a node
 STANDSTILL = 2.5  # seconds of beats without a new revision, after which the client compares that of the cluster
 BEAT_MARGIN = 2.0  # seconds by which a beat may be late, and again after another request was answered
+CONFIRM_PAUSE = 4.5  # seconds between two beats that a mirror takes note of
 BATCH_TIME = 0.2  # seconds for which a shared stream stays open before it reopens with new watches
 ALONE_TIME = 1.0  # seconds after which a watch that has begun alone joins the shared stream
 BUSY_TIME = 3.0  # seconds in which _watch.BUSY_WAITS make a watch busy, and for which it then stays alone

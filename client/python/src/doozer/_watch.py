@@ -295,6 +295,7 @@ class BaseWatch(Resumer):
         super()._drop()
         inbox, self._inbox, self._is_level, self._join_at = self._inbox, None, False, 0.0
         if inbox is not None:
+            self._last = inbox.idle_position or self._last
             inbox.leave()
             inbox.close_spare()
 

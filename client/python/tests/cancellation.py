@@ -297,6 +297,7 @@ async def check_all() -> None:
     problems = []
     asyncio.get_running_loop().set_exception_handler(lambda _, problem: problems.append(problem))
     db = doozer.AsyncClient(URL, timeout=60)
+    type(db.nodes.choice).take_redial = lambda _: False  # on a busy machine, hedges would add to the counted tasks
     await db.set("/ctl/lease", f"{LEASE}s")
     _session.GRACE = 60
     await check_no_threads()

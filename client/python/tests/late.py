@@ -11,6 +11,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
+from unittest import mock
 from urllib.parse import parse_qsl, urlsplit
 
 from first_node import begin_at_first
@@ -34,6 +35,8 @@ UNKNOWN = 504, {"error": "OTHER", "reason": "OUTCOME_UNKNOWN"}, {}
 NOT_DURABLE = 504, {"error": "OTHER", "reason": "NOT_DURABLE"}, {"Doozer-Recorded": "1"}
 MISMATCH = 412, {"error": "REV_MISMATCH"}, {"Doozer-Recorded": "1"}
 CHANGE = 'event: set\nid: 8\ndata: {"path": "/a", "rev": 8, "value": ""}\n\n'
+NO_QUORUM = 503, {"error": "OTHER", "reason": "NO_QUORUM"}, {}
+CURRENT = {"Doozer-Stamp": "first", "Doozer-Node": "A", "Doozer-Session-Ids": "1"}
 NEVER = threading.Event()
 
 
@@ -50,11 +53,12 @@ class Node(http.server.ThreadingHTTPServer):
         self.scripted = "/a"  # the end of the paths that get these answers
         self.paths: list[str] = []
         self.queries: list[dict] = []  # of those paths
+        self.connections: set[Answer] = set()  # that have carried them
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
 class Answer(http.server.BaseHTTPRequestHandler):
-    """Answers the requests of a connection. They have no bodies."""
+    """Answers the requests of a connection."""
 
     server: Node
     protocol_version = "HTTP/1.1"
@@ -65,6 +69,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         node, url, answer = self.server, urlsplit(self.path), OK
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
         node.paths.append(url.path)
         if url.path == "/v1/watch":
             head = f"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nDoozer-Stamp: first\r\nDoozer-Beat-Ms: {node.beat}\r\n\r\nid: 7\n\n"
@@ -72,11 +77,12 @@ class Answer(http.server.BaseHTTPRequestHandler):
             NEVER.wait()
         if url.path.endswith(node.scripted):
             node.queries.append(dict(parse_qsl(url.query)))
+            node.connections.add(self)
             answer = node.answers.pop(0) if node.answers else OK
         answer = answer() if callable(answer) else answer
         status, told, headers = answer if isinstance(answer, tuple) else answer.wait() and OK
         self.close_connection = not status
-        body = json.dumps({**told, "session": "a", "lease_ms": 3_000_000})
+        body = json.dumps({**told, "session": "a", "lease_ms": 3_000_000, "held": True, "token": 7, "leader": None})
         headers = {**node.headers, **headers, "ETag": '"7"', "Content-Length": len(body)}
         if status:
             self.wfile.write("\r\n".join([f"HTTP/1.1 {status}", *(f"{name}: {value}" for name, value in headers.items() if value), "", body]).encode())
@@ -260,6 +266,52 @@ def check_only_address() -> None:
     until(lambda: node.queries)
     skip(3)
     assert result.result() == 7 and node.queries[0] == node.queries[1]
+
+
+def check_balancer() -> None:
+    """Calls and renewals pass several connections to a node that is silent or cut off."""
+    for failure in (NEVER, NO_QUORUM):
+        for call in (write, lambda db: db.get("/a"), lambda db: db.session().alive and skip(1000)):
+            node = Node(*[failure] * 4)
+            node.headers = CURRENT
+            with connect(node, late=0.02 if failure is NEVER else 3600) as db:
+                call(db)
+                until(lambda node=node: len(node.connections) >= 5)
+
+
+def check_name_of_several_nodes() -> None:
+    """A redial goes to the next address of a name."""
+    nodes = Node(*[NEVER] * 100), Node()
+    nodes[0].headers, addresses = CURRENT, [(socket.AF_INET, node.server_address) for node in nodes]
+    with mock.patch("doozer._lookup._addresses_of", return_value=addresses):
+        assert write(connect(nodes[0])) == 7 and nodes[1].queries
+
+
+def check_ids_of_sessions() -> None:
+    """A new session and a lock are hedged with one id, but only if the nodes offer that."""
+    for route in ("/v1/sessions", "/l"):
+        nodes = Node(NEVER), Node()
+        for node in nodes:
+            node.headers, node.scripted = CURRENT, route
+        with connect(*nodes, late=3600) as db:
+            db.nodes.choice.lateness.limit = lambda *_, first=nodes[0], **__: 0 if first.queries else 3600
+            db.session().lock("/l")
+            assert db.nodes.choice.has_left(0, 0) and nodes[0].queries[0]["id"] == nodes[1].queries[0]["id"]
+
+    node = Node((400, {"error": "OTHER"}, {"Doozer-Session-Ids": ""}))
+    node.headers, node.scripted = CURRENT, "/l"
+    with connect(node, late=3600) as db:
+        assert db.session().lock("/l").token == 7 and ["id" in query for query in node.queries[:2]] == [True, False]
+
+
+def check_close_ends_leaders() -> None:
+    """close ends a loop that waits for the next leader."""
+    node = Node(OK, OK, *[NEVER] * 100)
+    db = connect(node)
+    leaders = THREADS.submit(list, db.leaders("/a"))
+    until(lambda: len(node.queries) >= 3)
+    db.close()
+    assert leaders.result(60) == [None]
 
 
 def check_renewal() -> None:

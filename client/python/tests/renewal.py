@@ -88,15 +88,14 @@ def check_early_hedge() -> None:
 
 def check_only_address() -> None:
     """A hedge takes no idle connection, and its answer frees the place of the late renewal."""
-    (session, sent), closed = hold_renewals(1), []
-    session.client._nodes.close_idle = lambda: closed.append(len(sent))
+    session, sent = hold_renewals(1)
     with session:
         for late in (0, 2, 4):
             advance(0.34, sent, late + 1)
             advance(0.22, sent, late + 2)
             sent[-1].told = {}
             until(lambda: sent[-2].attempts.abandoned.is_set)
-        assert closed == [1, 3, 5] and session.alive, closed
+        assert [renewal.attempts.needs_new_connection for renewal in sent] == [False, True] * 3 and session.alive
 
 
 def check_wake() -> None:

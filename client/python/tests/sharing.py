@@ -322,6 +322,7 @@ if "ON_LOOP" not in globals():
 for most, checks in ((0, shared), (_sharing.MAX_ALONE, alone)):
     for check in checks:
         _sharing.MAX_ALONE, client = most, doozer.Client.from_file(USER, timeout=60)
+        client.nodes.choice.take_redial = lambda: False  # on a busy machine, hedges would add to the counted connections
         with contextlib.ExitStack() as stack:
             check(client, stack.enter_context)
         until(lambda client=client: not carried(client))

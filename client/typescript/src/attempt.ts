@@ -7,6 +7,8 @@ import { loserTime } from "./timeouts.js";
 export class Attempt {
   /** Its call has ended without it. */
   isDropped = false;
+  /** It has made room for a further attempt. */
+  isReplaced = false;
   /** The head of its answer has arrived. */
   isAnswered = false;
   /** The lane for which it waits. */
@@ -39,9 +41,15 @@ export class Attempt {
     return exchange;
   }
 
-  /** Gives the attempt up. Unless it is a stream, it may still get its answer, which saves its connection. */
-  drop(isStream = false): void {
-    if (isStream) this.exchange?.close();
+  /** Ends the attempt as a timeout, to make room for another one. */
+  replace(): void {
+    this.isReplaced = true;
+    this.exchange?.expire();
+  }
+
+  /** Gives the attempt up. Unless that is `atOnce`, it may still get its answer, which saves its connection. */
+  drop(atOnce = false): void {
+    if (atOnce) this.exchange?.close();
     else if (this.exchange?.isOpen) this.timer ??= after(loserTime, () => this.exchange?.close());
     this.isDropped = true;
   }

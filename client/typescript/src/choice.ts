@@ -1,5 +1,7 @@
 import { inRandomOrder } from "./backoff.js";
+import { Crowd } from "./crowd.js";
 import { Lateness } from "./lateness.js";
+import { Redials } from "./redials.js";
 import { survey, type IsReady } from "./survey.js";
 import { sleepInBackground, within } from "./time.js";
 import { avoidTime, crowdedPause, firstLook, lastLook, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
@@ -10,6 +12,10 @@ export class Choice {
   first: number;
   /** When a late request may ask another node. */
   readonly lateness = new Lateness();
+  /** When it may open another connection to an only address. */
+  readonly redials = new Redials();
+  /** What the client knows about the load of the cluster. */
+  readonly crowd = new Crowd();
   /** The requests that wait. They are called when the client moves, and when a search ends. */
   readonly listeners = new Set<() => void>();
   /** The streams that wait for an event. They are called when `hasLeft` changes. */
@@ -55,6 +61,21 @@ export class Choice {
     return [...this.ring.slice(at), ...this.ring.slice(0, at)];
   }
 
+  /** Whether only a new connection can reach another node. */
+  get hasOneAddress(): boolean {
+    return this.ring.length === 1;
+  }
+
+  /** Whether redials and short polls are cheap: the nodes say who they are, and have few clients. */
+  get isQuick(): boolean {
+    return this.redials.node !== "" && this.crowd.spread === 0;
+  }
+
+  /** Returns whether the client may open another connection to its only address, and counts that. */
+  takeRedial(): boolean {
+    return this.hasOneAddress && this.redials.take(performance.now(), this.crowd.spread > 0);
+  }
+
   /** Returns all nodes, with the sick ones and then those that have failed lately at the end. */
   orderForHedges(): number[] {
     const rank = (node: number) => (node === this.first ? 0 : this.hasFailedLately(node) ? 2 : Number(this.isSick(node)));
@@ -98,6 +119,7 @@ export class Choice {
 
   /** Notes that a node has answered a request whose earlier attempts are still open. The client leaves their nodes. */
   noteOvertaking(winner: number, earlier: { node: number }[]): void {
+    if (this.hasOneAddress && earlier.length > 0) this.redials.noteHelp(performance.now());
     for (const { node } of earlier) {
       if (node === winner) continue;
       this.failed.set(node, performance.now());

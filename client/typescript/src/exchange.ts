@@ -52,7 +52,12 @@ export class Exchange {
     clearTimeout(this.timer);
     const left = Math.min(this.silence, this.end - performance.now());
     if (left === Infinity || this.stop.signal.aborted) return; // a timer would keep the program from ending
-    this.timer = after(left, () => this.stop.abort(new NoAnswer("no complete answer in time")));
+    this.timer = after(left, () => this.expire());
+  }
+
+  /** Ends the wait for the answer as a timeout. */
+  expire(): void {
+    this.stop.abort(new NoAnswer("no complete answer in time"));
   }
 
   /** Yields the parts of the answer as they come. */

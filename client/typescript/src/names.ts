@@ -80,6 +80,12 @@ class Lookup {
 /** The lookups of a client. */
 export class Names {
   private readonly latest = new Map<string, Lookup>();
+  private turn = 0; // of the address with which a dial begins
+
+  /** Lets dials begin with the next address of a name: a failed node can still accept connections. */
+  rotate(): void {
+    this.turn++;
+  }
 
   private currentLookup(host: string): Lookup {
     const before = this.latest.get(host);
@@ -92,9 +98,11 @@ export class Names {
   readonly lookup = (host: string, { all }: { all?: boolean }, done: (why: unknown, ...found: unknown[]) => void): void => {
     const lookup = this.currentLookup(host);
     void lookup.settle().then(() => {
-      const [first] = lookup.addresses;
+      const at = this.turn % lookup.addresses.length;
+      const addresses = [...lookup.addresses.slice(at), ...lookup.addresses.slice(0, at)];
+      const [first] = addresses;
       if (!first) done(lookup.failure ?? new Error(`lookup ${host}: no address`));
-      else if (all) done(null, lookup.addresses);
+      else if (all) done(null, addresses);
       else done(null, first.address, first.family);
     });
   };

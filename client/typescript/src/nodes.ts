@@ -3,7 +3,7 @@ import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
 import type { ClientFile, Content } from "./client_file.js";
 import { Closers } from "./closers.js";
-import { Crowd } from "./crowd.js";
+import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
@@ -17,7 +17,7 @@ import { sleep, within } from "./time.js";
 import { connectTime, lookupLate, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
-import { stampPath, Stamps, takesStamp, Write } from "./write.js";
+import { Claim, isOfSession, stampPath, Stamps, takesStamp, Write } from "./write.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
 export type Query = Record<string, string | number | undefined>;
@@ -37,6 +37,8 @@ export interface Request {
   attempt?: Attempt; // shows the progress at that node
   queueTime?: number; // milliseconds that it waits for other such requests, to use the same connection
   afresh?: boolean | undefined; // see `Sending`
+  skipsQueue?: boolean; // the late calls at an only address may fill its lane
+  claim?: Claim; // of the lock that it asks for
   signal?: AbortSignal | undefined;
   onUnknown?: () => void; // called for each attempt whose outcome is unknown: a node may still carry it out
 }
@@ -48,6 +50,8 @@ type Reader<T> = (answer: Response, exchange: Exchange, node: number) => Promise
 export const watchesPath = "/v1/watches";
 /** With this header, only older nodes answer a watch with a stream. */
 export const checkHeader = "Doozer-Check";
+/** With this header, a request for a lock joins the queue, and does not wait. */
+export const atOnce = { Prefer: "wait=0" };
 
 const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
 const forcedHeader = "Doozer-Forced"; // requests repeat its greatest value, so that a superseded cluster refuses them
@@ -70,7 +74,7 @@ export class Nodes {
   readonly choice: Choice;
 
   /** What the sessions know about the load of the cluster. */
-  readonly crowd = new Crowd();
+  readonly crowd: Crowd;
 
   /** What `Client.close` ends before the connections. */
   readonly closers = new Closers();
@@ -112,6 +116,12 @@ export class Nodes {
       this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // TCP, TLS, and the request
       this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near, isHealthy);
     }
+    this.crowd = this.choice.crowd;
+  }
+
+  /** Whether a request for a lock can have an id, and the header `atOnce`. */
+  get takesClaims(): boolean {
+    return this.stamps.coversSessions;
   }
 
   /** Returns whether reads and writes work at a node. It shares its connection with renewals. */
@@ -223,8 +233,9 @@ export class Nodes {
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
   private async send<T>(r: Request, read: Reader<T>): Promise<T> {
-    const isWrite = takesStamp(r.method ?? "GET", r.path) && r.node === undefined && r.query?.["id"] === undefined;
-    const failover = new Failover(r, this.count, performance.now() + r.timeout, isWrite ? new Write(this.stamps, r.repeatable) : undefined);
+    const claim = r.repeatable && isOfSession(r.method ?? "GET", r.path) ? (r.claim ?? new Claim()) : undefined;
+    const isWrite = (claim || takesStamp(r.method ?? "GET", r.path)) && r.node === undefined && r.query?.["id"] === undefined;
+    const failover = new Failover(r, this.count, performance.now() + r.timeout, isWrite ? new Write(this.stamps, r.repeatable, claim) : undefined);
     if (r.node !== undefined) {
       const outcome = await this.attemptWithFile(r.attempt ?? new Attempt(r.node), r, read, failover);
       if (outcome.kind !== "answered") throw outcome.error;
@@ -267,14 +278,16 @@ export class Nodes {
 
   /** Returns a request as a race needs it. */
   private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
-    const isPromptRead = kindOf(r) === "read" && r.repeatable && !r.query?.["wait"] && !(r.stream && r.inBackground);
+    const { hasOneAddress, isQuick } = this.choice;
+    const isWorthwhile = hasOneAddress ? isQuick : !(r.stream && r.inBackground); // otherwise it gives up a silent connection as soon
     return {
       failover,
-      kind: failover.write || (isPromptRead && failover.count > 1) ? kindOf(r) : undefined,
+      kind: failover.write || (isIdempotent(r) && isWorthwhile) ? kindOf(r) : undefined,
       allowance: uploadTime(r.body?.length ?? 0, r.timeout) + this.crowd.spread * (0.5 + Math.random()),
+      pollTime: r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000,
       isStream: keepsConnection(r),
       onUnknown: r.onUnknown,
-      send: (attempt, afresh) => this.attemptWithFile(attempt, afresh ? { ...r, afresh } : r, read, failover),
+      send: (attempt, isHedge, afresh) => this.attemptWithFile(attempt, isHedge ? { ...asHedge(r), afresh, skipsQueue: hasOneAddress } : r, read, failover),
     };
   }
 
@@ -302,7 +315,7 @@ export class Nodes {
   /** Makes an attempt, and reads the client file if it fails. A denied request has had no effect, so a newer secret repeats it. */
   private async attemptWithFile<T>(attempt: Attempt, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const sent = this.headers["Authorization"];
-    const queueTime = Math.min(r.queueTime ?? 0, (failover.end - performance.now()) / 4);
+    const queueTime = Math.min(r.skipsQueue ? 0 : (r.queueTime ?? 0), (failover.end - performance.now()) / 4);
     const pool = this.pools[attempt.node]!;
     attempt.queue = laneFor(r, pool);
     const outcome = await pool.inTurn(queueTime, r.signal, () => this.attempt(attempt, r, read, failover));
@@ -335,6 +348,7 @@ export class Nodes {
       return { kind: "not sent", error: new Unavailable(`${url}: earlier requests of this client have taken all the time`) };
     }
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
+    if (r.afresh) this.names.rotate();
     try {
       if (failover.write || !r.repeatable) await this.prepareWrite(attempt, r, share, failover);
       const identity = failover.write ? failover.write.admit(attempt, await this.stamps.newID()) : {};
@@ -344,7 +358,7 @@ export class Nodes {
       }
       const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
       const outcome = await this.exchange(attempt, stamped, r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) this.choice.noteFailure(index);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error);
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -353,6 +367,7 @@ export class Nodes {
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
       this.choice.noteFailure(index);
+      if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate();
       pool.noteAttempt(false);
       return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${this.names.explain(hostOf(url), describe(why))}`) };
     } finally {
@@ -361,23 +376,33 @@ export class Nodes {
     }
   }
 
+  /** Leaves a node that cannot serve requests. At an only address, that takes a new connection. */
+  private async noteRefusal(node: number, error: DoozerError): Promise<void> {
+    this.choice.noteFailure(node);
+    if (!error.status || !this.choice.takeRedial()) return;
+    this.names.rotate();
+    await (this.transport ?? this.fetch).retire?.(this.urls[node]!);
+  }
+
   /** Gets a stamp for a write that needs one, or else pings a node that has been idle. Throws `NotSent` without an answer. */
   private async prepareWrite(attempt: Attempt, r: Request, share: number, { write, end }: Failover): Promise<void> {
     const [url, pool, needsStamp] = [this.urls[attempt.node]!, this.pools[attempt.node]!, write?.needsStamp];
     const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
     if (!needsStamp && !needsPing) return;
     const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
-    const patience = Math.min(needsPing ? connectTime : maxOvertime, needsStamp ? r.timeout / 3 : share) + hiddenSteps;
+    const stampTime = needsStamp ? Math.max(1000, Math.min(r.timeout / 3, maxOvertime)) : Infinity; // a proxy may be silent at that route alone
+    const patience = Math.min(stampTime, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
     const headers = needsStamp ? { ...this.headers, ...(login && { Authorization: login }) } : {};
     const init = { headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
     const noteMiss = () => write?.noteMiss(end - performance.now() < r.timeout / 2);
     const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier).catch((why: NotSent) => {
-      if (needsStamp && !r.signal?.aborted && !neverSent(why.cause)) noteMiss();
-      throw why;
+      if (!write?.needsStamp || attempt.isReplaced || r.signal?.aborted || neverSent(why.cause)) throw why;
+      noteMiss();
+      if (write.needsStamp || performance.now() >= end - shortest) throw why;
     });
-    if (!write || !needsStamp) return;
+    if (!answer || !write || !needsStamp) return;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
     if (answer.status < 500) return this.choice.lateness.noteLatency("read", attempt.silence);
     noteMiss();
@@ -395,6 +420,7 @@ export class Nodes {
     const forced = headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.headers[forcedHeader] = forced;
     this.noteSickness(node, headers.get("Doozer-Sick"));
+    this.choice.redials.noteNode(headers.get("Doozer-Node"));
     this.stamps.note(headers, isComplete);
     if (isComplete) this.crowd.told = Number(headers.get("Doozer-Spread")) || 0;
     if (headers.has("Doozer-Crowded")) void this.choice.leaveCrowded(node, this.crowd.spread);
@@ -429,6 +455,19 @@ export const isOutage = (why: unknown): boolean => why instanceof Unavailable ||
 
 const kindOf = (r: Request): Kind => ((r.method ?? "GET") === "GET" || r.stream ? "read" : "write");
 
+/** Reports whether several nodes may have a request at the same time, although the client adds no id. */
+function isIdempotent(r: Request): boolean {
+  if (!r.repeatable) return false;
+  if (kindOf(r) === "read") return !r.query?.["wait"] || r.path.startsWith("/v1/elections/");
+  return r.query?.["stamp"] !== undefined || r.path.startsWith("/v1/sessions/");
+}
+
+/** Returns the request for a hedge. A long poll has already waited. */
+function asHedge(r: Request): Request {
+  if (!r.query?.["wait"]) return r;
+  return kindOf(r) === "read" ? { ...r, query: { ...r.query, wait: undefined } } : { ...r, headers: { ...r.headers, ...atOnce } };
+}
+
 const loginWith = (secret: Value): string => "Basic " + toBase64(encode(":" + secretIn(secret)));
 
 /** Reports whether the answer is expected to occupy its connection for good. */
@@ -436,7 +475,7 @@ const keepsConnection = (r: Request): boolean => r.stream === true && !r.headers
 
 /** Returns the lane in which a request takes its turn. */
 function laneFor(r: Request, pool: Pool): Lane {
-  if (keepsConnection(r) || r.query?.["wait"]) return pool.waits;
+  if (keepsConnection(r) || r.skipsQueue || r.query?.["wait"]) return pool.waits;
   return r.method === "PUT" && r.path.startsWith("/v1/sessions/") ? pool.renewals : pool.requests;
 }
 
@@ -553,7 +592,8 @@ function describe(why: unknown): string {
 
 /**
  * Reports whether a request certainly did not reach a node: its name has no address, it does not accept connections, or its
- * certificate was refused. An open connection can report an unreachable host, too, so there the system call decides. Browsers and Deno do not say that.
+ * certificate was refused. An open connection can report an unreachable host, too, so there the system call decides.
+ * Browsers and Deno do not say that.
  */
 function neverSent(why: unknown): boolean {
   const { cause, errors, code = "", syscall = "", message } = why as Failure;

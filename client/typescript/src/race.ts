@@ -4,10 +4,11 @@ import type { Choice } from "./choice.js";
 import { OutcomeUnknown } from "./errors.js";
 import type { Failover, Failure, Outcome } from "./failover.js";
 import type { Kind } from "./lateness.js";
+import { pauseAfterRedials } from "./redials.js";
 import { after } from "./time.js";
 import { leastLate, overdue, shortest } from "./timeouts.js";
 
-const maxOpen = 3; // attempts of a call; a further hedge waits for the end of one
+const maxOpen = 3; // attempts of a call; a further hedge waits for the end of one, or replaces one at an only address
 
 /** What a race needs of its call. */
 export interface Call<T> {
@@ -16,10 +17,12 @@ export interface Call<T> {
   kind: Kind | undefined;
   /** The milliseconds of silence that do not count, for its size and for the crowd. */
   allowance: number;
+  /** The milliseconds for which a healthy node may hold back its answer to the first attempt. */
+  pollTime: number;
   isStream: boolean;
   onUnknown: (() => void) | undefined;
   /** Makes an attempt. `afresh`: on a new connection. */
-  send(attempt: Attempt, afresh: boolean): Promise<Outcome<T>>;
+  send(attempt: Attempt, isHedge: boolean, afresh: boolean): Promise<Outcome<T>>;
 }
 
 /** Sends a call to a node, and to further ones while it is late. The client moves to a node that overtakes its own. */
@@ -27,6 +30,7 @@ export class Race<T> {
   private readonly open: Attempt[] = []; // the oldest first
   private readonly ended: [Attempt, Promise<Outcome<T>>][] = []; // those of them whose outcome is not counted yet
   private readonly tried: number[] = []; // the node of each attempt
+  private sentAt = 0; // of the latest attempt
   private isSearching = false;
   private wasDue = false; // a hedge, at the previous look
   private wake = (): void => undefined;
@@ -57,14 +61,17 @@ export class Race<T> {
       }
       return undefined;
     } finally {
-      for (const attempt of this.open) attempt.drop(this.call.isStream);
+      if (this.open.length > 0) this.call.onUnknown?.();
+      // At an only address, the next call must not get a connection to a late node.
+      for (const attempt of this.open) attempt.drop(this.call.isStream || this.choice.hasOneAddress);
       this.endSearch();
     }
   }
 
-  private begin(node: number): void {
+  private begin(node: number, afresh = false): void {
     const attempt = new Attempt(node, () => this.wake());
-    const ending = this.call.send(attempt, this.isOpenAt(node));
+    const ending = this.call.send(attempt, this.open.length > 0, afresh);
+    this.sentAt = performance.now();
     const noteEnd = (): void => {
       this.ended.push([attempt, ending]);
       this.wake();
@@ -112,11 +119,21 @@ export class Race<T> {
     if (!isDue) return wait;
     if (this.wasDue) return 0; // timers run before I/O, so a program that was busy may have an unread answer
 
+    if (this.choice.hasOneAddress) return this.redial(node);
     if (!this.isSearching && !this.follows(node)) {
       this.choice.lateness.beginSearch(performance.now());
       this.isSearching = true;
     }
     this.begin(node);
+    return 0;
+  }
+
+  /** Is `hedgeIfLate` at an only address. A call first tries the connection that another one has found. */
+  private redial(node: number): number {
+    const follows = this.choice.redials.helpedAt > this.sentAt;
+    if (!follows && !this.choice.takeRedial()) return leastLate;
+    if (this.open.length >= maxOpen) this.open[1]?.replace();
+    this.begin(node, !follows);
     return 0;
   }
 
@@ -127,19 +144,19 @@ export class Race<T> {
 
   /** Returns the milliseconds until the next hedge may be due, and its node if the call is late. */
   private planHedge(): { node?: number; wait: number } {
-    const [{ failover, kind, allowance }, { lateness }, now] = [this.call, this.choice, performance.now()];
+    const [{ failover, kind, allowance, pollTime }, { lateness, hasOneAddress, isQuick }, now] = [this.call, this.choice, performance.now()];
     if (!kind || failover.write?.mayResend === false || now >= failover.end - shortest) {
       this.endSearch();
       return { wait: Infinity };
     }
     if (this.tried.length === 1 && this.open[0]?.queue && this.isOpenAt(this.choice.first)) return { wait: Infinity }; // the calls ahead of it search
     const isDownloading = this.open.some((attempt) => attempt.isAnswered); // a hedge would take half of a narrow link
-    const isBalanced = failover.count === 1; // only a new connection can reach another node
-    const limit = Math.max(lateness.limitFor(kind), isBalanced || isDownloading ? overdue : 0) + allowance;
-    const silence = Math.min(...this.open.map((attempt) => attempt.silence));
+    const limit = Math.max(lateness.limitFor(kind), (hasOneAddress && !isQuick) || isDownloading ? overdue : 0) + allowance;
+    const silence = Math.min(...this.open.map((attempt) => attempt.silence)) - (this.tried.length === 1 ? pollTime : 0);
     if (silence < limit) return { wait: lateness.hasSample ? limit - silence : leastLate }; // the first sample lowers the limit
+    if (hasOneAddress) return { node: this.choice.first, wait: this.sentAt + pauseAfterRedials(this.tried.length - 1, limit) - now };
 
-    const free = this.choice.orderForHedges().filter((node) => (isBalanced || !this.isOpenAt(node)) && !failover.tooLate.has(node));
+    const free = this.choice.orderForHedges().filter((node) => !this.isOpenAt(node) && !failover.tooLate.has(node));
     const node = free.find((other) => !this.tried.includes(other)) ?? free[0];
     if (node === undefined || this.open.length >= maxOpen) return { wait: Infinity };
     if (this.follows(node)) return { node, wait: 0 };

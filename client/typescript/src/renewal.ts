@@ -4,8 +4,9 @@ import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
 import type { Request } from "./nodes.js";
+import { pauseAfterRedials } from "./redials.js";
 import { sleep, Stopwatch } from "./time.js";
-import { clockCheck, longestAttempt, queueTime } from "./timeouts.js";
+import { clockCheck, leastLate, longestAttempt, queueTime } from "./timeouts.js";
 
 const balanced = 3; // open renewals at an only address, which may be a load balancer
 
@@ -52,6 +53,7 @@ export class Renewer {
   private readonly failed = new Set<number>(); // the nodes of this round
   private rounds = 0; // that have failed in a row
   private resume = 0; // when the next round may begin, by performance.now()
+  private hedges = 0; // of the latest renewal
   private jitter = 0; // the part of the spread by which the next hedge is delayed
   private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
   private wasLate = false; // that one, at the previous look
@@ -83,9 +85,10 @@ export class Renewer {
     const delayed = open.map((took) => took - delay);
     const { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
     if (action === "give up locks" || this.session.ended.aborted) return wait;
-    if (action === "wait") return Math.min(wait, this.hedgeIfLate(lease));
+    if (action === "wait") return Math.min(wait, this.choice.hasOneAddress ? this.redialIfLate(lease) : this.hedgeIfLate(lease));
     const now = performance.now();
     if (now < this.resume) return this.resume - now;
+    if (this.choice.hasOneAddress && this.open.length >= balanced) return this.redial(lease, action);
 
     const node = this.findFreeNode(this.choice.order());
     if (node === undefined) {
@@ -95,6 +98,26 @@ export class Renewer {
       this.jitter = Math.random();
       void this.send(node, lease, action);
     }
+    return 0;
+  }
+
+  /** Is `hedgeIfLate` at an only address. */
+  private redialIfLate(lease: number): number {
+    const latest = this.open.at(-1);
+    if (!latest || latest.stop.signal.aborted || !this.choice.isQuick) return Infinity;
+    const wait = pauseAfterRedials(this.hedges, this.choice.lateness.limitFor("write")) - latest.attempt.silence;
+    this.wasLate = wait <= 0 && !this.wasLate;
+    return wait > 0 || this.wasLate ? wait : this.redial(lease, "early hedge");
+  }
+
+  /** Renews on a new connection, if that is allowed. The oldest hedge makes room. Returns the time until the next look. */
+  private redial(lease: number, action: "send" | "hedge" | "early hedge"): number {
+    if (!this.choice.takeRedial()) return leastLate;
+    if (this.open.length >= balanced) {
+      this.open[1]?.attempt.drop(true);
+      this.open[1]?.stop.abort();
+    }
+    void this.send(this.choice.first, lease, action);
     return 0;
   }
 
@@ -118,8 +141,7 @@ export class Renewer {
 
   /** Returns the first node that has no open renewal, and has not failed in this round. */
   private findFreeNode(order: number[]): number | undefined {
-    const room = order.length === 1 ? balanced : 1;
-    return order.find((node) => this.open.filter((renewal) => renewal.node === node).length < room && !this.failed.has(node));
+    return order.find((node) => (order.length === 1 || !this.open.some((renewal) => renewal.node === node)) && !this.failed.has(node));
   }
 
   /** Frees the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node. */
@@ -133,7 +155,8 @@ export class Renewer {
     const [attempt, isHedge] = [new Attempt(node), action !== "send"];
     const renewal = { node, attempt, begun: new Stopwatch(), stop: new AbortController(), isEarly: action === "early hedge" };
     this.unhedged = isHedge ? undefined : attempt;
-    const isBalanced = this.choice.order().length === 1;
+    this.hedges = isHedge ? this.hedges + 1 : 0;
+    const isBalanced = this.choice.hasOneAddress;
     this.open.push(renewal);
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest

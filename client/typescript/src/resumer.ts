@@ -131,19 +131,22 @@ export class Resumer {
     const { progress } = this.source;
     const [isBeat, now] = [!event.has("data"), performance.now()];
     const beat = isBeat ? (event.get("id") ?? this.beat) : undefined;
-    const isEarly = this.isNew && now - this.beatSince < Math.max(stream.beat, stuckTime);
+    const { choice, crowd } = this.client.nodes;
+    const isCutOff = event.has("sick") && stream.beat < quickBeat && crowd.spread === 0; // a node without quorum calls itself sick
+    const isEarly = !isCutOff && this.isNew && now - this.beatSince < Math.max(stream.beat, stuckTime);
     const isStuck = isBeat && beat === this.beat && !isEarly;
     if (beat !== this.beat) [this.beat, this.beatSince] = [beat, now];
     if (isBeat) this.client.nodes.noteSickness(stream.node, event.get("sick"));
-    if (event.has("crowded")) void this.client.nodes.choice.leaveCrowded(stream.node, this.client.nodes.crowd.spread);
-    if (isStuck && progress.isLive && stream.beat < quickBeat && now - Math.max(this.beatSince, this.checkedAt) < stuckTime) return this.source.onStall?.();
+    if (event.has("crowded")) void choice.leaveCrowded(stream.node, crowd.spread);
+    if (isStuck && !isCutOff && progress.isLive && stream.beat < quickBeat && now - Math.max(this.beatSince, this.checkedAt) < stuckTime) return this.source.onStall?.();
 
     if (isStuck) this.checkedAt = now;
     if (isStuck) this.setProblem(await this.findProblem(beat));
     else if (!this.isOutage || !progress.keepsCopy || progress.isLive) this.setProblem(undefined);
     else if (this.isNew) this.setProblem(await this.findProblem(undefined));
     [this.isNew, this.isOutage] = [false, progress.problem !== undefined];
-    if (progress.problem === behind) stream.close();
+    if (progress.problem === behind && isCutOff && (choice.first !== stream.node || choice.takeRedial())) stream.stop();
+    else if (progress.problem === behind) stream.close();
     if (isBeat && progress.isLive && !progress.problem) progress.confirm?.();
     progress.isLive ||= isBeat;
   }

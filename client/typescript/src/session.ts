@@ -1,13 +1,14 @@
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
-import { fileURL, isOutage } from "./nodes.js";
+import { atOnce, fileURL, isOutage } from "./nodes.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, Stopwatch, within } from "./time.js";
-import { clockCheck, longestDelay, longestWait, queueTime } from "./timeouts.js";
+import { clockCheck, longestDelay, longestWait, queueTime, quickWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
+import { Claim, type Identity } from "./write.js";
 
 const maxLooks = 20; // reads a second with which a session checks the locks that the shared stream does not carry
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
@@ -51,6 +52,7 @@ export class SessionOf<C extends Requester = Requester> {
   private readonly guards = new WeakMap<LockOf, LockGuard>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted
+  readonly #doubts = new Map<string, Claim>(); // by path of a lock: unanswered requests, which a node may still carry out
 
   protected constructor(
     readonly client: C,
@@ -260,10 +262,11 @@ export class SessionOf<C extends Requester = Requester> {
       this.checkOpen();
       throw new Locked("this session has the lock already", "OTHER", 423); // the cluster knows only the session
     }
+    const claim = new Claim();
     let isUnknown = false;
     try {
       for (;;) {
-        const token = await this.awaitLock(url, body, end, () => (isUnknown = true));
+        const token = await this.awaitLock(url, body, end, claim, () => (isUnknown = true));
         if (this.alive) return this.hold(path, token, free);
         const state = await this.waitChange("in doubt", end - performance.now());
         if (state === "in doubt") throw new Unavailable("the session is in doubt, so it takes no lock");
@@ -272,7 +275,7 @@ export class SessionOf<C extends Requester = Requester> {
       await this.leave(path, 0, free); // else the session would get the lock later
       throw why;
     } finally {
-      if (isUnknown) void this.leaveLatePlaces(path);
+      if (isUnknown) void this.leaveLatePlaces(path, claim);
     }
   }
 
@@ -285,13 +288,31 @@ export class SessionOf<C extends Requester = Requester> {
     return free;
   }
 
-  /** Deletes the places that a lost request creates later. The time between two looks doubles. */
-  private async leaveLatePlaces(path: string): Promise<void> {
-    for (let delay = 1000; delay <= longestDelay; delay *= 2) {
+  /**
+   * Voids the ids of unanswered requests, and deletes the place that these have created before. A request without an id can resume at
+   * any time. So the looks for its place only become rarer.
+   */
+  private async leaveLatePlaces(path: string, claim: Claim): Promise<void> {
+    const earlier = this.#doubts.get(path);
+    claim.isOpenEnded ||= earlier?.isOpenEnded ?? false;
+    for (const identity of earlier?.used ?? []) claim.noteUse(identity);
+    this.#doubts.set(path, claim);
+
+    for (let delay = clockCheck; this.#doubts.get(path) === claim; ) {
       await sleep(delay, this.ended);
       if (this.state === "ended") return;
-      const mayExist = await this.findPlace(path).catch(() => true);
-      if (mayExist && !this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
+      try {
+        for (const identity of claim.used) {
+          if (!(await voidID(this.client, `${path}/${this.name}-http`, identity))) claim.isOpenEnded = true;
+          claim.used.delete(identity);
+        }
+        if (this.turns.has(path)) continue;
+        if ((await this.findPlace(path)) && !this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
+        if (!claim.isOpenEnded && this.#doubts.get(path) === claim) this.#doubts.delete(path);
+        delay = Math.min(2 * delay, longestDelay);
+      } catch {
+        // an outage: the next turn tries again
+      }
     }
   }
 
@@ -319,21 +340,23 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /** Waits for a lock in the cluster's queue, and returns the token. */
-  private async awaitLock(url: string, body: Uint8Array, end: number, onUnknown: () => void): Promise<number> {
+  private async awaitLock(url: string, body: Uint8Array, end: number, claim: Claim, onUnknown: () => void): Promise<number> {
     // The cluster counts whole seconds, so a request for the rest has to end early.
-    let wait = Math.floor(Math.max(0, Math.min(longestWait, (end - performance.now()) / 1000)));
-    for (let cut = Infinity, detail = taken; ;) {
+    let wait = Math.floor(Math.max(0, Math.min(pollTime(this.client), (end - performance.now()) / 1000)));
+    // A silent node would look like a busy lock, so the first answer is due at once.
+    for (let cut = Infinity, detail = taken, joins = wait > 0 && this.client.nodes.takesClaims; ; joins = false) {
       this.checkOpen();
       const begun = performance.now();
       let outage: DoozerError | undefined;
       try {
-        const more = { body, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
+        const more = { body, claim, headers: joins ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
         const answer = await this.client.ask("POST", url, { session: this.name, wait: wait || undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
         const before = detail;
         detail = told.obstacle ? `${told.obstacle} is in the way: a lock or an election needs a directory of its own` : taken;
         if (told.obstacle && detail !== before) console.warn(`doozer: ${detail}`);
+        if (joins && performance.now() - begun < 1000) continue;
       } catch (why) {
         if (why instanceof Unavailable || why instanceof OutcomeUnknown) {
           if (cut === Infinity) outage = why;
@@ -342,12 +365,13 @@ export class SessionOf<C extends Requester = Requester> {
         } else {
           const loss = await this.lossOr(why);
           if (!(loss instanceof NotFound)) throw loss; // otherwise another program has deleted the place in the queue
+          claim.current = undefined;
         }
       }
       const left = end - performance.now();
       if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
-      wait = Math.ceil(Math.min(longestWait, left / 1000));
+      wait = Math.ceil(Math.min(pollTime(this.client), left / 1000));
       cut = left < 1000 ? left : Infinity;
     }
   }
@@ -432,6 +456,20 @@ export class Session<C extends Requester = WholeClient> extends SessionOf<C> {
   declare static [Symbol.hasInstance]: InstanceTest<SessionOf<any>>;
 }
 
+/** Returns the seconds of a long poll. */
+const pollTime = (client: Requester): number => (client.nodes.choice.isQuick ? quickWait : longestWait);
+
+/** Spends an id on a transaction that changes nothing. Returns whether no request with it can write any more. */
+async function voidID(client: Requester, place: string, identity: Identity): Promise<boolean> {
+  try {
+    await client.ask("POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: { "Content-Type": "application/json" } });
+    return true;
+  } catch (why) {
+    if (isOutage(why) || !(why instanceof DoozerError)) throw why;
+    return why instanceof Mismatch || why.reason === "STALE_STAMP";
+  }
+}
+
 /** Returns a glob for a path, and for all that an earlier result matches. */
 function widenGlob(glob: string, path: string): string {
   if (glob === "" || glob === path) return path;
@@ -508,7 +546,7 @@ export interface Leader {
 
 /** Returns the leader of an election. With `known`, it waits a while for one with another token. */
 export async function readLeader(client: Requester, path: string, known?: number, signal?: AbortSignal, queueTime = 0): Promise<Leader | undefined> {
-  const wait = known === undefined ? undefined : longestWait;
+  const wait = known === undefined ? undefined : pollTime(client);
   const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal, queueTime });
   const { leader } = (await answer.json()) as { leader: { token: number; value?: string; base64?: string } | null };
   if (leader === null) return undefined;

@@ -59,8 +59,12 @@ export const slowUpload = 100;
 export const searchPause = [500, 30_000] as const;
 /** Milliseconds without a search after that pause, after which it is the first one again. */
 export const searchCalm = 10_000;
-/** Milliseconds of silence after which a request ignores that pause, and is hedged even at an only address, or during its answer. */
+/** After this silence a late call ignores the pause between searches, and redials an only address even in a crowd. */
 export const overdue = 3000;
+/** The time between the redials of a call grows up to this. */
+export const slowestRedial = 2000;
+/** A client earns a redial in this time: if several nodes have answered at its address, and otherwise. */
+export const redialRefill = [1000, 4000] as const;
 /** Milliseconds for which an attempt stays open after another one has won. */
 export const loserTime = 2000;
 
@@ -91,7 +95,9 @@ export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } a
 export const clockCheck = 1000;
 /** Seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
 export const longestWait = 5;
-/** Milliseconds in which a node may still carry out a request whose answer was lost. */
+/** The same among few clients. */
+export const quickWait = 3;
+/** The most time between two looks for the place of a lost request without an id. */
 export const longestDelay = 64_000;
 
 // Watches

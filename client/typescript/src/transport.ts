@@ -3,7 +3,8 @@
 import { type Dial, Dialer, NotSent, type Socket, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { hostOf, type Names } from "./names.js";
-import { fetchIdleTime, idleTime } from "./timeouts.js";
+import { sleep } from "./time.js";
+import { fetchIdleTime, idleTime, leastLate } from "./timeouts.js";
 
 /** A request, with what `fetch` ignores. */
 export interface Sending extends RequestInit {
@@ -24,6 +25,8 @@ export interface Transport {
   (url: string, init: Sending): Promise<Response>;
   /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
   close?(): void;
+  /** Closes the idle connection that the next request to an origin would use. */
+  retire?(origin: string): Promise<void>;
 }
 
 /** What is used of the module node:https, or of node:http. */
@@ -86,6 +89,12 @@ export function fetchOrDial(names: Names): Transport {
       throw why;
     }
   };
+  send.retire = async (origin) => {
+    await Promise.all([secure.retire?.(origin), plain.retire?.(origin), sleep(0)]); // `fetch` frees a connection in its next turn
+    if (!("process" in globalThis)) return; // browsers drop the header, which is the only way to close a connection of `fetch`
+    const last = fetch(`${origin}/livez`, { headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
+    await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // a failure closes it, too
+  };
   send.close = () => {
     secure.close?.();
     plain.close?.();
@@ -122,6 +131,7 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     await answer[Symbol.asyncIterator]().next(); // so the next request finds the connection free
     return new Response(null, head);
   };
+  send.retire = async () => agents && closeIdle(agents.pooled);
   send.close = () => {
     if (!agents) return;
     agents.pooled.keepAlive = false;

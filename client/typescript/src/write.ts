@@ -7,18 +7,41 @@ import { blockedTime, stampFresh } from "./timeouts.js";
 export const stampPath = "/v1/stamp";
 
 const stampHeader = "Doozer-Stamp";
+const sessionHeader = "Doozer-Session-Ids"; // the routes of sessions and locks take an id, too
+const maxIDs = 16; // that a claim remembers; beyond them it is open-ended
 const maxMisses = 3; // stale stamps and failed requests for one; after them a write goes without a stamp
 
 /** Reports whether a request takes an id and a stamp. */
 export const takesStamp = (method: string, path: string): boolean => /^((PUT|DELETE) \/v1\/files|POST \/v1\/txn$)/.test(`${method} ${path}`);
 
-/** Reports whether a node has refused the stamp of a write. Older nodes refuse its parameter. */
-const refusesStamp = (error: DoozerError, headers?: Headers): boolean => error.reason === "STALE_STAMP" || (error.status === 400 && !headers?.has(stampHeader));
+/** Reports whether a request begins a session, or joins the queue of a lock. */
+export const isOfSession = (method: string, path: string): boolean => method === "POST" && /^\/v1\/(sessions$|locks\/|elections\/)/.test(path);
+
+/** The parameters with which a write happens once. */
+export type Identity = { id: string; stamp: string };
+
+/** The ids of the requests for a lock. All requests with one id create at most one place in its queue. */
+export class Claim {
+  /** That of the next request. */
+  current: Identity | undefined;
+  readonly used = new Set<Identity>();
+  /** A request had none of these ids, so nothing can void it. */
+  isOpenEnded = false;
+
+  /** Notes the id and the stamp of a request. */
+  noteUse(identity: Identity | undefined): void {
+    this.current = identity ?? this.current;
+    if (identity && this.used.size < maxIDs) this.used.add(identity);
+    else this.isOpenEnded = true;
+  }
+}
 
 /** A client's source of stamps and ids. */
 export class Stamps {
   /** Empty if the cluster gives none, and undefined before the first answer. */
   latest: string | undefined;
+  /** Whether sessions and locks take ids, by the latest answer. */
+  coversSessions = false;
 
   private receivedAt = -Infinity;
   private blockedUntil = -Infinity;
@@ -37,7 +60,7 @@ export class Stamps {
   /** Notes the headers of an answer. `isExpected`: they would have a stamp if the cluster gave any. */
   note(headers: Headers, isExpected: boolean): void {
     const stamp = headers.get(stampHeader) ?? "";
-    if (stamp || isExpected) [this.latest, this.receivedAt] = [stamp, performance.now()];
+    if (stamp || isExpected) [this.latest, this.receivedAt, this.coversSessions] = [stamp, performance.now(), headers.has(sessionHeader)];
   }
 
   /** Returns 32 random hex digits. */
@@ -55,7 +78,7 @@ export class Write {
   /** The error of the write while an attempt that has ended is open. */
   unknown: OutcomeUnknown | undefined;
 
-  private query: { id: string; stamp: string } | undefined;
+  private query: Identity | undefined;
   private readonly inFlight = new Set<object>();
   private isStale = false; // a node has refused the stamp
   private misses = 0;
@@ -65,11 +88,12 @@ export class Write {
   constructor(
     private readonly stamps: Stamps,
     private readonly repeatable: boolean,
+    private readonly claim?: Claim, // only for sessions and locks. They are safe without an id, so they ask for no stamp
   ) {}
 
   /** Whether the next attempt should first ask for a stamp. */
   get needsStamp(): boolean {
-    return !this.query && this.misses < maxMisses && this.stamps.isDue;
+    return !this.query && !this.claim && this.misses < maxMisses && this.stamps.isDue;
   }
 
   /** Whether a further attempt may be sent now. */
@@ -91,8 +115,9 @@ export class Write {
   admit(attempt: object, id: string): { id?: string; stamp?: string } | undefined {
     this.inFlight.delete(attempt); // it is repeated after a refusal of its secret
     if (!this.mayResend) return undefined;
-    const stamp = this.stamps.latest;
-    if (stamp && this.misses < maxMisses) this.query ??= { id, stamp };
+    const stamp = this.claim && !this.stamps.coversSessions ? "" : this.stamps.latest;
+    if (stamp && this.misses < maxMisses) this.query ??= this.claim?.current ?? { id, stamp };
+    this.claim?.noteUse(this.query);
     this.inFlight.add(attempt);
     this.sent++;
     return this.query ?? {};
@@ -102,6 +127,7 @@ export class Write {
   noteFailure(attempt: object, error: DoozerError, isLost: boolean, headers?: Headers): Verdict {
     this.inFlight.delete(attempt);
     if (!this.query) return "as usual";
+    if (this.claim && [404, 423].includes(error.status)) throw error; // the session removes what other attempts leave behind
     if (headers?.has("Doozer-Recorded") || error.reason === "NOT_DURABLE") {
       if (this.repeatable && error instanceof OutcomeUnknown) return "as usual";
       throw error;
@@ -109,7 +135,9 @@ export class Write {
 
     const staysOpen = isLost || error instanceof OutcomeUnknown || (error.status === 500 && this.sent > 1);
     if (staysOpen && !this.repeatable) this.unknown = error instanceof OutcomeUnknown ? error : new OutcomeUnknown(error.detail);
-    if (headers && refusesStamp(error, headers)) {
+    const isOldNode = error.status === 400 && !headers?.has(this.claim ? sessionHeader : stampHeader); // it refuses the parameters
+    if (headers && (isOldNode || error.reason === "STALE_STAMP")) {
+      if (this.claim) this.claim.current = undefined;
       this.stamps.note(headers, true);
       this.isStale = true;
     }

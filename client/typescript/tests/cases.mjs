@@ -19,6 +19,7 @@ let requests = [];
 /** Sends the answers of a case, one for each request, and notes the requests. */
 const node = createServer(keepsConnections, async (request, response) => {
   if (request.url === "/v1/stamp") return void response.writeHead(404).end(); // resend.mjs has the nodes with stamps
+  if (request.url === "/livez") return void response.end(); // it closes a connection
   requests.push(request);
   for await (const _ of request); // the value
   const { status, type = "text/html", body = "", hangs, delay = 0, ...headers } = answers.shift();

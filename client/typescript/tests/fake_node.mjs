@@ -39,6 +39,7 @@ export class FakeNode {
     const send = ({ status = 200, ...told }) => response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(told));
     const [, refusal] = [...this.refusals].find(([start]) => url.startsWith(start)) ?? [];
     if (refusal) send(refusal);
+    else if (url === "/livez") send({});
     else if (url.startsWith("/v1/walk")) send({ rev: this.rev, files: this.files });
     else if (url.startsWith("/v1/sessions")) send({ session: "s", lease_ms: 3000 });
     else if (url.startsWith("/v1/files/ctl/recovery/begun")) response.writeHead(200, { ETag: '"1"' }).end(`${this.cluster} LATEST 1`);

@@ -132,7 +132,7 @@ for (const nodes of [[0], [0, 1, 2]]) {
     db = await connect(null, { nodes });
     for (const most of [9000, 10]) {
       answerWith(({ path }) => (path === "/v1/stamp" ? block() : ok()));
-      assert.deepEqual([await db.set("/a", "x"), now - begun < most], [7, true]);
+      assert.deepEqual([await db.set("/a", "x"), now - begun < most], [7, true], `${block} at ${nodes}: ${sent("at")}`);
       await sleep(31_000);
     }
   }
@@ -182,6 +182,51 @@ for (const [name, client, call, least, most] of [
   await call();
   assert.ok(asked[1].at >= least && asked[1].at <= most, `${name}: ${asked[1].at}`);
 }
+
+// Sessions and locks fail over as quickly as writes, with one id. At an only address, calls pass four silent connections.
+const named = { ...stamped, "Doozer-Node": "A", "Doozer-Session-Ids": "1" };
+const current = (told, headers = named) => json(200, { rev: 7, session: "s", lease_ms: 30_000, held: true, token: 7, leader: null, ...told }, headers);
+for (const [nodes, failures, most] of [[[0, 1, 2], [silent], 160], [[0], Array(4).fill(silent), 900]]) {
+  for (const call of [() => db.get("/a"), () => db.delete("/a"), () => db.session(), (own) => own.lock("/l"), (own) => own.lock("/l", 0), (own) => own.close()]) {
+    db = await connect(current(), { nodes });
+    const own = await db.session();
+    answerWith(...failures, current());
+    await call(own);
+    assert.ok(now - begun < most && new Set(sent("id")).size === 1, `${call}: ${sent("at")}`);
+    await db.close();
+  }
+
+  // So do a waiter, once its poll is over, and a renewal.
+  db = await connect(current(), { nodes });
+  const own = await db.session();
+  answerWith(current({ held: false }), ...failures, current());
+  await (await own.lock("/l")).release();
+  assert.ok(now - begun < 3000 + most);
+  assert.deepEqual(asked.slice(0, 3).map(({ id, headers }) => [id, headers.Prefer]), ["wait=0", undefined, "wait=0"].map((prefer) => [asked[0].id, prefer]));
+  await sleep(3000);
+  answerWith(...failures, current());
+  await sleep(8000);
+  assert.ok(asked.length === failures.length + 1 && asked.at(-1).at - asked[0].at < most, `${sent("at")}`);
+  await db.close();
+}
+
+// An older node refuses the id of a lock. The session looks for the place of a lost request without one as long as it lives.
+db = await connect(current());
+const old = await db.session();
+answerWith(refusal(400), lost, current({}, stamped));
+await (await old.lock("/l")).release();
+assert.deepEqual(sent("stamp").slice(0, 3), ["first", undefined, undefined]);
+await sleep(300_000);
+answerWith(ok);
+await sleep(65_000);
+assert.ok(sent("path").includes("/v1/txn"));
+await db.close();
+
+// All calls together redial a paused node only a few times.
+db = await connect(current(), { nodes: [0] });
+answerWith(silent);
+await Promise.allSettled(Array.from({ length: 20 }, () => db.delete("/a")));
+assert.equal(asked.length, 20 + 10);
 
 // A gap in an answer causes no second download.
 db = await connect();

@@ -260,6 +260,7 @@ const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, ch
 const ofLife = [checkShortWatches, checkJoin, checkJoinTooLate, checkClose];
 for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
   const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
+  db.nodes.choice.takeRedial = () => false; // on a busy machine, hedges would add to the counted connections
   dials = 0;
   sockets.clear();
   await check(db, (opened) => kept.push(opened) && opened, track(db));

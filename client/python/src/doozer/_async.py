@@ -199,9 +199,10 @@ class AsyncClient(RegisteringClient, _Closing):
         return _Leaders(self, path)
 
     async def close(self) -> None:
-        """Close the watches, mirrors, sessions, registrations and idle connections of this client, also those being opened. It stays usable."""
+        """Close the loops, mirrors, sessions, registrations and idle connections of this client, also those being opened. It stays usable."""
 
         async def close_all() -> None:
+            self._end_observers()
             await self._tasks.stop_jobs(OPEN_JOB)
             await asyncio.gather(*[opened.close() for opened in self._opened])
             await self._sharing.settle()
@@ -309,15 +310,17 @@ class AsyncFollower(_Changes):
 
 class _Leaders(AsyncIterator["Leader | None"]):
     def __init__(self, client: AsyncClient, path: str) -> None:
-        self._client, self._path = client, path
+        self._client, self._path, self._attempts = client, path, client._begin_observer()
         self._began = False
         self._leader: Leader | None = None
 
     async def __anext__(self) -> Leader | None:
-        if self._began:
-            self._leader = await await_other_leader(self._client, self._path, self._leader)
+        if self._began or self._attempts.abandoned.is_set:
+            self._leader = await await_other_leader(self._client, self._path, self._leader, self._attempts)
         else:
             self._leader, self._began = await self._client.leader(self._path), True
+        if self._attempts.abandoned.is_set:
+            raise StopAsyncIteration
         return self._leader
 
     async def aclose(self) -> None:

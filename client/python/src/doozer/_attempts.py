@@ -6,6 +6,7 @@ import random
 from typing import Callable
 
 from ._runtime import Connection, Flag, Runtime
+from ._stamps import Claim
 
 
 class Backoff:
@@ -48,6 +49,9 @@ class Attempts:
         self.in_background = False  # they continue a watch that has begun
         self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
         self.needs_new_connection = False
+        self.skips_queue = False  # the late calls at an only address may fill its lane
+        self.is_answered = False  # the head of an answer has arrived
+        self.claim: Claim | None = None  # of the lock that they ask for
         self.is_needed: Callable[[], bool] = lambda: True  # otherwise nothing more is sent, but the connection is kept
         self.abandoned = Flag(runtime)  # nothing more is sent
         self.connection: Connection | None = None  # that of the attempt which waits for its answer

@@ -13,6 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from typing import Callable, TypeVar
 
+from ._attempts import Attempts
 from ._blocking_nodes import BlockingNodes
 from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import ClientFile
@@ -171,17 +172,21 @@ class Client(RegisteringClient):
 
     def leaders(self, path: str) -> Iterator[Leader | None]:
         """Yield the leader of an election, and each new one. None means that there is none."""
-        now = self.leader(path)
-        while True:
+        return self.__follow_leaders(path, self._begin_observer())
+
+    def __follow_leaders(self, path: str, attempts: Attempts) -> Iterator[Leader | None]:
+        now = None if attempts.abandoned.is_set else self.leader(path)
+        while not attempts.abandoned.is_set:
             yield now
-            now = run_blocking(await_other_leader(self, path, now))
+            now = run_blocking(await_other_leader(self, path, now, attempts))
 
     def close(self) -> None:
-        """Close the watches, mirrors, sessions, registrations and idle connections of this client. It stays usable.
+        """Close the watches, loops over leaders, mirrors, sessions, registrations and idle connections of this client. It stays usable.
 
         A call in another thread that is opening one of them fails. In a forked process, those of the parent continue.
         """
         self.__closings += 1
+        self._end_observers()
         with contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
             stack.callback(self._nodes.close_idle)
             for opened in sorted(self.__opened.members(), key=lambda opened: isinstance(opened, Registration)):

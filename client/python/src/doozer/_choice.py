@@ -10,6 +10,7 @@ from typing import Callable
 
 from ._crowd import Crowd
 from ._lateness import Lateness
+from ._redials import Redials
 from ._runtime import Runtime, Work
 from ._stream import Stream
 from ._survey import survey, try_to_spawn
@@ -43,7 +44,7 @@ class Choice:
         self._overtaken: dict[int, float] = {}  # when a hedge has last won against each node
         self.vacate: Callable[[int], None] = lambda _: None  # closes the idle connections to a node
         self.streams: WeakBag[Stream] = WeakBag()  # those that reopen when they are stopped
-        self.crowd, self.lateness = Crowd(), Lateness()
+        self.crowd, self.lateness, self.redials = Crowd(), Lateness(), Redials()
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
@@ -65,6 +66,20 @@ class Choice:
         ring, first = self._ring, self.first
         at = ring.index(first) if first in ring else 0  # the first one may have been replaced
         return ring[at:] + ring[:at]
+
+    @property
+    def has_one_address(self) -> bool:
+        """Whether only a new connection can reach another node."""
+        return len(self._ring) == 1
+
+    @property
+    def is_quick(self) -> bool:
+        """Whether redials and short polls are cheap: the nodes say who they are, and have few clients."""
+        return bool(self.redials.node) and not self.crowd.spread
+
+    def take_redial(self) -> bool:
+        """Return whether the client may open another connection to its only address, and count that."""
+        return self.has_one_address and self.redials.take(time.monotonic(), bool(self.crowd.spread))
 
     def order_of_hedges(self) -> list[int]:
         """Return all nodes, with those last that are sick or have lately failed."""
@@ -115,6 +130,7 @@ class Choice:
     def note_overtaken(self, late: int, winner: int) -> None:
         """Move the requests and streams of a node to another one, which has answered a late call first."""
         if late == winner:
+            self.redials.note_help(time.monotonic())
             return
         self._failed[late] = self._overtaken[late] = time.monotonic()
         if self.first == late:

@@ -10,6 +10,7 @@ import weakref
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from ._attempts import Attempts
 from ._errors import DoozerError, NotFound, error_of
 from ._inbox import Budget
 from ._nodes import Nodes
@@ -18,6 +19,7 @@ from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
 from ._values import ANY, Value, check_glob, condition, decode, encode, lifetime_text, value_in
+from ._weak import WeakBag
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
 
@@ -103,6 +105,17 @@ class BaseClient:
         self._seen_changes: SeenChanges = SeenChanges()
         self._sharing: Sharing = Sharing(self._nodes, runtime, timeout)
         self._budget: Budget = Budget()
+        self.__observers: WeakBag[Attempts] = WeakBag()
+
+    def _begin_observer(self) -> Attempts:
+        """Return the attempts of a new loop over leaders."""
+        attempts = Attempts(self._runtime)
+        self.__observers.add(attempts)
+        return attempts
+
+    def _end_observers(self) -> None:
+        for attempts in self.__observers.members():
+            attempts.interrupt()
 
     async def _read_file(self, path: str, query: Query) -> tuple[Answer, int]:
         """Return the answer about a file, and the file's revision."""

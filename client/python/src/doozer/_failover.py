@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from math import inf
 from typing import Literal, NamedTuple
 
-from ._errors import FINAL, OUTAGES, DoozerError, NotFound, OutcomeUnknown, TooLate, Unavailable
+from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
 from ._request import Request
 from ._timeouts import LATE_TIME
 
@@ -45,7 +45,8 @@ class Failover:
 
     def __init__(self, request: Request, end: float, earlier: Failover | None = None) -> None:
         """earlier is of the same write with a stale stamp."""
-        self._is_write, self._repeatable, self._has_id = request.method in ("PUT", "DELETE"), request.repeatable, request.has_id
+        self._is_write, self._repeatable = request.method in ("PUT", "DELETE"), request.repeatable
+        self._has_id = request.has_id and not request.is_of_session  # a session removes what a failed request leaves behind
         self.count = 1  # of the nodes
         self.misses = 0  # attempts that were sent, and that no node has answered
         self.end = end  # when the time of the request is over
@@ -63,7 +64,11 @@ class Failover:
             return not (self._repeatable and isinstance(error, OUTAGES))
         if self._has_id:  # the callers of repeatable writes act on a session that has ended, and on a cluster without journals
             return self._repeatable and error.status in (404, 501)
-        return isinstance(error, NotFound) or (kind == "refused" and not is_hedge and not isinstance(error, OUTAGES))
+        return isinstance(error, (NotFound, Locked)) or (kind == "refused" and not is_hedge and not isinstance(error, OUTAGES))
+
+    def may_hedge_after(self, failures: Sequence[Failure]) -> bool:
+        """Return whether further attempts can help while others are open."""
+        return all(failure.kind != "stale" for failure in failures)
 
     def note(self, failures: Sequence[tuple[int, Failure]], now: float) -> None:
         """Note the failures of concurrent attempts, each with its node. Raise the error of the request if no other attempt may follow."""
@@ -71,9 +76,9 @@ class Failover:
             if self.is_settled_by(failure, is_hedge=False):
                 raise failure.error
             self._doubt = self._doubt or _doubt_after(failure, is_sole=len(failures) == 1)
+        if any(failure.kind == "stale" for _, failure in failures):
+            raise self._doubt if self._doubt and not self._repeatable else StaleStamp()
         for node, failure in failures:
-            if failure.kind == "stale":
-                raise self._doubt if self._doubt and not self._repeatable else StaleStamp()
             if self._doubt is None:  # otherwise a refusal says nothing about the write
                 self._note_failure(node, failure, now)
 

@@ -60,6 +60,11 @@ class Lookup:
             lookup = cls.latest[host, port] = cls(host, port, lookup)
         return lookup
 
+    @classmethod
+    def rotate(cls, host: str, port: int) -> None:
+        """Let dials begin with the next address of a name: a failed node can still accept connections."""
+        cls._first[host, port] = cls._first.get((host, port), 0) + 1
+
     def expire(self) -> None:
         """Let the next dial ask the system again, unless this lookup still runs."""
         if self.done.is_set():

@@ -28,7 +28,7 @@ from ._pool import Pool
 from ._race import Race, during_body
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
-from ._stamps import MAX_FAILURES, STAMP, Stamps
+from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
 from ._values import Value, secret_in, user_of
@@ -148,6 +148,16 @@ class Nodes:
         self.choice.note_failure(index)
         self._pool_of(index).clear()
 
+    def _forget_route(self, index: int) -> None:
+        """Let the next request to an address open a new connection, which may reach another node."""
+        self._pool_of(index).clear()
+        Lookup.rotate(self._nodes[index].host, self._nodes[index].port)
+
+    @property
+    def takes_claims(self) -> bool:
+        """Whether a request for a lock can have an id, and the header AT_ONCE."""
+        return self._stamps.covers_sessions
+
     def _pool_of(self, index: int) -> Pool:
         """Return the pool of a node. A forked process has neither the connections of its parent, nor its requests."""
         if self._pools[index].process != os.getpid():
@@ -186,6 +196,8 @@ class Nodes:
                 if isinstance(why, (socket.timeout, CancelledError, Overtaken)) and len(self.choice.order()) > 1:
                     pool.keep_unfinished(connection)
                     raise
+                if isinstance(why, socket.timeout):
+                    Lookup.rotate(node.host, node.port)
                 if earlier is None or not isinstance(why, OSError):
                     connection.discard()
                     raise
@@ -308,6 +320,8 @@ class Nodes:
 
         if not request.takes_id:
             return await self._send_in_rounds(request, request.read_answer, attempts, failover)
+        if request.is_of_session:  # it is safe without an id, so it asks for no stamp
+            return await self._send_write(request, attempts, failover)
         if self._stamps.is_due():
             failover.end = await self._fetch_stamp(timeout)
         is_blocked = self._stamps.is_due()
@@ -319,10 +333,14 @@ class Nodes:
     async def _send_write(self, request: Request, attempts: Attempts, failover: Failover) -> Answer:
         """Send a write with an id, and with another one after a stale stamp."""
         for _ in range(MAX_FAILURES):
-            write = self._stamps.add_id(request)
+            write = self._stamps.add_id(request, attempts.claim)
             failover = Failover(write, failover.end, failover)
             with contextlib.suppress(StaleStamp):
                 return await self._send_in_rounds(write, write.read_answer, attempts, failover)
+            if attempts.claim is not None:
+                attempts.claim.current = None
+        if attempts.claim is not None:
+            attempts.claim.note_use(None)
         return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, failover.end, failover))
 
     async def _fetch_stamp(self, timeout: float) -> float:
@@ -397,13 +415,17 @@ class Nodes:
     async def _race(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover) -> list[tuple[int, T | Failure]]:
         """Make an attempt, with hedges if it is late. Race.run describes the result."""
 
-        def attempt(node: int, own: Attempts, alarm: Alarm) -> Work[T | Failure]:
-            return self._attempt_with_file(request, read, failover, node, own, alarm)
+        def attempt(sent: Request, node: int, own: Attempts, alarm: Alarm) -> Work[T | Failure]:
+            return self._attempt_with_file(sent, read, failover, node, own, alarm)
 
-        if request.can_be_hedged and not (request.is_stream and attempts.in_background):
+        if self.choice.has_one_address:  # other requests give up a silent connection as soon
+            is_worthwhile = request.has_id or self.choice.is_quick
+        else:
+            is_worthwhile = not (request.is_stream and attempts.in_background)
+        if request.can_be_hedged and is_worthwhile:
             race: Race[T] = Race(self._runtime, self.choice, request, failover, attempt, index)
             return await race.run(attempts)
-        return [(index, await attempt(index, attempts, no_alarm))]
+        return [(index, await attempt(request, index, attempts, no_alarm))]
 
     async def _attempt_with_file(self, request: Request, read: Reader[T], failover: Failover, index: int, attempts: Attempts, alarm: Alarm) -> T | Failure:
         """Make an attempt, and read the client file if it fails. A denied request has had no effect, so a newer secret repeats it."""
@@ -424,7 +446,7 @@ class Nodes:
     async def _attempt(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover, alarm: Alarm) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
         url, pool = self._nodes[index].url, self._pool_of(index)
-        lane, ticket, turn = request.lane_in(pool), Flag(self._runtime), Flag(self._runtime)
+        lane, ticket, turn = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime), Flag(self._runtime)
         share = request.timeout / min(3, len(self.choice.order()))  # so other nodes have time left
         connection: Connection | None = None
         begun = time.monotonic()
@@ -438,7 +460,7 @@ class Nodes:
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{url}: another node has answered sooner"))
             if attempts.needs_new_connection:
-                pool.clear()
+                self._forget_route(index)
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
             connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
             if not attempts.is_needed():
@@ -451,6 +473,8 @@ class Nodes:
                 lane.served_at = time.monotonic()
             elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
+                if outcome.error.status and self.choice.take_redial():
+                    self._forget_route(index)
             return outcome
         except CancelledError:
             if not request.query.get("wait") and pool.note_cancelled(begun):
@@ -459,6 +483,8 @@ class Nodes:
         except (OSError, http.client.HTTPException, NoAnswer) as why:
             if not attempts.abandoned.is_set:
                 self.leave(index)
+                if self.choice.has_one_address and connection is not None:
+                    self._forget_route(index)
             error = Unavailable(f"{url}: {str(why) or repr(why)}")
             error.__cause__ = why
             return Failure("not sent" if connection is None else "unknown", error)
@@ -484,7 +510,7 @@ class Nodes:
             attempts.unanswered += 1
             sent = time.monotonic()
             answer = await exchange(connection, request.method, target_of(request.path, request.query), headers, request.body)
-            pool.answered_at = time.monotonic()
+            pool.answered_at, attempts.is_answered = time.monotonic(), True
             told = {name.title(): value for name, value in answer.headers.raw_items()}  # each lookup in the message would scan it
             self._note_headers(index, request, answer.status, told)
             if answer.status < 500 and not request.query.get("wait"):
@@ -493,7 +519,8 @@ class Nodes:
                 error = error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
-                if request.has_id and (error.reason == "STALE_STAMP" or (error.status == 400 and STAMP not in told)):  # older nodes refuse ids
+                offer = SESSION_IDS if request.is_of_session else STAMP
+                if request.has_id and (error.reason == "STALE_STAMP" or (error.status == 400 and offer not in told)):  # older nodes refuse ids
                     self._stamps.note(told.get(STAMP, ""))
                     return Failure("stale", error)
                 return Failure.of_answer(error, "Doozer-Recorded" in told)
@@ -515,9 +542,11 @@ class Nodes:
     def _note_headers(self, index: int, request: Request, status: int, told: Mapping[str, str]) -> None:
         """Note what an answer says about its node and the cluster."""
         self._note_forced(told.get(_FORCED, ""))
+        self.choice.redials.note_node(told.get("Doozer-Node", ""))
         self.note_sickness(index, told.get("Doozer-Sick"))
         if STAMP in told or (status // 100 == 2 and request.path.startswith("/v1/")):
             self._stamps.note(told.get(STAMP, ""))
+            self._stamps.covers_sessions = SESSION_IDS in told
             self.crowd.note_spread(told.get("Doozer-Spread", ""))
         if "Doozer-Crowded" in told:
             self.choice.note_crowded(index)

@@ -9,10 +9,10 @@ from typing import Callable, Generic, Union
 
 from ._attempts import Attempts
 from ._choice import LOOK_JOB, Choice
-from ._errors import OUTAGES
 from ._failover import Failover, Failure
+from ._redials import pause_after_redials
 from ._request import Request
-from ._runtime import Alarm, Job, Overtaken, Runtime, T, Work, no_alarm
+from ._runtime import Alarm, Flag, Job, Overtaken, Runtime, T, Work, no_alarm
 from ._stream import Stream
 from ._survey import try_to_spawn
 from ._timeouts import HEDGE_PAUSE, LEAST_LATE, LONG_SILENCE
@@ -20,7 +20,7 @@ from ._timeouts import HEDGE_PAUSE, LEAST_LATE, LONG_SILENCE
 MAX_HEDGES = 2  # open ones of a request
 POLL = 0.01, 0.25  # the least and the most seconds between two looks of a late call at its hedges
 
-Attempt = Callable[[int, Attempts, Alarm], Work[Union[T, Failure]]]  # at a node
+Attempt = Callable[[Request, int, Attempts, Alarm], Work[Union[T, Failure]]]  # at a node
 
 
 def during_body(alarm: Alarm) -> Alarm:
@@ -54,14 +54,19 @@ class Race(Generic[T]):
         self._hedges: list[_Hedge[T]] = []
         self._winner: _Hedge[T] | None = None
         self._jitter = 0.0  # the part of the spread by which hedges are delayed; 0 until one is due
+        self._sent_at = self._begun  # of the latest attempt
         self._hedge_at = 0.0  # the earliest time of the next hedge
+        self._abandoned: Flag | None = None  # by the caller
         self._searches = self._is_over = False
 
     async def run(self, attempts: Attempts) -> list[tuple[int, T | Failure]]:
         """Return the outcome that settles the request, or else the failures of all attempts, each with its node."""
+        self._abandoned = attempts.abandoned
         try:
-            outcome = await self._attempt(self._node, attempts, self._attend)
+            outcome = await self._attempt(self._request, self._node, attempts, self._attend)
             if not isinstance(outcome, Failure) or self._failover.is_settled_by(outcome, is_hedge=False):
+                return [(self._node, outcome)]
+            if self._choice.has_one_address and not self._request.has_id:  # the next round is as good as its hedges
                 return [(self._node, outcome)]
             self._failure = outcome
             return [*await self._await_hedges(attempts), (self._node, outcome)]
@@ -79,12 +84,15 @@ class Race(Generic[T]):
             if self._searches:
                 self._choice.lateness.end_search(time.monotonic())
             for hedge in self._hedges:
+                attempts.unanswered += 1  # this one, or the attempt that it has overtaken
                 if hedge is not self._winner:
+                    if self._choice.has_one_address:  # the next call must not get a connection to a late node
+                        hedge.attempts.interrupt()
                     hedge.discard()
 
     async def _await_hedges(self, attempts: Attempts) -> list[tuple[int, Failure]]:
         """Wait until all hedges have failed. The time is limited here too: a task that is cancelled before its first step has no outcome."""
-        while self._open_nodes() and time.monotonic() < self._failover.end + HEDGE_PAUSE:
+        while self._open_hedges() and time.monotonic() < self._failover.end + HEDGE_PAUSE:
             if await attempts.abandoned.wait(self._attend(time.monotonic() - self._begun)):
                 await self._stop_hedges()
                 break
@@ -98,8 +106,8 @@ class Race(Generic[T]):
             if hedge.job is not None:
                 await hedge.job.stop()
 
-    def _open_nodes(self) -> list[int]:
-        return [hedge.node for hedge in self._hedges if hedge.outcome is None]
+    def _open_hedges(self) -> list[_Hedge[T]]:
+        return [hedge for hedge in self._hedges if hedge.outcome is None and not hedge.attempts.abandoned.is_set]
 
     def _find_winner(self) -> _Hedge[T] | None:
         for hedge in self._hedges:
@@ -112,11 +120,14 @@ class Race(Generic[T]):
         """The Alarm of the first attempt."""
         if not silence and not self._hedges:
             return LEAST_LATE  # always the same, since a new timeout costs a system call
+        if (silence := silence - self._request.poll_time) < 0 and not self._hedges:
+            return LEAST_LATE - silence
         if self._find_winner():
             raise Overtaken
         if self._searches:
             self._choice.lateness.continue_search(time.monotonic())
-        self._hedge_if_due(silence)
+        if not (self._abandoned and self._abandoned.is_set):
+            self._hedge_if_due(silence)
         least, most = POLL
         return min(max(least, silence / 16), most)
 
@@ -124,10 +135,16 @@ class Race(Generic[T]):
         choice, request, now = self._choice, self._request, time.monotonic()
         self._jitter = self._jitter or random.uniform(0.5, 1.5)
         limit, delay = choice.lateness.limit(request.method != "GET") + request.upload_time, self._jitter * choice.crowd.spread
-        if len(choice.order()) == 1:
-            limit = max(limit, LONG_SILENCE)
+        failures = [outcome for outcome in (self._failure, *(hedge.outcome for hedge in self._hedges)) if isinstance(outcome, Failure)]
+        if not self._hedge_at <= now < self._failover.end or not self._failover.may_hedge_after(failures):
+            return
+        if choice.has_one_address:
+            limit = limit if choice.is_quick else max(limit, LONG_SILENCE) + delay
+            if silence >= limit and self._redial(now):
+                self._hedge_at = now + pause_after_redials(len(self._hedges), limit)
+            return
         follows = not self._hedges and choice.has_left(self._node, self._begun)
-        if silence < limit + (0 if follows else delay) or not self._hedge_at <= now < self._failover.end or (node := self._find_free_node()) is None:
+        if silence < limit + (0 if follows else delay) or (node := self._find_free_node()) is None:
             return
         if not follows and not self._searches:
             self._searches = choice.lateness.begin_search(silence - delay, now)
@@ -135,25 +152,32 @@ class Race(Generic[T]):
             self._begin_hedge(node)
             self._hedge_at = now + delay + min(limit * 2 ** min(len(self._hedges), 8), max(limit, HEDGE_PAUSE))
 
+    def _redial(self, now: float) -> bool:
+        """Hedge at the only address, if that is allowed. A call first tries the connection that another one has found."""
+        hedges, follows = self._open_hedges(), self._choice.redials.helped_at > self._sent_at
+        if any(hedge.attempts.is_answered for hedge in hedges) or not (follows or self._choice.take_redial()):
+            return False
+        if len(hedges) >= MAX_HEDGES:
+            hedges[0].attempts.interrupt()
+        self._sent_at = now
+        self._begin_hedge(self._node, needs_new_connection=not follows)
+        return True
+
     def _find_free_node(self) -> int | None:
         """Return the node of the next hedge, if one can help. Only a write asks a node again: its first attempt has all the time."""
-        busy, asked = self._open_nodes(), [self._node, *(hedge.node for hedge in self._hedges)]
-        is_refused = self._failure is not None and not isinstance(self._failure.error, OUTAGES)
-        is_stale = any(isinstance(hedge.outcome, Failure) and hedge.outcome.kind == "stale" for hedge in self._hedges)
-        if len(busy) >= MAX_HEDGES or is_refused or is_stale:
+        busy, asked = [hedge.node for hedge in self._open_hedges()], [self._node, *(hedge.node for hedge in self._hedges)]
+        if len(busy) >= MAX_HEDGES:
             return None
         nodes = self._choice.order_of_hedges()
         if not self._request.has_id:
             return next((node for node in nodes if node not in asked), None)
-        if len(nodes) == 1:  # it may be a load balancer
-            return nodes[0]
         free = [node for node in nodes if node not in busy and (node != self._node or self._failure)]
         return min(free, key=asked.count) if free else None
 
-    def _begin_hedge(self, node: int) -> None:
+    def _begin_hedge(self, node: int, needs_new_connection: bool = False) -> None:
         hedge: _Hedge[T] = _Hedge(node, Attempts(self._runtime))
         hedge.attempts.is_needed = lambda: not self._is_over
-        hedge.attempts.needs_new_connection = node == self._node  # the idle ones may lead to the same dead machine
+        hedge.attempts.needs_new_connection, hedge.attempts.skips_queue = needs_new_connection, self._choice.has_one_address
         hedge.job = try_to_spawn(self._runtime, self._send(hedge), LOOK_JOB)
         if hedge.job is not None:
             self._hedges.append(hedge)
@@ -161,7 +185,7 @@ class Race(Generic[T]):
     async def _send(self, hedge: _Hedge[T]) -> None:
         outcome: T | Failure = Failure.given_up()
         try:
-            outcome = await self._attempt(hedge.node, hedge.attempts, no_alarm)
+            outcome = await self._attempt(self._request.as_hedge(), hedge.node, hedge.attempts, no_alarm)
         finally:
             hedge.outcome = outcome
             if self._is_over and hedge is not self._winner:

@@ -12,6 +12,7 @@ from ._attempts import Attempts, Backoff
 from ._crowd import hedge_delay
 from ._errors import DoozerError
 from ._nodes import Nodes
+from ._redials import pause_after_redials
 from ._runtime import Flag, Job, Runtime, Signal
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONGEST_ATTEMPT, QUEUE_TIME
@@ -81,6 +82,7 @@ class Renewer:
         self._failed: set[int] = set()  # the nodes of this round
         self._backoff = Backoff.of_renewals()
         self._resume = 0.0  # when the next round may begin
+        self._hedges = 0  # of the latest renewal
         self._jitter = 0.0  # the part of the spread by which the next hedge is delayed
 
     async def run(self) -> None:
@@ -120,17 +122,16 @@ class Renewer:
             self._resume = 0.0
             self._choice.look_around()
 
-    @property
-    def _is_balanced(self) -> bool:
-        return len(self._choice.order()) == 1
-
     async def _abort_useless(self) -> None:
         """Free the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node."""
-        for useless in [renewal for renewal in self._open if renewal.begun < self._session._renewed and self._is_balanced]:
-            useless.attempts.interrupt()
-            if useless.job is not None:
-                await useless.job.stop()
-            self._open.remove(useless)
+        for useless in [renewal for renewal in self._open if renewal.begun < self._session._renewed and self._choice.has_one_address]:
+            await self._abort(useless)
+
+    async def _abort(self, renewal: _Renewal) -> None:
+        renewal.attempts.interrupt()
+        if renewal.job is not None:
+            await renewal.job.stop()
+        self._open.remove(renewal)
 
     async def _step(self) -> float:
         """Do what is due, and return the seconds until the next step."""
@@ -145,7 +146,9 @@ class Renewer:
         delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
         is_early = step.action == "wait"
-        if is_early and len(open_for) == 1 and not self._open[-1].is_early and at >= self._resume:
+        if self._choice.has_one_address:
+            step = await self._redial(step, at) if open_for and at >= self._resume else step
+        elif is_early and len(open_for) == 1 and not self._open[-1].is_early and at >= self._resume:
             step = self._hedge_as_call(open_for[0], step.wait)
         if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up
             return step.wait
@@ -157,21 +160,36 @@ class Renewer:
             self._failed.clear()
             self._resume = at + min(self._backoff.next_pause(), lease / (3 if in_doubt else 24))
             return 0
-        if step.action == "hedge" and self._is_balanced:
-            self._nodes.close_idle()  # they may lead to the same dead machine
         renewal = _Renewal(node, Attempts(session._runtime), is_early)
+        renewal.attempts.needs_new_connection = step.action == "hedge" and self._choice.has_one_address
         if step.action == "send":
             renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)
-        self._jitter = random.random()
+        self._jitter, self._hedges = random.random(), self._hedges + 1 if step.action == "hedge" else 0
         renewal.job = try_to_spawn(session._runtime, self._send(renewal, max(lease, LONGEST_ATTEMPT)), "doozer-renewal")
         if renewal.job is None:
             await self._send(renewal, lease / 4)  # no hedge is possible meanwhile
         return 0
 
+    async def _redial(self, step: RenewalStep, at: float) -> RenewalStep:
+        """At an only address, hedge as any other call. The oldest hedge makes room, and the first attempt stays."""
+        is_full = len(self._open) >= BALANCED
+        if step.action == "wait" and self._choice.is_quick:
+            left = self._open[-1].begun + pause_after_redials(self._hedges, self._choice.lateness.limit(is_write=True)) - at
+            if left > 0:
+                return RenewalStep("wait", min(step.wait, left))
+        elif step.action != "hedge" or not is_full:
+            return step
+        if not self._choice.take_redial():
+            return RenewalStep("wait", LEAST_LATE)
+        if is_full:
+            await self._abort(self._open[1])
+        self._failed.clear()
+        return RenewalStep("hedge")
+
     def _hedge_as_call(self, silence: float, wait: float) -> RenewalStep:
         """Among few clients, a renewal is late as soon as any other call. wait is the time until its lease demands a step."""
-        if self._is_balanced or self._nodes.crowd.spread or self._find_free_node() is None:
+        if self._nodes.crowd.spread or self._find_free_node() is None:
             return RenewalStep("wait", wait)
         lateness, at = self._choice.lateness, time.monotonic()
         left = lateness.limit(is_write=True) - silence
@@ -183,7 +201,7 @@ class Renewer:
     def _find_free_node(self) -> int | None:
         """Return the first node that has no open renewal, and has not failed in this round."""
         order, busy = self._choice.order(), [renewal.node for renewal in self._open]
-        room = BALANCED if self._is_balanced else 1
+        room = BALANCED if self._choice.has_one_address else 1
         return next((node for node in order if busy.count(node) < room and node not in self._failed), None)
 
     async def _send(self, renewal: _Renewal, timeout: float) -> None:

@@ -21,6 +21,7 @@ SLOW_LINK = 100_000  # bytes a second
 STAMP_PATH = "/v1/stamp"
 WATCHES = "/v1/watches"
 CHECK = "Doozer-Check"  # with this header, only older nodes answer a watch with a stream
+AT_ONCE = {"Prefer": "wait=0"}  # with this header, a request for a lock joins the queue, and does not wait
 
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
@@ -83,7 +84,7 @@ class Request(NamedTuple):
         if not self.repeatable or self.node is not None:
             return self.timeout
         if self.path == STAMP_PATH:  # a proxy may be silent at this route alone
-            return min(self.timeout / 3, MAX_OVERTIME)
+            return max(1.0, min(self.timeout / 3, MAX_OVERTIME))
         if wait := float(self.query.get("wait") or 0):
             return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
         wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0
@@ -95,14 +96,33 @@ class Request(NamedTuple):
         return min(len(self.body or b"") / SLOW_LINK, 0.7 * self.timeout)
 
     @property
+    def is_of_session(self) -> bool:
+        """Whether the request begins a session, or joins the queue of a lock."""
+        return self.method == "POST" and self.repeatable and self.path.startswith(("/v1/sessions", "/v1/locks/", "/v1/elections/"))
+
+    @property
     def takes_id(self) -> bool:
-        """Whether this is a write that can have an id, and has none. Sessions, locks and elections have their own rules."""
-        return self.method in ("PUT", "DELETE", "POST") and self.path.startswith(("/v1/files", "/v1/txn")) and "id" not in self.query
+        """Whether this is a write that can have an id, and has none."""
+        is_of_files = self.method in ("PUT", "DELETE", "POST") and self.path.startswith(("/v1/files", "/v1/txn"))
+        return (is_of_files or self.is_of_session) and "id" not in self.query
 
     @property
     def can_be_hedged(self) -> bool:
-        """Whether the answer is due at once, and several nodes may have the request at the same time."""
-        return self.has_id or (self.method == "GET" and not self.query.get("wait"))
+        """Whether several nodes may have the request at the same time."""
+        if self.method == "GET":
+            return not self.query.get("wait") or self.path.startswith("/v1/elections/")
+        return self.has_id or (self.repeatable and ("stamp" in self.query or self.path.startswith("/v1/sessions/")))
+
+    @property
+    def poll_time(self) -> float:
+        """The seconds for which a healthy node may hold back its answer."""
+        return 0 if "Prefer" in self.headers else float(self.query.get("wait") or 0)
+
+    def as_hedge(self) -> Request:
+        """Return the request for a hedge. A long poll has already waited."""
+        if self.method == "GET":
+            return self._replace(query={**self.query, "wait": None})
+        return self._replace(headers={**self.headers, **AT_ONCE}) if self.poll_time else self
 
     async def read_answer(self, answer: Response, _: int) -> Answer:
         """Return a successful answer with its body. Raise NoAnswer if no node would send it."""

@@ -86,9 +86,12 @@ class Resumer:
             self.problem, self._beat, self._beat_since = None, position, now
             return
         patience = STANDSTILL if stream.beat < USUAL_BEAT else stream.beat if is_new else 0
-        if position and now - self._beat_since >= patience:
+        is_cut_off = "sick" in beat and self._is_among_few(stream)  # a node without quorum calls itself sick
+        if position and (is_cut_off or now - self._beat_since >= patience):
             if await self._read_rev() > int(position.partition(".")[0]):
                 self._leave_node("the node is behind the others")
+                if is_cut_off and (self._nodes.choice.first != stream.node or self._nodes.choice.take_redial()):
+                    self._resume = 0.0
                 return
             self._beat_since = now
         self.problem = None

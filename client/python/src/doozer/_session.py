@@ -19,10 +19,11 @@ from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, S
 from ._lock_guard import LockGuard
 from ._renewal import Renewer
 from ._renewal import now as _now
-from ._request import Query, file_url
+from ._request import AT_ONCE, Query, file_url
 from ._runtime import Flag, Job
+from ._stamps import Claim
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
+from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, QUICK_WAIT, WAIT
 from ._values import ANY, MISSING, Value, encode, value_in, wait_limit
 
 log = logging.getLogger(__package__)
@@ -53,6 +54,18 @@ def _why_locked(told: dict[str, Any]) -> str:
     return f"{told['obstacle']} is in the way: a lock or an election needs a directory of its own" if "obstacle" in told else TAKEN
 
 
+def _poll_time(client: BaseClient) -> int:
+    return QUICK_WAIT if client._nodes.choice.is_quick else WAIT
+
+
+class _Doubt(NamedTuple):
+    """Unanswered requests for a lock, which a node may still carry out."""
+
+    claim: Claim
+    since: float
+    due: float  # when the session next looks for their place
+
+
 class BaseSession:
     """The logic of Session and AsyncSession."""
 
@@ -76,7 +89,7 @@ class BaseSession:
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
         self._lost_at = -inf  # when a doubt last cost the program its locks
         self._places: dict[str, int] = {}  # the locks of this session: HELD, or the token of a place that is still to be deleted
-        self._doubts: dict[str, tuple[float, float]] = {}  # locks that a lost request may still join: since when, and the next look
+        self._doubts: dict[str, _Doubt] = {}  # by the path of the lock
 
     async def _begin(self, lease: int | None, label: str) -> None:
         """Create the session, and its jobs."""
@@ -323,9 +336,10 @@ class BaseSession:
         end = _now() + (inf if limit is None else limit)
         await self._await_turn(path, end)
         attempts = Attempts(self._runtime)
+        claim = attempts.claim = Claim()
         try:
             while True:
-                token = await self._runtime.guard(self._await_lock(url, value, end, attempts), lambda job: self._withdraw(path, job, attempts))
+                token = await self._runtime.guard(self._await_lock(url, value, end, attempts, claim), lambda job: self._withdraw(path, job, attempts))
                 if self._hold(path, token):
                     return token
                 if await self._wait_change("in doubt", max(0.0, end - _now())) == "in doubt":
@@ -336,8 +350,15 @@ class BaseSession:
             raise
         finally:
             if attempts.unanswered:
-                with self._turn:
-                    self._doubts[path] = _now(), _now()
+                self._note_doubt(path, claim)
+
+    def _note_doubt(self, path: str, claim: Claim) -> None:
+        with self._turn:
+            if earlier := self._doubts.get(path):
+                claim.is_open_ended |= earlier.claim.is_open_ended
+                for identity in earlier.claim.used:
+                    claim.note_use(identity)
+            self._doubts[path] = _Doubt(claim, _now(), _now())
 
     async def _withdraw(self, path: str, request: Job, attempts: Attempts) -> None:
         """Let a cancelled request for a lock end with an answer. A request that was only cut off could join the queue after the session has left it.
@@ -365,25 +386,30 @@ class BaseSession:
                     raise Locked("this session has the lock already", status=423)
                 await self._turn.until(lambda: path not in self._places or self._ended.is_set, min(left, 1.0))
 
-    async def _await_lock(self, url: str, value: bytes, end: float, attempts: Attempts) -> int:
+    async def _await_lock(self, url: str, value: bytes, end: float, attempts: Attempts, claim: Claim) -> int:
         """Wait for the lock in the cluster's queue, and return the token."""
-        wait = int(max(0.0, min(WAIT, end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
+        wait = int(max(0.0, min(_poll_time(self.client), end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
         cut, detail = inf, TAKEN
+        joins = wait > 0 and self.client._nodes.takes_claims  # a silent node would look like a busy lock, so the first answer is due at once
         while True:
             self._check()
+            headers, joins = AT_ONCE if joins else None, False
             begun = _now()
             why: DoozerError = Locked(detail, status=423)
             try:
                 query: Query = {"session": self.name, "wait": wait or None}
                 timeout = min(cut, wait + self.client.timeout)
-                told = (await self.client._nodes.ask("POST", url, query, value, timeout=timeout, attempts=attempts)).json()
+                told = (await self.client._nodes.ask("POST", url, query, value, headers, timeout=timeout, attempts=attempts)).json()
                 if told["held"]:  # otherwise the session has a place in the queue, or the lock is not on disk yet
                     return int(told["token"])
                 before, detail = detail, _why_locked(told)
                 if detail not in (before, TAKEN):
                     log.warning("%s", detail)
                 why = Locked(detail, status=423)
+                if headers and _now() - begun < 1 and not attempts.abandoned.is_set:
+                    continue
             except NotFound as lost:
+                claim.current = None
                 if not attempts.abandoned.is_set:
                     await self._check_lost(lost)  # otherwise another program has deleted the place in the queue
             except Locked as refusal:
@@ -396,7 +422,7 @@ class BaseSession:
                 raise why
             if wait > 0 and _now() - begun < PAUSE:
                 await self._ended.wait(min(PAUSE, left / 2))
-            wait = ceil(min(WAIT, left))
+            wait = ceil(min(_poll_time(self.client), left))
             cut = left if left < 1 else inf
 
     def _hold(self, path: str, token: int) -> bool:
@@ -446,19 +472,40 @@ class BaseSession:
                 self._places[path] = token
 
     async def _resolve_doubts(self) -> None:
-        """Mark the places for deletion that lost requests have created since. The time between two looks doubles."""
+        """Void the ids of unanswered requests, and mark the places for deletion that these have created before.
+
+        A request without an id can resume at any time. So the looks for its place only become rarer.
+        """
         for path, doubt in list(self._doubts.items()):
-            (since, due), now = doubt, _now()
-            if now < due or path in self._places or not self.alive:
+            (claim, since, due), now = doubt, _now()
+            if now < due or not self.alive:
+                continue
+            while claim.used:
+                is_void = await self._void_id(path, claim.used[0])
+                with self._turn:
+                    claim.is_open_ended |= not is_void
+                    claim.used.popleft()
+            if path in self._places:
                 continue
             token = await self._find_place(path, self.client.timeout)
             with self._turn:
                 if token is not None:
                     self._places.setdefault(path, token)  # unless the program waits for the lock again
                 if self._doubts[path] is doubt:
-                    self._doubts[path] = since, now + (now - since)
-                    if now - since > DOUBT:
+                    self._doubts[path] = doubt._replace(due=now + min(now - since, DOUBT))
+                    if not claim.is_open_ended:
                         del self._doubts[path]
+
+    async def _void_id(self, path: str, identity: Query) -> bool:
+        """Spend an id on a transaction that changes nothing. Return whether no request with it can write any more."""
+        body = json.dumps({"steps": [delete(f"{path}/{self.name}-http", MISSING)]}).encode()
+        try:
+            await self.client._nodes.ask("POST", "/v1/txn", identity, body, {"Content-Type": "application/json"}, self.client.timeout)
+        except OUTAGES:
+            raise
+        except DoozerError as why:
+            return isinstance(why, Mismatch) or why.reason == "STALE_STAMP"
+        return True
 
     async def _find_revived_places(self) -> None:
         """After a lossy recovery, mark the places for deletion that are back: a forced quorum can lose the release of a lock."""
@@ -572,7 +619,7 @@ class Leader(NamedTuple):
 
 async def read_leader(client: BaseClient, path: str, known: int | None, attempts: Attempts | None = None) -> Leader | None:
     """Return the leader of an election, after a while or when it is not the one with the token known."""
-    query: Query = {} if known is None else {"token": known, "wait": WAIT}
+    query: Query = {} if known is None else {"token": known, "wait": _poll_time(client)}
     timeout = client.timeout + (0 if known is None else WAIT)
     answer = await client._nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout, attempts=attempts)
     told = answer.json()["leader"]
@@ -581,12 +628,13 @@ async def read_leader(client: BaseClient, path: str, known: int | None, attempts
     return Leader(value_in(told), told["token"])
 
 
-async def await_other_leader(client: BaseClient, path: str, known: Leader | None) -> Leader | None:
-    """Return the leader of an election when it is not the known one. This waits during an outage."""
+async def await_other_leader(client: BaseClient, path: str, known: Leader | None, attempts: Attempts) -> Leader | None:
+    """Return the leader of an election when it is not the known one. This waits during an outage, until attempts are interrupted."""
     token = None  # the first request does not wait, so a caller that always cancels early notices a silent node, too
-    while True:
+    while not attempts.abandoned.is_set:
         with contextlib.suppress(*OUTAGES):
-            now = await read_leader(client, path, token)
+            now = await read_leader(client, path, token, attempts)
             if now != known:
                 return now
             token = known.token if known else 0
+    return known

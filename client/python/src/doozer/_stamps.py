@@ -4,13 +4,32 @@ from __future__ import annotations
 
 import os
 import time
+from collections import deque
 from math import inf
 
-from ._request import Request
+from ._request import Query, Request
 from ._timeouts import BLOCKED_TIME, STAMP_AGE
 
 STAMP = "Doozer-Stamp"
+SESSION_IDS = "Doozer-Session-Ids"  # the routes of sessions and locks take an id, too
+MAX_IDS = 16  # that a claim remembers; beyond them it is open-ended
 MAX_FAILURES = 3  # stale stamps of one write, or failed requests for one, after which it is sent without one
+
+
+class Claim:
+    """The ids of the requests for a lock. All requests with one id create at most one place in its queue."""
+
+    def __init__(self) -> None:
+        self.current: Query | None = None  # the id and the stamp of the next request
+        self.used: deque[Query] = deque(maxlen=MAX_IDS)
+        self.is_open_ended = False  # a request had none of these ids, so nothing can void it
+
+    def note_use(self, identity: Query | None) -> None:
+        """Note the id and the stamp of a request."""
+        self.is_open_ended |= identity is None or len(self.used) == MAX_IDS
+        if identity is not None and identity not in self.used:
+            self.current = identity
+            self.used.append(identity)
 
 
 class Stamps:
@@ -18,6 +37,7 @@ class Stamps:
 
     def __init__(self) -> None:
         self._stamp = ""
+        self.covers_sessions = False  # by the latest answer
         self._due_at = -inf
         self._blocked_until = -inf
 
@@ -33,7 +53,10 @@ class Stamps:
         """Note the stamp of an answer. An empty one means that the cluster gives none, until an answer has one."""
         self._stamp, self._due_at = stamp, time.monotonic() + STAMP_AGE if stamp else inf
 
-    def add_id(self, write: Request) -> Request:
-        """Return a write with a new id, if there is a stamp. The module random would repeat ids in programs that seed it."""
-        stamp = self._stamp
-        return write._replace(query={**write.query, "id": os.urandom(16).hex(), "stamp": stamp}, has_id=True) if stamp else write
+    def add_id(self, write: Request, claim: Claim | None) -> Request:
+        """Return a write with its claim's id or a new one, if there is a stamp. The module random would repeat ids in programs that seed it."""
+        stamp = self._stamp if self.covers_sessions or not write.is_of_session else ""
+        identity = (claim and claim.current or {"id": os.urandom(16).hex(), "stamp": stamp}) if stamp else None
+        if claim is not None:
+            claim.note_use(identity)
+        return write._replace(query={**write.query, **identity}, has_id=True) if identity else write

@@ -26,7 +26,9 @@ LEAST_LATE = 0.15  # seconds of silence before which no call is late
 HEDGE_PAUSE = 1.0  # seconds up to which the time between the hedges of a call doubles
 SEARCH_PAUSE = 0.5, 30.0  # the least and the most seconds between two searches; the pause doubles
 SEARCH_MEMORY = 10.0  # seconds after the end of that pause, from which it is the least again
-LONG_SILENCE = 3.0  # seconds after which a late call ignores that pause, and a write is hedged at an only address
+LONG_SILENCE = 3.0  # seconds after which a late call ignores that pause, and redials an only address even in a crowd
+SLOWEST_REDIAL = 2.0  # seconds up to which the time between the redials of a call grows
+REDIAL_REFILL = 1.0, 4.0  # seconds in which a client earns a redial: if several nodes have answered at its address, and otherwise
 
 # The choice of a node
 NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near
@@ -42,8 +44,9 @@ CROWDED_PAUSE = 20.0, 60.0, 3600.0  # seconds for which "crowded" is ignored aft
 # Sessions; the parts of a lease are in _renewal.next_renewal_step
 CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept
 WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
+QUICK_WAIT = 3  # the same among few clients
 GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
-DOUBT = 64.0  # seconds in which a node may still carry out a request whose answer was lost
+DOUBT = 64.0  # the most seconds between two looks for the place of a lost request without an id
 
 # Watches
 BEAT = 10.0  # seconds between two beats of a watch, unless its node names a shorter time

@@ -46,7 +46,7 @@ func TestHealthCheckKeepsSecrets(t *testing.T) {
 	check := func(t *testing.T, i int, result string) {
 		assert.T(t, strings.HasSuffix(result, endings[i]) && !strings.Contains(result, "sesame"), urls[i], result)
 	}
-	checkProgram := func(t *testing.T, language, program string) {
+	checkOutput := func(t *testing.T, language, program string) {
 		out, err := exec.CommandContext(t.Context(), language, append([]string{program}, urls...)...).CombinedOutput()
 		results := strings.Split(strings.TrimSpace(string(out)), "\n")
 		assert.T(t, err == nil && len(results) == len(urls), err, results)
@@ -66,9 +66,9 @@ func TestHealthCheckKeepsSecrets(t *testing.T) {
 	})
 	t.Run("python", func(t *testing.T) {
 		usePython(t)
-		checkProgram(t, "python3", pythonTests+"health.py")
+		checkOutput(t, "python3", pythonTests+"health.py")
 	})
 	t.Run("typescript", func(t *testing.T) {
-		checkProgram(t, "node", webtest.BundleTypeScript(t, "tests/health.mjs")+"/health.mjs")
+		checkOutput(t, "node", webtest.BundleTypeScript(t, "tests/health.mjs")+"/health.mjs")
 	})
 }

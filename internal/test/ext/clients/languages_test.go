@@ -191,6 +191,12 @@ func checkedAddress(t *testing.T, node, path string) string {
 // killOne runs a program, and kills a node when the program is ready for that.
 func killOne(t *testing.T, cmd *exec.Cmd, n *testcluster.Node) {
 	t.Helper()
+	failWhenReady(t, cmd, n.Kill)
+}
+
+// failWhenReady runs a program, and causes a failure when the program is ready for that.
+func failWhenReady(t *testing.T, cmd *exec.Cmd, fail func()) {
+	t.Helper()
 	var problems strings.Builder
 	cmd.Stderr = &problems
 	in, err := cmd.StdinPipe()
@@ -200,7 +206,7 @@ func killOne(t *testing.T, cmd *exec.Cmd, n *testcluster.Node) {
 	assert.Equal(t, nil, cmd.Start())
 	lines := bufio.NewReader(out)
 	if line, _ := lines.ReadString('\n'); line == "ready\n" { // otherwise problems says what is wrong
-		n.Kill()
+		fail()
 		_, _ = fmt.Fprintln(in, "killed")
 	}
 	rest, _ := io.ReadAll(lines)

@@ -47,3 +47,21 @@ func checkTypeScriptRule(t *testing.T, name, module string) {
 	assert.Equal(t, nil, err, string(out))
 	assert.Equal(t, "all is well\n", string(out))
 }
+
+// Both clients follow the tables "resend" and "redials".
+func TestRulesOfFailover(t *testing.T) {
+	t.Parallel()
+	t.Run("python", func(t *testing.T) {
+		usePython(t)
+		checkPython(t, nil, pythonTests+"rules.py", ruleTable(t, "resend"), ruleTable(t, "redials"))
+	})
+	t.Run("typescript", func(t *testing.T) {
+		dir := webtest.BundleTypeScript(t)
+		built := api.Build(api.BuildOptions{ // it imports modules that the package does not export
+			EntryPoints: []string{clients + "/typescript/tests/rules.mjs"}, Outfile: dir + "/rules.mjs",
+			Bundle: true, Format: api.FormatESModule, Platform: api.PlatformNode, Write: true,
+		})
+		assert.Equal(t, 0, len(built.Errors), built.Errors)
+		checkProgram(t, "node", dir+"/rules.mjs", ruleTable(t, "resend"), ruleTable(t, "redials"))
+	})
+}

@@ -1,0 +1,54 @@
+"""Check the pure parts of failover against testdata/resend.json and redials.json, whose paths are the arguments."""
+
+import json
+import sys
+from pathlib import Path
+
+from doozer import DoozerError, Mismatch, OutcomeUnknown, Unavailable
+from doozer._failover import Failover, Failure, StaleStamp
+from doozer._redials import Redials, pause_after_redials
+from doozer._request import Request
+
+ENDS = {
+    "recorded": Failure.of_answer(Mismatch("", status=412), True),
+    "refused": Failure.of_answer(DoozerError("", status=507), False),
+    "stale": Failure("stale", DoozerError("", status=409)),
+    "unknown": Failure.of_answer(OutcomeUnknown("", status=504), False),
+    "lost": Failure("unknown", Unavailable("")),
+}
+RESULTS = {Mismatch: "recorded", DoozerError: "refused", OutcomeUnknown: "unknown", StaleStamp: "new id"}
+
+
+def settle(ends: list[dict]) -> str:
+    """Return the result of a write. As in a race, failures are noted together when no attempt is open."""
+    failover, failures = Failover(Request("PUT", "/v1/files/a", {}, {}, b"", 10, False, has_id=True), 10), []
+    for end in ends:
+        if end["end"] == "written":
+            return "written"
+        failures.append(ENDS[end["end"]])
+        if not end["open"] or failover.is_settled_by(failures[-1], is_hedge=True):
+            try:
+                failover.note(list(enumerate(failures)), 0)
+            except (DoozerError, StaleStamp) as why:
+                return RESULTS[type(why)] if end is ends[-1] else "too early"
+            failures = []
+    return "resend" if failover.may_hedge_after(failures) else "wait"
+
+
+resend, redialing = (json.loads(Path(path).read_text()) for path in sys.argv[1:])
+for case in resend["cases"]:
+    assert settle(case["ends"]) == case["result"], case
+for case in redialing["cases"]:
+    redials, count = Redials(), 0
+    for node in case["nodes"]:
+        redials.note_node(node)
+    for turn in range(160):
+        if redials.take(turn / 8, case["crowd"]):
+            count += 1
+            if case["helps"]:
+                redials.note_help(turn / 8)
+    assert count == case["redials"], (case, count)
+for case in redialing["pauses"]:
+    for count, pause in enumerate(case["pauses_ms"], 1):
+        assert round(1000 * pause_after_redials(count, case["late_ms"] / 1000)) == pause, case
+print("all is well")

@@ -1,0 +1,55 @@
+// Checks the pure parts of failover against testdata/resend.json and redials.json, whose paths are the arguments.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { errorOf, OutcomeUnknown, Unavailable } from "../src/errors.ts";
+import { Failover, failureOf } from "../src/failover.ts";
+import { pauseAfterRedials, Redials } from "../src/redials.ts";
+import { Stamps, Write } from "../src/write.ts";
+
+const stamped = { "Doozer-Stamp": "first" };
+const answer = (status, reason, headers) => failureOf(errorOf(status, "OTHER", "", reason), new Headers({ ...stamped, ...headers }));
+const failures = {
+  recorded: answer(412, "", { "Doozer-Recorded": "1" }),
+  refused: answer(507, "OVER_QUOTA"),
+  stale: answer(409, "STALE_STAMP"),
+  unknown: answer(504, "OUTCOME_UNKNOWN"),
+  lost: { kind: "unknown", error: new Unavailable("") },
+};
+
+/** Returns the result of a write. */
+function settle(ends) {
+  const [stamps, attempts] = [new Stamps(), []];
+  stamps.note(new Headers(stamped), true);
+  const write = new Write(stamps, false);
+  const failover = new Failover({ method: "PUT", repeatable: false }, 3, 10_000, write);
+  for (const [i, { end, open }] of ends.entries()) {
+    const ifLast = (result) => (i === ends.length - 1 ? result : "too early");
+    while (attempts.length <= open) {
+      attempts.push({ node: attempts.length });
+      assert.ok(write.admit(attempts.at(-1), "id"));
+    }
+    if (end === "written") return end;
+    try {
+      if (failover.note(attempts.pop(), failures[end], open > 0, 0) === "begin again") return ifLast("new id");
+    } catch (why) {
+      return ifLast(why instanceof OutcomeUnknown ? "unknown" : Object.keys(failures).find((name) => failures[name].error === why));
+    }
+  }
+  return write.mayResend ? "resend" : "wait";
+}
+
+const [resend, redialing] = process.argv.slice(2).map((path) => JSON.parse(readFileSync(path, "utf8")));
+for (const { name, ends, result } of resend.cases) assert.equal(settle(ends), result, name);
+for (const { name, nodes, crowd, helps, redials: wanted } of redialing.cases) {
+  const redials = new Redials();
+  for (const node of nodes) redials.noteNode(node);
+  let count = 0;
+  for (let now = 0; now < 20_000; now += 125) {
+    if (!redials.take(now, crowd)) continue;
+    count++;
+    if (helps) redials.noteHelp(now);
+  }
+  assert.equal(count, wanted, name);
+}
+for (const { late_ms, pauses_ms } of redialing.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
+console.log("all is well");

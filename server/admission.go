@@ -49,14 +49,30 @@ func (s *Server) removePending(c *conn) { s.limits.RemovePending(api.TCP, c) }
 // admit makes a pending connection a client. The error is api.ErrFull, with the reason for the log.
 func (s *Server) admit(c *conn) error {
 	local, remote := hostAddr(c.pc.LocalAddr()), hostAddr(c.pc.RemoteAddr())
+	standing := api.Ordinary
+	if remote.IsLoopback() || remote == local {
+		standing = api.Local
+	} else if c.presentsClusterSecret() {
+		standing = api.HasSecret
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.limits.AdmitClient(c, remote, remote.IsLoopback() || remote == local)
+	err := s.limits.AdmitClient(c, remote, standing)
 	c.admitted = err == nil
 	if c.admitted {
 		s.limits.Balancer.Add(&c.scratch.balanced)
 	}
 	return err
+}
+
+// presentsClusterSecret reports whether the current request has the read-write secret.
+func (c *conn) presentsClusterSecret() bool {
+	if c.call.Verb != proto.Request_ACCESS || len(c.call.Value) == 0 {
+		return false
+	}
+	level, _ := c.cfg.Secrets.Grant(c.call.Value)
+	return level == access.Write
 }
 
 // removeClientLocked frees the place of a connection that has ended.

@@ -61,6 +61,25 @@ func TestFullNodeSaysSo(t *testing.T) {
 	dial(t, h).expectQuiet()
 }
 
+// remoteConn is a connection from another machine.
+type remoteConn struct{ net.Conn }
+
+func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
+// The roll that raises the limit asks all nodes from one machine.
+func TestFullNodeAdmitsClusterSecret(t *testing.T) {
+	secrets, err := access.New("rw", "ro")
+	assert.Equal(t, nil, err)
+	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.Secrets = 1, secrets })
+	for _, step := range [][2]string{{"ro", "flags 3"}, {"ro", full}, {"rw", "flags 3"}} {
+		near, far := net.Pipe()
+		h.srv.startConn(remoteConn{far}, false)
+		c := speak(t, near)
+		c.send(a(present).value(step[0]))
+		c.expect(step[1])
+	}
+}
+
 // If reads need a secret, only clients that have presented it count as clients.
 func TestStrangersTakeNoPlace(t *testing.T) {
 	secrets, err := access.New("rw", "ro")

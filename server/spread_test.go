@@ -16,7 +16,7 @@ func (idleStream) SendAway() {}
 func TestSpreadAllowsForSecondConnectionOfStreams(t *testing.T) {
 	s := &Server{limits: api.NewLimits(api.LimitsConfig{Clients: 1000, HostClients: 1000})}
 	for i := range 200 {
-		assert.Equal(t, nil, s.limits.AdmitClient(nil, netip.Addr{}, false))
+		assert.Equal(t, nil, s.limits.AdmitClient(nil, netip.Addr{}, api.Ordinary))
 		s.limits.HandOver.Add(idleStream(i))
 	}
 	assert.Equal(t, 4*spreadPerHundred, s.Spread())

@@ -201,7 +201,7 @@ func (c *portConn) admit() error {
 	if c.closed || c.admitted.Load() {
 		return nil
 	}
-	err := c.port.limits.AdmitClient(c, c.host, false)
+	err := c.port.limits.AdmitClient(c, c.host, api.Ordinary)
 	c.admitted.Store(err == nil)
 	return err
 }

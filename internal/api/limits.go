@@ -17,6 +17,16 @@ import (
 // that an administrator can still connect to a full node.
 const localReserve = 16
 
+// Standing says how much of localReserve a client may use.
+type Standing int
+
+// The standings. Applications may have the cluster's secret too, so they leave half of the places.
+const (
+	Ordinary  Standing = 0
+	HasSecret Standing = localReserve / 2 // the cluster's read-write secret, as the checks of a roll have
+	Local     Standing = localReserve     // it is on the node's own machine
+)
+
 // HTTPWatches is how many requests may always wait over HTTP, whatever the other limits are.
 const HTTPWatches = 256
 
@@ -110,20 +120,19 @@ func NewLimits(most LimitsConfig) *Limits {
 	return &Limits{most: most, hosts: make(map[netip.Addr]hostUse)}
 }
 
-// AdmitClient makes a pending TCP connection a client. isLocal says that host is the node's own
-// machine. The error matches ErrFull, and its text has the cause for the log. ReleaseClient has to
-// follow a nil result.
-func (l *Limits) AdmitClient(c Pending, host netip.Addr, isLocal bool) error {
+// AdmitClient makes a pending TCP connection a client. The error matches ErrFull, and its text has
+// the cause for the log. ReleaseClient has to follow a nil result.
+func (l *Limits) AdmitClient(c Pending, host netip.Addr, standing Standing) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	count, fromHost := &l.tcp, l.hosts[host].clients()
 	if why := l.whyNoClient(); why != "" {
-		if !isLocal || l.local >= localReserve {
+		if l.local >= int(standing) {
 			return l.refuse(ErrFull, why)
 		}
 		count = &l.local
 	}
-	if tcp := l.hosts[host].tcp; isLocal && tcp < localReserve {
+	if tcp := l.hosts[host].tcp; tcp < int(standing) {
 		fromHost = tcp // a proxy for HTTP at this address must not keep out the administrator
 	}
 	if why := l.whyNotFrom(host, fromHost); why != "" {

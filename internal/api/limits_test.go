@@ -39,8 +39,8 @@ func admitted(ask func() error) (n int) {
 	return n
 }
 
-func (l *Limits) fillTCP(host netip.Addr, isLocal bool) int {
-	return admitted(func() error { return l.AdmitClient(nil, host, isLocal) })
+func (l *Limits) fillTCP(host netip.Addr, standing Standing) int {
+	return admitted(func() error { return l.AdmitClient(nil, host, standing) })
 }
 
 func (l *Limits) fillBrief(host netip.Addr) int {
@@ -81,12 +81,12 @@ func TestWatchLimitsOverTCP(t *testing.T) {
 
 func TestLimitsCountBothPorts(t *testing.T) {
 	l := smallLimits(nil)
-	assert.Equal(t, nil, l.AdmitClient(nil, hostA, false))
+	assert.Equal(t, nil, l.AdmitClient(nil, hostA, Ordinary))
 	waits := l.fillWaits(hostA)
 	assert.Equal(t, 9, len(waits))
-	assert.Equal(t, 0, l.fillTCP(hostB, false))
+	assert.Equal(t, 0, l.fillTCP(hostB, Ordinary))
 	l.EndRequest(waits[0])
-	assert.Equal(t, 1, l.fillTCP(hostB, false))
+	assert.Equal(t, 1, l.fillTCP(hostB, Ordinary))
 
 	l = smallLimits(func(most *LimitsConfig) { most.Watches = 5 })
 	assert.Equal(t, nil, l.AdmitWatch(Watcher{}))
@@ -94,9 +94,9 @@ func TestLimitsCountBothPorts(t *testing.T) {
 	assert.T(t, errors.Is(l.AdmitWatch(Watcher{}), ErrFull))
 
 	l = smallLimits(func(most *LimitsConfig) { most.HostClients = 4 })
-	assert.Equal(t, nil, l.AdmitClient(nil, hostA, false))
+	assert.Equal(t, nil, l.AdmitClient(nil, hostA, Ordinary))
 	assert.Equal(t, 3, len(l.fillWaits(hostA)))
-	assert.Equal(t, 0, l.fillTCP(hostA, false))
+	assert.Equal(t, 0, l.fillTCP(hostA, Ordinary))
 	assert.Equal(t, 6, l.fillBrief(hostA), "only the places that HTTP always has")
 	assert.Equal(t, 4, l.fillBrief(hostB))
 }
@@ -113,7 +113,7 @@ func TestPortsShareUnreadAnswers(t *testing.T) {
 
 func TestHTTPKeepsItsPlaces(t *testing.T) {
 	l := smallLimits(func(most *LimitsConfig) { most.Clients, most.HostClients, most.Watches = 1, 1, 1 })
-	assert.Equal(t, 1, l.fillTCP(hostA, false))
+	assert.Equal(t, 1, l.fillTCP(hostA, Ordinary))
 	assert.Equal(t, nil, l.AdmitWatch(Watcher{}))
 	assert.Equal(t, 2, len(l.fillWaits(hostA)))
 	assert.Equal(t, 6-2, l.fillBrief(hostA))
@@ -129,26 +129,26 @@ func TestHTTPKeepsItsPlaces(t *testing.T) {
 // However HTTP has filled a node, an administrator on its machine can connect.
 func TestLocalReserveIsForTCP(t *testing.T) {
 	l := smallLimits(func(most *LimitsConfig) { most.Waits = 6 })
-	assert.Equal(t, 10, l.fillTCP(hostA, false))
+	assert.Equal(t, 10, l.fillTCP(hostA, Ordinary))
 	assert.Equal(t, 6, len(l.fillWaits(hostA)))
-	assert.Equal(t, localReserve, l.fillTCP(hostB, true))
+	assert.Equal(t, localReserve, l.fillTCP(hostB, Local))
 
 	l = smallLimits(nil)
 	waits := l.fillWaits(hostA)
-	assert.Equal(t, localReserve, l.fillTCP(hostB, true))
+	assert.Equal(t, localReserve, l.fillTCP(hostB, Local))
 	l.EndRequest(waits[0])
-	assert.Equal(t, 1, l.fillTCP(hostB, true))
+	assert.Equal(t, 1, l.fillTCP(hostB, Local))
 
 	// A proxy on the node's machine has the administrator's address.
 	l = smallLimits(func(most *LimitsConfig) { most.HostClients = 3 })
 	assert.Equal(t, 3, len(l.fillWaits(hostA)))
-	assert.Equal(t, 3, l.fillTCP(hostA, true))
+	assert.Equal(t, 3, l.fillTCP(hostA, Local))
 	l.ReleaseClient(hostA)
-	assert.Equal(t, 1, l.fillTCP(hostA, true))
+	assert.Equal(t, 1, l.fillTCP(hostA, Local))
 
 	l = smallLimits(func(most *LimitsConfig) { most.Clients, most.HostClients = 99, 20 })
 	assert.Equal(t, 20, len(l.fillWaits(hostA)))
-	assert.Equal(t, localReserve, l.fillTCP(hostA, true))
+	assert.Equal(t, localReserve, l.fillTCP(hostA, Local))
 }
 
 // A flood at one port closes connections of the other one only while that has more.
@@ -209,7 +209,7 @@ func TestConnectionsStayWithinTheirFiles(t *testing.T) {
 			case random.IntN(8) == 0:
 				all = slices.DeleteFunc(all, func(other *client) bool { return other == c && end(c) })
 			case c.port == TCP:
-				c.isAdded = c.isAdded || l.AdmitClient(c, c.Host, c.Host == hostA) == nil
+				c.isAdded = c.isAdded || l.AdmitClient(c, c.Host, map[netip.Addr]Standing{hostA: Local}[c.Host]) == nil
 			case c.place != none:
 				_ = l.BeginWait(&c.Request)
 			case random.IntN(4) == 0:
@@ -241,4 +241,11 @@ func TestWatchesThatBeginTogether(t *testing.T) {
 	}
 	clients.Wait()
 	assert.Equal(t, int64(10), n.Load())
+}
+
+func TestSecretTakesHalfOfReserve(t *testing.T) {
+	l := smallLimits(nil)
+	l.fillTCP(hostA, Ordinary)
+	assert.Equal(t, localReserve/2, l.fillTCP(hostA, HasSecret))
+	assert.Equal(t, localReserve/2, l.fillTCP(hostB, Local))
 }

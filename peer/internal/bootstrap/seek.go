@@ -211,7 +211,7 @@ func (s *seeker) explainWait(obstacle recovery.Obstacle, own ownState, round []s
 	o := s.reader.current
 	r.addRound(round)
 	r.own, r.hosts, r.inMemory, r.noJournal = o.state, o.hosts, o.memory, own.state == journalNone
-	r.command, r.supersededBy = s.cfg.Command, s.findings.SupersededBy
+	r.command, r.supersededBy, r.drill = s.cfg.Command, s.findings.SupersededBy, s.me.Load().Drill
 	return r
 }
 

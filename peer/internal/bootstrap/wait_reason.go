@@ -31,6 +31,7 @@ type waitReason struct {
 	command   string            // begins the operator's commands
 	inMemory  bool              // its journal lacks the newest changes
 	noJournal bool
+	drill     bool
 
 	supersededBy lineage.Line
 }
@@ -125,6 +126,9 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 
 	if r.CanForce {
 		w.Commands = []string{r.command + " -force-quorum"}
+		if !r.drill && !r.Superseded && len(r.Rivals) == 0 { // with another cluster, that is a decision of its own
+			w.Commands[0] += " -supersede"
+		}
 		w.For += "; start the missing nodes; only if they are lost for good, continue without them, " +
 			"on a machine with data: " + w.Commands[0] + "; see " + status.StepsForLostJournals
 	}

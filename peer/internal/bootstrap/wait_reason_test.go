@@ -34,12 +34,15 @@ func TestWaitNamesNodesOfJournals(t *testing.T) {
 func TestCauseAndCommandsOfWait(t *testing.T) {
 	rivals := []recovery.Reply{{Addr: "x:1", Quorum: true, State: recovery.State{Cluster: "K"}}}
 	early := []seedReply{answerOf("A", proto.Stage_NONE, recovery.State{Root: "R", Cluster: "R", Rev: 5})}
+	lost := recovery.Obstacle{Lacks: new(recovery.Shortage), CanForce: true}
 	for _, c := range []struct {
 		reason   waitReason
 		cause    proto.Reason
 		commands []string
 	}{
 		{reasonAfter(errors.New("a decision: only words")), proto.ReasonWaiting, nil},
+		{waitReason{Obstacle: lost, command: "d"}, proto.ReasonWaiting, []string{"d -force-quorum -supersede"}},
+		{waitReason{Obstacle: lost, command: "d", drill: true}, proto.ReasonWaiting, []string{"d -force-quorum"}},
 		{reasonAfter(errMoreOffers), proto.ReasonStarting, nil},
 		{waitReason{Obstacle: decideNext(ownState{id: "A1"}, 1, early, early).Obstacle}, proto.ReasonNeedsDecision, nil},
 		{waitReason{Obstacle: recovery.Obstacle{Rivals: rivals}, command: "d", noJournal: true}, proto.ReasonConflict, nil},

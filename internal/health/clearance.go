@@ -52,6 +52,9 @@ func (o Obstacle) IsTiming() bool { return o.Cause == causeTiming.Name }
 // IsRestarts reports whether an obstacle is a member that keeps restarting.
 func (o Obstacle) IsRestarts() bool { return o.Cause == causeRestarts.Name }
 
+// IsRefusals reports whether an obstacle is that full nodes have refused clients.
+func (o Obstacle) IsRefusals() bool { return o.Cause == causeRefuses.Name }
+
 // FitsDeadMember reports whether a dead member causes such an obstacle, sooner or later.
 func (o Obstacle) FitsDeadMember() bool {
 	return slices.Contains([]string{causeSilent.Name, causeSlot.Name, causeJournalBehind.Name}, o.Cause)
@@ -140,7 +143,7 @@ func (f Facts) areFollowers(ids []string) bool {
 // hasWorkingQuorum reports whether a quorum of the members has just synced a new change.
 func (f Facts) hasWorkingQuorum(syncs *Syncs) bool {
 	f = f.withBestView()
-	working := f.members(func(m proto.MemberStatus) bool { return syncs.hasSynced(m.ID) })
+	working := f.members(func(m proto.MemberStatus) bool { return syncs.HasSynced(m.ID) })
 	return HearsMajority(f.Status) && len(working) >= f.Status.Quorum
 }
 
@@ -213,7 +216,7 @@ func (all *obstacles) checkJournals(f Facts, journals []string, syncs *Syncs, st
 	working := 0
 	for _, id := range journals {
 		if slices.ContainsFunc(f.nodes(), func(n *proto.Status) bool {
-			return recoveryOf(n).Journal == id && syncs.hasSynced(n.ID) && !slices.Contains(stopping, n.ID)
+			return recoveryOf(n).Journal == id && syncs.HasSynced(n.ID) && !slices.Contains(stopping, n.ID)
 		}) {
 			working++
 		}
@@ -232,7 +235,7 @@ func (all *obstacles) checkNode(n *proto.Status, syncs *Syncs) {
 		all.add(obstacleChanging, who+" is becoming a member")
 	case r.Closed != "":
 		all.add(causeWaits.Name, r.Closed)
-	case syncs.hasSynced(n.ID):
+	case syncs.HasSynced(n.ID):
 	case r.Own == nil && r.Journal == "":
 		all.add(obstacleUnsynced, who+" has applied no new change")
 	default:

@@ -49,7 +49,8 @@ func (s *Syncs) Observe(f Facts, now time.Time) {
 	}
 }
 
-func (s *Syncs) hasSynced(id string) bool { return s.now.Sub(s.nodes[id].passed) <= syncCounts }
+// HasSynced reports whether the node with an id has just synced a new change.
+func (s *Syncs) HasSynced(id string) bool { return s.now.Sub(s.nodes[id].passed) <= syncCounts }
 
 // savedRev returns the revision that a node has on disk, or in memory if it has no journal.
 func savedRev(st *proto.Status) int64 {

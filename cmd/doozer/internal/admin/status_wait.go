@@ -85,8 +85,12 @@ func surveyClearance(
 	if err != nil && facts.Waiting == nil {
 		found[0].Why += ": " + cli.OneLine(err)
 	}
+	verdict := health.Assess(facts)
+	if len(found) == 0 { // a restart may be safe although a reboot is not
+		reportFaults(inv, verdict)
+	}
 	return health.Clearance{
-		OK: len(found) == 0, State: health.Assess(facts).State(), Obstacles: append([]health.Obstacle{}, found...),
+		OK: len(found) == 0, State: verdict.State(), Obstacles: append([]health.Obstacle{}, found...),
 	}, nil
 }
 
@@ -112,7 +116,7 @@ func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word stri
 
 	flags := ""
 	for _, n := range cl.members() {
-		if !n.Answers && !slices.Contains(ids, n.ID) && !slices.Contains(excusedIDs, n.ID) {
+		if !syncs.HasSynced(n.ID) && !slices.Contains(ids, n.ID) && !slices.Contains(excusedIDs, n.ID) {
 			excusedIDs, flags = append(excusedIDs, n.ID), flags+" -without "+subcmd.QuotedWord(n.Addr)
 		}
 	}

@@ -347,6 +347,9 @@ func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir strin
 		h := holder{Session: session, Label: o.Known[session].Label, Token: f.Rev}
 		h.at, _ = f.Origin()
 		if string(f.Value) != session {
+			if dir == ctl.Roll { // the process on a node only stands for the operator
+				h.Label = string(f.Value) + " through " + h.Label
+			}
 			h.Body = jsonlines.NewBody(f.Value)
 		}
 		queue = append(queue, h)

@@ -115,6 +115,7 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 				if err := cfg.validate(); err != nil {
 					return err
 				}
+				cfg.warnOfSmallSizes(e)
 				if *check {
 					return cfg.checkListen()
 				}
@@ -155,6 +156,18 @@ func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer) error {
 	}
 	w.Log = redact.NewLog(errs, "text", slog.LevelInfo)
 	return writer.Run(ctx, w)
+}
+
+// warnOfSmallSizes names each size that is too small to be meant.
+func (cfg *runConfig) warnOfSmallSizes(e *env) {
+	for _, text := range []string{
+		quantity.DoubtSize("-keep-size", cfg.keep.Bytes), quantity.DoubtSize("-segment", int64(cfg.segment)),
+		quantity.DoubtSize("-snapshot-size", int64(cfg.snapshotBytes)),
+	} {
+		if text != "" {
+			e.warn("%s", text)
+		}
+	}
 }
 
 // writerConfig returns the settings of the writer, without its log.

@@ -172,7 +172,8 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 			"The lowest limit among the members applies")
 	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
 		"the maximum `number` of TCP clients and waiting HTTP requests. 0 means 50000, but at most three "+
-			"quarters of ulimit -n. A full node still has room for 16 local TCP clients and 256 HTTP requests")
+			"quarters of ulimit -n. A full node still has room for 256 HTTP requests, and for 16 TCP clients: local ones, "+
+			"and up to 8 with DOOZER_RWSECRET if reads need a secret")
 	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
 		"the maximum `number` of clients per address; 0: no separate limit")
 	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
@@ -292,6 +293,17 @@ func (opt *options) validate() error {
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
 	return cmp.Or(opt.validateTLS(), opt.validateDecision(), opt.isolateDrill(), opt.placePage(), opt.placeEtcd(),
 		dns.Check(), cfg.Check())
+}
+
+// doubtSizes returns a warning for each size that is too small to be meant, by the setting's name.
+func (opt *options) doubtSizes() map[string]string {
+	doubts := make(map[string]string)
+	for name, size := range map[string]int64{"histbytes": opt.peer.HistoryBytes, "max-bytes": opt.peer.MaxBytes} {
+		if text := quantity.DoubtSize(name, size); text != "" {
+			doubts[name] = text
+		}
+	}
+	return doubts
 }
 
 // placePage sets the page's address from -http, or else from the host of -listen.

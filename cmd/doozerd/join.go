@@ -167,6 +167,9 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string, pending setup.E
 	for _, change := range plan.Changes {
 		fmt.Fprintln(v.out, "-", cli.PrintableText(change))
 	}
+	for _, hint := range plan.Hints {
+		fmt.Fprintln(v.errs, hint)
+	}
 	if pending <= plan.Effect { // otherwise printPending says more
 		fmt.Fprintln(v.out, describeEffect(plan.Effect))
 	}

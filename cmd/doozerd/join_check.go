@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -40,9 +41,11 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 		opt.peer.Secrets = opt.peer.Secrets.Optional()
 	}
 
-	if opt.given["max-bytes"] {
-		v.warnOfLimit(ctx, opt.peer.MaxBytes)
+	doubts := opt.doubtSizes()
+	if opt.given["max-bytes"] && v.warnOfLimit(ctx, opt.peer.MaxBytes) {
+		delete(doubts, "max-bytes")
 	}
+	v.warn(strings.Join(slices.Sorted(maps.Values(doubts)), "\n"))
 
 	staged := *opt
 	staged.tls.CA, staged.caKey = cmp.Or(copies[opt.tls.CA], opt.tls.CA), cmp.Or(copies[opt.caKey], opt.caKey)
@@ -62,10 +65,10 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 }
 
 // warnOfLimit names a limit below the present tree. It asks only nodes that the machine already knows.
-func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) {
+func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) (warned bool) {
 	m := v.machine
 	if !m.IsNode() {
-		return
+		return false
 	}
 	ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
 	defer cancel()
@@ -73,10 +76,13 @@ func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) {
 	_ = askCluster(ctx, nodeLogin(m), addrs, func(ctx context.Context, c *client.Client) error { // it may be down
 		st, err := c.Status(ctx)
 		if err == nil {
-			v.warn(health.LimitBelowTree(maxBytes, st))
+			why := health.LimitBelowTree(maxBytes, st)
+			v.warn(why)
+			warned = why != ""
 		}
 		return err
 	})
+	return warned
 }
 
 // checkSecretsFile returns an error if systemd would not read the secrets as they are planned.

@@ -105,6 +105,9 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 	for _, s := range opt.empty {
 		log.Warn("ignoring a setting without a value", "setting", s.Flag, "at", s.From)
 	}
+	for _, text := range opt.doubtSizes() {
+		log.Warn(text)
+	}
 	if opt.mode == modeCheck {
 		return reportCheck(stdout, stderr, checkStart(ctx, opt, log))
 	}

@@ -1,15 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
+	"os/user"
 	"strings"
-	"time"
 
 	"golang.org/x/term"
 
@@ -31,6 +31,10 @@ func (v *rollVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.Var((*list)(&v.Without), "without", "leave out this `host`, which is dead or has to stay stopped; repeatable")
 	fs.Var((*list)(&v.Backups), "backup",
 		"the `host` of a backup, for ssh; repeatable (default: the names under which backups report)")
+	fs.BoolVar(&v.DryRun, "dry-run", false, "print the plan, and change nothing")
+	fs.BoolVar(&v.DryRun, "n", false, "alias of -dry-run")
+	fs.BoolVar(&v.Strict, "strict", false,
+		"exit with 1 if a difference remains, such as mixed releases or a host that is left out. With -dry-run: if there is one now")
 	fs.BoolVar(&v.NoLock, "no-lock", false, "do not wait for another roll, or for a cluster that is down")
 	fs.BoolVar(&v.yes, "yes", false, "accept each risk without asking, such as downtime in a cluster of two")
 	fs.StringVar(&v.cert, "tlscert", packageFile("node.pem"), "with tlsclients: the `file` of a client certificate on each node")
@@ -41,6 +45,10 @@ Runs join on each machine through your ssh and sudo, and restarts the services
 whose settings, secrets or programs have changed. The hosts come from the file
 and the running cluster: backups first, then broken nodes, followers and
 members. A node stops only when the other members are a working quorum.
+
+First roll asks each machine, and prints the plan: the releases, the changed
+settings, and what a roll cannot change. At a terminal, roll asks before it
+removes a setting. The last line names all that still differs from the file.
 
 roll halts at a failure, or if "doozer status" shows a new fault for a minute.
 Run roll again to continue, also after Ctrl-C. A second roll waits for the
@@ -59,7 +67,8 @@ func (v *rollVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	if err := v.readSettings(c); err != nil {
 		return err
 	}
-	v.Path, v.Text, v.Peers = args[0], c.Text(), c.Peers
+	v.Path, v.Text, v.BackupText, v.Peers = args[0], c.Text(), c.BackupText(), c.Peers
+	v.Operator, v.Attended = operatorName(), term.IsTerminal(int(os.Stdin.Fd()))
 	v.InRotation = c.NextStep() != setup.Begin
 	v.Shell, v.Out = runOverSSH, stdout
 	v.Confirm = func(ctx context.Context, risk string) error { return v.confirm(ctx, stdout, risk) }
@@ -73,6 +82,7 @@ func (v *rollVerb) readSettings(c *setup.Cluster) error {
 	if err := fs.Parse(c.Args()); err != nil {
 		return err
 	}
+	v.Members, v.FastWrites = opt.peer.Members, opt.peer.FastWrites
 	if settings.Given(fs)["max-bytes"] {
 		v.MaxBytes = opt.peer.MaxBytes
 	}
@@ -96,7 +106,7 @@ func (v *rollVerb) confirm(ctx context.Context, out io.Writer, risk string) erro
 	switch {
 	case v.yes:
 		return nil
-	case !term.IsTerminal(int(os.Stdin.Fd())):
+	case !v.Attended:
 		return errors.New("without a terminal, accept that with -yes")
 	}
 	yes, err := cli.Confirm(ctx, os.Stdin, out, "Continue?")
@@ -106,30 +116,12 @@ func (v *rollVerb) confirm(ctx context.Context, out io.Writer, risk string) erro
 	return err
 }
 
-// sshFailed is the exit status by which ssh reports an error of its own.
-const sshFailed = 255
-
-// runOverSSH is a roll.Shell. It gives ssh no option, so that the user's configuration decides.
-func runOverSSH(ctx context.Context, c roll.Command) error {
-	args := []string{c.Host, "sudo"}
-	for _, word := range c.Args {
-		args = append(args, quoteForShell(word))
+// operatorName returns the person and the machine that run this process, as in ann@laptop.
+func operatorName() string {
+	name := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid", os.Getuid())) // a static program finds no user in LDAP
+	if u, err := user.Current(); err == nil {
+		name = u.Username
 	}
-	cmd := exec.CommandContext(ctx, "ssh", args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
-	cmd.WaitDelay = time.Second // a shared connection outlives ssh, and can keep its output open
-	if err := children.Start(cmd); err != nil {
-		return fmt.Errorf("%w: %w", roll.ErrUnreachable, err)
-	}
-
-	switch err := children.Wait(cmd); {
-	case ctx.Err() != nil:
-		return fmt.Errorf("%w: %w", roll.ErrUnreachable, context.Cause(ctx))
-	case cmd.ProcessState.ExitCode() == sshFailed:
-		return roll.ErrUnreachable
-	case errors.Is(err, exec.ErrWaitDelay):
-		return nil
-	default:
-		return err
-	}
+	host, _ := os.Hostname() // "" if the system does not tell it
+	return cmp.Or(os.Getenv("SUDO_USER"), name) + "@" + host
 }

@@ -2,12 +2,18 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/doozerd/internal/roll"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
@@ -17,7 +23,7 @@ func TestRollCommandLines(t *testing.T) {
 	t.Chdir(dir)
 	t.Setenv("PATH", dir)
 	const ssh = `#!/bin/sh
-		host=$1; shift; eval "set -- $*"; printf '[%s]' "$host" "$@" >&2; exit 255`
+		host=$4; eval "set -- ${5#*\'; }"; printf '[%s]' "$host" "$@" >&2; exit 255`
 	assert.Equal(t, nil, os.WriteFile("ssh", []byte(ssh), 0o700))
 	expect := func(status int, says string, args ...string) {
 		t.Helper()
@@ -52,5 +58,77 @@ func TestJoinNamesLimitBelowTree(t *testing.T) {
 		v := joinVerb{machine: m, console: console{&said, &said}}
 		v.warnOfLimit(t.Context(), limit)
 		assert.Equal(t, want, strings.Contains(said.String(), "max-bytes is"), limit, &said)
+	}
+}
+
+func TestGreetingIsNoOutput(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	const ssh = `#!/bin/sh
+		printf '%9000s' Welcome; echo Banner >&2; sudo() { "$@"; }; [ "$4" = locked ] || eval "$5"`
+	assert.Equal(t, nil, os.WriteFile(dir+"/ssh", []byte(ssh), 0o700))
+	var out, errs bytes.Buffer
+	c := roll.Command{
+		Host: "a", Args: []string{"sh", "-c", "cat; echo two >&2"}, Stdin: strings.NewReader("one"), Stdout: &out, Stderr: &errs,
+	}
+	assert.Equal(t, nil, runOverSSH(t.Context(), c))
+	assert.Equal(t, []string{"one", "two\n"}, []string{out.String(), errs.String()})
+
+	c.Host = "locked"
+	assert.T(t, errors.Is(runOverSSH(t.Context(), c), roll.ErrUnreachable))
+	require.Contains(t, errs.String(), "WelcomeBanner")
+}
+
+func TestMarkerInPieces(t *testing.T) {
+	var out bytes.Buffer
+	w := &afterMarker{to: &out}
+	for _, b := range "hello" + outputMarker + "\nactive\n" {
+		fmt.Fprint(w, string(b))
+	}
+	assert.Equal(t, "active\n", out.String())
+}
+
+// A roll reads the sentences of join, also those of later releases.
+func TestRollReadsJoin(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PATH", dir)
+	assert.Equal(t, nil, os.WriteFile("doozer-backup", nil, 0o700)) // join only looks for it
+	mustRun := func(out io.Writer, args ...string) {
+		t.Helper()
+		assert.Equal(t, 0, run(t.Context(), args, out, out), args, out)
+	}
+	addrs, err := freeaddr.ReserveRange("127.0.0.1", 1)
+	assert.Equal(t, nil, err)
+	addr := addrs[0]
+	mustRun(new(bytes.Buffer), "init", "prod", addr)
+	text, err := os.ReadFile("prod.cluster")
+	assert.Equal(t, nil, err)
+	join := func(out io.Writer, lines string, flags ...string) {
+		assert.Equal(t, nil, os.WriteFile("next", []byte(string(text)+lines), 0o600))
+		mustRun(out, append([]string{"join", "-dir", "node", "-http", "false", "next"}, flags...)...)
+	}
+	join(new(bytes.Buffer), "hosts = a\n")
+
+	for lines, wants := range map[string][]string{
+		"":                              {": restart\n", "hosts: removed (was a), at", "removes values of: hosts"},
+		"hosts = a":                     {": nothing to do\n"},
+		"hosts = a\nloglevel = warn":    {": reload\n"},
+		"hosts = a\nfast-writes = true": {": write doozerd.conf\n"},
+		"hosts = a\nhistbytes = 512":    {"Warning at 127.0.0.1: histbytes is only 512 bytes"},
+	} {
+		var out bytes.Buffer
+		shell := func(_ context.Context, c roll.Command) error {
+			if c.Args[1] == "join" {
+				join(c.Stdout, lines, c.Args[2])
+			} else {
+				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`, addr)
+			}
+			return nil
+		}
+		assert.Equal(t, nil, roll.Run(t.Context(), roll.Config{Peers: []string{addr}, DryRun: true, Shell: shell, Out: &out}))
+		for _, want := range wants {
+			require.Contains(t, out.String(), want)
+		}
 	}
 }

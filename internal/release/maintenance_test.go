@@ -63,6 +63,7 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 	testenv.NeedsTool(t, "etcdctl")
 	h := bootHosts(t, 4, debsIn(t, *released, names...))
 	h.startSSH(t)
+	h.addGreeting("10.0.0.2")
 	h.expect(true, "doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3 && echo etcd = :2379 >>prod.cluster", "")
 	for _, addr := range nodeHosts {
 		h.expect(true, "ssh "+addr+" sudo doozerd join - <prod.cluster", "")
@@ -90,7 +91,7 @@ func (h hosts) checkChange(t *testing.T, change func(*testing.T)) {
 		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
 	}()
 	change(t)
-	h.roll(true, "")
+	h.roll(true, "", "-strict")
 	h.expect(true, "sudo sh probe.sh", "")
 	h.expect(true, "sudo doozer status -wait -t 3m", "yes")
 	h.checkClients(t)
@@ -186,14 +187,32 @@ func (h hosts) checkClients(t *testing.T) {
 		"{ ! grep lost; }", "")
 }
 
-// upgrade installs this release. The operator interrupts the roll, and then starts two at once.
-func (h hosts) upgrade(t *testing.T) {
-	for _, b := range h.at {
+// install installs this release on some hosts.
+func (h hosts) install(t *testing.T, addrs ...string) {
+	for _, addr := range addrs {
 		for _, deb := range debsIn(t, *packages, names...) {
-			says(t, "cp", deb, b.path("/packages"))
-			b.mustRun("dpkg", "--no-triggers", "-i", "/packages/"+filepath.Base(deb))
+			says(t, "cp", deb, h.at[addr].path("/packages"))
+			h.at[addr].mustRun("dpkg", "--no-triggers", "-i", "/packages/"+filepath.Base(deb))
 		}
 	}
+}
+
+// previewChange asks hosts of both releases about a changed file.
+func (h hosts) previewChange(t *testing.T) {
+	h.expect(true, "cp prod.cluster good.cluster && sed -i /^etcd/d prod.cluster", "")
+	said := h.roll(true, "", "-dry-run")
+	require.Contains(t, said, "etcd: removed (was :2379), at 10.0.0.1, 10.0.0.2, 10.0.0.3\n")
+	require.Contains(t, said, "at host4, 10.0.0.2, 10.0.0.3 and ")
+	h.expect(false, "echo n | script -qec 'doozerd roll prod.cluster' /dev/null", "the answer was no")
+	h.expect(true, "cp good.cluster prod.cluster && sudo grep ^etcd /etc/doozer/doozerd.conf", ":2379")
+}
+
+// upgrade installs this release. The operator forgets one host, interrupts the roll, and then starts
+// two at once.
+func (h hosts) upgrade(t *testing.T) {
+	h.install(t, firstHost)
+	h.previewChange(t)
+	h.install(t, "10.0.0.2", "10.0.0.4")
 	h.startRoll("interrupted")
 	h.await("grep -A9 -F [2/4] interrupted.out", "It is ready")
 	h.at[firstHost].mustRun("systemctl", "kill", "--signal=INT", "interrupted")
@@ -202,9 +221,18 @@ func (h hosts) upgrade(t *testing.T) {
 
 	h.startRoll("first")
 	h.await("cat first.out", "Plan:")
-	require.Contains(t, h.roll(true, ""), "Waiting for another roll")
-	h.expect(true, "cat interrupted.out first.out", "Done: all machines")
-	assert.Equal(t, "4123", restartsIn(h.at[firstHost].mustRun("cat", home+"/interrupted.out", home+"/first.out")))
+	h.expect(true, "sudo doozer locks /ctl/roll", "ann@host1")
+	require.Contains(t, h.roll(true, ""), "Waiting for another roll, by ann@host1")
+	h.expect(true, "cat interrupted.out first.out", "Done, but the releases differ")
+	h.expect(true, "tail -n 1 first.out", "at 10.0.0.3: install")
+	assert.Equal(t, "412", restartsIn(h.at[firstHost].mustRun("cat", home+"/interrupted.out", home+"/first.out")))
+	require.Contains(t, h.roll(false, "", "-strict"), "Done, but")
+	h.install(t, "10.0.0.3")
+	require.Contains(t, h.roll(true, "3"), "Done: all machines")
+
+	h.expect(true, "echo fast-writes = true >>prod.cluster", "")
+	require.Contains(t, h.roll(true, ""), `Done, but the cluster is in the durable mode: run "doozer put`)
+	h.expect(true, "sed -i /^fast-writes/d prod.cluster", "")
 	h.expect(true, "echo bootstrap-once = true >>prod.cluster", "")
 }
 
@@ -219,6 +247,8 @@ func (h hosts) tryBadSettings(t *testing.T) {
 	require.Contains(t, h.roll(false, "1"), "not ready")
 	h.at["10.0.0.2"].mustRun("grep", "-x", "etcd = :2379", "/etc/doozer/doozerd.conf")
 
+	// From here on, the operator's ssh shares its connections.
+	h.expect(true, `printf 'ControlMaster auto\nControlPath .ssh/%%h\nControlPersist 10m\n' >>.ssh/config`, "")
 	h.expect(true, "cp good.cluster prod.cluster", "")
 	h.roll(true, "1")
 }
@@ -228,7 +258,7 @@ func (h hosts) mistypeLimit(t *testing.T) {
 	h.expect(true, "cp prod.cluster good.cluster && echo max-bytes = 512 >>prod.cluster", "")
 	require.Contains(t, h.roll(false, ""), "check its unit")
 	said := h.roll(false, "1", "-yes")
-	require.Contains(t, said, "warning: max-bytes is 512 bytes")
+	require.Contains(t, said, "max-bytes is 512 bytes")
 	require.Contains(t, said, "new since the restart of 10.0.0.1: the store is full")
 	require.Contains(t, h.roll(false, ""), "Some nodes already run with this change")
 
@@ -245,6 +275,7 @@ func (h hosts) loseDisk(t *testing.T) {
 	second.mustRun("systemctl", "daemon-reload")
 	h.expect(true, "echo timeout = 90 >>prod.cluster", "")
 	require.Contains(t, h.roll(false, "12"), "new journal")
+	h.expect(true, "sudo doozer status -may-stop 10.0.0.3", "Reboot no other member")
 	require.Contains(t, h.roll(false, ""), "Some nodes already run with this change")
 
 	h.expect(true, "sudo doozer status 2>&1 | grep -o 'doozer rm /ctl/[[:alnum:]/]*' | sh -e", "")

@@ -65,7 +65,7 @@ func NodeTopics() []Topic {
 			{Name: "data-dir", Alias: "recover", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
 			{Name: "journal-socket", Scope: OftenLocal, Traits: IsPath},
 			{Name: "bootstrap-once", Traits: OnlyAtStart},
-			{Name: "fast-writes"},
+			{Name: "fast-writes", Traits: OnlyAtStart},
 			{Name: "prefer"},
 			{Name: "secrets", Scope: PerMachine, Traits: IsPath | FindsNode | TiesMachine},
 			{Name: "open-reads", Scope: OftenLocal, Traits: OpensAccess},

@@ -61,3 +61,15 @@ func (s *Size) Set(text string) error {
 	}
 	return err
 }
+
+// minMeantSize is above the number of megabytes in a usual limit.
+const minMeantSize = 50_000
+
+// DoubtSize returns a warning if the limit with a name is so small that its unit is probably missing.
+// Otherwise it returns "", also for a size that is not positive, which stands for no limit.
+func DoubtSize(name string, bytes int64) string {
+	if bytes <= 0 || bytes >= minMeantSize {
+		return ""
+	}
+	return fmt.Sprintf("%s is only %d bytes: check its unit, as in %[2]dMB", name, bytes)
+}

@@ -42,6 +42,10 @@ type situation struct {
 	rotating bool // the file is in a rotation, or the cluster was at the start
 	uniform  bool // all members have had their turn, and their timing agreed at the start
 	crashed  bool // systemd has had to restart a member; only looked up if the answer names restarts
+
+	// No node that this roll has restarted refuses clients, so the file is not why others do. Only
+	// looked up if the answer names refusals.
+	hasRoom bool
 }
 
 // action is what a roll does next.
@@ -110,7 +114,9 @@ func (s situation) decideRestart() decision {
 }
 
 func (s situation) decideAfterRestart() decision {
-	changed := filter(s.faults(), func(o health.Obstacle) bool { return !slices.Contains(s.known, o) })
+	changed := filter(s.faults(), func(o health.Obstacle) bool {
+		return !slices.Contains(s.known, o) && (!o.IsRefusals() || !s.hasRoom)
+	})
 	fresh := filter(changed, func(o health.Obstacle) bool {
 		return !slices.ContainsFunc(s.known, func(known health.Obstacle) bool { return known.Cause == o.Cause })
 	})
@@ -145,7 +151,8 @@ func (s situation) isExpected(o health.Obstacle) bool {
 	case o.FitsDeadBackup():
 		return slices.ContainsFunc(s.machines, func(m machine) bool { return m.leftOut && m.role == backup })
 	}
-	return o.FitsDeadMember() && s.deadMembers() != nil
+	return o.FitsDeadMember() &&
+		slices.ContainsFunc(s.machines, func(m machine) bool { return m.leftOut && m.broken && m.role == member })
 }
 
 func filter(all []health.Obstacle, keeps func(health.Obstacle) bool) []health.Obstacle {

@@ -22,7 +22,8 @@ func obstacles(words string) (all []health.Obstacle) {
 }
 
 func TestDecide(t *testing.T) {
-	dead := machine{host: "e", role: member, silent: true, leftOut: true}
+	dead := machine{host: "e", role: member, silent: true, broken: true, leftOut: true}
+	hung := machine{host: "e", role: member, broken: true, leftOut: true}
 	noBackup := machine{host: "z", role: backup, leftOut: true}
 	for name, c := range map[string]struct {
 		phase       phase
@@ -54,6 +55,7 @@ func TestDecide(t *testing.T) {
 		"a member falls silent":    {afterRestart, 5, machine{}, false, "", "silent", retry, halt},
 		"a dead member of five":    {afterRestart, 5, dead, false, "", "silent journal-behind", proceed, proceed},
 		"next to a dead member":    {afterRestart, 5, dead, false, "", "silent backup", retry, halt},
+		"a hung journal of five":   {afterRestart, 5, hung, false, "", "journal-behind", proceed, proceed},
 		"a dead backup":            {afterRestart, 3, noBackup, false, "", "backup", proceed, proceed},
 	} {
 		s := situation{
@@ -136,5 +138,13 @@ func TestLowersLimit(t *testing.T) {
 		nodes := nodesOf("am- bm")
 		nodes[1].Says.MaxBytes = c.now
 		assert.Equal(t, c.want, lowersLimit(c.next, nodes) != "", c)
+	}
+}
+
+func TestExcusedMembers(t *testing.T) {
+	for words, want := range map[string]string{"am bm cm": "[]", "am bm- cm": "[b]", "am bm cm dm em": "[b]"} {
+		p, err := makePlan(Config{Without: []string{"b"}}, nodesOf(words))
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, fmt.Sprint(p.excusedMembers()), words)
 	}
 }

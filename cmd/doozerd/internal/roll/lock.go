@@ -10,8 +10,9 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A roll holds its lock through "doozer lock" on a node's machine. That process moves between the
-// nodes as any client does, and its files are below /ctl, where no quota counts.
+// A roll holds its lock through "doozer elect" on a node's machine: an election is a lock with a
+// value, which here names the operator. That process moves between the nodes as any client does, and
+// its files are below /ctl, where no quota counts.
 
 const (
 	// lockLease keeps the lock through 55 s without a quorum, as when one of two members restarts.
@@ -27,7 +28,7 @@ const (
 	releaseLimit      = 10 * time.Second // after that, the holder finds out by itself
 )
 
-// lock is a running "doozer lock".
+// lock is a running "doozer elect".
 type lock struct {
 	released chan struct{} // ends its input
 	ended    chan struct{}
@@ -77,12 +78,26 @@ func (r *roller) holdLock(ctx context.Context) error {
 		case <-locked:
 			return nil
 		case <-r.lock.ended:
-			return fmt.Errorf("doozer lock at %s has ended: %w\n-no-lock continues without the lock", r.via, r.lock.err)
+			return fmt.Errorf("the holder of the lock at %s has ended: %w\n-no-lock continues without the lock", r.via, r.lock.err)
 		case <-quiet:
-			r.out.printf(`Waiting for another roll: "sudo doozer locks %s" shows it. -no-lock continues without the lock.`,
-				ctl.Roll)
+			holder := r.describeHolder(ctx)
+			select {
+			case <-locked: // it is this roll by now
+			default:
+				r.out.printf("Waiting for %s. -no-lock continues without the lock.", holder)
+			}
+			quiet = time.After(noteInterval)
 		}
 	}
+}
+
+// describeHolder says what keeps the lock from this roll.
+func (r *roller) describeHolder(ctx context.Context) string {
+	operator, err := r.query(ctx, r.via, r.doozer("leader", "-o", "raw", ctl.Roll)...)
+	if err != nil {
+		return "the lock " + ctl.Roll
+	}
+	return fmt.Sprintf("another roll, by %.100s", operator)
 }
 
 // startLock starts the process. The channel is closed when that has the lock.
@@ -92,7 +107,7 @@ func (r *roller) startLock(ctx context.Context) <-chan struct{} {
 	locked := make(chan struct{})
 	noteLocked := sync.OnceFunc(func() { close(locked) })
 	cmd := Command{
-		Host: r.via, Args: r.doozer("lock", "-lease", lockLease, ctl.Roll, "sh", "-c", lockHolder),
+		Host: r.via, Args: r.doozer("elect", "-lease", lockLease, ctl.Roll, r.Operator, "sh", "-c", lockHolder),
 		Stdin: l, Stderr: r.out.indented(),
 		Stdout: &lineWriter{each: func(line string) {
 			if line == lockedLine {

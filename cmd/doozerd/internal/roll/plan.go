@@ -55,7 +55,7 @@ func (m machine) rank() int {
 	return slices.Index([]bool{m.role == backup, m.broken, m.role == follower, true}, true)
 }
 
-// String returns the machine's line in the plan.
+// String returns the machine's host, role and state.
 func (m machine) String() string {
 	text := m.host + ": " + string(m.role)
 	switch {
@@ -204,6 +204,20 @@ func (p plan) deadMembers() (hosts []string) {
 		if m.leftOut && m.silent && m.role == member {
 			hosts = append(hosts, m.host)
 		}
+	}
+	return hosts
+}
+
+// excusedMembers returns the hosts of the members for which a restart does not wait. That is all
+// that are left out, if the quorum can spare them: one can answer although its journal hangs.
+func (p plan) excusedMembers() (hosts []string) {
+	for _, m := range p.machines {
+		if m.leftOut && m.role == member {
+			hosts = append(hosts, m.host)
+		}
+	}
+	if p.members-len(hosts)-1 <= p.members/2 {
+		return p.deadMembers()
 	}
 	return hosts
 }

@@ -2,6 +2,7 @@ package roll
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // This file runs commands on the machines, and reads their answers.
@@ -26,7 +28,8 @@ type Command struct {
 	Stdout, Stderr io.Writer
 }
 
-// Shell runs a command. Its error wraps ErrUnreachable if the connection has failed.
+// Shell runs a command, and passes on only that command's output. Its error wraps ErrUnreachable if
+// the connection has failed.
 type Shell func(context.Context, Command) error
 
 // ErrUnreachable says that ssh has failed, and not the command.
@@ -39,65 +42,55 @@ const (
 	// The -t of a first look at the cluster, and of later ones. A look at mixed releases takes all of it.
 	lookLimit    = 5 * time.Second
 	maxLookLimit = 20 * time.Second
+
+	// A roll says what it waits for after commandQuiet, and then at each noteInterval.
+	commandQuiet = 30 * time.Second
+	noteInterval = time.Minute
 )
 
-// query returns the output of a command that changes nothing. The error has its messages.
-func (r *roller) query(ctx context.Context, host string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+// capture runs a command, and returns its outputs. The error has its messages. awaited says why the
+// command can take long, or is "".
+func (r *roller) capture(ctx context.Context, limit time.Duration, c Command, awaited string) (out, errs string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	var noting sync.WaitGroup
+	defer noting.Wait()
 	defer cancel()
-	var out, errs bytes.Buffer
-	err := r.Shell(ctx, Command{Host: host, Args: args, Stdout: &out, Stderr: &errs})
-	if err != nil {
-		err = fmt.Errorf("%s at %s: %w: %s", args[0], host, err, strings.TrimSpace(errs.String()))
+	what := strings.Join(c.Args, " ") + " at " + c.Host
+	noting.Go(func() {
+		for begun, pause := time.Now(), commandQuiet; wait.Sleep(ctx, pause); pause = noteInterval {
+			r.out.printf("  waiting for %v: %s", time.Since(begun).Round(time.Second), cmp.Or(awaited, what))
+		}
+	})
+
+	var stdout, stderr bytes.Buffer
+	c.Stdout, c.Stderr = &stdout, &stderr
+	if err = r.Shell(ctx, c); err != nil {
+		err = fmt.Errorf("%s: %w", what, err)
+		if said := strings.TrimSpace(strings.ReplaceAll(stderr.String(), "\r\n", "\n")); said != "" {
+			err = fmt.Errorf("%w: %s", err, said)
+		}
 	}
-	return out.String(), err
+	return stdout.String(), stderr.String(), err
 }
 
-// change returns the output of a command on the present machine, and prints its messages.
-func (r *roller) change(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
-	defer cancel()
-	var out bytes.Buffer
-	errs := r.out.indented()
-	defer errs.flush()
-	err := r.Shell(ctx, Command{Host: r.machine.host, Args: args, Stdin: stdin, Stdout: &out, Stderr: errs})
-	if err != nil {
-		err = fmt.Errorf("%s at %s: %w", strings.Join(args, " "), r.machine.host, err)
+// query returns the output of a command that changes nothing.
+func (r *roller) query(ctx context.Context, host string, args ...string) (string, error) {
+	out, _, err := r.capture(ctx, queryLimit, Command{Host: host, Args: args}, "")
+	return out, err
+}
+
+// joinCommand returns "doozerd join" with a flag, and with the file for a machine as its input.
+func (r *roller) joinCommand(m machine, flag string) Command {
+	args, text := []string{"doozerd", "join", flag}, r.Text
+	if m.role == backup {
+		args, text = append(args, "-backup"), r.BackupText
 	}
-	return out.String(), err
+	return Command{Host: m.host, Args: append(args, "-"), Stdin: strings.NewReader(text)}
 }
 
 // doozer returns the command line of that program on a node.
 func (r *roller) doozer(args ...string) []string {
 	return slices.Concat([]string{"doozer"}, r.Login, args)
-}
-
-// survey returns the nodes, as the first peer sees them at which the cluster serves, and sets via to
-// that peer. Otherwise it returns the error of the first one that ssh reaches, and what that knows.
-func (r *roller) survey(ctx context.Context) (nodes []node, down error) {
-	r.via, down = "", errors.New("all are left out")
-	for _, addr := range r.Peers {
-		host := hostOf(addr)
-		if slices.ContainsFunc(r.Without, func(word string) bool { return hostOf(word) == host }) {
-			continue
-		}
-		said, err := r.query(ctx, host, r.doozer("status", "-o", "json")...)
-		listed := decodeLines[node](said)
-		if err == nil && listed == nil {
-			err = fmt.Errorf("doozer status at %s lists no node", host)
-		}
-		switch {
-		case err == nil:
-			r.via = host
-			return listed, nil
-		case r.via != "":
-		case errors.Is(err, ErrUnreachable):
-			down = err
-		default:
-			r.via, nodes, down = host, listed, err
-		}
-	}
-	return nodes, down
 }
 
 // askClearance returns the verdict of "doozer status" with -wait or -may-stop.
@@ -112,7 +105,7 @@ func (r *roller) askClearance(ctx context.Context, limit time.Duration, args ...
 	return health.Clearance{}, err
 }
 
-// decodeLines returns the JSON objects in an output. It skips other lines, as from a login script.
+// decodeLines returns the JSON objects in an output. It skips other lines.
 func decodeLines[T any](text string) (all []T) {
 	for line := range strings.Lines(text) {
 		var value T
@@ -125,11 +118,30 @@ func decodeLines[T any](text string) (all []T) {
 
 // printer prints whole lines for several goroutines, without control characters.
 type printer struct {
-	mu sync.Mutex
-	to io.Writer
+	mu      sync.Mutex
+	to      io.Writer
+	heading string // precedes the next line; "": none
+}
+
+// setHeading begins a step, which shows only if it prints a line.
+func (p *printer) setHeading(heading string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.heading = heading
+}
+
+// showHeading prints the heading, unless a line has done so.
+func (p *printer) showHeading() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.heading != "" {
+		fmt.Fprintln(p.to, p.heading)
+	}
+	p.heading = ""
 }
 
 func (p *printer) printf(format string, args ...any) {
+	p.showHeading()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fmt.Fprintln(p.to, cli.PrintableText(fmt.Sprintf(format, args...)))

@@ -1,8 +1,9 @@
 // Package roll takes a cluster file to all machines of its cluster, and restarts one at a time.
 //
 // It reaches them only through ssh and sudo, and runs the commands that an operator would type. It
-// keeps no record: "doozerd join -due" says what each machine lacks, so a roll can be repeated.
-// makePlan and decide make all decisions, and the rest is the I/O around them.
+// looks, acts and checks: the plan and the last line each follow from a survey of all machines. It
+// keeps no record: "doozerd join" says what each machine lacks, so a roll can be repeated.
+// plan.go, compare.go and decide.go make all decisions, and the rest is the I/O around them.
 package roll
 
 import (
@@ -22,14 +23,21 @@ import (
 // Config describes a roll.
 type Config struct {
 	Path, Text string   // of the cluster file
+	BackupText string   // the part that a backup gets
 	Peers      []string // its addresses
+	Members    int      // its setting
+	FastWrites bool     // its setting
 	MaxBytes   int64    // its max-bytes; 0: none
 	InRotation bool     // it has old secrets or two CAs
 
-	Backups []string // their hosts; nil: the names under which they report
-	Without []string // the hosts to leave out
-	NoLock  bool
-	Login   []string // the flags that doozer needs on a node
+	Backups  []string // their hosts; nil: the names under which they report
+	Without  []string // the hosts to leave out
+	NoLock   bool
+	DryRun   bool     // stop after the plan
+	Strict   bool     // a remaining difference is an error
+	Operator string   // the person and the machine, for the lock
+	Attended bool     // Confirm can ask a person
+	Login    []string // the flags that doozer needs on a node
 
 	Shell Shell
 	Out   io.Writer // gets the plan and the progress
@@ -49,14 +57,23 @@ type roller struct {
 	lock *lock  // nil: none is held
 
 	oldCrashes map[string]int // by host: the count at a start without the finding, or after its restart
+
+	before    survey
+	acted     bool     // a machine may have changed since that survey
+	restarted []string // the hosts
 }
 
 // Run does a roll. Its error says how to continue, or how to go back.
 func Run(ctx context.Context, cfg Config) error {
+	cfg.NoLock = cfg.NoLock || cfg.DryRun
 	r := &roller{Config: cfg, out: &printer{to: cfg.Out}, oldCrashes: make(map[string]int)}
 	defer func() { r.lock.release() }()
 	if err := r.prepare(ctx); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", orInterrupted(ctx, err))
+	}
+	if r.DryRun {
+		r.out.printf("This was a dry run: nothing was changed.")
+		return r.checkStrictly(r.before)
 	}
 
 	timingAgreed := !slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsTiming)
@@ -66,22 +83,40 @@ func Run(ctx context.Context, cfg Config) error {
 			continue
 		}
 		r.uniform = timingAgreed && !skipsMember && i == len(r.machines)-1
-		r.out.printf("[%d/%d] %s", i+1, len(r.machines), m.host)
+		r.out.setHeading(fmt.Sprintf("[%d/%d] %s", i+1, len(r.machines), m.host))
 		switch err := r.visit(ctx, m); {
 		case err != nil && ctx.Err() != nil:
 			return fmt.Errorf("%w at %s. Repeat the command to continue", cli.ErrInterrupted, m.host)
 		case err != nil:
-			return fmt.Errorf("%w\nThe roll has halted at %s. Fix the cause, and repeat the command.\n"+
-				"To go back, undo your edit of %s, or install the earlier packages, and repeat it. "+
-				"That restarts only the changed machines", err, m.host, cfg.Path)
+			advice := strings.TrimSpace("Fix the cause, and repeat the command.\n" + r.before.describeWayBack(r.Path))
+			return fmt.Errorf("%w\nThe roll has halted at %s. %s", err, m.host, advice)
 		}
 	}
+	r.out.setHeading("")
+	return r.printResult(ctx)
+}
 
-	r.printFaults()
-	if len(cfg.Without) > 0 {
-		r.out.printf("Done, except for %s: roll again after its return.", strings.Join(cfg.Without, ", "))
-	} else {
-		r.out.printf("Done: all machines run with %s.", cfg.Path)
+// printResult prints the last line, from a survey that follows the last change.
+func (r *roller) printResult(ctx context.Context) error {
+	after := r.before
+	if r.acted {
+		nodes, down := r.listNodes(ctx)
+		if after = r.surveyMachines(ctx, nodes); ctx.Err() != nil {
+			return fmt.Errorf("%w in the last check. Repeat the command to finish", cli.ErrInterrupted)
+		}
+		if err := errors.Join(down, after.obstacles()); err != nil {
+			r.out.printf("The last check has failed: %s", cli.OneLine(err))
+		}
+		r.printFaults()
+	}
+	r.out.printf("%s", after.describeResult(r.Config))
+	return r.checkStrictly(after)
+}
+
+// checkStrictly returns an error if a survey shows a difference, and that counts as a failure.
+func (r *roller) checkStrictly(s survey) error {
+	if r.Strict && len(s.differences(r.Config))+len(r.Without) > 0 {
+		return fmt.Errorf("-strict: not all of the cluster matches %s", r.Path)
 	}
 	return nil
 }
@@ -95,15 +130,15 @@ func orInterrupted(ctx context.Context, err error) error {
 
 // prepare takes the lock, and then makes and prints the plan. It changes no machine.
 func (r *roller) prepare(ctx context.Context) error {
-	nodes, down := r.survey(ctx)
+	nodes, down := r.listNodes(ctx)
 	if !r.NoLock && down == nil {
 		if err := r.holdLock(ctx); err != nil {
 			return err
 		}
-		nodes, down = r.survey(ctx) // another roll may have run meanwhile
+		nodes, down = r.listNodes(ctx) // another roll may have run meanwhile
 	}
 	if r.via == "" {
-		return fmt.Errorf("ssh reaches none of the file's peers: %w", down)
+		return down
 	}
 	if !r.NoLock && down != nil {
 		return fmt.Errorf("%w\nA cluster that does not serve grants no lock. If this change repairs it, add -no-lock", down)
@@ -113,12 +148,12 @@ func (r *roller) prepare(ctx context.Context) error {
 	if r.plan, err = makePlan(r.Config, nodes); err != nil {
 		return err
 	}
-	r.out.printf("Plan: join these machines in turn, and restart each one that needs it.")
-	for _, m := range r.machines {
-		r.out.printf("  %s", m)
-	}
-	if err := r.checkServices(ctx); err != nil {
+	r.before = r.surveyMachines(ctx, nodes)
+	if err := r.before.obstacles(); err != nil {
 		return err
+	}
+	for _, line := range r.before.describePlan(r.Config) {
+		r.out.printf("%s", line)
 	}
 
 	if err := r.look(ctx, lookLimit, "-wait"); err != nil {
@@ -132,8 +167,24 @@ func (r *roller) prepare(ctx context.Context) error {
 	r.rotating = r.InRotation || slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRotation)
 	r.known = r.faults()
 	r.printFaults()
-	if why := lowersLimit(r.MaxBytes, nodes); why != "" {
-		return r.Confirm(ctx, why+".")
+	return r.confirmPlan(ctx)
+}
+
+// confirmPlan names the risks of the plan. Scripts may remove a setting without consent.
+func (r *roller) confirmPlan(ctx context.Context) error {
+	for _, risk := range []struct {
+		text string
+		asks bool
+	}{{r.before.describeRemovals(r.Path), r.Attended}, {lowersLimit(r.MaxBytes, r.before.nodes), true}} {
+		switch {
+		case risk.text == "":
+		case r.DryRun || !risk.asks:
+			r.out.printf("%s.", risk.text)
+		default:
+			if err := r.Confirm(ctx, risk.text+"."); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -146,26 +197,15 @@ func (r *roller) printFaults() {
 	}
 }
 
-// checkServices returns an error for each machine that would halt the roll halfway.
-func (r *roller) checkServices(ctx context.Context) (wrong error) {
-	for _, m := range r.machines {
-		if m.leftOut {
-			continue
-		}
-		state, err := r.query(ctx, m.host, "systemctl", "show", "--value", "--property=ActiveState", m.unit())
-		if err != nil {
-			err = fmt.Errorf("%w\n%s", err, m.wayAround())
-		}
-		wrong = errors.Join(wrong, err, m.checkService(strings.TrimSpace(state)))
-	}
-	return wrong
-}
-
 // visit takes one machine through its turn.
 func (r *roller) visit(ctx context.Context, m machine) error {
 	r.machine = m
 	if err := r.holdLock(ctx); err != nil {
 		return err
+	}
+	if m.broken {
+		r.acted = true
+		r.out.showHeading()
 	}
 	due, err := r.join(ctx)
 	if err != nil && m.broken && wait.Sleep(ctx, restartPause) { // join has seen the failure with the old files
@@ -208,18 +248,32 @@ const (
 
 // join installs the file, and returns what is due. If nothing is, it waits for the service.
 func (r *roller) join(ctx context.Context) (due string, err error) {
-	args := []string{"doozerd", "join", "-due", "-"}
-	if r.machine.role == backup {
-		args = slices.Insert(args, 3, "-backup")
+	unit := r.machine.unit()
+	awaited := fmt.Sprintf(`the service is not ready yet: "systemctl status %s" there says why`, unit)
+	out, errs, err := r.capture(ctx, changeLimit, r.joinCommand(r.machine, "-due"), awaited)
+	result := parseJoin(errs)
+	if result.files != nil {
+		r.out.printf("  wrote %s", strings.Join(result.files, ", "))
 	}
-	said, err := r.change(ctx, strings.NewReader(r.Text), args...)
-	lines := strings.Split(strings.TrimSpace(said), "\n")
-	last := lines[len(lines)-1]
-	due, _ = strings.CutSuffix(last, " "+r.machine.unit())
-	if err == nil && last != "" && due != restart && due != reload {
-		err = fmt.Errorf("join at %s has printed %.100q, which is no task for systemctl", r.machine.host, last)
+	if err != nil {
+		return "", err
 	}
-	return due, err
+	planned := r.before.reports[slices.Index(r.machines, r.machine)]
+	for _, text := range result.warnings {
+		if !slices.Contains(planned.warnings, text) {
+			r.out.printf("  warning: %s", text)
+		}
+	}
+
+	due, _ = strings.CutSuffix(strings.TrimSpace(out), " "+unit)
+	if due != "" && due != restart && due != reload {
+		return "", fmt.Errorf("join at %s has printed %.100q, which is no task for systemctl", r.machine.host, out)
+	}
+	if due != "" {
+		r.out.showHeading()
+	}
+	r.acted = r.acted || due+planned.due != "" || result.files != nil || planned.files != nil
+	return due, nil
 }
 
 // apply restarts or reloads the service, and waits until it is ready on all its ports.
@@ -229,15 +283,21 @@ func (r *roller) apply(ctx context.Context, due string) error {
 		return err
 	}
 	r.out.printf("  systemctl %s %s", due, unit)
-	if _, err := r.change(ctx, nil, "timeout", "15m", "systemctl", due, unit); err != nil {
+	awaited := fmt.Sprintf(`%s hands over, or loads its data, for at most 15m: "systemctl status %[1]s" there says more`, unit)
+	cmd := Command{Host: r.machine.host, Args: []string{"timeout", "15m", "systemctl", due, unit}}
+	if _, _, err := r.capture(ctx, changeLimit, cmd, awaited); err != nil {
 		return fmt.Errorf(`%w: "journalctl -u %s" there says why`, err, unit)
 	}
-	if due == restart && r.machine.role == member { // systemd does not always reset its count
-		r.oldCrashes[r.machine.host] = r.countCrashes(ctx, r.machine)
+	if due == restart && r.machine.role != backup {
+		r.restarted = append(r.restarted, r.machine.host)
+		r.oldCrashes[r.machine.host] = r.countCrashes(ctx, r.machine) // systemd does not always reset its count
 	}
 	due, err := r.join(ctx)
 	if err == nil && due == restart {
 		return fmt.Errorf("%s still needs a restart: look for a drop-in of %s that overrides its settings", r.machine.host, unit)
+	}
+	if err == nil {
+		r.out.printf("  It is ready.")
 	}
 	return err
 }
@@ -247,7 +307,7 @@ func (r *roller) await(ctx context.Context, p phase) (err error) {
 	args := []string{"-wait"}
 	if r.phase = p; p == beforeRestart {
 		args = []string{"-may-stop", r.machine.host}
-		for _, host := range r.deadMembers() {
+		for _, host := range r.excusedMembers() {
 			args = append(args, "-without", host)
 		}
 	}
@@ -280,12 +340,23 @@ func (r *roller) await(ctx context.Context, p phase) (err error) {
 	}
 }
 
-// look sets the answer of "doozer status" with some flags, and whether a member has crashed.
+// look sets the answer of "doozer status" with some flags, and the facts that explain its findings.
 func (r *roller) look(ctx context.Context, limit time.Duration, args ...string) (err error) {
 	r.answer, err = r.askClearance(ctx, limit, args...)
 	r.crashed = slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRestarts) &&
 		slices.ContainsFunc(r.machines, func(m machine) bool { return r.hasCrashed(ctx, m) })
+	r.hasRoom = slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRefusals) && r.restartedNodesAdmit(ctx)
 	return err
+}
+
+// restartedNodesAdmit reports whether all nodes that the roll has restarted admit their clients.
+func (r *roller) restartedNodesAdmit(ctx context.Context) bool {
+	said, _ := r.query(ctx, r.via, r.doozer("status", "-o", "json")...) // a failure shows no status
+	nodes := decodeLines[node](said)
+	return !slices.ContainsFunc(r.restarted, func(host string) bool {
+		st := statusAt(host, nodes)
+		return st == nil || st.RefusesClients()
+	})
 }
 
 // hasCrashed reports whether a member has crashed, other than in oldCrashes.

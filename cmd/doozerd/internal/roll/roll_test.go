@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,12 +28,14 @@ type site struct {
 	lose chan struct{} // ends its holder
 
 	mu              sync.Mutex
-	onDisk, running map[string]string // the cluster file, by host
-	stopped         string            // a host
-	restarts        string            // their hosts
-	silent          bool              // -may-stop refuses
-	finding         func() string     // of -wait; nil: only that of the file "bad"
-	crashes         int               // of each node, so far
+	onDisk, running map[string]string      // the cluster file, by host
+	stopped         string                 // a host
+	restarts        string                 // their hosts
+	silent          bool                   // -may-stop refuses
+	finding         func() string          // of -wait; nil: only that of the file "bad"
+	crashes         int                    // of each node, so far
+	refuses         func(host string) bool // nil: no node is full
+	holder          string                 // of the lock
 }
 
 func newSite() *site {
@@ -44,14 +47,15 @@ func newSite() *site {
 // config returns a roll of a file. The file "bad" fills the store.
 func (s *site) config(text string) Config {
 	return Config{
-		Path: "prod.cluster", Text: text, Peers: []string{"a:8046", "b:8046", "c:8046"}, Shell: s.run, Out: io.Discard,
+		Path: "prod.cluster", Text: text, BackupText: text, Members: 3, Operator: "ann@laptop",
+		Peers: []string{"a:8046", "b:8046", "c:8046"}, Shell: s.run, Out: io.Discard,
 		Confirm: func(_ context.Context, risk string) error { return errors.New("declined: " + risk) },
 	}
 }
 
 func (s *site) run(ctx context.Context, c Command) error {
 	line := strings.Join(c.Args, " ")
-	if strings.HasPrefix(line, "doozer lock") {
+	if strings.HasPrefix(line, "doozer elect") {
 		return s.holdLock(ctx, c)
 	}
 	if !wait.Sleep(ctx, time.Second) {
@@ -65,8 +69,25 @@ func (s *site) run(ctx context.Context, c Command) error {
 	case line == "doozer status -o json":
 		fmt.Fprintln(c.Stdout, "Welcome!")
 		for _, n := range nodesOf("am bm cm", "z") {
+			n.Says.Version = "v1"
+			if s.refuses != nil && s.refuses(hostOf(n.Addr)) {
+				n.Says.Refused = 1
+			}
 			_ = out.Encode(n) // a buffer does not fail
 		}
+	case strings.HasSuffix(line, " -v"):
+		fmt.Fprintln(c.Stdout, c.Args[0], "v1 (linux)")
+	case strings.HasPrefix(line, "doozer leader"):
+		fmt.Fprint(c.Stdout, s.holder)
+	case strings.HasPrefix(line, "doozerd join -dry-run"):
+		text, err := io.ReadAll(c.Stdin)
+		if old := s.onDisk[c.Host]; string(text) != old {
+			fmt.Fprintf(c.Stdout, "- dns: %s (was %s)\n", cmp.Or(string(text), "removed"), cmp.Or(old, "not set"))
+		}
+		if string(text) != s.running[c.Host] {
+			fmt.Fprintln(c.Stdout, "A restart is needed.")
+		}
+		return err
 	case strings.HasPrefix(line, "doozer status"):
 		return out.Encode(s.verdict(slices.Contains(c.Args, "-wait")))
 	case strings.HasSuffix(line, "ActiveState "+unit):
@@ -106,6 +127,9 @@ func (s *site) holdLock(ctx context.Context, c Command) error {
 	case <-ctx.Done():
 		return ErrUnreachable
 	}
+	s.mu.Lock()
+	s.holder = c.Args[5]
+	s.mu.Unlock()
 	fmt.Fprintln(c.Stdout, lockedLine)
 	for ctx.Err() == nil {
 		select {
@@ -130,7 +154,7 @@ func inVirtualTime(t *testing.T, test func(t *testing.T, s *site)) {
 }
 
 func TestInterruptedRollContinues(t *testing.T) {
-	for seconds := range 30 {
+	for seconds := range 70 {
 		inVirtualTime(t, func(t *testing.T, s *site) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second+time.Millisecond)
 			defer cancel()
@@ -256,4 +280,140 @@ func TestLateConsentIsCheckedAgain(t *testing.T) {
 		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "b may not stop")
 		assert.Equal(t, "", s.restarts)
 	})
+}
+
+// mustRoll returns the output of a roll that succeeds.
+func mustRoll(t *testing.T, cfg Config) string {
+	t.Helper()
+	var out strings.Builder
+	cfg.Out = &out
+	assert.Equal(t, nil, Run(t.Context(), cfg), &out)
+	return out.String()
+}
+
+// before returns a shell that calls a hook before each command. An error takes the command's place.
+func (s *site) before(hook func(host, line string) error) Shell {
+	return func(ctx context.Context, c Command) error {
+		if err := hook(c.Host, strings.Join(c.Args, " ")); err != nil {
+			return err
+		}
+		return s.run(ctx, c)
+	}
+}
+
+func TestIdleStepsPrintNothing(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		s.onDisk["b"], s.running["b"] = "old", "old"
+		_, steps, _ := strings.Cut(mustRoll(t, s.config("")), "\n[")
+		assert.Equal(t, "3/4] b\n  systemctl restart doozerd\n  It is ready.\nDone: all machines run with prod.cluster.\n", steps)
+	})
+}
+
+func TestRemovalIsShownFirst(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		mustRoll(t, s.config("new"))
+		cfg := s.config("")
+		cfg.Attended = true
+		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "declined: This roll removes values of: dns")
+
+		s.lock <- struct{}{} // a dry run needs none
+		cfg.DryRun = true
+		require.Contains(t, mustRoll(t, cfg), "Changes:\n  dns: removed (was new), at z, a, b, c\nThis roll removes")
+		cfg.Strict = true
+		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "-strict")
+		<-s.lock
+		assert.Equal(t, map[string]string{"a": "new", "b": "new", "c": "new", "z": "new"}, s.onDisk)
+
+		require.Contains(t, mustRoll(t, s.config("")), "This roll removes")
+		assert.Equal(t, "zabczabc", s.restarts)
+	})
+}
+
+func TestLastLineSeesLateChange(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		cfg := s.config("new")
+		cfg.Shell = s.before(func(host, line string) error {
+			if host == "c" && strings.Contains(line, "-due") {
+				s.running["a"] = "other"
+			}
+			return nil
+		})
+		assert.T(t, strings.HasSuffix(mustRoll(t, cfg), "\nDone, but a restart is due at a.\n"))
+		cfg.Strict = true
+		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "-strict")
+	})
+}
+
+func TestFaultOfHostChangesNothing(t *testing.T) {
+	for _, c := range []struct {
+		hosts, command string
+		err            error
+		says, never    string
+	}{
+		{"abcz", "", errors.New("exit status 1"), "sudo without a password", "-no-lock"},
+		{"c", "", errors.New("exit status 1"), "ssh -T c sudo", "-without"},
+		{"abcz", "", ErrUnreachable, "at a: ssh has failed", "-no-lock"},
+		{"c", "", ErrUnreachable, "add -without c", "password"},
+		{"c", "doozerd join", errors.New("refused"), "at c: refused", "password"},
+		{"abc", "doozer status", errors.New("no quorum"), "add -no-lock", "password"},
+	} {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			cfg := s.config("new")
+			cfg.Shell = s.before(func(host, line string) error {
+				if strings.Contains(c.hosts, host) && strings.HasPrefix(line, c.command) {
+					return c.err
+				}
+				return nil
+			})
+			said := fmt.Sprint(Run(t.Context(), cfg))
+			require.Contains(t, said, c.says)
+			assert.T(t, !strings.Contains(said, c.never) && len(s.onDisk) == 0, said)
+		})
+	}
+}
+
+func TestRollSaysWhatItWaitsFor(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		cfg := s.config("new")
+		cfg.Shell = s.before(func(host, line string) error {
+			if host == "b" && strings.Contains(line, "systemctl restart") {
+				time.Sleep(10 * time.Minute)
+			}
+			return nil
+		})
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() { assert.Equal(t, 10, strings.Count(mustRoll(t, cfg), "doozerd hands over")) })
+		time.Sleep(time.Minute)
+		require.Contains(t, mustRoll(t, s.config("new")), "Waiting for another roll, by ann@laptop.")
+	})
+}
+
+func TestBackupGetsOnlyItsText(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		cfg := s.config("key")
+		cfg.BackupText = "less"
+		require.Contains(t, mustRoll(t, cfg), "dns: less (was not set), at z\n")
+		assert.Equal(t, "less", s.onDisk["z"])
+	})
+}
+
+// A roll that raises the limit ends the refusals node by node. One that lowers it reaches one node.
+func TestFullNodes(t *testing.T) {
+	for fullWith, want := range map[string]string{"": "zabc", "new": "za"} {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			s.refuses = func(host string) bool { return s.running[host] == fullWith }
+			s.finding = func() (said string) {
+				for _, host := range []string{"a", "b", "c"} {
+					if s.refuses(host) {
+						said = cmp.Or(said, "refuses:") + host
+					}
+				}
+				return said
+			}
+			err := Run(t.Context(), s.config("new"))
+			assert.Equal(t, want, s.restarts, err)
+			assert.Equal(t, fullWith == "", err == nil, err)
+		})
+	}
 }

@@ -4,6 +4,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"flag"
@@ -311,6 +312,16 @@ func (c *Cluster) completeSecrets() error {
 
 // Text returns the content of the file.
 func (c *Cluster) Text() string { return c.text }
+
+// BackupText returns a cluster file with only what a backup needs. It lacks the CA's key, which sudo
+// could log on that machine.
+func (c *Cluster) BackupText() string {
+	set := values{httpPortLine: strconv.Itoa(c.httpPort), openLine: c.secrets.openness(), tlsLine: string(cmp.Or(c.tls, tlsOwn))}
+	for _, name := range settings.NodeNames(settings.Required) {
+		set[name] = c.settings[name]
+	}
+	return strings.Join(slices.Concat(set.format(asSetting), c.secrets.format(asSecret), c.cas), "\n") + "\n"
+}
 
 // Secret returns the secret with the name of a variable, or "".
 func (c *Cluster) Secret(variable string) string { return c.secrets[variable] }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/peer"
@@ -41,6 +42,7 @@ type Plan struct {
 	Addr    string   // of the node; "" for a backup
 	Changes []string // for people, and without secrets; none for a new machine
 	Effect  Effect
+	Hints   []string // for changes that count only in a new cluster
 	Kept    []string // settings that stay, although an earlier cluster file may have set them
 	Warning string   // a line for each; "": none
 
@@ -99,6 +101,7 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	if m.MayHaveNode() {
 		p.Effect = NoRestart
 		p.noteSettings(m.settings, next)
+		p.noteBootstrapSettings(m.settings, next)
 		p.noteCredentials(m, c)
 		p.Kept = m.unrecorded(c)
 	}
@@ -256,6 +259,17 @@ func (p *Plan) noteSettings(old, next values) {
 		if old[name] != next[name] {
 			p.note(effect, fmt.Sprintf("%s: %s (was %s)", name, cmp.Or(next[name], "removed"), cmp.Or(old[name], "not set")))
 		}
+	}
+}
+
+// noteBootstrapSettings names the commands that change a running cluster as these settings would.
+func (p *Plan) noteBootstrapSettings(old, next values) {
+	const hint = "%s counts only for a new cluster. To change a running one, use: doozer %s"
+	if fast := next.isOn("fast-writes"); fast != old.isOn("fast-writes") {
+		p.Hints = append(p.Hints, fmt.Sprintf(hint, "fast-writes", fmt.Sprint("put ", ctl.Durable, " ", !fast)))
+	}
+	if old["members"] != "" && old["members"] != next["members"] {
+		p.Hints = append(p.Hints, fmt.Sprintf(hint, "members", "members add, or remove"))
 	}
 }
 

@@ -455,3 +455,30 @@ func TestURLOfReplacement(t *testing.T) {
 		assert.Equal(t, "https://db1:8080, https://db2:8080, https://db3:9000", valuesIn(p.Text(ClientFile))["urls"])
 	}
 }
+
+func TestBackupTextHasNoKey(t *testing.T) {
+	const open = "cluster-name = a\npeers = db1\nmembers = 1\nhttp-port = 80\ntls = false\nopen = all\n"
+	for _, text := range []string{newText(t), newText(t) + "DOOZER_RWSECRET_OLD='a b'\n", open} {
+		whole, err := parse(text)
+		assert.Equal(t, nil, err)
+		part, err := parse(whole.BackupText())
+		assert.Equal(t, nil, err)
+		assert.T(t, !strings.Contains(part.Text(), "PRIVATE KEY"))
+
+		m := newMachine(t)
+		assert.Equal(t, nil, m.Read(true))
+		p, err := m.PlanBackup(whole, "/ctl/backup/z", false)
+		assert.Equal(t, nil, cmp.Or(err, m.Write(p), m.Read(true)))
+		p, err = m.PlanBackup(part, "/ctl/backup/z", false)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 0, len(m.Changed(p)))
+	}
+}
+
+func TestSettingsOfNewClusterNameTheirCommands(t *testing.T) {
+	m, text := newMachine(t, "db2"), newText(t)
+	install(t, m, text+"fast-writes = true\n", Request{})
+	p := install(t, m, edit(text, "members = 3", "members = 5"), Request{})
+	assert.Equal(t, NoRestart, p.Effect)
+	assert.T(t, strings.HasSuffix(p.Hints[0], ctl.Durable+" true") && strings.Contains(p.Hints[1], "members add"), p.Hints)
+}

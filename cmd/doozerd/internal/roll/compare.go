@@ -1,0 +1,261 @@
+package roll
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+)
+
+// This file says what follows from a survey: the plan, the way back and the last line. It does no I/O.
+
+// hostsByText groups the hosts to which the same text applies. The zero value is empty.
+type hostsByText struct {
+	texts []string // in the order of their first use
+	hosts map[string][]string
+}
+
+func (g *hostsByText) add(text, host string) {
+	if g.hosts == nil {
+		g.hosts = make(map[string][]string)
+	}
+	if g.hosts[text] == nil {
+		g.texts = append(g.texts, text)
+	}
+	g.hosts[text] = append(g.hosts[text], host)
+}
+
+// format returns a clause for each text. The layout takes the text and its hosts.
+func (g *hostsByText) format(layout string) (clauses []string) {
+	for _, text := range g.texts {
+		clauses = append(clauses, fmt.Sprintf(layout, text, strings.Join(g.hosts[text], ", ")))
+	}
+	return clauses
+}
+
+// statusAt returns the status of the node at a host, or nil.
+func statusAt(host string, nodes []node) *proto.Status {
+	for _, n := range nodes {
+		if hostOf(n.Addr) == host && n.Says != nil {
+			return n.Says
+		}
+	}
+	return nil
+}
+
+// running returns the release that a machine runs. For a backup or a silent node, it is the installed one.
+func (s survey) running(r report) string {
+	if st := statusAt(r.host, s.nodes); st != nil && r.role != backup {
+		return st.Version
+	}
+	return r.installed
+}
+
+// isUpgraded reports whether a restart gives a machine another release.
+func (s survey) isUpgraded(r report) bool { return r.due == restart && s.running(r) != r.installed }
+
+// obstacles returns an error for each machine that would halt the roll halfway. A node that keeps
+// crashing can make join fail by chance, and is the first one anyway.
+func (s survey) obstacles() (all error) {
+	for _, r := range s.reports {
+		if !r.refused || !r.broken {
+			all = errors.Join(all, r.err)
+		}
+	}
+	return all
+}
+
+// describePlan returns the lines of the plan.
+func (s survey) describePlan(cfg Config) []string {
+	lines := []string{"Plan: take these machines in turn."}
+	var changes, warnings hostsByText
+	for _, r := range s.reports {
+		lines = append(lines, "  "+s.describeTurn(r))
+		for _, c := range r.changes {
+			changes.add(c.text, r.host)
+		}
+		for _, name := range r.pending {
+			if !filepath.IsAbs(name) || !s.isUpgraded(r) {
+				changes.add(name+": changed since the service started", r.host)
+			}
+		}
+		for _, text := range r.warnings {
+			warnings.add(text, r.host)
+		}
+		if r.err != nil {
+			warnings.add(strings.ReplaceAll(r.err.Error(), "\n", "; "), r.host)
+		}
+	}
+
+	if changes.texts != nil {
+		lines = append(append(lines, "Changes:"), changes.format("  %s, at %s")...)
+	}
+	if lasting := s.lastingDifferences(cfg); len(lasting) > 0 {
+		lines = append(lines, "A roll cannot change this:")
+		for _, text := range lasting {
+			lines = append(lines, "  "+text)
+		}
+	}
+	return append(lines, warnings.format("Warning at %[2]s: %[1]s")...)
+}
+
+// describeTurn returns a machine's line in the plan.
+func (s survey) describeTurn(r report) string {
+	task := "nothing to do"
+	switch {
+	case r.leftOut:
+		return r.machine.String()
+	case s.isUpgraded(r):
+		return fmt.Sprintf("%s, %s: restart with %s", r.machine, s.running(r), r.installed)
+	case r.due != "":
+		task = r.due
+	case r.broken:
+		task = "wait until it is ready"
+	case r.files != nil:
+		task = "write " + strings.Join(r.files, ", ")
+	}
+	return fmt.Sprintf("%s, %s: %s", r.machine, s.running(r), task)
+}
+
+// describeRemovals names the settings that a roll takes away, or returns "".
+func (s survey) describeRemovals(path string) string {
+	var names []string
+	for _, r := range s.reports {
+		for _, c := range r.changes {
+			if c.removes && !slices.Contains(names, c.name) {
+				names = append(names, c.name)
+			}
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return fmt.Sprintf(`This roll removes values of: %s. If %s is an outdated copy, "sudo doozerd cluster-file new.cluster" `+
+		"on a node writes the present settings", strings.Join(names, ", "), path)
+}
+
+// lastingDifferences returns the differences that no roll removes, each with its remedy.
+func (s survey) lastingDifferences(cfg Config) []string {
+	return slices.DeleteFunc([]string{s.compareReleases(), s.compareMode(cfg), s.compareMembers(cfg)},
+		func(text string) bool { return text == "" })
+}
+
+// compareReleases names the releases that run after all due restarts, if there are several.
+func (s survey) compareReleases() string {
+	var releases hostsByText
+	for _, r := range s.reports {
+		release := s.running(r)
+		if r.due == restart {
+			release = r.installed
+		}
+		if release != "" {
+			releases.add(release, r.host)
+		}
+		st := statusAt(r.host, s.nodes)
+		if r.due != restart && st != nil && st.Etcd != nil && cmp.Or(st.Etcd.Version, release) != release {
+			releases.add(st.Etcd.Version, r.host+" (doozer-etcd)")
+		}
+	}
+	if len(releases.texts) < 2 {
+		return ""
+	}
+	return "the releases differ, with " + strings.Join(releases.format("%s at %s"), " and ") +
+		": install the same packages everywhere, and roll again"
+}
+
+func (s survey) compareMode(cfg Config) string {
+	for _, n := range s.nodes {
+		if n.Says == nil || n.Says.Recovery == nil {
+			continue
+		}
+		if mode := n.Says.Recovery.Mode; mode != "" && (mode == proto.ModeFast) != cfg.FastWrites {
+			return fmt.Sprintf(`the cluster is in the %s mode: run "doozer put %s %t", or set "fast-writes = %[3]t" in the file`,
+				mode, ctl.Durable, !cfg.FastWrites)
+		}
+	}
+	return ""
+}
+
+func (s survey) compareMembers(cfg Config) string {
+	const update = `update the file with "doozerd cluster-file"`
+	members := 0
+	var unlisted []string
+	for _, n := range s.nodes {
+		if n.Slot == "" {
+			continue
+		}
+		members++
+		if n.Says != nil && !slices.ContainsFunc(cfg.Peers, func(peer string) bool { return hostOf(peer) == hostOf(n.Addr) }) {
+			unlisted = append(unlisted, n.Addr)
+		}
+	}
+
+	counts := fmt.Sprintf("members is %d in the file, and %d in the cluster: ", cfg.Members, members)
+	switch {
+	case members > cfg.Members:
+		return counts + `run "doozer members remove <host>", or ` + update
+	case members > 0 && members < cfg.Members:
+		return counts + `join spares and run "doozer members add <slot>" for each missing slot, or ` + update
+	case unlisted != nil:
+		return "peers lacks " + strings.Join(unlisted, ", ") + ": " + update
+	}
+	return ""
+}
+
+// differences returns all that keeps the machines in a roll from matching the file.
+func (s survey) differences(cfg Config) []string {
+	var found hostsByText
+	for _, r := range s.reports {
+		switch {
+		case r.leftOut:
+		case r.err != nil:
+			found.add("the check fails", r.host)
+		case r.files != nil:
+			found.add("join has to write "+strings.Join(r.files, ", "), r.host)
+		case r.due != "":
+			found.add("a "+r.due+" is due", r.host)
+		case r.role != backup && statusAt(r.host, s.nodes) == nil:
+			found.add("no node answers", r.host)
+		}
+	}
+	return append(found.format("%s at %s"), s.lastingDifferences(cfg)...)
+}
+
+// describeResult returns the last line of a roll.
+func (s survey) describeResult(cfg Config) string {
+	left := strings.Join(s.differences(cfg), "; ")
+	except := "Done, except for " + strings.Join(cfg.Without, ", ") + ": roll again after its return."
+	switch {
+	case len(cfg.Without) > 0 && left != "":
+		return except + " Also, " + left + "."
+	case len(cfg.Without) > 0:
+		return except
+	case left != "":
+		return "Done, but " + left + "."
+	}
+	return "Done: all machines run with " + cfg.Path + "."
+}
+
+// describeWayBack says how to undo a halted roll that began with this survey, or returns "". join
+// refuses to undo a rotation. A release is only known to accept the cluster's format while it runs.
+func (s survey) describeWayBack(path string) string {
+	var edit, packages string
+	for _, r := range s.reports {
+		if slices.ContainsFunc(r.changes, func(c change) bool { return c.isSetting }) ||
+			slices.ContainsFunc(r.pending, func(name string) bool { return name != "secrets" && !filepath.IsAbs(name) }) {
+			edit = "undo your edit of " + path + ", "
+		}
+		if s.isUpgraded(r) {
+			packages = "install the packages of " + s.running(r) + ", "
+		}
+	}
+	if edit+packages == "" {
+		return ""
+	}
+	return "To go back, " + edit + packages + "and repeat it. That restarts only the changed machines"
+}

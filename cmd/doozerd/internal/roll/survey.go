@@ -1,0 +1,111 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file asks the cluster and its machines for their state. It changes nothing.
+
+// survey is the state of a cluster, compared with its file. A roll takes one before it acts, and one
+// afterwards.
+type survey struct {
+	nodes   []node
+	reports []report // in the order of the plan
+}
+
+// report is the state of one machine. One that is left out is not asked.
+type report struct {
+	machine
+	joinResult        // of a dry run
+	installed  string // the release of its package
+	err        error  // why the report is incomplete
+	refused    bool   // err is from join
+}
+
+// listNodes returns the nodes, as the first peer sees them at which the cluster serves, and sets via
+// to that peer. Otherwise it returns the error of the first one at which doozer runs, and what that
+// knows. If there is none, via is "".
+func (r *roller) listNodes(ctx context.Context) (nodes []node, down error) {
+	r.via = ""
+	var noAccess []error
+	for _, addr := range r.Peers {
+		host := hostOf(addr)
+		if slices.ContainsFunc(r.Without, func(word string) bool { return hostOf(word) == host }) {
+			continue
+		}
+		said, err := r.query(ctx, host, r.doozer("status", "-o", "json")...)
+		listed := decodeLines[node](said)
+		switch {
+		case err == nil && listed != nil:
+			r.via = host
+			return listed, nil
+		case err == nil:
+			err = fmt.Errorf("doozer status at %s lists no node", host)
+		case errors.Is(err, ErrUnreachable):
+			noAccess = append(noAccess, err)
+			continue
+		}
+		if _, denied := r.askRelease(ctx, host, "doozer"); denied != nil {
+			noAccess = append(noAccess, denied)
+		} else if r.via == "" {
+			r.via, nodes, down = host, listed, err
+		}
+	}
+
+	switch {
+	case r.via != "":
+		return nodes, down
+	case noAccess == nil:
+		return nil, errors.New("-without leaves out all of the file's peers")
+	}
+	return nil, errors.Join(noAccess...)
+}
+
+// askRelease returns the release of a program. That needs no cluster, so it tests ssh and sudo.
+func (r *roller) askRelease(ctx context.Context, host, program string) (string, error) {
+	said, err := r.query(ctx, host, program, "-v")
+	if err != nil && !errors.Is(err, ErrUnreachable) {
+		err = fmt.Errorf("%w\nroll needs the package, and sudo without a password or a terminal. "+
+			"Test that with: ssh -T %s sudo %s -v", err, host, program)
+	}
+	return parseRelease(said), err
+}
+
+// surveyMachines asks the machines of the plan, one at a time, because ssh may ask for passwords.
+func (r *roller) surveyMachines(ctx context.Context, nodes []node) survey {
+	s := survey{nodes: nodes}
+	for _, m := range r.machines {
+		rep := report{machine: m}
+		if !m.leftOut {
+			rep.err = r.fillReport(ctx, &rep)
+		}
+		s.reports = append(s.reports, rep)
+	}
+	return s
+}
+
+// fillReport asks one machine. Only a machine that runs its service gets the file.
+func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
+	rep.installed, err = r.askRelease(ctx, rep.host, "doozerd")
+	if errors.Is(err, ErrUnreachable) || err != nil && rep.role == backup {
+		return fmt.Errorf("%w\n%s", err, rep.wayAround())
+	} else if err != nil {
+		return err
+	}
+
+	state, err := r.query(ctx, rep.host, "systemctl", "show", "--value", "--property=ActiveState", rep.unit())
+	if err != nil {
+		return err
+	}
+	if err := rep.checkService(strings.TrimSpace(state)); err != nil {
+		return err
+	}
+
+	out, errs, err := r.capture(ctx, queryLimit, r.joinCommand(rep.machine, "-dry-run"), "")
+	rep.joinResult, rep.refused = parseJoin(out+errs), err != nil
+	return err
+}

@@ -62,7 +62,7 @@ func TestFullNodeSaysSo(t *testing.T) {
 }
 
 // remoteConn is a connection from another machine.
-type remoteConn struct{ net.Conn }
+type remoteConn struct{ *net.TCPConn }
 
 func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
@@ -71,9 +71,15 @@ func TestFullNodeAdmitsClusterSecret(t *testing.T) {
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.Secrets = 1, secrets })
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer l.Close()
 	for _, step := range [][2]string{{"ro", "flags 3"}, {"ro", full}, {"rw", "flags 3"}} {
-		near, far := net.Pipe()
-		h.srv.startConn(remoteConn{far}, false)
+		near, err := net.Dial("tcp", l.Addr().String())
+		assert.Equal(t, nil, err)
+		far, err := l.Accept()
+		assert.Equal(t, nil, err)
+		h.srv.startConn(remoteConn{far.(*net.TCPConn)}, false)
 		c := speak(t, near)
 		c.send(a(present).value(step[0]))
 		c.expect(step[1])

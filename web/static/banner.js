@@ -5,6 +5,7 @@ import { element } from "./line.js";
 
 const EVERY = 2_000; // ms between two requests
 const PATIENCE = 3_000; // ms that an answer may take
+const PAGES_EVERY = 60_000; // ms between two requests for the other nodes
 
 /**
  * One line of the banner. The node sends these in /v1/health.
@@ -17,7 +18,7 @@ const PATIENCE = 3_000; // ms that an answer may take
  */
 const NO_ANSWER = {
   state: "unknown",
-  why: "this node does not report the state of the cluster",
+  why: "this node does not answer",
   cure: "Open the web UI of another node, or run doozer status",
 };
 
@@ -32,6 +33,38 @@ async function askNode() {
   } catch {
     return [NO_ANSWER];
   }
+}
+
+/**
+ * Returns the addresses of the other nodes' pages. A node knows only its own HTTP port. But "doozerd init" gives all hosts the
+ * same first port, and further nodes on one host the next ones.
+ * @returns {Promise<string[]>}
+ */
+async function askForOtherPages() {
+  const { node, nodes } = await getJSON("cluster", {}, AbortSignal.timeout(PATIENCE));
+  /** @type {{id: string, url: URL}[]} */
+  const all = nodes.filter(({ addr }) => URL.canParse(`http://${addr}`)).map(({ id, addr }) => ({ id, url: new URL(`http://${addr}`) }));
+  const own = all.find(({ id }) => id === node.id)?.url;
+  if (!own || !node.http_port) return [];
+
+  /** @param {URL} at */
+  const placeOnHost = (at) => new Set(all.filter(({ url }) => url.hostname === at.hostname && +url.port < +at.port).map(({ url }) => url.port)).size;
+  const firstPort = node.http_port - placeOnHost(own);
+  const others = all.filter(({ url }) => url.host !== own.host);
+  return [...new Set(others.map(({ url }) => `${location.protocol}//${url.hostname}:${firstPort + placeOnHost(url)}/`))].sort();
+}
+
+/**
+ * Returns links to the present view at other nodes. They open a new tab, so that an edit stays in this one.
+ * @param {string[]} pages
+ * @returns {HTMLElement}
+ */
+function linksTo(pages) {
+  const line = element("p", "", "Other nodes:");
+  for (const page of pages) {
+    line.append(" ", Object.assign(element("a", "", page), { href: page + location.hash, target: "_blank", rel: "noreferrer" }));
+  }
+  return line;
 }
 
 /**
@@ -52,12 +85,22 @@ function lineOf({ state, why, cure, steps }) {
  * @param {HTMLElement} banner
  */
 export async function followHealth(banner) {
-  for (let shown = ""; ; await new Promise((resolve) => setTimeout(resolve, EVERY))) {
+  /** @type {string[]} */
+  let pages = [];
+  for (let shown = "", pagesDue = 0; ; await new Promise((resolve) => setTimeout(resolve, EVERY))) {
     if (document.hidden && shown) continue;
     const findings = await askNode();
-    if (JSON.stringify(findings) === shown) continue;
-    shown = JSON.stringify(findings);
-    document.body.dataset.health = findings[0]?.state;
-    banner.replaceChildren(...findings.map(lineOf));
+    const answers = findings[0] !== NO_ANSWER;
+    const words = JSON.stringify([findings, answers || location.hash]);
+    if (words !== shown) {
+      shown = words;
+      document.body.dataset.health = findings[0]?.state;
+      banner.replaceChildren(...findings.map(lineOf));
+      if (!answers && pages.length > 0) banner.append(linksTo(pages));
+    }
+    if (answers && findings[0]?.state !== "down" && performance.now() >= pagesDue) {
+      pagesDue = performance.now() + PAGES_EVERY;
+      pages = await askForOtherPages().catch(() => pages);
+    }
   }
 }

@@ -55,7 +55,9 @@ export async function checkEdit(path, bytes, signal) {
   } catch (err) {
     if (signal.aborted || err.status === 401) throw err;
     // An older node or a proxy can refuse the check, and still take the write.
-    return { warning: `the new text was not checked: ${err.message}` };
+    if (err instanceof ApiError) return { warning: `the new text was not checked: ${err.message}` };
+    await request("GET", "health", { signal }); // it throws if the node itself is unreachable
+    return { warning: "the new text was not checked: the check got no answer" };
   }
 }
 

@@ -42,7 +42,26 @@ export async function requestWrite(method, what, content) {
  * Whether a node has refused the stamp. Older nodes refuse its parameter.
  * @param {ApiError} err
  */
-const isStale = (err) => err.reason === "STALE_STAMP" || (err.status === 400 && !err.stamp);
+export const isStale = (err) => err.reason === "STALE_STAMP" || (err.status === 400 && !err.stamp);
+
+/** What the failed attempts of a write have shown. The libraries have the same rule: see client/testdata/resend.json. */
+export class Outcome {
+  /** @type {unknown} the error of an attempt that may have been applied */
+  doubt = null;
+  isStopped = false; // each further attempt would fail, or ask for the secret again
+
+  /**
+   * Notes the failure of an attempt. It throws the error of the write, if no attempt can change that any longer.
+   * @param {any} err
+   * @param {number} open the other attempts that are unanswered
+   */
+  noteFailure(err, open) {
+    if (err instanceof ApiError && err.isRecorded) throw err;
+    if (!refused(err)) this.doubt = err;
+    if (err.reason === "STALE_STAMP" || err.status === 401) this.isStopped = true;
+    if (open === 0 && (!this.doubt || this.isStopped)) throw this.doubt ?? err;
+  }
+}
 
 /**
  * Repeats a write until its outcome is known. An attempt has no time limit, because the browser may be asking for a secret.
@@ -54,7 +73,7 @@ const isStale = (err) => err.reason === "STALE_STAMP" || (err.status === 400 && 
 async function settleWrite(send, late, signal) {
   const unanswered = new Set();
   let end = performance.now() + RESEND;
-  let unknown = null; // the error of an attempt that may have been applied
+  const outcome = new Outcome();
   for (let due = 0, pause = PAUSE; due < end || unanswered.size > 0; ) {
     if (due < end && due <= performance.now()) {
       /** @type {Promise<object>} */
@@ -68,11 +87,9 @@ async function settleWrite(send, late, signal) {
     signal.throwIfAborted();
     if (!unanswered.delete(attempt)) continue;
 
-    if (err instanceof ApiError && err.isRecorded) throw err;
-    if (!refused(err)) unknown = err;
-    else if (!unknown && unanswered.size === 0) throw err;
-    if (err.reason === "STALE_STAMP" || err.status === 401) end = 0; // each further attempt would fail, or ask for the secret again
+    outcome.noteFailure(err, unanswered.size);
+    if (outcome.isStopped) end = 0;
     [due, pause] = [performance.now() + pause, Math.min(2 * pause, 1000)];
   }
-  throw unknown;
+  throw outcome.doubt;
 }

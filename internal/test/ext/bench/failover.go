@@ -13,11 +13,13 @@ import (
 
 // The section "failover" measures what programs notice from the moment at which a member fails, and
 // whether they spread again after a rolling restart. Its clusters are those of "sick".
-// failover_run.go has the load, and failover_scripts.go the programs in Python and TypeScript.
+// failover_run.go has the load, failover_scripts.go the programs in Python and TypeScript, and
+// failover_balancer.go the load balancer.
 
 // The parts that -only selects.
 const (
 	onsetPart     = "onset"
+	balancerPart  = "balancer"
 	rebalancePart = "rebalance"
 )
 
@@ -35,6 +37,7 @@ const (
 // The titles of the table's parts, of etcd's columns, and the row of the second part.
 const (
 	onsetTitle     = "18 programs"
+	balancerTitle  = "behind HAProxy"
 	rebalanceTitle = "five minutes after a rolling restart"
 	failedFollower = "etcd, a non-leader"
 	failedLeader   = "etcd, the leader"
@@ -71,6 +74,10 @@ func (a ailment) failedCallsRow() string { return "most failed calls: " + a.name
 
 func (a ailment) twiceRow() string { return "most writes that happened twice: " + a.name }
 
+func (a ailment) slowestLockRow() string { return "the slowest lock with its release, ms: " + a.name }
+
+func (a ailment) lostLocksRow() string { return "most failed or lost locks: " + a.name }
+
 func languageColumn(system, language string) string { return system + ", " + language }
 
 // measureFailover measures the onsets while the clusters of the other part are idle, after their
@@ -83,11 +90,21 @@ func (b *bench) measureFailover(ctx context.Context, t *table) error {
 		t.parts, rolled = []*table{part}, newBarrier(1+b.rounds*rival(b, 1, 2))
 		running.start(func(ctx context.Context) error { return b.measureRebalance(ctx, part, rolled) })
 	}
-	if rolled(running.ctx) == nil && b.only.selects(onsetPart) {
-		part := &table{columns: []string{onsetTitle}}
-		t.parts = slices.Insert(t.parts, 0, part)
-		running.start(func(ctx context.Context) error { return b.measureOnsets(ctx, part) })
+	var onsets []*table
+	if b.only.selects(onsetPart) {
+		onsets = append(onsets, &table{columns: []string{onsetTitle}, goals: onsetGoals()})
 	}
+	if b.only.selects(balancerPart) {
+		onsets = append(onsets, &table{columns: []string{balancerTitle}, goals: goalsWithin(1700, 1700, 1700)})
+	}
+	t.parts = slices.Concat(onsets, t.parts)
+	running.start(func(ctx context.Context) error {
+		err := rolled(ctx)
+		for i := 0; i < len(onsets) && err == nil; i++ {
+			err = b.measureOnsets(ctx, onsets[i])
+		}
+		return err
+	})
 	return running.wait()
 }
 
@@ -103,11 +120,14 @@ func (b *bench) measureOnsets(ctx context.Context, t *table) error {
 		return err
 	}
 
-	t.goals = onsetGoals()
 	for round := range b.rounds {
 		for _, a := range failures() {
 			runs, running := b.planOnset(a, scripts), newGroup(ctx)
+			if t.columns[0] == balancerTitle { // etcd's client is made for the addresses of all members
+				runs = slices.DeleteFunc(runs, func(r *onsetRun) bool { return r.scripts == nil })
+			}
 			for _, r := range runs {
+				r.balanced = t.columns[0] == balancerTitle
 				running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.measureOnset) })
 				if r.scripts != nil { // next to other clusters, its programs would wait for the cores
 					running.running.Wait()
@@ -132,7 +152,7 @@ func (b *bench) planOnset(a ailment, scripts map[string][]string) (runs []*onset
 	ready := newBarrier(len(columns) - 1)
 	for _, column := range columns {
 		r := &onsetRun{sickRun: b.newSickRun(column.system, failoverMembers, column.sickSite), ready: ready}
-		r.ailment, r.calls, runs = a, make(map[string][]call), append(runs, r)
+		r.ailment, r.calls, r.locks, runs = a, make(map[string][]call), make(map[string][]call), append(runs, r)
 		if _, isDoozer := r.system.(spreadDoozer); isDoozer {
 			r.scripts, r.ready = scripts, newBarrier(1)
 		} else {
@@ -161,11 +181,16 @@ func newBarrier(calls int) barrier {
 	}
 }
 
-// onsetGoals returns the goals for the first columns, which are those of clientLanguages.
-func onsetGoals() (goals []goal) {
+// onsetGoals returns the goals for programs that have all addresses.
+func onsetGoals() []goal { return goalsWithin(400, 600, 600) }
+
+// goalsWithin returns the goals for the first columns, which are those of clientLanguages. limits has
+// the milliseconds of each one's slowest call.
+func goalsWithin(limits ...float64) (goals []goal) {
 	for _, a := range failures() {
-		for i, millis := range []float64{400, 600, 600} {
+		for i, millis := range limits {
 			goals = append(goals, goal{row: a.slowestCallRow(), column: 1 + i, most: millis},
+				goal{row: a.slowestLockRow(), column: 1 + i, most: millis}, goal{row: a.lostLocksRow(), column: 1 + i},
 				goal{row: a.failedCallsRow(), column: 1 + i}, goal{row: a.twiceRow(), column: 1 + i})
 		}
 	}

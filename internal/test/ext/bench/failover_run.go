@@ -18,6 +18,12 @@ const (
 	lastValue = "end" // ends that watch
 )
 
+// Each program of Doozer holds one lock all the time, and takes and releases another one.
+const (
+	onsetLocksDir = filesDir + "/locks"
+	onsetLockRate = 1.0 // a second
+)
+
 // onsetRun is a new cluster of which one member fails.
 type onsetRun struct {
 	*sickRun
@@ -25,6 +31,7 @@ type onsetRun struct {
 	ready    barrier             // waits for the other clusters of its stage
 	onset    time.Time
 	calls    map[string][]call // by language; under mu
+	locks    map[string][]call // the same: each lock with its release, and a last check of the held one
 	happened map[string]int    // by value
 }
 
@@ -47,6 +54,11 @@ func etcdKeepalive() []grpc.DialOption {
 func (r *onsetRun) measureOnset(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, onsetSpan+2*triesTime)
 	defer cancel()
+	if r.balanced {
+		if err := r.startBalancer(ctx); err != nil {
+			return err
+		}
+	}
 	healthy := r.clients[1]
 	if err := healthy.set(ctx, filePath(0), fileValue(0)); err != nil {
 		return err
@@ -113,6 +125,14 @@ func (r *onsetRun) runPrograms(ctx context.Context) error {
 		}
 		defer c.Close()
 		programs, streams = append(programs, c), append(streams, r.callsInGo(c, i)...)
+		if d, isDoozer := c.(doozerClient); isDoozer {
+			locks, checkHeld, err := r.locksInGo(ctx, d, i)
+			if err != nil {
+				return err
+			}
+			defer checkHeld()
+			streams = append(streams, locks)
+		}
 	}
 
 	if err := r.ready(ctx); err != nil {
@@ -137,24 +157,44 @@ func (r *onsetRun) callsInGo(c libraryClient, program int) []stream {
 	name, count := fmt.Sprint("Go-", program), new(atomic.Int64)
 	write := func(ctx context.Context) error {
 		begun, value := time.Now(), fmt.Sprint(name, "-", count.Add(1))
-		return r.noteGoCall(begun, value, c.set(ctx, callsDir+"/"+name, []byte(value)))
+		return r.noteGoCall(r.calls, begun, value, c.set(ctx, callsDir+"/"+name, []byte(value)))
 	}
 	read := func(ctx context.Context) error {
 		begun := time.Now()
-		return r.noteGoCall(begun, "", readFirstFile(ctx, c))
+		return r.noteGoCall(r.calls, begun, "", readFirstFile(ctx, c))
 	}
 	return []stream{{rate: sickRate / sickPrograms, request: write}, {rate: sickRate / sickPrograms, request: read}}
 }
 
+// locksInGo takes the lock that a program holds. It returns the other locks, and the last check.
+func (r *onsetRun) locksInGo(ctx context.Context, c doozerClient, program int) (_ stream, checkHeld func(), _ error) {
+	path, count := fmt.Sprint(onsetLocksDir, "/Go-", program), new(atomic.Int64)
+	session, err := c.NewSession(ctx)
+	if err != nil {
+		return stream{}, nil, err
+	}
+	held, err := session.Lock(ctx, path)
+	lockAndRelease := func(ctx context.Context) error {
+		begun := time.Now()
+		l, err := session.Lock(ctx, fmt.Sprint(path, "-", count.Add(1)))
+		if err == nil {
+			err = l.Unlock(ctx)
+		}
+		return r.noteGoCall(r.locks, begun, "", err)
+	}
+	checkHeld = func() { _ = r.noteGoCall(r.locks, time.Now(), "", held.Err()) }
+	return stream{rate: onsetLockRate, request: lockAndRelease}, checkHeld, err
+}
+
 // noteGoCall records a call that has just ended, and returns its error.
-func (r *onsetRun) noteGoCall(begun time.Time, value string, err error) error {
+func (r *onsetRun) noteGoCall(calls map[string][]call, begun time.Time, value string, err error) error {
 	c := call{Ended: float64(time.Now().UnixMilli()), Millis: time.Since(begun).Seconds() * 1e3, Value: value}
 	if err != nil {
 		c.Error = err.Error()
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.calls["Go"] = append(r.calls["Go"], c)
+	calls["Go"] = append(calls["Go"], c)
 	return err
 }
 
@@ -169,26 +209,17 @@ func (r *onsetRun) columnOf(language string) string {
 	return failedFollower
 }
 
-// addCalls adds the figures of the calls that ended after the onset. A failed call counts with its
-// time, too.
+// addCalls adds the figures of the calls and the locks.
 func (r *onsetRun) addCalls(t *table) {
 	for _, language := range clientLanguages() {
 		title := r.columnOf(language)
-		var slowest, failed, twice float64
+		var twice float64
 		for _, c := range r.calls[language] {
 			if r.happened[c.Value] > 1 {
 				twice++
 			}
-			if c.Ended < float64(r.onset.UnixMilli()) {
-				continue
-			}
-			if slowest = max(slowest, c.Millis); c.Error == "" {
-				continue
-			}
-			if failed++; failed == 1 {
-				r.bench.printProgress("%s, %s: the first failed call: %.200s", r.ailment.name, title, c.Error)
-			}
 		}
+		slowest, failed := r.countAfterOnset(r.calls[language], title)
 		if slowest == 0 {
 			continue
 		}
@@ -200,5 +231,27 @@ func (r *onsetRun) addCalls(t *table) {
 		add(r.ailment.slowestCallRow(), slowest)
 		add(r.ailment.failedCallsRow(), failed)
 		add(r.ailment.twiceRow(), twice)
+		if locks := r.locks[language]; len(locks) > 0 {
+			slowest, failed = r.countAfterOnset(locks, title)
+			add(r.ailment.slowestLockRow(), slowest)
+			add(r.ailment.lostLocksRow(), failed)
+		}
 	}
+}
+
+// countAfterOnset returns the figures of a column's calls that ended after the onset. A failed call
+// counts with its time, too.
+func (r *onsetRun) countAfterOnset(calls []call, title string) (slowest, failed float64) {
+	for _, c := range calls {
+		if c.Ended < float64(r.onset.UnixMilli()) {
+			continue
+		}
+		if slowest = max(slowest, c.Millis); c.Error == "" {
+			continue
+		}
+		if failed++; failed == 1 {
+			r.bench.printProgress("%s, %s: the first failed call: %.200s", r.ailment.name, title, c.Error)
+		}
+	}
+	return slowest, failed
 }

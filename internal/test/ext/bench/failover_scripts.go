@@ -12,13 +12,13 @@ import (
 )
 
 // The scripts get the folder of the library, a client file, a directory to write in, a file to read,
-// the number of programs, and each one's writes a second. A program is a client with the default
-// settings, a writer and a reader. The scripts print a line when all are connected. After SIGTERM
-// they wait for the open calls, and print all calls as JSON.
+// the number of programs, each one's writes a second, a directory for locks, and their rate. A program
+// is a client with the default settings, which writes, reads and locks. The scripts print a line when
+// all are connected. After SIGTERM they wait for the open calls, and print all calls as JSON.
 const (
 	callsInPython = `
 import itertools, json, random, signal, sys, threading, time
-folder, file, top, first, programs, rate = sys.argv[1:]
+folder, file, top, first, programs, rate, locks_dir, lock_rate = sys.argv[1:]
 sys.path.insert(0, folder)
 import doozer
 
@@ -33,11 +33,22 @@ def keep_calling(db, name):
             error = repr(failure)
         calls.append(dict(ended=time.time() * 1e3, millis=(time.perf_counter() - begun) * 1e3, value=value, error=error))
 
+def keep_locking(session, held, path):
+    while not ends.wait(random.expovariate(float(lock_rate))):
+        begun, error = time.perf_counter(), ""
+        try:
+            session.lock(path, 30).release()
+        except Exception as failure:
+            error = repr(failure)
+        locks.append(dict(ended=time.time() * 1e3, millis=(time.perf_counter() - begun) * 1e3, error=error))
+    locks.append(dict(ended=time.time() * 1e3, error="" if held.held else "the held lock is lost"))
+
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
-calls, threads, ends = [], [], threading.Event()
+calls, locks, threads, ends = [], [], [], threading.Event()
 for program in range(int(programs)):
     db = doozer.Client.from_file(file)
-    db.get(first)
+    session, path = db.session(), f"{locks_dir}/Python-{program}"
+    threads.append(threading.Thread(target=keep_locking, args=(session, session.lock(path), path + "-short")))
     threads += [threading.Thread(target=keep_calling, args=(db, name)) for name in (f"Python-{program}", "")]
 for thread in threads:
     thread.start()
@@ -46,11 +57,11 @@ signal.sigwait([signal.SIGTERM])
 ends.set()
 for thread in threads:
     thread.join()
-print(json.dumps(calls))
+print(json.dumps(dict(calls=calls, locks=locks)))
 `
 	callsInTypeScript = `
 import { setTimeout as sleep } from "node:timers/promises";
-const [folder, file, top, first, programs, rate] = process.argv.slice(1);
+const [folder, file, top, first, programs, rate, locksDir, lockRate] = process.argv.slice(1);
 const { Client } = await import(folder + "/index.js");
 
 async function keepCalling(db, name) {
@@ -63,16 +74,28 @@ async function keepCalling(db, name) {
   }
 }
 
+async function keepLocking({ session, held, path }) {
+  while (!ends) {
+    const begun = performance.now();
+    const error = await session.lock(path + "-short", 30_000).then((lock) => lock.release()).then(() => "", String);
+    locks.push({ ended: Date.now(), millis: performance.now() - begun, error });
+    await sleep((2e3 * Math.random()) / lockRate);
+  }
+  locks.push({ ended: Date.now(), error: held.held ? "" : "the held lock is lost" });
+}
+
 let ends = false;
 process.on("SIGTERM", () => (ends = true));
-const [calls, dbs] = [[], []];
+const [calls, locks, dbs, holders] = [[], [], [], []];
 while (dbs.length < programs) {
   dbs.push(await Client.fromFile(file));
-  await dbs.at(-1).get(first);
+  const [session, path] = [await dbs.at(-1).session(), locksDir + "/TypeScript-" + dbs.length];
+  holders.push({ session, held: await session.lock(path), path });
 }
 console.log("connected");
-await Promise.all(dbs.flatMap((db, program) => [keepCalling(db, "TypeScript-" + program), keepCalling(db, "")]));
-process.stdout.write(JSON.stringify(calls), () => process.exit());
+const calling = dbs.flatMap((db, program) => [keepCalling(db, "TypeScript-" + program), keepCalling(db, "")]);
+await Promise.all([...calling, ...holders.map(keepLocking)]);
+process.stdout.write(JSON.stringify({ calls, locks }), () => process.exit());
 `
 )
 
@@ -82,7 +105,7 @@ func (r *onsetRun) startScripts(ctx context.Context) (map[string]*testcluster.Pr
 	scripts := make(map[string]*testcluster.Process)
 	for language, command := range r.scripts {
 		p, err := r.startAt(r.programsSite(), append(slices.Clone(command), r.cluster.User.File, callsDir, filePath(0),
-			fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms))...)
+			fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms), onsetLocksDir, fmt.Sprint(onsetLockRate))...)
 		if err != nil {
 			return scripts, err
 		}
@@ -105,12 +128,12 @@ func (r *onsetRun) endScripts(ctx context.Context, scripts map[string]*testclust
 		if err := p.Await(ctx, "its calls end", func() bool { return !p.Alive() }); err != nil {
 			return err
 		}
-		var calls []call
+		var made struct{ Calls, Locks []call }
 		_, printed, _ := strings.Cut(p.Stdout.String(), "\n")
-		if err := json.Unmarshal([]byte(printed), &calls); err != nil {
+		if err := json.Unmarshal([]byte(printed), &made); err != nil {
 			return fmt.Errorf("the calls of %s: %w: %s", p.Name, err, p.Stderr.Tail())
 		}
-		r.calls[language] = calls
+		r.calls[language], r.locks[language] = made.Calls, made.Locks
 	}
 	return nil
 }

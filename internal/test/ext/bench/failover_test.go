@@ -68,3 +68,14 @@ func TestOnsetCountsCallsAndRepeatedWrites(t *testing.T) {
 	delete(r.happened, "a")
 	require.ErrorIs(t, r.checkWrites(), errWrong)
 }
+
+func TestOnsetCountsLocks(t *testing.T) {
+	r, figures := planTestOnsets()[0], &table{columns: []string{balancerTitle}}
+	r.onset = time.UnixMilli(1000)
+	r.calls["Go"] = []call{{Ended: 1001, Millis: 5}}
+	r.locks["Go"] = []call{{Ended: 999, Millis: 900}, {Ended: 2000, Millis: 700}, {Ended: 3000, Error: "lost"}}
+	r.addCalls(figures)
+	for _, row := range []string{"release, ms: killed | 700 |", "locks: killed | 1 |", "calls: killed | 0 |"} {
+		require.Contains(t, figures.String(), row)
+	}
+}

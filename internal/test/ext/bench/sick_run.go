@@ -32,6 +32,7 @@ type sickRun struct {
 	ailment  ailment
 	members  int
 	sickSite int
+	balanced bool // the programs reach only a load balancer: see startBalancer
 
 	cluster     *testcluster.Cluster // nil for etcd
 	etcdOptions []grpc.DialOption    // of its programs
@@ -77,6 +78,9 @@ func (r *sickRun) startDoozer(ctx context.Context, b build) error {
 	for site := range r.members {
 		cfg.Hosts = append(cfg.Hosts, testcluster.Host{IP: hostOf(site), Enter: r.enterCommand(site)})
 	}
+	if r.balanced {
+		cfg.Settings = []string{"hosts = " + hostOf(r.programsSite())}
+	}
 	cluster, err := testcluster.StartCluster(ctx, cfg)
 	if err != nil {
 		return err
@@ -90,6 +94,9 @@ func (r *sickRun) startDoozer(ctx context.Context, b build) error {
 	dial := func(ctx context.Context, site int, addr string) (doozerClient, error) {
 		config := cluster.User.Config()
 		config.DialContext, config.Pinned = configAt(r.wan, site).DialContext, site != r.programsSite()
+		if r.balanced && !config.Pinned {
+			config = withFirewall(config, addr)
+		}
 		c, err := config.Dial(ctx, addr)
 		return doozerClient{c}, err
 	}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// The balancer is an HAProxy in TCP mode, at the site of the programs. It has no health checks, so
+// the failed member keeps its turn.
+const (
+	balancerPort     = 9046
+	balancerHTTPPort = 9080
+)
+
+// haproxyConfig returns the configuration of a balancer at a site.
+func haproxyConfig(site int, machines []*testcluster.Machine) string {
+	clients := "listen clients\n bind " + addrAt(site, balancerPort) + "\n"
+	http := "listen http\n bind " + addrAt(site, balancerHTTPPort) + "\n"
+	for i, m := range machines {
+		clients += fmt.Sprintf(" server n%d %s\n", i, m.Addr)
+		http += fmt.Sprintf(" server n%d %s\n", i, m.HTTP)
+	}
+	return "global\n maxconn 2000\ndefaults\n mode tcp\n balance roundrobin\n" +
+		" timeout connect 2s\n timeout client 1h\n timeout server 1h\n" + clients + http
+}
+
+// startBalancer starts the balancer, and gives the programs only its addresses. It ends with the sites.
+func (r *onsetRun) startBalancer(ctx context.Context) (err error) {
+	site, user := r.programsSite(), &r.cluster.User
+	config := filepath.Join(r.dir, "haproxy.cfg")
+	if err := os.WriteFile(config, []byte(haproxyConfig(site, r.cluster.Machines)), 0o600); err != nil {
+		return err
+	}
+	if r.nodes[site], err = r.startAt(site, "haproxy", "-db", "-f", config); err != nil {
+		return err
+	}
+
+	ca, err := os.ReadFile(r.cluster.CA)
+	if err != nil {
+		return err
+	}
+	user.Addr, user.File = addrAt(site, balancerPort), user.File+".balancer"
+	file := clientfile.File{
+		Nodes: []string{user.Addr}, URLs: []string{"https://" + addrAt(site, balancerHTTPPort)},
+		Secret: user.Secret, CAs: []string{string(ca)},
+	}
+	if err := os.WriteFile(user.File, []byte(file.Text()), 0o600); err != nil {
+		return err
+	}
+	return r.nodes[site].Await(ctx, "it listens", func() bool {
+		nc, err := r.wan.dial(ctx, site, addrAt(site, balancerHTTPPort))
+		return err == nil && nc.Close() == nil
+	})
+}
+
+// withFirewall lets a client reach only one address. It learns those of the members, and gets no
+// answer there.
+func withFirewall(cfg client.Config, open string) client.Config {
+	dial := cfg.DialContext
+	cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != open {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		return dial(ctx, network, addr)
+	}
+	return cfg
+}

@@ -3,6 +3,7 @@ package reconnect
 import (
 	"container/heap"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"

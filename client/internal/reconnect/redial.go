@@ -51,7 +51,7 @@ func (m *Machine) needsRedial() bool {
 		return false
 	case m.hasStartExpired():
 		return false
-	case m.repeatsRounds() && len(m.openAtSharedAddrs()) == 0: // the next round dials it
+	case m.repeatsRounds() && len(m.openAtSharedAddrs()) == 0 && !m.mayHaveHitDeadNode(): // the next round dials it
 		return false
 	}
 	return m.firstLink(func(l *link) bool {
@@ -61,6 +61,12 @@ func (m *Machine) needsRedial() bool {
 		isOwn := l.admitted.Link != 0 && l.admitted.Node == own
 		return l.awaitsNode() && !isOwn && (l.heard || !m.book.mayBalance(l.addr))
 	}) == nil
+}
+
+// mayHaveHitDeadNode reports whether a broken attempt is worth a quick redial, before the pause of
+// its round. That costs no node a handshake.
+func (m *Machine) mayHaveHitDeadNode() bool {
+	return m.search.hasBroken && len(m.book.Found) > 1 && !m.pace.isCrowded() && m.redials.inARow < quickRedials
 }
 
 // hasStartExpired reports whether an impatient start has had the time of one attempt, and a further
@@ -87,6 +93,7 @@ func (m *Machine) beginRedial(addr string) {
 		r.inARow = 0
 	}
 	r.inARow++
+	m.search.hasBroken = false
 	r.latest, r.pause = m.now, m.jitter(m.pace.pauseAfterRedial(r.inARow))
 
 	if open := m.openAtSharedAddrs(); len(open) >= maxOpenAttempts {
@@ -103,11 +110,13 @@ func (m *Machine) noteNotReady(l *link) {
 	}
 }
 
-// noteFailedAttempt ends the redials of a search, if the end of an attempt shows that they are useless.
+// noteFailedAttempt notes whether the end of an attempt calls for a redial, or shows that none helps.
 func (m *Machine) noteFailedAttempt(l *link, e Ended) {
 	s := &m.search
 	switch timedOut := m.now-l.since >= ConnectLimit; {
-	case !m.book.mayBalance(l.addr), m.repeatsRounds():
+	case !m.book.mayBalance(l.addr):
+	case m.repeatsRounds():
+		s.hasBroken = e.Broken
 	case timedOut && m.hasStartExpired():
 		m.dropLinks(func(other *link) bool { return other.addr == l.addr && !other.heard })
 	case !timedOut && !e.Broken:

@@ -92,6 +92,7 @@ type search struct {
 
 	hasAskedAll  bool // a round has ended since begun
 	skipsRedials bool // a listed address works, or a shared one has failed for a lasting cause
+	hasBroken    bool // an attempt at a shared address has, since the latest redial
 
 	within      time.Duration // see RenewalLate
 	urgentUntil Time          // when that limit ends, unless the session repeats it

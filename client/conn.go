@@ -85,6 +85,7 @@ type conn struct {
 	requests      map[int32]openRequest // by tag; the goroutine that removes an entry completes it
 	streams       int                   // the number of streams among them
 	valueBytes    int                   // the bytes of their values
+	largeWrites   int                   // the number of those with largeValues
 	lastTag       int32                 // the latest one used
 	flushing      bool                  // a goroutine is about to flush the queued output
 	room          chan struct{}         // closed when more output may be queued; nil if no sender waits for that
@@ -274,6 +275,9 @@ func (c *conn) addRequest(q *request, s sink, many bool) {
 		valueSize: q.valueSize(),
 	}
 	c.valueBytes += p.valueSize
+	if p.valueSize >= largeValues {
+		c.largeWrites++
+	}
 	if p.isStream {
 		c.streams++
 	}
@@ -291,6 +295,9 @@ func (c *conn) addRequest(q *request, s sink, many bool) {
 func (c *conn) removeRequest(tag int32, p openRequest) {
 	delete(c.requests, tag)
 	c.valueBytes -= p.valueSize
+	if p.valueSize >= largeValues {
+		c.largeWrites--
+	}
 	if p.isStream {
 		c.streams--
 	}

@@ -17,7 +17,7 @@ const (
 	localRead
 	quorumRead
 	quorumWrite
-	longRead // of the journal, the history, or the load
+	longRead // of the journal, the history, or the node's state
 	callKinds
 )
 
@@ -28,11 +28,11 @@ func (q *request) kind(seen int64) callKind {
 		return neverLate
 	case q.isStamped(), q.verb == proto.Request_NOP, q.verb == proto.Request_TXN && q.idempotent:
 		return quorumWrite
-	case q.verb == proto.Request_SELF, q.verb == proto.Request_STATUS:
+	case q.verb == proto.Request_SELF:
 		return localRead
 	case q.readsJournal() && q.verb != proto.Request_WALK && q.verb != proto.Request_GETDIR && q.msg.Local == nil:
 		return longRead // a list cannot be open at two nodes, and only this one may have its revision
-	case q.msg.Until != nil && *q.msg.Until <= seen, q.verb == proto.Request_CLIENTS:
+	case q.msg.Until != nil && *q.msg.Until <= seen, q.verb == proto.Request_CLIENTS, q.verb == proto.Request_STATUS:
 		return longRead
 	case q.info.Does != verbs.Reads, q.readsJournal(), q.msg.Durable != nil, q.msg.GetRev() > seen:
 		return neverLate
@@ -122,20 +122,21 @@ func (c *conn) notePartialAnswer(now reconnect.Time) {
 	l.frame, l.received = frame, received
 }
 
-// largeValues is the number of bytes in open writes from which a second upload costs more than a
+// largeValues is the number of bytes in a write from which a second upload costs more than a
 // question to the node.
 const largeValues = 16 << 10
 
 // workProbe is a linearizable read on behalf of calls that are costly to repeat: large writes, and
 // long reads. Its answer shows that the node has received them, has quorum, and applies
-// changes. So they get more time. A second attempt would only add to the load.
+// changes. So they get more time. A second attempt would only add to the load. A write that
+// hangs nevertheless ends by the node's own time limit, and then moves.
 type workProbe struct{ conn *conn }
 
 // needsProbe reports whether such calls will soon be late. mu is held.
 func (c *conn) needsProbe(now reconnect.Time) bool {
 	l := &c.calls
 	soon := now + 2*l.least + reconnect.TransferTime(c.bytesInTransitLocked())/2
-	return !l.probing && (l.lateAt(longRead) <= soon || c.valueBytes >= largeValues && l.lateAt(quorumWrite) <= soon)
+	return !l.probing && (l.lateAt(longRead) <= soon || c.largeWrites > 0 && l.lateAt(quorumWrite) <= soon)
 }
 
 // takeReply implements sink.
@@ -147,7 +148,7 @@ func (p workProbe) takeReply(r reply) {
 		return
 	}
 	c.calls.backlogs[longRead].NoteProgress(c.age(), c.bytesInTransitLocked())
-	if c.valueBytes >= largeValues {
+	if c.largeWrites > 0 {
 		c.calls.backlogs[quorumWrite].NoteProgress(c.age(), c.bytesInTransitLocked())
 	}
 	c.reviseLateness()

@@ -136,6 +136,17 @@ func TestLargeWriteStaysWhileNodeMakesProgress(t *testing.T) {
 	}
 }
 
+func TestManySmallWritesAreLateDespiteReads(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.onSet(w.own, unanswered)
+		for range 32 {
+			go w.c.Set(t.Context(), "/x", Clobber, make([]byte, 1000))
+		}
+		time.Sleep(2 * lateAfter)
+		assert.Equal(t, w.other, w.at())
+	})
+}
+
 func TestJournalReadStaysWhileNodeMakesProgress(t *testing.T) {
 	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 		w.do(w.own, ignoreVerb(proto.Request_LOG))

@@ -60,7 +60,7 @@ async function askForOtherPages() {
  * @returns {HTMLElement}
  */
 function linksTo(pages) {
-  const line = element("p", "", "Other nodes:");
+  const line = element("p", "", "Other nodes, if they use the usual ports:");
   for (const page of pages) {
     line.append(" ", Object.assign(element("a", "", page), { href: page + location.hash, target: "_blank", rel: "noreferrer" }));
   }

@@ -56,7 +56,9 @@ export async function checkEdit(path, bytes, signal) {
     if (signal.aborted || err.status === 401) throw err;
     // An older node or a proxy can refuse the check, and still take the write.
     if (err instanceof ApiError) return { warning: `the new text was not checked: ${err.message}` };
-    await request("GET", "health", { signal }); // it throws if the node itself is unreachable
+    await request("GET", "health", { signal }).catch((failure) => {
+      if (!(failure instanceof ApiError)) throw failure; // the node itself is unreachable
+    });
     return { warning: "the new text was not checked: the check got no answer" };
   }
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 )
 
 // killedCluster extends cluster: it also calls Keep, Withdraw and Prune, kills the process during
@@ -463,36 +464,27 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 	wg.Wait()
 }
 
-// randomTime returns how long a test tries random seeds.
-func randomTime() time.Duration {
+// seedCount returns the number of a test's fixed seeds: all, or a quarter with -short.
+func seedCount(all uint64) uint64 {
 	if testing.Short() {
-		return time.Second / 2
+		return all / 4
 	}
-	return 3 * time.Second
+	return all
 }
 
 func TestRandomKills(t *testing.T) {
 	t.Parallel()
-	spend := randomTime()
-	if s := os.Getenv("WORLDS"); s != "" { // for longer
-		spend, _ = time.ParseDuration(s)
-	}
-
 	for _, mode := range []struct {
 		name    string
 		power   bool
 		readers int
 	}{{"kill", false, 0}, {"power", true, 0}, {"readers", false, 2}} {
-		alarms := map[string]int{}
-		begun, n, failed := time.Now(), 0, 0
-		for seed := uint64(0); time.Since(begun) < spend/3 && failed < 3; seed++ {
-			n++
-			if !t.Run(fmt.Sprint(mode.name, "/", seed), func(t *testing.T) {
+		t.Run(mode.name, func(t *testing.T) {
+			alarms := map[string]int{}
+			modeltest.Run(t, seedCount(4), func(t *testing.T, seed uint64) {
 				runWorld(t, seed, mode.power, mode.readers, alarms)
-			}) {
-				failed++
-			}
-		}
-		t.Log(mode.name, n, "worlds,", failed, "failed; false alarms of verify:", alarms)
+			})
+			t.Log("false alarms of verify:", alarms)
+		})
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"sort"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
@@ -328,10 +328,7 @@ func TestRandomCrashes(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
-	seeds := 20
-	if testing.Short() {
-		seeds = 5
-	}
+	const seeds = 20
 
 	bad := map[string]int{}
 	for _, mode := range []struct {
@@ -363,197 +360,187 @@ func TestRandomCrashes(t *testing.T) {
 func TestRandomDamage(t *testing.T) {
 	testenv.SkipIfRace(t)
 	t.Parallel()
-	begun := time.Now()
-	n := 0
-	for seed := uint64(0); time.Since(begun) < randomTime(); seed++ {
-		n++
-		ok := t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := newWorld(t, seed)
-			for range 25 {
-				w.step(true, false)
-			}
+	modeltest.Run(t, seedCount(16), func(t *testing.T, seed uint64) {
+		w := newWorld(t, seed)
+		for range 25 {
+			w.step(true, false)
+		}
 
-			w.j.Close()
+		w.j.Close()
+		a, err := Read(w.dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		seen := func() map[int64]bool {
+			m := map[int64]bool{}
 			a, err := Read(w.dir)
 			if err != nil {
-				t.Fatal(err)
-			}
-
-			seen := func() map[int64]bool {
-				m := map[int64]bool{}
-				a, err := Read(w.dir)
-				if err != nil {
-					return m
-				}
-
-				last := int64(0)
-				for r, err := range a.Records(0, math.MaxInt64) {
-					if r == nil {
-						if !isContentError(err) {
-							t.Fatal(err)
-						}
-						continue
-					}
-					if r.Rev <= last {
-						t.Fatalf("%d after %d", r.Rev, last)
-					}
-					last = r.Rev
-					m[r.Rev] = true
-					i := sort.Search(len(w.recs), func(i int) bool { return w.recs[i].Rev >= r.Rev })
-					if i == len(w.recs) || w.recs[i].Rev != r.Rev ||
-						fmt.Sprint(w.recs[i].Changes) != fmt.Sprint(r.Changes) {
-						t.Fatalf("a record that was never written: %v", r)
-					}
-				}
 				return m
 			}
 
-			before := seen()
-			durable, _ := Disk{}.loadMark(w.dir)
-			// where each record is
-			where := map[int64]string{}
-			for i := range a.Segments {
-				s := &a.Segments[i]
-				s.visitRecords(nil, func(r *Record) bool {
-					if r.Rev <= s.UpTo {
-						where[r.Rev] = s.Path
+			last := int64(0)
+			for r, err := range a.Records(0, math.MaxInt64) {
+				if r == nil {
+					if !isContentError(err) {
+						t.Fatal(err)
 					}
-					return true
-				})
-			}
-
-			hit := map[string]bool{}
-			var paths []string
-			for _, s := range a.Segments {
-				paths = append(paths, s.Path)
-			}
-
-			for _, s := range a.Snapshots {
-				paths = append(paths, s.Path)
-			}
-			for range 1 + w.r.IntN(3) {
-				p := paths[w.r.IntN(len(paths))]
-				b, err := os.ReadFile(p)
-				if err != nil {
 					continue
 				}
-
-				hit[p] = true
-				switch w.r.IntN(6) {
-				case 0:
-					os.Remove(p)
-				case 1:
-					os.Truncate(p, w.r.Int64N(int64(len(b))+1))
-				case 2:
-					q := paths[w.r.IntN(len(paths))]
-					hit[q] = true
-					os.Rename(p, filepath.Join(w.dir, "x"))
-					os.Rename(q, p)
-					os.Rename(filepath.Join(w.dir, "x"), q)
-				case 3:
-					if len(b) > 20 {
-						i := w.r.IntN(len(b) - 10)
-						copy(b[i:], b[w.r.IntN(len(b)):])
-						os.WriteFile(p, b, 0o600)
-					}
-				default:
-					if len(b) > 0 {
-						b[w.r.IntN(len(b))] ^= 1 << w.r.IntN(8)
-						os.WriteFile(p, b, 0o600)
-					}
+				if r.Rev <= last {
+					t.Fatalf("%d after %d", r.Rev, last)
+				}
+				last = r.Rev
+				m[r.Rev] = true
+				i := sort.Search(len(w.recs), func(i int) bool { return w.recs[i].Rev >= r.Rev })
+				if i == len(w.recs) || w.recs[i].Rev != r.Rev ||
+					fmt.Sprint(w.recs[i].Changes) != fmt.Sprint(r.Changes) {
+					t.Fatalf("a record that was never written: %v", r)
 				}
 			}
+			return m
+		}
 
-			after := seen()
-			for rev := range before {
-				if !after[rev] && !hit[where[rev]] {
-					t.Fatalf("%d, in %s, is gone; hit was %v", rev, where[rev], hit)
+		before := seen()
+		durable, _ := Disk{}.loadMark(w.dir)
+		// where each record is
+		where := map[int64]string{}
+		for i := range a.Segments {
+			s := &a.Segments[i]
+			s.visitRecords(nil, func(r *Record) bool {
+				if r.Rev <= s.UpTo {
+					where[r.Rev] = s.Path
 				}
-			}
+				return true
+			})
+		}
 
-			at := func() {
-				a, err := Read(w.dir)
-				if err != nil {
-					return
-				}
+		hit := map[string]bool{}
+		var paths []string
+		for _, s := range a.Segments {
+			paths = append(paths, s.Path)
+		}
 
-				spans, err := a.Spans(nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-
-				for rev := int64(begin - 1); rev <= w.end()+1; rev++ {
-					inSpan := false
-					for _, s := range spans {
-						inSpan = inSpan || s.First <= rev && rev <= s.Last
-					}
-					tree, err := a.At(rev, nil)
-					if (err == nil) != inSpan {
-						t.Fatalf("At(%d): %v, and spans %v", rev, err, spans)
-					}
-					if err == nil {
-						w.same(rev, tree)
-					} else if !errors.Is(err, ErrMissing) {
-						t.Fatal(err)
-					}
-				}
-
-				for _, err := range a.Verify(nil) {
-					if err != nil {
-						t.Fatal(err)
-					}
-				}
-				if _, _, err := a.End(); err != nil {
-					t.Fatal(err)
-				}
-			}
-
-			at()
-			switch l, err := LoadLatest(w.dir); {
-			case err == nil && l.Head.Rev < durable:
-				t.Fatalf("LoadLatest returns revision %d, and %d was durable", l.Head.Rev, durable)
-			case err == nil:
-				w.same(l.Head.Rev, treeOf(l))
-			case !errors.Is(err, ErrLost):
-				t.Fatal(err)
-			}
-
-			// the journal can continue
-			w.synced = map[string]int64{}
-			hooked := Disk{hooks{create: w.create, sync: w.sync}}
-			j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: hooked})
+		for _, s := range a.Snapshots {
+			paths = append(paths, s.Path)
+		}
+		for range 1 + w.r.IntN(3) {
+			p := paths[w.r.IntN(len(paths))]
+			b, err := os.ReadFile(p)
 			if err != nil {
-				if !errors.Is(err, ErrNotJournal) {
-					t.Fatal(err)
+				continue
+			}
+
+			hit[p] = true
+			switch w.r.IntN(6) {
+			case 0:
+				os.Remove(p)
+			case 1:
+				os.Truncate(p, w.r.Int64N(int64(len(b))+1))
+			case 2:
+				q := paths[w.r.IntN(len(paths))]
+				hit[q] = true
+				os.Rename(p, filepath.Join(w.dir, "x"))
+				os.Rename(q, p)
+				os.Rename(filepath.Join(w.dir, "x"), q)
+			case 3:
+				if len(b) > 20 {
+					i := w.r.IntN(len(b) - 10)
+					copy(b[i:], b[w.r.IntN(len(b)):])
+					os.WriteFile(p, b, 0o600)
 				}
+			default:
+				if len(b) > 0 {
+					b[w.r.IntN(len(b))] ^= 1 << w.r.IntN(8)
+					os.WriteFile(p, b, 0o600)
+				}
+			}
+		}
+
+		after := seen()
+		for rev := range before {
+			if !after[rev] && !hit[where[rev]] {
+				t.Fatalf("%d, in %s, is gone; hit was %v", rev, where[rev], hit)
+			}
+		}
+
+		at := func() {
+			a, err := Read(w.dir)
+			if err != nil {
 				return
 			}
 
-			w.j, w.based = j, true
-			w.have = map[int64]bool{}
-			if j.Rev() == 0 {
-				w.grow(1)
-				w.anew(true)
+			spans, err := a.Spans(nil)
+			if err != nil {
+				t.Fatal(err)
 			}
 
-			for range 10 {
-				w.grow(2)
-				w.feed(3)
-			}
-
-			w.j.Close()
-			final := seen()
-			for rev := range after {
-				if !final[rev] {
-					t.Fatalf("%d could be read before it was opened again", rev)
+			for rev := int64(begin - 1); rev <= w.end()+1; rev++ {
+				inSpan := false
+				for _, s := range spans {
+					inSpan = inSpan || s.First <= rev && rev <= s.Last
+				}
+				tree, err := a.At(rev, nil)
+				if (err == nil) != inSpan {
+					t.Fatalf("At(%d): %v, and spans %v", rev, err, spans)
+				}
+				if err == nil {
+					w.same(rev, tree)
+				} else if !errors.Is(err, ErrMissing) {
+					t.Fatal(err)
 				}
 			}
-			at()
-		})
-		if !ok {
-			t.Log("seed", seed)
-			break
+
+			for _, err := range a.Verify(nil) {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			if _, _, err := a.End(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	t.Log(n, "folders")
+
+		at()
+		switch l, err := LoadLatest(w.dir); {
+		case err == nil && l.Head.Rev < durable:
+			t.Fatalf("LoadLatest returns revision %d, and %d was durable", l.Head.Rev, durable)
+		case err == nil:
+			w.same(l.Head.Rev, treeOf(l))
+		case !errors.Is(err, ErrLost):
+			t.Fatal(err)
+		}
+
+		// the journal can continue
+		w.synced = map[string]int64{}
+		hooked := Disk{hooks{create: w.create, sync: w.sync}}
+		j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: hooked})
+		if err != nil {
+			if !errors.Is(err, ErrNotJournal) {
+				t.Fatal(err)
+			}
+			return
+		}
+
+		w.j, w.based = j, true
+		w.have = map[int64]bool{}
+		if j.Rev() == 0 {
+			w.grow(1)
+			w.anew(true)
+		}
+
+		for range 10 {
+			w.grow(2)
+			w.feed(3)
+		}
+
+		w.j.Close()
+		final := seen()
+		for rev := range after {
+			if !final[rev] {
+				t.Fatalf("%d could be read before it was opened again", rev)
+			}
+		}
+		at()
+	})
 }

@@ -17,6 +17,20 @@ func TestMain(m *testing.M) {
 	testenv.SelectForRace("TestTrackPrograms", "TestThreeNodes", "TestRollingRestart", "TestKillAtFullLoad",
 		"TestSecurePrograms", "TestPowerCutWithSecret", "TestClientsThroughRecovery", "TestJournalIsRestarted",
 		"TestGuardedBackup", "TestDNSWhileNodeLeaves", "TestPage")
+	testenv.SelectForShort("TestTrackPrograms",
+		// clusters, and their failures
+		"TestThreeNodes", "TestQuickStart", "TestOneCommandLine", "TestRollingRestart", "TestKillTwoOfFive",
+		"TestSurvivorWithoutMajorityAnswers", "TestSignals", "TestWrongFlags", "TestExitStatus",
+		// journals and backups
+		"TestKilledNodeLosesNothing", "TestJournalIsRestarted", "TestPowerCutWithSecret",
+		"TestClientsThroughRecovery", "TestGuardedBackup", "TestBackupGoesOnAfterEachRestore",
+		"TestPastFromTheJournal", "TestFilesOfReleases",
+		// access, and bad input
+		"TestGuardedCluster", "TestSecurePrograms", "TestUsersByHand", "TestStrangerSeesNothing", "TestBadFrames",
+		"TestImpostor",
+		// the page, DNS and the examples
+		"TestPage", "TestDNSWhileNodeLeaves", "TestElectionGuide",
+	)
 	exitOnError(flag.Set("test.parallel", atOnce))
 	stopMeter, err := excuses.stalls.Start()
 	exitOnError(err)

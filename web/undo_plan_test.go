@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -123,6 +124,7 @@ func TestUndoPlanRefusals(t *testing.T) {
 }
 
 func TestUndoPlanLimit(t *testing.T) {
+	testenv.SkipIfShort(t)
 	w := newWriter(t, store.Config{})
 	for i := range maxPlanned + 1 {
 		w.set(fmt.Sprint("/d/", i), "")

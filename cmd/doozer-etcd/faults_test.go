@@ -70,6 +70,7 @@ func createOnce(ctx context.Context, c *clientv3.Client, key string) error {
 
 // TestManyWatches opens 10,000 watches, and changes a key of each.
 func TestManyWatches(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
 	ctx := patientContext(t)

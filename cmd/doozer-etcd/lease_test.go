@@ -16,12 +16,14 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/longlease"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestRevokeWithoutHistory revokes leases at a node that forgets each change at once. So the wait
 // for the end of the keys fails again and again, and must not end with an error after which clients
 // repeat the request: the lease is gone.
 func TestRevokeWithoutHistory(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	ctx, addr := patientContext(t), startServer(t, startNode(t, "-hist", "1"))
 	c := dialClient(t, addr)

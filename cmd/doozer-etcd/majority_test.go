@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestMajority lets a cluster lose its majority, in virtual time.
@@ -78,6 +79,7 @@ func TestRequireLeader(t *testing.T) {
 
 // TestMaintenanceWithoutMajority kills two of three nodes, and makes the calls of an operator.
 func TestMaintenanceWithoutMajority(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	ctx, nodes := patientContext(t), startCluster(t)
 	addr := startServer(t, nodes[0].Addr)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // unknownOrder stands for a revision that no write of the test had.
@@ -357,6 +358,7 @@ func TestTwin(t *testing.T) {
 // TestTwinOfCluster does so with a cluster of three nodes, and a doozer-etcd for each. The client
 // changes between them.
 func TestTwinOfCluster(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		var servers []string

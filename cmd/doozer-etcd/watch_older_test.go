@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // trimHistory writes until all present revisions have left the history of a node.
@@ -31,6 +32,7 @@ func trimHistory(t *testing.T, admin *client.Client) {
 
 // A user with rules may not learn when hidden keys were deleted. So a range with some has no proof.
 func TestKeysStandInForHistoryOfUser(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	ctx := patientContext(t)
 	_, node := startNodeIn(t,
@@ -108,6 +110,7 @@ func TestUserWatchesFromBeforeFirstKey(t *testing.T) {
 // A client has seen a key whose deletion has left the history. The directory gets its deletion mark
 // before or after that.
 func TestWatchFromBeforeForgottenDeletion(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	_, node := startNodeIn(t,
 		append(os.Environ(), "DOOZER_RWSECRET="+rootSecret, "DOOZER_ROSECRET=the secret for reads"), "-hist", "100")

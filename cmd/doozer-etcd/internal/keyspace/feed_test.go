@@ -7,9 +7,11 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestFeedKeepsEachLargeValueOnce(t *testing.T) {
+	testenv.SkipIfShort(t)
 	ws, _ := newTestStream()
 	f := ws.feed
 	f.keys = &Store{Dir: "/etcd"}

@@ -41,8 +41,8 @@ async function askNode() {
  * @returns {Promise<string[]>}
  */
 async function askForOtherPages() {
+  /** @type {{node: {id: string, http_port?: number}, nodes: {id: string, addr: string}[]}} */
   const { node, nodes } = await getJSON("cluster", {}, AbortSignal.timeout(PATIENCE));
-  /** @type {{id: string, url: URL}[]} */
   const all = nodes.filter(({ addr }) => URL.canParse(`http://${addr}`)).map(({ id, addr }) => ({ id, url: new URL(`http://${addr}`) }));
   const own = all.find(({ id }) => id === node.id)?.url;
   if (!own || !node.http_port) return [];

@@ -42,7 +42,7 @@ func (rq *request) statusInTime() (*proto.Status, error) {
 }
 
 // serveReady reports whether reads and writes work. With ?etcd, the port for etcd's clients has to
-// serve, too. With ?verbose it lists the checks, and then the verdict.
+// serve, too. ?links adds health.FirstLinks. With ?verbose it lists the checks, and then the verdict.
 func (rq *request) serveReady() error {
 	var checks []health.Check
 	st, err := rq.statusInTime()
@@ -55,6 +55,9 @@ func (rq *request) serveReady() error {
 		checks = health.Readiness(st)
 		if rq.r.URL.Query().Has("etcd") {
 			checks = append(checks, health.EtcdCheck(st.Etcd))
+		}
+		if rq.r.URL.Query().Has("links") {
+			checks = append(checks, rq.firstLinks.Check(st, time.Now()))
 		}
 	}
 

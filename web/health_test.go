@@ -142,6 +142,48 @@ func TestReadyForEtcd(t *testing.T) {
 	}
 }
 
+// A starting node waits once, and for a minute at most, for a member that only others hear.
+func TestReadyWithLinks(t *testing.T) {
+	type hears = map[string][]string
+	unlinked := hears{"A": {"B"}, "B": {"A", "C"}}
+	type step struct {
+		after          time.Duration
+		hears          hears
+		joining, ready bool
+	}
+	for name, steps := range map[string][]step{
+		"dead member": {{hears: hears{"A": {"B"}, "B": {"A"}}, ready: true}},
+		"late link": {
+			{hears: unlinked},
+			{hears: hears{"A": {"B", "C"}, "B": {"A", "C"}, "C": {"A", "B"}}, ready: true},
+			{hears: unlinked, ready: true},
+		},
+		"broken link": {
+			{hears: unlinked},
+			{after: 59 * time.Second, hears: unlinked},
+			{after: time.Second, hears: unlinked, ready: true},
+		},
+		"slow start": {{joining: true}, {after: 2 * time.Minute, hears: unlinked}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			st := threeMembers()
+			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+			assert.Equal(t, nil, err)
+			isReady := func(path string) bool {
+				w := httptest.NewRecorder()
+				s.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil))
+				return w.Code == http.StatusOK
+			}
+			for i, step := range steps {
+				time.Sleep(step.after)
+				st.Hears, st.Joining = step.hears, step.joining
+				assert.Equal(t, step.ready, isReady("/readyz?links"), name, i)
+				assert.Equal(t, !step.joining, isReady("/readyz"), name, i)
+			}
+		})
+	}
+}
+
 // Profiles are served only if they are enabled, and only to this machine.
 func TestProfiles(t *testing.T) {
 	st := newWriter(t, store.Config{}).Store

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/proto"
@@ -107,6 +108,8 @@ type Server struct {
 	plans   listSemaphore // of undo
 
 	openPlans openPlans
+
+	firstLinks health.FirstLinks
 
 	searches, exports, checks listSemaphore // of values, of directories, of edits
 

@@ -38,6 +38,7 @@ spec:
   serviceName: doozer
   replicas: 3
   podManagementPolicy: Parallel  # a new cluster begins when all of its nodes are there
+  minReadySeconds: 35  # clients' DNS caches keep a pod's old address for 30 s
   selector:
     matchLabels: {app: doozer}
   template:
@@ -95,7 +96,7 @@ spec:
               cpu: 250m
               memory: 1Gi
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            httpGet: {path: "/readyz?links", port: http, scheme: HTTP}
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:

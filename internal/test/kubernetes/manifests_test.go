@@ -36,6 +36,14 @@ func TestChartExpectsNoDisk(t *testing.T) {
 	}
 }
 
+// Evictions wait only for the probe, and rollouts also for minReadySeconds.
+func TestChartWaitsForNewAddresses(t *testing.T) {
+	text := newOfflineTools(t).helm("template doozer chart --set etcd.enabled=true")
+	for _, want := range []string{`"/readyz?links&etcd"`, "minReadySeconds: 35"} {
+		assert.T(t, strings.Contains(text, want), want)
+	}
+}
+
 // The chart has the alerts of doc/prometheus.
 func TestGeneratedAlerts(t *testing.T) {
 	checkGenerated(t, "chart/alerts.yml", "# \"make manifests\" copies this file from doc/prometheus, because a chart "+

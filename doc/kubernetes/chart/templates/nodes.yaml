@@ -36,6 +36,9 @@ spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicaCount }}
   podManagementPolicy: Parallel  # a new cluster begins when all of its nodes are there
+  {{- if semverCompare ">=1.23.0-0" .Capabilities.KubeVersion.Version }}
+  minReadySeconds: 35  # clients' DNS caches keep a pod's old address for 30 s
+  {{- end }}
   selector:
     matchLabels: {app: {{ $name }}}
   template:
@@ -113,7 +116,7 @@ spec:
           {{- end }}
           readinessProbe:
             {{- /* With ?etcd, an upgrade that breaks etcd's port stops at the first pod. */}}
-            httpGet: {path: {{ if $etcd }}"/readyz?etcd"{{ else }}/readyz{{ end }}, port: http, scheme: {{ include "doozer.scheme" . | upper }}}
+            httpGet: {path: "/readyz?links{{ if $etcd }}&etcd{{ end }}", port: http, scheme: {{ include "doozer.scheme" . | upper }}}
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:

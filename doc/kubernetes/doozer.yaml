@@ -27,6 +27,20 @@ spec:
     - {name: doozer, port: 8046}
     - {name: http, port: 8080}
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  # one stable address for clients, which leads only to ready pods
+  name: doozer-ready
+  labels:
+    app.kubernetes.io/name: doozer
+    app.kubernetes.io/instance: "doozer"
+spec:
+  selector: {app: doozer}
+  ports:
+    - {name: doozer, port: 8046}
+    - {name: http, port: 8080}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -86,7 +100,7 @@ spec:
             - {name: DOOZERD_A, value: "doozer-0.doozer:8046,doozer-1.doozer:8046,doozer-2.doozer:8046"}
             - {name: DOOZERD_MEMBERS, value: "3"}
             - {name: DOOZERD_RECOVER, value: /journal}
-            - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer,doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE)"}
+            - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer,doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE),doozer-ready,doozer-ready.$(NAMESPACE)"}
             - {name: DOOZERD_DRAIN, value: "10"}
           ports:
             - {name: doozer, containerPort: 8046}

@@ -155,15 +155,19 @@ func testValuesArrive(k *tools) {
 	assert.Equal(t, []string{
 		"PodDisruptionBudget/doozer", "PodDisruptionBudget/store-doozer", "PodMonitor/store-doozer",
 		"PrometheusRule/store-doozer", "Secret/doozer", "Secret/store-doozer", "Secret/store-doozer-prometheus",
-		"Service/doozer", "Service/store-doozer", "Service/store-doozer-etcd",
+		"Service/doozer", "Service/doozer-ready",
+		"Service/store-doozer", "Service/store-doozer-etcd", "Service/store-doozer-ready",
 		"StatefulSet/doozer", "StatefulSet/store-doozer",
 	}, slices.Sorted(maps.Keys(all)))
 	assert.NotEqual(t, all["Secret/doozer"].Data, all["Secret/store-doozer"].Data)
 	for name, o := range all {
 		if o.Spec.Selector != nil {
-			assert.Equal(t, strings.TrimSuffix(o.Metadata.Name, "-etcd"), o.selectedApp(), name)
+			assert.Equal(t, strings.NewReplacer("-etcd", "", "-ready", "").Replace(o.Metadata.Name), o.selectedApp(), name)
 		}
 	}
+
+	ready := all["Service/doozer-ready"].Spec
+	assert.T(t, ready.ClusterIP != "None" && !ready.PublishNotReadyAddresses && len(ready.Ports) == 2, ready)
 
 	pod := all["StatefulSet/doozer"].Spec.Template.Spec
 	assert.Equal(t, 1, all["PodDisruptionBudget/doozer"].Spec.MaxUnavailable)
@@ -205,7 +209,8 @@ func checkOtherValues(t *testing.T, set object) {
 	for name, want := range map[string]string{
 		"DOOZERD_MEMBERS": "5", "DOOZERD_DRAIN": "60", "DOOZERD_HIST": "1000000", "DOOZERD_MAX_BYTES": "100MB",
 		"DOOZERD_PPROF": "true", "DOOZERD_ADVERTISE": "$(POD).store-doozer:8046", "DOOZER_RWSECRET": "store-doozer",
-		"DOOZERD_HOSTS":     "store-doozer,$(POD).store-doozer,store-doozer.values,$(POD).store-doozer.values",
+		"DOOZERD_HOSTS": "store-doozer,$(POD).store-doozer,store-doozer.values,$(POD).store-doozer.values," +
+			"store-doozer-ready,store-doozer-ready.values",
 		"DOOZERD_ETCDFLAGS": "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
 	} {
 		assert.Equal(t, want, env[name], name)

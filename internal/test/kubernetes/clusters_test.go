@@ -99,6 +99,10 @@ func testPodsWithEtcd(k *tools) {
 	c.load()
 	all := c.beginAll(nodes)
 	c.awaitWell(all[0])
+	for _, host := range []string{"doozer-ready", "doozer-ready." + c.domain} {
+		c.succeeds(c.asClient("curl", "-sSf", "-m", "60", "--cacert", c.secretFile(secretKey{"doozer-tls", "ca.crt"}),
+			"-u", ":"+c.secret(secretKey{"doozer", "DOOZER_ROSECRET"}), "https://"+host+":8080/v1/files/ctl/id"))
+	}
 	c.importKey(all[0])
 	c.checkLogin()
 	c.etcdctl(append(c.asRoot(), "put", "/other", "new")...)

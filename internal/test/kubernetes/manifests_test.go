@@ -77,7 +77,7 @@ func testOlderManifests(k *tools) {
 		after := k.objects()
 		assert.Equal(t, []string{
 			"Deployment/doozer-etcd", "PodDisruptionBudget/doozer", "PodDisruptionBudget/doozer-etcd",
-			"Service/doozer", "Service/doozer-etcd", "StatefulSet/doozer",
+			"Service/doozer", "Service/doozer-etcd", "Service/doozer-ready", "StatefulSet/doozer",
 		}, slices.Sorted(maps.Keys(after)))
 
 		for name, old := range before {
@@ -97,6 +97,9 @@ func testOlderManifests(k *tools) {
 		for _, v := range before["StatefulSet/doozer"].Spec.Template.Spec.Containers[0].Env {
 			if v.Name == "DOOZERD_HOSTS" && v.Value == "doozer,$(POD).doozer" {
 				v.Value += ",doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE)"
+			}
+			if v.Name == "DOOZERD_HOSTS" && !strings.Contains(v.Value, "doozer-ready") {
+				v.Value += ",doozer-ready,doozer-ready.$(NAMESPACE)"
 			}
 			assert.T(t, slices.Contains(node.Env, v), path, v)
 		}

@@ -24,9 +24,10 @@ one can be applied to any.
 {{- define "doozer.hosts" -}}
 {{- $name := include "doozer.name" . -}}
 {{- $namespace := eq .Release.Namespace "default" | ternary "$(NAMESPACE)" .Release.Namespace -}}
-{{- $name }},$(POD).{{ $name }},{{ $name }}.{{ $namespace }},$(POD).{{ $name }}.{{ $namespace }}
+{{- $name }},$(POD).{{ $name }},{{ $name }}.{{ $namespace }},$(POD).{{ $name }}.{{ $namespace }},{{ $name }}-ready,{{ $name }}-ready.{{ $namespace }}
 {{- if ne .Values.clusterDomain "cluster.local" }}
 {{- $full := printf "%s.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }},{{ $full }},$(POD).{{ $full }}
+{{- printf ",%s-ready.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }}
 {{- end }}
 {{- with get (.Values.settings | default dict) "hosts" }},{{ . }}{{ end -}}
 {{- end }}

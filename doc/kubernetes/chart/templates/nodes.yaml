@@ -17,6 +17,18 @@ spec:
     - {name: etcd, port: 2379}
     {{- end }}
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  # one stable address for clients, which leads only to ready pods
+  name: {{ $name }}-ready
+  labels: {{- include "doozer.labels" . | nindent 4 }}
+spec:
+  selector: {app: {{ $name }}}
+  ports:
+    - {name: doozer, port: 8046}
+    - {name: http, port: 8080}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

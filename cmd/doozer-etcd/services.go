@@ -174,7 +174,7 @@ func (s *server) refuseWatches(stream grpc.ServerStream, why error) error {
 	if conn.beginCall() != nil {
 		return why
 	}
-	return s.keys.RefuseWatches(stream, why)
+	return s.keys.RefuseWatches(countedStream{stream, &sender{server: s, conn: conn}, new(atomic.Bool)}, why)
 }
 
 // answerUnknown answers calls of services that are not registered. Clients can make up any name, so

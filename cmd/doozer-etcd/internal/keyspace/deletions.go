@@ -22,6 +22,7 @@ import (
 const (
 	summarizeEvery = 5 * time.Second
 	saveAfter      = 5 * time.Minute // the least time between two writes for a few deletions
+	saveWithin     = time.Minute     // watches may wait for a turn
 
 	// The deletions of so many revisions are read singly. For more, all changes between them are read.
 	fewDeletions = 512
@@ -57,6 +58,8 @@ func (s *Store) KeepDeletions(ctx context.Context) {
 // saveDeletions updates the summary. It writes the file often enough that a gateway which starts
 // finds the rest in the history.
 func (s *Store) saveDeletions(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, saveWithin)
+	defer cancel()
 	node, err := s.Client.Status(ctx)
 	if err != nil || node.Rights != proto.RightsAdmin {
 		return err
@@ -151,6 +154,11 @@ func (d *deletions) load(v *View, mark *client.File) error {
 	var saved deletionSummary
 	if json.Unmarshal(f.Value, &saved) != nil || saved.Mark != mark.Created || saved.To >= f.Rev {
 		saved = deletionSummary{Mark: mark.Created, Floor: mark.Created, To: mark.Created}
+	}
+	if cluster.Rev == d.cluster && saved.Mark == d.summary.Mark && saved.Floor > d.summary.Floor {
+		// Its writer knew less, as at a node that has just copied the tree. The next turn replaces it.
+		d.fileRev, d.savedTo = f.Rev, 0
+		return nil
 	}
 	d.summary, d.cluster, d.fileRev = saved, cluster.Rev, f.Rev
 	d.savedTo, d.loaded, d.unsaved = saved.To, time.Now(), 0

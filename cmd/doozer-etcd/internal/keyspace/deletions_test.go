@@ -136,3 +136,24 @@ func TestSummaryOfManyDeletions(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.T(t, !isUntouched("quiet"), "a mark without a deletion stands for any")
 }
+
+func TestGatewayWithoutHistoryErasesNoSummary(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	_, s := serveKeys(t, startNode(t))
+	keys := s.Store
+	from, err := keys.Client.Set(ctx, "/etcd/job", client.Missing, nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, keys.Client.Del(ctx, "/etcd/job", from))
+	assert.Equal(t, nil, keys.saveDeletions(ctx))
+
+	own := keys.deletions.summary
+	text := fmt.Appendf(nil, `{"mark":%d,"floor":%d,"to":%[2]d}`, own.Mark, own.To)
+	_, err = keys.Client.Set(ctx, ctl.DeletedKeys("/etcd"), client.Clobber, text)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, keys.saveDeletions(ctx))
+
+	started := &Store{Client: keys.Client, Dir: keys.Dir}
+	ok, err := started.noneDeletedSince(ctx, PrefixRange("quiet"), from)
+	assert.Equal(t, []any{true, nil}, []any{ok, err})
+}

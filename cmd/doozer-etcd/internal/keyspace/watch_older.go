@@ -233,7 +233,8 @@ func (w *watch) changesByKeys(v *View, from int64) (changes []*change, ok bool, 
 }
 
 // missedNoDeletion reports whether it is certain that no key of the watch was deleted from a
-// revision on. The user must be allowed to read all of them, or the answer would reveal hidden keys.
+// revision on. The user must be allowed to read all of them, or the answer would reveal the names of
+// hidden keys. It can still show that a revision, which headers have for all users, was a deletion.
 func (w *watch) missedNoDeletion(from int64) (bool, error) {
 	if err := w.checkSearch(w.ctx, w.keys, client.Search{AllReadable: true}); err != nil {
 		return false, err

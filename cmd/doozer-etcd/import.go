@@ -6,12 +6,14 @@ import (
 	"flag"
 	"io"
 	"log/slog"
+	"os"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/clientfile"
 )
 
 // importVerb is the first argument that imports keys instead of serving them.
@@ -27,7 +29,9 @@ func (opt *options) importFlagSet() *flag.FlagSet {
 
 // addImportFlags adds the flags that only an import has.
 func (opt *options) addImportFlags(fs *flag.FlagSet) {
-	opt.file.AddFlag(fs)
+	fs.StringVar(&opt.file.Path, "client-file", "",
+		"the `file` with the cluster's addresses, CA and a secret. The default is "+clientfile.Variable+
+			", or else ~/.doozer-client or /etc/doozer/client if that lists the address of -a")
 	fs.StringVar(&opt.migration.Etcd.Endpoints, "endpoints", "", "etcd's comma-separated `URLs`")
 	fs.StringVar(&opt.migration.Etcd.TLS.TrustedCAFile, "cacert", "", "etcd's CA certificate, a PEM `file`")
 	fs.StringVar(&opt.migration.Etcd.TLS.CertFile, "cert", "", "the client certificate for etcd, a PEM `file`")
@@ -51,7 +55,10 @@ func (opt *options) parseImport(args []string) error {
 	if (opt.migration.Etcd.Endpoints == "") == (opt.migration.Snapshot == "") {
 		return cli.UsageError("which keys? (either -endpoints or -snapshot)")
 	}
-	if !settings.Given(fs)["a"] {
+	// A default file must not choose the cluster: a script that imports into the local node would
+	// write to another one.
+	isNamed := cmp.Or(opt.file.Path, os.Getenv(clientfile.Variable), os.Getenv("DOOZER_URI")) != ""
+	if isNamed && !settings.Given(fs)["a"] {
 		opt.cluster = "" // importKeys chooses it
 	}
 	return opt.checkDir()

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
@@ -51,4 +52,20 @@ func TestImportUsesClientFile(t *testing.T) {
 	t.Setenv(clientfile.Variable, path)
 	importTo("/variable")
 	importTo("/address", "-a", j.admin.Addr())
+}
+
+func TestDefaultClientFileRedirectsNoImport(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Setenv("DOOZER_URI", "")
+	t.Setenv(clientfile.Variable, "")
+	file := &clientfile.File{Nodes: []string{"production.test:8046"}, Secret: "secret"}
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(home, ".doozer-client"), []byte(file.Text()), 0o600))
+
+	for flags, want := range map[string]string{"": cli.DefaultAddr, "-a " + file.Addr(): file.Addr()} {
+		opt := new(options)
+		assert.Equal(t, nil, opt.parseImport(strings.Fields("-snapshot keys.db "+flags)))
+		addr, err := opt.file.Choose(opt.cluster, &opt.tls)
+		assert.Equal(t, []any{want, flags != "", nil}, []any{addr, opt.file.File != nil, err})
+	}
 }

@@ -122,7 +122,7 @@ func TestRollReadsJoin(t *testing.T) {
 			if c.Args[1] == "join" {
 				join(c.Stdout, lines, c.Args[2])
 			} else {
-				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`, addr)
+				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`+"\nActiveState=active", addr)
 			}
 			return nil
 		}

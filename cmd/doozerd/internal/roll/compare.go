@@ -101,6 +101,9 @@ func (s survey) describePlan(cfg Config) []string {
 			lines = append(lines, "  "+text)
 		}
 	}
+	if s.down != nil {
+		lines = append(lines, `Warning: "doozer status" fails, so a roll needs -no-lock.`)
+	}
 	return append(lines, warnings.format("Warning at %[2]s: %[1]s")...)
 }
 
@@ -112,6 +115,8 @@ func (s survey) describeTurn(r report) string {
 		return r.machine.String()
 	case s.isUpgraded(r):
 		return fmt.Sprintf("%s, %s: restart with %s", r.machine, s.running(r), r.installed)
+	case r.role == backup && r.due == restart: // its running release is unknown
+		return fmt.Sprintf("%s: restart with %s", r.machine, r.installed)
 	case r.due != "":
 		task = r.due
 	case r.broken:
@@ -223,7 +228,11 @@ func (s survey) differences(cfg Config) []string {
 			found.add("no node answers", r.host)
 		}
 	}
-	return append(found.format("%s at %s"), s.lastingDifferences(cfg)...)
+	clauses := found.format("%s at %s")
+	if s.down != nil {
+		clauses = append(clauses, `"doozer status" fails`)
+	}
+	return append(clauses, s.lastingDifferences(cfg)...)
 }
 
 // describeResult returns the last line of a roll.

@@ -46,6 +46,10 @@ func TestUnknownStateIsNotDone(t *testing.T) {
 	s, cfg := matchingSurvey()
 	s.nodes[0].Says, s.reports[2].err = nil, ErrUnreachable
 	assert.Equal(t, "Done, but no node answers at a; the check fails at z.", s.describeResult(cfg))
+
+	s, cfg = matchingSurvey()
+	s.down = ErrUnreachable
+	assert.Equal(t, `Done, but "doozer status" fails.`, s.describeResult(cfg))
 }
 
 func TestWayBack(t *testing.T) {

@@ -189,10 +189,10 @@ func (m machine) wayAround() string {
 	return "If it is dead, or has to stay stopped, add -without " + m.host
 }
 
-// checkService returns an error unless a roll may join a machine whose service has an ActiveState.
+// checkService returns an error unless a roll may join a machine for which systemctl has shown a text.
 // A join would start a stopped service, or install one on a host that only has a backup's name.
-func (m machine) checkService(state string) error {
-	if state != "inactive" {
+func (m machine) checkService(shown string) error {
+	if strings.Contains(shown, "ActiveState=") && !strings.Contains(shown, "ActiveState=inactive") {
 		return nil
 	}
 	return fmt.Errorf("%s does not run %s. Start it, or join the machine if it is new. %s", m.host, m.unit(), m.wayAround())

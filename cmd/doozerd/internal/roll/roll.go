@@ -101,7 +101,7 @@ func (r *roller) printResult(ctx context.Context) error {
 	after := r.before
 	if r.acted {
 		nodes, down := r.listNodes(ctx)
-		if after = r.surveyMachines(ctx, nodes); ctx.Err() != nil {
+		if after = r.surveyMachines(ctx, nodes, down); ctx.Err() != nil {
 			return fmt.Errorf("%w in the last check. Repeat the command to finish", cli.ErrInterrupted)
 		}
 		if err := errors.Join(down, after.obstacles()); err != nil {
@@ -148,7 +148,7 @@ func (r *roller) prepare(ctx context.Context) error {
 	if r.plan, err = makePlan(r.Config, nodes); err != nil {
 		return err
 	}
-	r.before = r.surveyMachines(ctx, nodes)
+	r.before = r.surveyMachines(ctx, nodes, down)
 	if err := r.before.obstacles(); err != nil {
 		return err
 	}
@@ -259,13 +259,19 @@ func (r *roller) join(ctx context.Context) (due string, err error) {
 		return "", err
 	}
 	planned := r.before.reports[slices.Index(r.machines, r.machine)]
+	for _, c := range result.changes {
+		if !slices.Contains(planned.changes, c) {
+			r.out.printf("  not in the plan: %s", c.text)
+		}
+	}
 	for _, text := range result.warnings {
 		if !slices.Contains(planned.warnings, text) {
 			r.out.printf("  warning: %s", text)
 		}
 	}
 
-	due, _ = strings.CutSuffix(strings.TrimSpace(out), " "+unit)
+	out = strings.TrimSpace(out)
+	due, _ = strings.CutSuffix(out[strings.LastIndex(out, "\n")+1:], " "+unit) // sudo can print before it
 	if due != "" && due != restart && due != reload {
 		return "", fmt.Errorf("join at %s has printed %.100q, which is no task for systemctl", r.machine.host, out)
 	}

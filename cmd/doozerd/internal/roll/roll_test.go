@@ -91,7 +91,7 @@ func (s *site) run(ctx context.Context, c Command) error {
 	case strings.HasPrefix(line, "doozer status"):
 		return out.Encode(s.verdict(slices.Contains(c.Args, "-wait")))
 	case strings.HasSuffix(line, "ActiveState "+unit):
-		fmt.Fprintln(c.Stdout, map[bool]string{false: "active", true: "inactive"}[c.Host == s.stopped])
+		fmt.Fprintln(c.Stdout, "A message of sudo.\nActiveState="+map[bool]string{false: "active", true: "inactive"}[c.Host == s.stopped])
 	case strings.HasSuffix(line, "NRestarts "+unit):
 		fmt.Fprintf(c.Stdout, "NRestarts=%d\n", s.crashes)
 	case strings.HasPrefix(line, "doozerd join -due") && slices.Contains(c.Args, "-backup") == (c.Host == "z"):
@@ -416,4 +416,17 @@ func TestFullNodes(t *testing.T) {
 			assert.Equal(t, fullWith == "", err == nil, err)
 		})
 	}
+}
+
+func TestUnplannedChangeIsPrinted(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		cfg := s.config("")
+		cfg.Shell = func(ctx context.Context, c Command) error {
+			if c.Host == "b" && slices.Contains(c.Args, "-due") {
+				fmt.Fprintln(c.Stderr, "- hosts: removed (was x)")
+			}
+			return s.run(ctx, c)
+		}
+		require.Contains(t, mustRoll(t, cfg), "[3/4] b\n  not in the plan: hosts: removed")
+	})
 }

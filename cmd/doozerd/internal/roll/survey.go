@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // This file asks the cluster and its machines for their state. It changes nothing.
@@ -14,6 +13,7 @@ import (
 // afterwards.
 type survey struct {
 	nodes   []node
+	down    error    // of "doozer status"
 	reports []report // in the order of the plan
 }
 
@@ -76,8 +76,8 @@ func (r *roller) askRelease(ctx context.Context, host, program string) (string, 
 }
 
 // surveyMachines asks the machines of the plan, one at a time, because ssh may ask for passwords.
-func (r *roller) surveyMachines(ctx context.Context, nodes []node) survey {
-	s := survey{nodes: nodes}
+func (r *roller) surveyMachines(ctx context.Context, nodes []node, down error) survey {
+	s := survey{nodes: nodes, down: down}
 	for _, m := range r.machines {
 		rep := report{machine: m}
 		if !m.leftOut {
@@ -97,15 +97,15 @@ func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 		return err
 	}
 
-	state, err := r.query(ctx, rep.host, "systemctl", "show", "--value", "--property=ActiveState", rep.unit())
+	state, err := r.query(ctx, rep.host, "systemctl", "show", "--property=ActiveState", rep.unit())
 	if err != nil {
 		return err
 	}
-	if err := rep.checkService(strings.TrimSpace(state)); err != nil {
+	if err := rep.checkService(state); err != nil {
 		return err
 	}
 
 	out, errs, err := r.capture(ctx, queryLimit, r.joinCommand(rep.machine, "-dry-run"), "")
-	rep.joinResult, rep.refused = parseJoin(out+errs), err != nil
+	rep.joinResult, rep.refused = parseJoin(out+errs), err != nil && !errors.Is(err, ErrUnreachable)
 	return err
 }

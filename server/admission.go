@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -50,9 +51,12 @@ func (s *Server) removePending(c *conn) { s.limits.RemovePending(api.TCP, c) }
 func (s *Server) admit(c *conn) error {
 	local, remote := hostAddr(c.pc.LocalAddr()), hostAddr(c.pc.RemoteAddr())
 	standing := api.Ordinary
-	if remote.IsLoopback() || remote == local {
+	switch {
+	case remote.IsLoopback() || remote == local:
 		standing = api.Local
-	} else if c.presentsClusterSecret() {
+	case s.limits.Usage().Clients >= s.cfg.MaxClients && s.hasNodeAt(remote):
+		standing = api.AtPeer
+	case c.presentsClusterSecret():
 		standing = api.HasSecret
 	}
 
@@ -64,6 +68,22 @@ func (s *Server) admit(c *conn) error {
 		s.limits.Balancer.Add(&c.scratch.balanced)
 	}
 	return err
+}
+
+// hasNodeAt reports whether a node advertises an IP address. It looks up no host name.
+func (s *Server) hasNodeAt(host netip.Addr) bool {
+	v := s.cfg.Store.View()
+	ids, err := v.Entries(ctl.Nodes, 0)
+	if err != nil { // the tree lists no node
+		return false
+	}
+	for id := range ids {
+		text, _ := v.Get(ctl.NodeFile(id, ctl.Addr))
+		if addr, err := netip.ParseAddrPort(string(text)); err == nil && addr.Addr() == host {
+			return true
+		}
+	}
+	return false
 }
 
 // presentsClusterSecret reports whether the current request has the read-write secret.

@@ -67,23 +67,29 @@ type remoteConn struct{ *net.TCPConn }
 func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
 // The roll that raises the limit asks all nodes from one machine.
-func TestFullNodeAdmitsClusterSecret(t *testing.T) {
+func TestFullNodeAdmitsSecretAndPeers(t *testing.T) {
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.Secrets = 1, secrets })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	for _, step := range [][2]string{{"ro", "flags 3"}, {"ro", full}, {"rw", "flags 3"}} {
+	logIn := func(secret, want string) {
 		near, err := net.Dial("tcp", l.Addr().String())
 		assert.Equal(t, nil, err)
 		far, err := l.Accept()
 		assert.Equal(t, nil, err)
 		h.srv.startConn(remoteConn{far.(*net.TCPConn)}, false)
 		c := speak(t, near)
-		c.send(a(present).value(step[0]))
-		c.expect(step[1])
+		c.send(a(present).value(secret))
+		c.expect(want)
 	}
+	logIn("ro", "flags 3")
+	logIn("ro", full)
+	logIn("rw", "flags 3")
+
+	h.node.write(t, set(t, ctl.NodeFile("B", ctl.Addr), "192.0.2.1:8046"))
+	logIn("ro", "flags 3")
 }
 
 // If reads need a secret, only clients that have presented it count as clients.

@@ -173,7 +173,7 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
 		"the maximum `number` of TCP clients and waiting HTTP requests. 0 means 50000, but at most three "+
 			"quarters of ulimit -n. A full node still has room for 256 HTTP requests, and for 16 TCP clients: local ones, "+
-			"and up to 8 with DOOZER_RWSECRET if reads need a secret")
+			"and the checks of a roll")
 	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
 		"the maximum `number` of clients per address; 0: no separate limit")
 	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",

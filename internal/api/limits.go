@@ -20,11 +20,12 @@ const localReserve = 16
 // Standing says how much of localReserve a client may use.
 type Standing int
 
-// The standings. Applications may have the cluster's secret too, so they leave half of the places.
+// The standings. Applications can have each of them too, so each leaves places for the next.
 const (
 	Ordinary  Standing = 0
-	HasSecret Standing = localReserve / 2 // the cluster's read-write secret, as the checks of a roll have
-	Local     Standing = localReserve     // it is on the node's own machine
+	HasSecret Standing = localReserve / 2     // the cluster's read-write secret
+	AtPeer    Standing = localReserve * 3 / 4 // it is on another node's machine, as the checks of a roll are
+	Local     Standing = localReserve         // it is on the node's own machine
 )
 
 // HTTPWatches is how many requests may always wait over HTTP, whatever the other limits are.

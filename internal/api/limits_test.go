@@ -243,9 +243,10 @@ func TestWatchesThatBeginTogether(t *testing.T) {
 	assert.Equal(t, int64(10), n.Load())
 }
 
-func TestSecretTakesHalfOfReserve(t *testing.T) {
+func TestEachStandingLeavesPlaces(t *testing.T) {
 	l := smallLimits(nil)
 	l.fillTCP(hostA, Ordinary)
 	assert.Equal(t, localReserve/2, l.fillTCP(hostA, HasSecret))
-	assert.Equal(t, localReserve/2, l.fillTCP(hostB, Local))
+	assert.Equal(t, localReserve/4, l.fillTCP(hostA, AtPeer))
+	assert.Equal(t, localReserve/4, l.fillTCP(hostB, Local))
 }

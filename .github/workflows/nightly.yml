@@ -91,7 +91,7 @@ jobs:
 
   maintenance:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: golang:1.26-bookworm
       options: --privileged --init # the test boots systemd in namespaces

@@ -119,10 +119,13 @@ func TestRollReadsJoin(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		shell := func(_ context.Context, c roll.Command) error {
-			if c.Args[1] == "join" {
+			switch c.Args[1] {
+			case "join":
 				join(c.Stdout, lines, c.Args[2])
-			} else {
-				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`+"\nActiveState=active", addr)
+			case "show":
+				fmt.Fprintln(c.Stdout, "ActiveState=active")
+			case "status":
+				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`, addr)
 			}
 			return nil
 		}

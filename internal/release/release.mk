@@ -35,7 +35,7 @@ packages: pack
 # Take a cluster of the latest release through an upgrade, bad settings, a rotation and a reboot, under systemd and as root.
 maintenance: export NO_SKIP = 1
 maintenance: pack bin/$(RELEASED) bin/sshd
-	$(GO) $(TEST) -count=1 -v -timeout 50m ./internal/release -run TestMaintenance -packages ../../bin/packages \
+	$(GO) $(TEST) -count=1 -v -timeout 70m ./internal/release -run TestMaintenance -packages ../../bin/packages \
 		-released ../../bin/$(RELEASED) -sshd ../../bin/sshd
 
 # The packages of sshd and sudo, with those that this machine lacks for them. Only the test's hosts install them.

@@ -149,8 +149,11 @@ func (h hosts) relieveFullNodes(t *testing.T) {
 	h.background("watches", "curl -sN --http1.1 --parallel --parallel-immediate -u `cat login` --cacert app.client "+
 		"'https://10.0.0.[1-5]:8080/v1/watch?glob=/app/[1-10]'")
 	h.await(`sudo doozer status -o json 2>/dev/null | grep -c '"clients":1[0-9]'`, "5")
+	h.expect(true, "sudo ip addr add 10.0.0.101/24 dev lan", "") // a node's own address would be admitted
 	for _, addr := range nodeHosts[1:] {
-		h.expect(false, "doozer -client-file app.client -t 3 -a "+addr+" rev", "")
+		h.expect(true, "sudo ip route add "+addr+" dev lan src 10.0.0.101", "")
+		h.expect(false, "doozer -client-file app.client -t 3 -a "+addr+" rev", "node full")
+		h.expect(true, "sudo ip route del "+addr, "")
 	}
 
 	h.expect(true, "sed -i '/^max-clients/s/10/1000/' prod.cluster", "")

@@ -132,6 +132,7 @@ func simulate(t *testing.T, cause func(*fleet, func(recovery)), patience time.Du
 // A fleet is back within twice the time of its necessary handshakes, plus detection and backoff. No
 // client begins more than one handshake with a node.
 func TestFleetReturns(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	for _, fault := range faults {
 		t.Run(fault.name, func(t *testing.T) {

@@ -304,6 +304,17 @@ def check_ids_of_sessions() -> None:
         assert db.session().lock("/l").token == 7 and ["id" in query for query in node.queries[:2]] == [True, False]
 
 
+def check_denied_release() -> None:
+    """A denied release is repeated before the session takes the lock again."""
+    node = Node(DENIED)
+    node.scripted = "/v1/txn"
+    with connect(node, late=3600) as db, mock.patch("doozer._session.log"):
+        session = db.session()
+        session.lock("/l").release()
+        skip(1)
+        assert session.lock("/l").held and len(node.queries) == 2
+
+
 def check_close_ends_leaders() -> None:
     """close ends a loop that waits for the next leader."""
     node = Node(OK, OK, *[NEVER] * 100)

@@ -350,14 +350,14 @@ export class Nodes {
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
     if (r.afresh) this.names.rotate();
     try {
-      if (failover.write || !r.repeatable) await this.prepareWrite(attempt, r, share, failover);
+      const isConnected = (failover.write || !r.repeatable) && (await this.prepareWrite(attempt, r, share, failover));
       const identity = failover.write ? failover.write.admit(attempt, await this.stamps.newID()) : {};
       if (!identity || attempt.isDropped) {
         exchange.close();
         return { kind: "not sent", error: new Unavailable(`${url}: another node has got the request`) };
       }
       const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
-      const outcome = await this.exchange(attempt, stamped, r, read, attempt.use(exchange));
+      const outcome = await this.exchange(attempt, stamped, isConnected ? { ...r, afresh: false } : r, read, attempt.use(exchange));
       if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error);
       else lane.servedAt = performance.now();
       return outcome;
@@ -384,11 +384,11 @@ export class Nodes {
     await (this.transport ?? this.fetch).retire?.(this.urls[node]!);
   }
 
-  /** Gets a stamp for a write that needs one, or else pings a node that has been idle. Throws `NotSent` without an answer. */
-  private async prepareWrite(attempt: Attempt, r: Request, share: number, { write, end }: Failover): Promise<void> {
+  /** Gets a stamp for a write that needs one, or else pings a node that has been idle. Returns whether that has left a connection, or throws `NotSent`. */
+  private async prepareWrite(attempt: Attempt, r: Request, share: number, { write, end }: Failover): Promise<boolean> {
     const [url, pool, needsStamp] = [this.urls[attempt.node]!, this.pools[attempt.node]!, write?.needsStamp];
     const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
-    if (!needsStamp && !needsPing) return;
+    if (!needsStamp && !needsPing) return false;
     const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
     const stampTime = needsStamp ? Math.max(1000, Math.min(r.timeout / 3, maxOvertime)) : Infinity; // a proxy may be silent at that route alone
     const patience = Math.min(stampTime, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
@@ -396,17 +396,23 @@ export class Nodes {
     const login = r.headers?.["Authorization"];
     const headers = needsStamp ? { ...this.headers, ...(login && { Authorization: login }) } : {};
     const init = { headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
-    const noteMiss = () => write?.noteMiss(end - performance.now() < r.timeout / 2);
-    const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier).catch((why: NotSent) => {
-      if (!write?.needsStamp || attempt.isReplaced || r.signal?.aborted || neverSent(why.cause)) throw why;
-      noteMiss();
+    const isLast = () => end - performance.now() < r.timeout / 2;
+    const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier).catch(async (why: NotSent) => {
+      if (!write?.needsStamp || attempt.isReplaced || attempt.isDropped || r.signal?.aborted || neverSent(why.cause)) throw why;
+      // A balancer without nodes closes connections, too. That outage must not cost the write its id.
+      const isSilent = why.cause instanceof NoAnswer;
+      if (isLast() || isSilent || (await ping(`${url}/livez`, stampTime, r.signal, this.carrier))) write.noteMiss(isLast());
       if (write.needsStamp || performance.now() >= end - shortest) throw why;
     });
-    if (!answer || !write || !needsStamp) return;
+    if (!answer || !write || !needsStamp) return answer !== undefined;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
-    if (answer.status < 500) return this.choice.lateness.noteLatency("read", attempt.silence);
-    noteMiss();
-    if (write.needsStamp) throw new NotSent(`${stampPath}: ${answer.status} ${answer.statusText}`);
+    if (answer.status < 500) {
+      this.choice.lateness.noteLatency("read", attempt.silence);
+    } else {
+      write.noteMiss(isLast());
+      if (write.needsStamp) throw new NotSent(`${stampPath}: ${answer.status} ${answer.statusText}`);
+    }
+    return true;
   }
 
   /** An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake. */

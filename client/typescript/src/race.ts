@@ -31,6 +31,7 @@ export class Race<T> {
   private readonly ended: [Attempt, Promise<Outcome<T>>][] = []; // those of them whose outcome is not counted yet
   private readonly tried: number[] = []; // the node of each attempt
   private sentAt = 0; // of the latest attempt
+  private hasFollowed = false; // that costs no token, so a call does it once
   private isSearching = false;
   private wasDue = false; // a hedge, at the previous look
   private wake = (): void => undefined;
@@ -130,7 +131,8 @@ export class Race<T> {
 
   /** Is `hedgeIfLate` at an only address. A call first tries the connection that another one has found. */
   private redial(node: number): number {
-    const follows = this.choice.redials.helpedAt > this.sentAt;
+    const follows = !this.hasFollowed && this.choice.redials.helpedAt > this.sentAt;
+    this.hasFollowed ||= follows;
     if (!follows && !this.choice.takeRedial()) return leastLate;
     if (this.open.length >= maxOpen) this.open[1]?.replace();
     this.begin(node, !follows);

@@ -37,7 +37,7 @@ export class Redials {
 
   /** Returns the token of a redial that has helped. At a single node that was chance. */
   noteHelp(now: number): void {
-    this.helpedAt = now;
+    if (this.isBalanced || !this.node) this.helpedAt = now;
     if (this.isBalanced) this.tokens++;
   }
 }

@@ -14,6 +14,7 @@ const maxLooks = 20; // reads a second with which a session checks the locks tha
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
 const links = "/ctl/link"; // has a file for each file of a session
 const taken = "another session has the lock";
+const doubts = Symbol("doubts"); // a name could collide with that of a subclass, and one with "#" fails behind a Proxy
 const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
@@ -52,7 +53,7 @@ export class SessionOf<C extends Requester = Requester> {
   private readonly guards = new WeakMap<LockOf, LockGuard>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted
-  readonly #doubts = new Map<string, Claim>(); // by path of a lock: unanswered requests, which a node may still carry out
+  private readonly [doubts] = new Map<string, Claim>(); // by path of a lock: unanswered requests, which a node may still carry out
 
   protected constructor(
     readonly client: C,
@@ -293,12 +294,12 @@ export class SessionOf<C extends Requester = Requester> {
    * any time. So the looks for its place only become rarer.
    */
   private async leaveLatePlaces(path: string, claim: Claim): Promise<void> {
-    const earlier = this.#doubts.get(path);
+    const earlier = this[doubts].get(path);
     claim.isOpenEnded ||= earlier?.isOpenEnded ?? false;
     for (const identity of earlier?.used ?? []) claim.noteUse(identity);
-    this.#doubts.set(path, claim);
+    this[doubts].set(path, claim);
 
-    for (let delay = clockCheck; this.#doubts.get(path) === claim; ) {
+    for (let delay = clockCheck; this[doubts].get(path) === claim; ) {
       await sleep(delay, this.ended);
       if (this.state === "ended") return;
       try {
@@ -308,7 +309,7 @@ export class SessionOf<C extends Requester = Requester> {
         }
         if (this.turns.has(path)) continue;
         if ((await this.findPlace(path)) && !this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
-        if (!claim.isOpenEnded && this.#doubts.get(path) === claim) this.#doubts.delete(path);
+        if (!claim.isOpenEnded && this[doubts].get(path) === claim) this[doubts].delete(path);
         delay = Math.min(2 * delay, longestDelay);
       } catch {
         // an outage: the next turn tries again
@@ -344,19 +345,21 @@ export class SessionOf<C extends Requester = Requester> {
     // The cluster counts whole seconds, so a request for the rest has to end early.
     let wait = Math.floor(Math.max(0, Math.min(pollTime(this.client), (end - performance.now()) / 1000)));
     // A silent node would look like a busy lock, so the first answer is due at once.
-    for (let cut = Infinity, detail = taken, joins = wait > 0 && this.client.nodes.takesClaims; ; joins = false) {
+    for (let cut = Infinity, detail = taken, joins = wait > 0 && this.client.nodes.takesClaims; ; ) {
       this.checkOpen();
       const begun = performance.now();
+      const isPrompt = joins;
+      joins = false;
       let outage: DoozerError | undefined;
       try {
-        const more = { body, claim, headers: joins ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
+        const more = { body, claim, headers: isPrompt ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
         const answer = await this.client.ask("POST", url, { session: this.name, wait: wait || undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
         const before = detail;
         detail = told.obstacle ? `${told.obstacle} is in the way: a lock or an election needs a directory of its own` : taken;
         if (told.obstacle && detail !== before) console.warn(`doozer: ${detail}`);
-        if (joins && performance.now() - begun < 1000) continue;
+        if (isPrompt && performance.now() - begun < 1000) continue;
       } catch (why) {
         if (why instanceof Unavailable || why instanceof OutcomeUnknown) {
           if (cut === Infinity) outage = why;
@@ -373,6 +376,7 @@ export class SessionOf<C extends Requester = Requester> {
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
       wait = Math.ceil(Math.min(pollTime(this.client), left / 1000));
       cut = left < 1000 ? left : Infinity;
+      joins = left > 1000 * wait && this.client.nodes.takesClaims && this.client.nodes.choice.isQuick; // a node that is cut off ends a poll, too
     }
   }
 
@@ -410,7 +414,7 @@ export class SessionOf<C extends Requester = Requester> {
       await this.commitDurably(del(`${path}/${this.name}-http`, rev));
     } catch (why) {
       if (why instanceof Mismatch) return this.deletePlace(path, 0); // another program has written the file
-      if (!isRefusal(why)) throw why;
+      if (!isRefusal(why) || (rev > 0 && why instanceof Denied)) throw why; // a place that stays would block the queue
     }
     this.unsaved.delete(path);
   }

@@ -9,7 +9,7 @@ export const stampPath = "/v1/stamp";
 const stampHeader = "Doozer-Stamp";
 const sessionHeader = "Doozer-Session-Ids"; // the routes of sessions and locks take an id, too
 const maxIDs = 16; // that a claim remembers; beyond them it is open-ended
-const maxMisses = 3; // stale stamps and failed requests for one; after them a write goes without a stamp
+const maxMisses = 3; // failed requests for a stamp, after which a write takes the old one; also stale stamps, after which it takes none
 
 /** Reports whether a request takes an id and a stamp. */
 export const takesStamp = (method: string, path: string): boolean => /^((PUT|DELETE) \/v1\/files|POST \/v1\/txn$)/.test(`${method} ${path}`);
@@ -81,7 +81,8 @@ export class Write {
   private query: Identity | undefined;
   private readonly inFlight = new Set<object>();
   private isStale = false; // a node has refused the stamp
-  private misses = 0;
+  private misses = 0; // failed requests for a stamp
+  private restarts = 0; // after stale stamps
   private sent = 0; // attempts
 
   /** A write that is `repeatable` may be applied twice. So only the attempts in flight count as open. */
@@ -108,7 +109,7 @@ export class Write {
 
   /** Notes that the write has succeeded. */
   noteSuccess(): void {
-    if (!this.query && this.misses >= maxMisses) this.stamps.noteBlocked();
+    if (this.misses >= maxMisses) this.stamps.noteBlocked();
   }
 
   /** Counts an attempt as in flight, and returns its parameters. Undefined: it must not be sent. `id` is for a write that has none. */
@@ -116,7 +117,7 @@ export class Write {
     this.inFlight.delete(attempt); // it is repeated after a refusal of its secret
     if (!this.mayResend) return undefined;
     const stamp = this.claim && !this.stamps.coversSessions ? "" : this.stamps.latest;
-    if (stamp && this.misses < maxMisses) this.query ??= this.claim?.current ?? { id, stamp };
+    if (stamp && this.restarts < maxMisses) this.query ??= this.claim?.current ?? { id, stamp };
     this.claim?.noteUse(this.query);
     this.inFlight.add(attempt);
     this.sent++;
@@ -144,7 +145,7 @@ export class Write {
     if (this.inFlight.size > 0) return "unsettled";
     if (!this.isStale) return this.unknown ? "unsettled" : "as usual";
     if (this.unknown) throw this.unknown;
-    [this.query, this.isStale, this.misses] = [undefined, false, this.misses + 1];
+    [this.query, this.isStale, this.restarts] = [undefined, false, this.restarts + 1];
     return "begin again";
   }
 }

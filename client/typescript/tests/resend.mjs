@@ -44,10 +44,10 @@ function stream(request) {
 }
 
 let [asked, script, begun] = [[], [], 0];
-globalThis.fetch = async (url, { signal, headers }) => {
+globalThis.fetch = async (url, { signal, headers, afresh }) => {
   signal.throwIfAborted();
   const { port, pathname: path, searchParams } = new URL(url);
-  const request = { node: port - 1, path, at: now - begun, signal, headers, ...Object.fromEntries(searchParams) };
+  const request = { node: port - 1, path, at: now - begun, signal, headers, afresh, ...Object.fromEntries(searchParams) };
   asked.push(request);
   const answer = path === "/v1/watch" ? stream : script.length > 1 ? script.shift() : script[0];
   return Promise.race([answer(request), new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)))]);
@@ -227,6 +227,34 @@ db = await connect(current(), { nodes: [0] });
 answerWith(silent);
 await Promise.allSettled(Array.from({ length: 20 }, () => db.delete("/a")));
 assert.equal(asked.length, 20 + 10);
+
+// Nor do they follow a redial that has won at a single node.
+db = await connect(current(), { nodes: [0] });
+answerWith(...Array(20).fill(slow(1000, current())), slow(20, current()));
+await Promise.all(Array.from({ length: 20 }, () => db.delete("/a")));
+assert.equal(asked.length, 20 + 8);
+
+// A hedge writes on the connection that has brought its stamp.
+db = await connect(current(), { nodes: [0] });
+await sleep(31_000);
+answerWith(silent, current());
+await db.delete("/a");
+assert.deepEqual(sent("afresh"), [undefined, true, false]);
+
+// A balancer that closes all connections for a while does not cost a write its id.
+db = await connect(null, { nodes: [0] });
+answerWith(({ at }) => (at < 3000 ? lost() : ok()));
+assert.deepEqual([await db.delete("/a"), asked.at(-1).stamp], [7, "first"]);
+
+// A denied release is repeated before the session takes the lock again. That also works behind a Proxy.
+db = await connect(current());
+const wrapped = new Proxy(await db.session(), {});
+const denied = await wrapped.lock("/l");
+answerWith(lost, refusal(403, "", named), current(), lost, current());
+await denied.release();
+await wrapped.lock("/l");
+assert.deepEqual(sent("path"), [...Array(3).fill("/v1/txn"), ...Array(2).fill("/v1/locks/l")]);
+await db.close();
 
 // A gap in an answer causes no second download.
 db = await connect();

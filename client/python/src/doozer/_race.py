@@ -55,6 +55,7 @@ class Race(Generic[T]):
         self._winner: _Hedge[T] | None = None
         self._jitter = 0.0  # the part of the spread by which hedges are delayed; 0 until one is due
         self._sent_at = self._begun  # of the latest attempt
+        self._has_followed = False  # that costs no token, so a call does it once
         self._hedge_at = 0.0  # the earliest time of the next hedge
         self._abandoned: Flag | None = None  # by the caller
         self._searches = self._is_over = False
@@ -154,12 +155,12 @@ class Race(Generic[T]):
 
     def _redial(self, now: float) -> bool:
         """Hedge at the only address, if that is allowed. A call first tries the connection that another one has found."""
-        hedges, follows = self._open_hedges(), self._choice.redials.helped_at > self._sent_at
+        hedges, follows = self._open_hedges(), not self._has_followed and self._choice.redials.helped_at > self._sent_at
         if any(hedge.attempts.is_answered for hedge in hedges) or not (follows or self._choice.take_redial()):
             return False
         if len(hedges) >= MAX_HEDGES:
             hedges[0].attempts.interrupt()
-        self._sent_at = now
+        self._sent_at, self._has_followed = now, self._has_followed or follows
         self._begin_hedge(self._node, needs_new_connection=not follows)
         return True
 

@@ -44,5 +44,6 @@ class Redials:
 
     def note_help(self, now: float) -> None:
         """Return the token of a redial that has helped. At a single node that was chance."""
-        self.helped_at = now
+        if self._is_balanced or not self.node:
+            self.helped_at = now
         self._tokens += self._is_balanced

@@ -424,6 +424,7 @@ class BaseSession:
                 await self._ended.wait(min(PAUSE, left / 2))
             wait = ceil(min(_poll_time(self.client), left))
             cut = left if left < 1 else inf
+            joins = left > wait and self.client._nodes.takes_claims and self.client._nodes.choice.is_quick  # a node that is cut off ends a poll, too
 
     def _hold(self, path: str, token: int) -> bool:
         """Accept a lock that the cluster has granted, and return True, if the session is alive."""
@@ -534,8 +535,9 @@ class BaseSession:
             return  # the holder gets as long to stop as before an expiry
         for path, token in list(self._places.items()):
             if token != HELD and self.alive:
-                await self._delete_place(path, token, self.client.timeout)
-                self._free(path, None)
+                with contextlib.suppress(Denied):  # the next turn tries again
+                    await self._delete_place(path, token, self.client.timeout)
+                    self._free(path, None)
 
     async def _delete_place(self, path: str, token: int, timeout: float) -> None:
         """Delete a place in a queue, but not a later one, which a request that was delayed on its way could meet."""
@@ -550,7 +552,7 @@ class BaseSession:
         except Mismatch:  # another program has written the file
             await self._delete_place(path, 0, timeout)
         except DoozerError as why:
-            if why.status // 100 != 4:  # otherwise this session may not have a place
+            if why.status // 100 != 4 or (rev and isinstance(why, Denied)):  # otherwise this session may not have a place
                 raise
         self._unsaved.discard(path)
 

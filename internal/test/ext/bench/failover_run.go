@@ -143,7 +143,7 @@ func (r *onsetRun) runPrograms(ctx context.Context) error {
 		if err := pauseFor(ctx, regionWarm); err != nil {
 			return err
 		}
-		if r.cluster != nil {
+		if r.cluster != nil && !r.balanced {
 			r.bench.printProgress("%s, %v: the member has %d programs in Go", r.part, r.system, countAtSite(programs, r.sickSite))
 		}
 		r.onset = time.Now()

@@ -40,6 +40,7 @@ type Disk struct {
 	foreign   int64 // bytes that Fill has taken
 	temps     int   // the number of names that CreateTemp has tried
 	faults    Faults
+	busyUntil time.Time // when the writes so far are saved at Faults.Rate
 	intercept func(Call) error
 }
 
@@ -49,6 +50,8 @@ type Faults struct {
 	// Each sync takes a time between these two. A power cut can only fall between the steps of a
 	// program if they take time.
 	MinSync, MaxSync time.Duration
+	// Rate is how many bytes a second the disk saves. A sync waits for all earlier writes. 0: no limit.
+	Rate int64
 
 	// ReadErrors is the chance that reading a file or listing a folder fails.
 	ReadErrors float64

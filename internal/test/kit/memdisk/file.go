@@ -135,6 +135,7 @@ func (f *file) writePart(b []byte, at int64) (n int, err error) {
 		b, err = b[:max(0, possible-at)], syscall.ENOSPC
 	}
 	f.node.writeAt(b, at)
+	d.addBacklog(len(b))
 	return len(b), err
 }
 

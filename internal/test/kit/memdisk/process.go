@@ -168,11 +168,20 @@ func (p *Process) whileRunning(do func() error) error {
 }
 
 func (d *Disk) drawSyncTime() time.Duration {
-	spread := d.faults.MaxSync - d.faults.MinSync
+	least, spread := d.backlog()+d.faults.MinSync, d.faults.MaxSync-d.faults.MinSync
 	if spread <= 0 {
-		return d.faults.MinSync
+		return least
 	}
-	return d.faults.MinSync + time.Duration(d.random.Int64N(int64(spread)+1))
+	return least + time.Duration(d.random.Int64N(int64(spread)+1))
+}
+
+// backlog returns how long the disk needs for the writes so far.
+func (d *Disk) backlog() time.Duration { return max(0, time.Until(d.busyUntil)) }
+
+func (d *Disk) addBacklog(bytes int) {
+	if d.faults.Rate > 0 {
+		d.busyUntil = time.Now().Add(d.backlog() + time.Duration(bytes)*time.Second/time.Duration(d.faults.Rate))
+	}
 }
 
 // failsAtOnce draws whether a call fails without any effect. Writes and syncs have one when they

@@ -9,6 +9,7 @@ const pieceBytes = 1460
 type link struct {
 	capacity int64     // in bytes a second; 0: unlimited
 	freeAt   time.Time // when it has carried the pieces that wait for it
+	carried  int64     // bytes, while it had a capacity
 }
 
 // SetCapacity limits the bytes a second between this host and the others, in each direction. The
@@ -18,11 +19,19 @@ func (h *Host) SetCapacity(bytes int64) {
 	h.network.change(func() { h.inbound.capacity, h.outbound.capacity = bytes, bytes })
 }
 
+// Sent returns how many bytes the host has sent to others while it had a capacity.
+func (h *Host) Sent() int64 {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	return h.outbound.carried
+}
+
 // carry returns when some bytes have passed the link, which they reach at a time.
 func (l *link) carry(bytes int, at time.Time) time.Time {
 	if l.capacity == 0 {
 		return at
 	}
+	l.carried += int64(bytes)
 	if l.freeAt.Before(at) {
 		l.freeAt = at
 	}

@@ -18,7 +18,7 @@ func (m *Machine) needsSource() bool {
 	if m.currentConfig().self < 0 || m.self.IsLagging() {
 		return true
 	}
-	still := m.now-m.progressAt > int64(m.cfg.Fill)/4
+	still := m.now-m.progressAt > int64(m.cfg.Fill)/4 && !m.awaitsTransfer()
 	return m.catchUp.lackingFrom != nil || still && m.isBehind() || m.highestInUse > m.win.hi
 }
 
@@ -64,6 +64,9 @@ func (m *Machine) sourceServes(x *node) bool {
 	if m.self.IsLagging() && m.isHeardBy(x) {
 		wait = int64(m.cfg.LagTime) + 2*x.RTT().Usual
 		isHeard = x.IsLinked() && m.now-x.HeardAt() <= wait
+	}
+	if m.isArriving(x) {
+		wait = max(wait, int64(m.cfg.LagTime)/2)
 	}
 	silent := m.now-m.progressAt > wait && m.now-m.catchUp.sourceAt > wait && m.isBehind()
 	hasBetter := x.IsSick() && slices.ContainsFunc(m.currentConfig().nodes, func(y *node) bool {

@@ -95,6 +95,9 @@ func (m *Machine) fillStalled() {
 	if max(m.now-m.progressAt, owner.QueueGrowth()) <= m.fillTimeout(s) {
 		return
 	}
+	if m.awaitsTransfer() || m.isArriving(owner) && m.isAppliedElsewhere(s) {
+		return
+	}
 	m.filling.next = m.now + int64(m.cfg.Fill)
 	for _, x := range c.nodes {
 		if x == owner || x.IsSuspect() {
@@ -186,9 +189,9 @@ func (m *Machine) repeatUnanswered() {
 		if m.now-in.sent < m.repeatAfter(in.times, in.coord.cval) {
 			continue
 		}
+		m.repeatRound(s, in)
 		in.sent = m.now
 		in.times = min(in.times+1, maxTimes)
-		m.repeatRound(s, in)
 	}
 }
 
@@ -225,6 +228,7 @@ func (m *Machine) repeatRound(s int64, in *instance) {
 	clear := in.coord.clearVoters(len(c.nodes))
 	for i, x := range c.nodes {
 		switch {
+		case !done.has(i) && x.mayBeInTransit(msg.Value, in.sent):
 		case !done.has(i):
 			m.send(x, msg)
 		case in.coord.votes.has(i) && !clear.has(i):

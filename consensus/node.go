@@ -23,6 +23,9 @@ type node struct {
 
 	wasLagging  bool  // at the last heartbeat of this node
 	nominatedAt int64 // when its last mutation in round 1 arrived
+	arrivingAt  int64 // see NoteArriving
+
+	answers map[answerKey]int64 // when large ones were sent: see repeatsAnswer
 
 	filledTo int64 // this node filled its slots ahead of use up to there,
 	filledIn int64 // in the partition that began then

@@ -18,7 +18,7 @@ func (m *Machine) send(x *node, msg Message) {
 
 // sendRequested is send for a message that x gets even while it is lagging.
 func (m *Machine) sendRequested(x *node, msg Message) {
-	if x.IsLinked() && x != m.self {
+	if x.IsLinked() && x != m.self && !m.repeatsAnswer(x, &msg) {
 		m.queueMessage(x, msg)
 		x.urgent = true
 	}

@@ -92,6 +92,10 @@ func (p *Peer) IsWeak() bool { return p.sick || p.staysBehind() }
 // for each counts as late time. Other members cannot measure it, so heartbeats report it.
 func (d *Detector) NoteSyncs(n, took int64) { d.lateSyncs += max(0, took-n*d.fill) }
 
+// ExcuseDelay says that p's answers have waited behind its own values until now. That is load, which
+// p's pace follows, and no sickness.
+func (p *Peer) ExcuseDelay() { p.late.countedTo = p.d.now }
+
 // answerDue returns when p's answer to a heartbeat is late.
 func (p *Peer) answerDue(sentAt int64) int64 {
 	return sentAt + p.trips.Base + p.trips.Base/8 + p.d.fill/paceMargin

@@ -1,0 +1,87 @@
+package consensus
+
+import (
+	"slices"
+	"time"
+)
+
+// A large value can take longer on a busy link than a member may be silent, and heartbeats wait behind
+// it. Each remedy for a lost message would then add a copy of the value to the same links. So while a
+// message arrives, its sender is heard, and its entries are neither filled nor requested from others.
+// And a large value is repeated only when it cannot be on its way. Safety does not depend on this file.
+
+// largeValue is the size from which a needless repetition costs more than a late one.
+const largeValue = 1 << 10
+
+// NoteArriving says that a further part of an incomplete message has arrived from a node.
+func (m *Machine) NoteArriving(now int64, from ID) {
+	m.advanceClock(now)
+	if x := m.byID[from]; x != nil && x != m.self && x.IsLinked() {
+		x.NoteMessage()
+		if m.now-x.arrivingAt <= int64(m.cfg.Fill) {
+			x.ExcuseDelay()
+		}
+		x.arrivingAt = m.now
+	}
+}
+
+// isArriving reports whether a long message from x is arriving, or has just done so.
+func (m *Machine) isArriving(x *node) bool {
+	return x.arrivingAt > 0 && x.IsLinked() && m.now-x.arrivingAt <= x.OwnerWait()
+}
+
+// awaitsTransfer reports whether the first entry that is not learned is probably arriving from its
+// owner, or its votes are if this node owns it. The wait is limited, because the sender may be the only
+// member with a narrow link.
+func (m *Machine) awaitsTransfer() bool {
+	s := m.learnedIndex + 1
+	if !m.win.has(s) || m.now-m.progressAt >= int64(m.cfg.LagTime)/2 {
+		return false
+	}
+	c := m.configs.at(s)
+	return slices.ContainsFunc(c.nodes, func(x *node) bool {
+		return (c.owner(s) == x || c.owner(s) == m.self) && m.isArriving(x) && !x.IsSick() && !x.IsLagging()
+	})
+}
+
+// mayBeInTransit reports whether a large value that was sent to x at a time may still arrive.
+func (x *node) mayBeInTransit(value []byte, sentAt int64) bool {
+	return len(value) >= largeValue && !x.HasReceived(sentAt)
+}
+
+// answerKey names a VALUE or an RSVP.
+type answerKey struct {
+	kind     Kind
+	s, round int64
+}
+
+// maxNotedAnswers limits node.answers. Beyond it they are forgotten, and may be sent twice.
+const maxNotedAnswers = 1024
+
+// repeatsAnswer reports whether msg is a large answer that is still on its way to x. Otherwise it notes
+// that msg is sent. Questions are small, so a member can repeat them faster than it takes the answers.
+func (m *Machine) repeatsAnswer(x *node, msg *Message) bool {
+	if msg.Kind != Value && msg.Kind != Rsvp || !x.mayBeInTransit(msg.Value, m.now) {
+		return false
+	}
+	key := answerKey{msg.Kind, msg.Lo, msg.Round}
+	if at, ok := x.answers[key]; ok && x.mayBeInTransit(msg.Value, at) && m.now-at < int64(m.cfg.Timeout) {
+		return true
+	}
+	if x.answers == nil || len(x.answers) >= maxNotedAnswers {
+		x.answers = make(map[answerKey]int64)
+	}
+	x.answers[key] = m.now
+	return false
+}
+
+// RoundTrips returns how long a message and its answer take: usually for the nearest quorum, and now
+// for the slowest member. Suspect and weak members do not count. A follower measures none.
+func (m *Machine) RoundTrips() (quorum, slowest time.Duration) {
+	for _, x := range m.currentConfig().nodes {
+		if x != m.self && m.isMember(m.self) && !x.IsSuspect() && !x.IsWeak() {
+			slowest = max(slowest, time.Duration(x.QueueGrowth()+x.RTT().Base))
+		}
+	}
+	return time.Duration(m.detector.Network().Nearest.Usual), slowest
+}

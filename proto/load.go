@@ -31,6 +31,7 @@ type ClientLoad struct {
 	Conns    int64 `json:"connections"`
 	Watches  int64 `json:"watches"` // including other requests that wait
 	Sessions int64 `json:"sessions"`
+	Waiting  int64 `json:"waiting_writes"` // in the queues of overloaded nodes
 }
 
 // MissingNode is a node that has not reported its clients.

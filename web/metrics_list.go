@@ -226,6 +226,12 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 			traffic.Sent.Load(), "to", with)
 	}
 
+	for _, r := range load.Group(append(c.Waiting.Rows(), load.Row{}), load.ByUser) {
+		gauge(to, "user_writes_waiting",
+			"Writes of clients waiting to be proposed, by user; a name appears only while its writes wait.",
+			r.Waiting, "user", r.User)
+	}
+
 	http := c.HTTP.Totals()
 	counter(to, "http_requests_total", "Requests over HTTP, including health checks and scrapes.", http.Requests)
 	counter(to, "http_received_bytes_total", "Bytes in the bodies of HTTP requests.", http.Received)

@@ -19,7 +19,7 @@ func weight(r Row) float64 { return r.Requests + (r.Received+r.Sent)/requestByte
 
 // Orders returns the orders that Sort knows, the default first.
 func Orders() []string {
-	return []string{"load", "requests", "bytes", "watches", "sessions", "refusals", "connections"}
+	return []string{"load", "requests", "bytes", "watches", "sessions", "refusals", "connections", "waiting"}
 }
 
 // measure returns the figure of a row by which an order sorts.
@@ -37,6 +37,8 @@ func measure(r Row, order string) float64 {
 		return r.Refusals
 	case "connections":
 		return float64(r.Conns)
+	case "waiting":
+		return float64(r.Waiting)
 	}
 	return weight(r)
 }
@@ -107,6 +109,7 @@ func addRow(sum *Row, r Row) {
 	sum.Conns += r.Conns
 	sum.Watches += r.Watches
 	sum.Sessions += r.Sessions
+	sum.Waiting += r.Waiting
 	sum.Ports, sum.Nodes = union(sum.Ports, r.Ports), union(sum.Nodes, r.Nodes)
 }
 

@@ -44,6 +44,7 @@ type Counters struct {
 	Ended Ended
 
 	TCP, HTTP load.Table // the load at each port, by client
+	Waiting   load.Waiting
 
 	Clients, Nodes proto.Traffic // bytes of the connections with clients, and with other nodes
 	Snapshots      atomic.Int64  // sent to nodes that attached

@@ -11,7 +11,7 @@ const PATIENCE = 5_000; // ms that an answer may take; the node waits 2 s for th
 const ROWS = 50;
 
 const GROUPINGS = ["client", "user", "address"];
-const ORDERS = ["load", "requests", "bytes", "watches", "sessions", "refusals", "connections"];
+const ORDERS = ["load", "requests", "bytes", "watches", "sessions", "refusals", "connections", "waiting"];
 const COLUMNS = {
   User: "user",
   Address: "address",
@@ -22,6 +22,7 @@ const COLUMNS = {
   Sessions: "figure",
   "Refused/s": "figure",
   Connections: "figure",
+  "Waiting writes": "figure",
   Ports: "ports",
   Nodes: "host",
 };
@@ -41,6 +42,7 @@ const COLUMNS = {
  * @property {number} connections
  * @property {number} watches
  * @property {number} sessions
+ * @property {number} [waiting_writes]
  */
 
 /** @param {number} n */
@@ -62,6 +64,7 @@ function cellsOf(client, by) {
     Sessions: figure(client.sessions),
     "Refused/s": figure(client.refusals_per_s),
     Connections: figure(client.connections),
+    "Waiting writes": figure(client.waiting_writes ?? 0),
     Ports: client.ports?.join(", "),
     Nodes: client.nodes?.join(", "),
   };

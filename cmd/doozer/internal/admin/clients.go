@@ -37,6 +37,7 @@ list covers TCP, HTTP and etcd's port on all nodes. For administrators only.
   "ss -tnp sport = :51234" names the process.
 - REFUSED: failed logins, and requests denied by permissions, quotas or limits.
 - CONNS, PORTS, NODES: the connections, and where they arrive.
+- WAITING: writes that wait for their turn at an overloaded node.
 - Beyond 250 clients, "(others)" sums up the rest.
 - A node that is unreachable for 2 s is named on standard error and skipped. The
   exit status stays 0.
@@ -77,7 +78,7 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 		shown = rows[:min(l.top, uint(len(rows)))]
 	}
 	t := inv.NewTable("USER", "ADDRESS", "REQ/S", "IN/S", "OUT/S", "WATCHES", "SESSIONS", "REFUSED/S",
-		"CONNS", "PORTS", "NODES")
+		"CONNS", "PORTS", "NODES", "WAITING")
 	for _, r := range shown {
 		user, addr := r.User, cmp.Or(r.Conn, r.Addr)
 		switch l.by {
@@ -88,7 +89,7 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 		}
 		t.AddRow(r, user, addr, rateText(r.Requests), byteRateText(r.Received), byteRateText(r.Sent),
 			r.Watches, r.Sessions, rateText(r.Refusals), r.Conns, strings.Join(r.Ports, ","),
-			cli.PrintableText(strings.Join(r.Nodes, ",")))
+			cli.PrintableText(strings.Join(r.Nodes, ",")), r.Waiting)
 	}
 	t.Print()
 

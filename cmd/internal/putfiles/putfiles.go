@@ -57,6 +57,10 @@ const (
 	pause       = 100 * time.Millisecond
 	outstanding = 64              // files that are being written
 	grace       = 5 * time.Second // for these, after an interruption
+
+	// placeBytes is the size for which a file takes one more of the outstanding places. So about 4 MiB
+	// are open: more would only wait at the node, and its upload would compete with the members.
+	placeBytes = 64 << 10
 )
 
 // Writer writes files by way of a client.
@@ -76,9 +80,13 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 
 	var mu sync.Mutex // locked for a call of done
 	var writers sync.WaitGroup
-	writing := make(chan struct{}, outstanding) // an element for each file that is being written
+	writing := make(chan struct{}, outstanding) // an element for each place that is taken
 	for i := range files {
-		if writing <- struct{}{}; feed.Err() != nil {
+		places := min(1+len(files[i].Value)/placeBytes, outstanding)
+		for range places {
+			writing <- struct{}{}
+		}
+		if feed.Err() != nil {
 			break
 		}
 		writers.Go(func() {
@@ -88,7 +96,9 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 			if !done(i, r) {
 				stop()
 			}
-			<-writing
+			for range places {
+				<-writing
+			}
 		})
 	}
 	writers.Wait()

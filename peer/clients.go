@@ -6,6 +6,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
@@ -30,18 +31,22 @@ func openLimitFor(roundTrip time.Duration) int {
 	return min(minOpen+int(roundTrip/openEvery), maxOpen)
 }
 
-// waitTimeout is how long a write may wait in the queue. After that the client gets an error, and
-// tries another node.
-const waitTimeout = consensus.DefaultTimeout
+// Limits on the time of a write in the queue. After them it is refused, and the client may send it
+// again. A burst waits while the node works it off, since a refusal would cost a second upload.
+const (
+	waitTimeout = consensus.DefaultTimeout // while no write of this node is applied
+	maxWait     = 15 * time.Second
+)
 
 // clients holds the requests that the loop has not answered yet.
 type clients struct {
 	queue     fairQueue
 	open      handleTable[openProposal]
 	openBytes int
-	large     largeWindow
-	openLimit int  // how many writes may be open, if that is more than minOpen
-	expensive bool // a write of this turn takes long to apply
+	large     largeWrites
+	appliedAt int64 // when a write of this node was last applied
+	openLimit int   // how many writes may be open, if that is more than minOpen
+	expensive bool  // a write of this turn takes long to apply
 	quotas    quotaGuard
 	reads     handleTable[[]server.Reader]
 	latency   latencyBatch      // of the writes that ended in this turn
@@ -59,13 +64,14 @@ type openProposal struct {
 	to    server.Completer
 	tag   uint64
 	size  int
-	large int   // its part of clients.large.open
-	since int64 // the beginning of the turn that took it from the inbox
-	from  *flow // its flow in the queue, if it waited there
+	large *window.Ticket // nil: the write is small
+	since int64          // the beginning of the turn that took it from the inbox
+	from  *flow          // its flow in the queue, if it waited there
 	adds  []store.Charge
 	id    openID
 
 	guarded *rights.GuardedWrite // see server.Proposal
+	author  string
 }
 
 // flusher is a server.Completer or a server.Reader. A connection is both.
@@ -78,18 +84,16 @@ func (c *clients) isFull() bool {
 	return c.open.n >= max(c.openLimit, minOpen) || c.openBytes >= maxOpenBytes
 }
 
-func (c *clients) takesLarge() bool { return c.large.hasRoom(max(c.openLimit, minOpen)) }
-
 // canPropose reports whether there is room for a write that waits.
-func (c *clients) canPropose() bool { return c.queue.canPop(c.takesLarge()) && !c.isFull() }
+func (c *clients) canPropose() bool { return c.queue.canPop(c.large.admits()) && !c.isFull() }
 
 // propose passes new writes, and those that wait, to consensus within the limits.
 func (c *clients) propose(now int64, ps []server.Proposal, m *consensus.Machine) {
-	c.large.dropSaved()
+	c.large.dropSaved(now)
 	for i := range ps {
 		switch p := &ps[i]; {
-		case c.queue.n == 0 && !c.isFull() && c.takesLarge():
-			c.proposeNow(now, p, nil, m)
+		case c.queue.n == 0 && !c.isFull() && c.large.admits():
+			c.proposeNow(now, now, p, nil, m)
 		case !c.queue.push(now, *p):
 			c.complete(p.To, p.Tag, 0, api.ErrReadonly)
 		}
@@ -98,17 +102,17 @@ func (c *clients) propose(now int64, ps []server.Proposal, m *consensus.Machine)
 		if c.isFull() {
 			return
 		}
-		w, from, ok := c.queue.pop(c.takesLarge())
+		w, from, ok := c.queue.pop(c.large.admits())
 		if !ok {
 			return
 		}
-		c.proposeNow(w.since, &w.p, from, m)
+		c.proposeNow(now, w.since, &w.p, from, m)
 	}
 }
 
-// proposeNow passes a write to consensus, unless it exceeds a quota. Its time runs from since.
-func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *consensus.Machine) {
-	adds, err := c.quotas.admitWrite(p.Mutation)
+// proposeNow passes a write to consensus, unless it is refused. It has waited from since.
+func (c *clients) proposeNow(now, since int64, p *server.Proposal, from *flow, m *consensus.Machine) {
+	adds, err := c.admitWrite(p, now > since)
 	if err != nil {
 		if from != nil {
 			c.queue.finish(from)
@@ -120,9 +124,9 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 	extra := c.quotas.st.ExtraCost(p.Mutation)
 	c.expensive = c.expensive || extra > maxQuickCost
 	size := len(p.Mutation) + extra
-	large := 0
-	if isLarge(p) {
-		large = len(p.Mutation)
+	var large *window.Ticket
+	if isLarge(p.Mutation) {
+		large = new(c.large.Admit(time.Duration(now), len(p.Mutation)))
 	}
 	key := c.open.put(openProposal{
 		to:      p.To,
@@ -134,14 +138,26 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 		adds:    adds,
 		id:      openID{WriteID: p.ID},
 		guarded: p.Guarded,
+		author:  p.Author,
 	})
 	c.openBytes += size
-	c.large.open += large
+	since = max(since, min(now, c.appliedAt)) // a queue that moves uses none of the time for consensus
 	if p.ID.IsZero() {
 		m.Propose(since, key, p.Mutation)
 	} else {
 		m.ProposeRepeatable(since, key, store.Identify(p.Mutation, &p.ID))
 	}
+}
+
+// admitWrite checks the quotas. While a large write has waited, another node may have applied an
+// attempt of it. Its value then need not cross the links again.
+func (c *clients) admitWrite(p *server.Proposal, hasWaited bool) ([]store.Charge, error) {
+	if hasWaited && isLarge(p.Mutation) && !p.ID.IsZero() {
+		if err := c.quotas.st.CheckID(&p.ID); err != nil {
+			return nil, err
+		}
+	}
+	return c.quotas.admitWrite(p.Mutation)
 }
 
 // read passes all reads of a turn to consensus as one.
@@ -156,15 +172,14 @@ func (c *clients) read(now int64, rs []server.Reader, m *consensus.Machine) {
 	m.Read(now, c.reads.put(append(buf, rs...)))
 }
 
-// expire refuses the writes that have waited for too long, and ends the hold of large ones.
+// expire refuses the writes that have waited for too long.
 func (c *clients) expire(now int64) {
-	c.queue.releaseLarge(now - int64(maxHold))
-	for {
-		w, ok := c.queue.popOld(now - int64(waitTimeout))
-		if !ok {
-			return
-		}
-		c.complete(w.p.To, w.p.Tag, 0, api.ErrReadonly)
+	before := now - int64(waitTimeout)
+	if c.appliedAt >= before {
+		before = now - int64(maxWait)
+	}
+	if c.queue.n > 0 {
+		c.queue.dropOld(before, func(p server.Proposal) { c.complete(p.To, p.Tag, 0, api.ErrReadonly) })
 	}
 }
 
@@ -173,15 +188,12 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 	if !d.Read {
 		p := c.open.take(d.Key)
 		c.openBytes -= p.size
-		c.large.open -= p.large
 		c.quotas.release(p.adds)
 		if p.from != nil {
 			c.queue.finish(p.from)
 		}
 		rev, err := p.id.resultOf(c.quotas.st, d)
-		if p.large > 0 && err == nil {
-			c.large.addUnsaved(rev, p.large)
-		}
+		c.noteProgress(now, p.large, d)
 		if err != nil && p.guarded != nil {
 			if err = c.decideAgain(now, &p, err); err == nil {
 				return
@@ -198,6 +210,20 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 	c.answerReads(c.reads.take(d.Key), err)
 }
 
+// noteProgress tells the queue and the window that consensus has finished a write.
+func (c *clients) noteProgress(now int64, large *window.Ticket, d *consensus.Done) {
+	if d.Status == consensus.OK {
+		c.appliedAt = now
+	}
+	switch {
+	case large == nil:
+	case d.Status == consensus.OK:
+		c.large.addUnsaved(now, d.Seqn, *large)
+	default:
+		c.large.Abandon(*large)
+	}
+}
+
 // decideAgain proposes a write again if it has failed because the rights of its user had changed.
 // Otherwise it returns the error for the client.
 func (c *clients) decideAgain(now int64, p *openProposal, result error) error {
@@ -210,7 +236,7 @@ func (c *clients) decideAgain(now int64, p *openProposal, result error) error {
 	}
 
 	again := server.Proposal{Mutation: mutation, Tag: p.tag, To: p.to, Guarded: p.guarded, ID: p.id.clientID()}
-	again.ID.FirstStep = p.guarded.Checks()
+	again.Author, again.ID.FirstStep = p.author, p.guarded.Checks()
 	if !c.queue.push(now, again) {
 		return api.ErrReadonly
 	}

@@ -34,7 +34,7 @@
 // the log, for all clients. So it gets only as many writes as keep the members busy. In the queue,
 // connections with few writes and connections with many take turns: a client that sends one write
 // at a time hardly waits for clients that pipeline thousands. Large writes take turns by bytes, and
-// only a few are on their way to the disks at a time (large_writes.go).
+// a window that follows their delay limits those on the way to the disks (large_writes.go).
 //
 // Snapshots, connection attempts and each kind of upkeep have goroutines of their own. They use the
 // loop as clients do (requests.go), or by a function that it calls during a turn (inbox.call).

@@ -3,8 +3,10 @@ package peer
 import (
 	"cmp"
 	"container/list"
+	"strings"
 
 	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
 
 // Limits on all writes that wait. Further ones are refused, and the client may try another node.
@@ -23,52 +25,69 @@ const (
 	// interactiveShare is the part of the limits that bulk connections leave to interactive ones:
 	// one in so many.
 	interactiveShare = 8
-	// largeWrite is the size from which a write takes turns by its bytes.
-	largeWrite = 4 << 10
-	// largeTurn is how many bytes of large writes end the turn of a connection.
-	largeTurn = 512 << 10
+	// modestShare is the part of the limits that only modest users get. A modest user has less than
+	// half of that part.
+	modestShare = 32
 )
 
-// fairQueue holds the writes that wait for consensus, in order for each connection. It tells
-// interactive connections, with few writes in progress, from bulk connections, with many. While
-// both kinds wait, they take turns, with one write each. So a client that sends one write at a time
-// does not wait for clients that pipeline many, and those do not starve. Within each kind the order
-// is round robin.
+// fairQueue holds the writes that wait for consensus, in order for each connection. It is fair to
+// users first, and then to the connections of each. A client without a user counts by its address.
 //
-// A connection whose next write is large waits in a third ring, because consensus takes only a few
-// such writes at a time. The small writes of other connections pass them.
+// Large writes take turns by their bytes, and only while the window has room. The small writes of
+// other connections pass them, and take turns by their number.
 type fairQueue struct {
-	flows       map[flowKey]*flow
-	interactive list.List // of *flow: those with writes that wait
-	bulk        list.List
-	large       list.List
-	// the next write is from a bulk connection, if one waits, because the last was from an
-	// interactive one
-	bulkNext bool
-	wasLarge bool  // the last write was large
-	heldFrom int64 // large writes from before this time wait in the bulk ring
-	n        int
-	bytes    int
+	flows    map[flowKey]*flow
+	shares   map[string]*share
+	small    list.List         // of *share: those with a flow whose next write is small
+	large    byteTurns[*share] // the same for large writes
+	wasLarge bool              // the last write was large
+	backlog
 	maxBytes int // limit for bytes; 0: maxWaitingBytes
 }
 
-// flowKey names a flow. The renewals of a connection are a flow of their own, so that they pass its
-// other writes.
+// backlog counts writes that wait.
+type backlog struct{ n, bytes int }
+
+func (b *backlog) add(n, bytes int) { b.n, b.bytes = b.n+n, b.bytes+bytes }
+
+// share holds the flows of one user. Among its small writes, one renewal of each session goes first.
+// Then it tells interactive connections, with few writes in progress, from bulk connections, with
+// many. While both kinds wait, they take turns, with one write each. So a client that sends one write
+// at a time does not wait for clients that pipeline many, and those do not starve. Within each kind
+// the order is round robin.
+type share struct {
+	user  string
+	flows int
+	backlog
+
+	renewals, interactive, bulk list.List // of *flow
+	bulkNext                    bool      // the last write was from an interactive connection
+	large                       byteTurns[*flow]
+
+	place *list.Element    // in fairQueue.small, or nil
+	left  int              // how many more small writes it passes on in this turn
+	turn  byteTurn[*share] // in fairQueue.large
+}
+
+// flowKey names a flow. A renewal is a flow of its session. Further renewals at the same time are a
+// second flow of their connection, so they still pass its other writes.
 type flowKey struct {
-	to     server.Completer
-	renews bool
+	to      server.Completer
+	renews  bool
+	session string
 }
 
 // flow holds the writes of one connection that are in progress.
 type flow struct {
 	flowKey
+	share *share
 	items []waiting
 	head  int
-	open  int           // writes that consensus has
-	left  int           // how many more it passes on in this turn; 0: its turn has not begun
-	spent int           // bytes of large writes in this turn
-	ring  *list.List    // one of the queue's; nil: none of its writes waits
-	place *list.Element // its element in the ring
+	open  int             // writes that consensus has
+	left  int             // how many more it passes on in this turn; 0: its turn has not begun
+	ring  *list.List      // one of its share's; nil: no small write of it is next
+	place *list.Element   // its element in the ring
+	turn  byteTurn[*flow] // in share.large
 }
 
 // waiting is a write in the queue.
@@ -79,63 +98,124 @@ type waiting struct {
 
 // push adds p, unless too many writes wait.
 func (q *fairQueue) push(now int64, p server.Proposal) bool {
-	key := flowKey{p.To, p.Renews}
-	l := q.flows[key]
-	if !q.hasRoom(l != nil && l.inProgress() >= maxInteractive, isLarge(&p)) {
+	l := q.flowOf(&p)
+	if !q.hasRoom(l, isLarge(p.Mutation)) {
+		q.forgetIdle(l)
 		return false
 	}
-	if l == nil {
-		if q.flows == nil {
-			q.flows = make(map[flowKey]*flow)
-		}
-		l = &flow{flowKey: key}
-		q.flows[key] = l
-	}
-
 	l.items = append(l.items, waiting{p, now})
-	q.n++
-	q.bytes += len(p.Mutation)
-	q.chooseRing(l)
+	q.add(1, len(p.Mutation))
+	l.share.add(1, len(p.Mutation))
+	if l.turn.place == 0 {
+		q.placeFlow(l)
+	}
 	return true
 }
 
-func isLarge(p *server.Proposal) bool { return len(p.Mutation) >= largeWrite }
+// renewedSession returns the first file of a session that a mutation changes, or "".
+func renewedSession(mutation []byte) (file string) {
+	store.MayChangeAny(mutation, func(path string) bool {
+		if store.IsSession(path) {
+			file = path
+		}
+		return file != ""
+	})
+	return file
+}
 
-func (l *flow) inProgress() int { return l.open + len(l.items) - l.head }
+// flowOf returns the flow for a write. It makes one if there is none.
+func (q *fairQueue) flowOf(p *server.Proposal) *flow {
+	key := flowKey{to: p.To, renews: p.Renews}
+	if l := q.flows[key]; l != nil {
+		return l
+	}
+	if p.Renews {
+		if first := (flowKey{session: renewedSession(p.Mutation)}); first.session != "" && q.flows[first] == nil {
+			key = first
+		}
+	}
+	if q.flows == nil {
+		q.flows, q.shares = make(map[flowKey]*flow), make(map[string]*share)
+	}
 
-// chooseRing puts a flow into the ring for its next write. A bulk flow stays one while small writes
-// of it wait.
-func (q *fairQueue) chooseRing(l *flow) {
-	switch next := &l.items[l.head]; {
-	case isLarge(&next.p) && next.since >= q.heldFrom:
-		l.joinRing(&q.large)
-	case isLarge(&next.p) || l.ring == &q.bulk || l.inProgress() > maxInteractive:
-		l.joinRing(&q.bulk)
+	l := &flow{flowKey: key, share: q.shareOf(p.Author)}
+	l.turn.party, q.flows[key] = l, l
+	l.share.flows++
+	return l
+}
+
+// shareOf returns the share for the author of a write. It makes one if there is none.
+func (q *fairQueue) shareOf(author string) *share {
+	user := author
+	if at := strings.LastIndexByte(author, '@'); at >= 0 {
+		user = author[:at]
+	}
+	s := q.shares[user]
+	if s == nil {
+		s = &share{user: user}
+		s.turn.party, q.shares[user] = s, s
+	}
+	return s
+}
+
+func (l *flow) queued() int { return len(l.items) - l.head }
+
+func (l *flow) inProgress() int { return l.open + l.queued() }
+
+// placeFlow lets a flow wait where its next write belongs. A large write is charged in advance, so
+// the smaller ones of the same user pass it. A bulk flow stays one while small writes of it wait.
+func (q *fairQueue) placeFlow(l *flow) {
+	s := l.share
+	defer q.placeShare(s)
+	if l.queued() > 0 && isLarge(l.items[l.head].p.Mutation) {
+		l.leaveRing()
+		s.large.charge(&l.turn, len(l.items[l.head].p.Mutation))
+		return
+	}
+
+	s.large.leave(&l.turn)
+	switch {
+	case l.queued() == 0:
+		l.leaveRing()
+	case l.session != "":
+		l.joinRing(&s.renewals)
+	case l.ring == &s.bulk || l.inProgress() > maxInteractive:
+		l.joinRing(&s.bulk)
 	default:
-		l.joinRing(&q.interactive)
+		l.joinRing(&s.interactive)
 	}
 }
 
-// releaseLarge moves the large writes that are older than a time to the bulk ring.
-func (q *fairQueue) releaseLarge(before int64) {
-	q.heldFrom = before
-	for e := q.large.Front(); e != nil; {
-		l := e.Value.(*flow)
-		e = e.Next()
-		q.chooseRing(l)
+// placeShare lets a share wait for the kinds of writes that its flows have next.
+func (q *fairQueue) placeShare(s *share) {
+	switch hasSmall := s.renewals.Len()+s.interactive.Len()+s.bulk.Len() > 0; {
+	case hasSmall && s.place == nil:
+		s.place, s.left = q.small.PushBack(s), flowTurn
+	case !hasSmall && s.place != nil:
+		q.small.Remove(s.place)
+		s.place = nil
+	}
+	if s.large.isEmpty() {
+		q.large.leave(&s.turn)
+	} else {
+		q.large.charge(&s.turn, 0)
 	}
 }
 
-// hasRoom reports whether one more write may wait. Large writes of interactive connections get half
-// of their share: each HTTP request looks like such a connection.
-func (q *fairQueue) hasRoom(bulk, large bool) bool {
+// hasRoom reports whether one more write of a flow may wait. Large writes of interactive connections
+// get half of their share: each HTTP request looks like such a connection.
+func (q *fairQueue) hasRoom(l *flow, large bool) bool {
 	n, bytes := maxWaiting, cmp.Or(q.maxBytes, maxWaitingBytes)
-	if bulk {
-		n, bytes = n-n/interactiveShare, bytes-bytes/interactiveShare
-	} else if large {
-		bytes -= bytes / interactiveShare / 2
+	leaves := func(part int) bool { return q.n < n-n/part && q.bytes <= bytes-bytes/part }
+	switch {
+	case l.share.n < n/modestShare/2 && l.share.bytes < bytes/modestShare/2:
+		return q.n < n && q.bytes <= bytes
+	case l.inProgress() >= maxInteractive:
+		return leaves(interactiveShare)
+	case large:
+		return leaves(2 * interactiveShare)
 	}
-	return q.n < n && q.bytes <= bytes
+	return leaves(modestShare)
 }
 
 // joinRing moves a flow to the end of a ring, unless it is in it.
@@ -149,13 +229,13 @@ func (l *flow) joinRing(ring *list.List) {
 func (l *flow) leaveRing() {
 	if l.ring != nil {
 		l.ring.Remove(l.place)
-		l.ring, l.place, l.left, l.spent = nil, nil, 0, 0
+		l.ring, l.place, l.left = nil, nil, 0
 	}
 }
 
 // canPop reports whether pop would return a write.
 func (q *fairQueue) canPop(largeToo bool) bool {
-	return q.interactive.Len() > 0 || q.bulk.Len() > 0 || largeToo && q.large.Len() > 0
+	return q.small.Len() > 0 || largeToo && !q.large.isEmpty()
 }
 
 // pop takes the next write. It is in progress until finish is called with its flow. Large writes
@@ -164,7 +244,7 @@ func (q *fairQueue) pop(largeToo bool) (w waiting, from *flow, ok bool) {
 	if !q.canPop(largeToo) {
 		return w, nil, false
 	}
-	q.wasLarge = largeToo && q.large.Len() > 0 && (!q.wasLarge || !q.canPop(false))
+	q.wasLarge = largeToo && !q.large.isEmpty() && (!q.wasLarge || !q.canPop(false))
 	if q.wasLarge {
 		from = q.nextLarge()
 	} else {
@@ -176,26 +256,31 @@ func (q *fairQueue) pop(largeToo bool) (w waiting, from *flow, ok bool) {
 
 // nextLarge returns the flow that passes on a large write now, and counts that for its turn.
 func (q *fairQueue) nextLarge() *flow {
-	l := q.large.Front().Value.(*flow)
-	l.spent += len(l.items[l.head].p.Mutation)
-	if l.spent >= largeTurn {
-		l.spent = 0
-		q.large.MoveToBack(l.place)
-	}
+	s := q.large.next()
+	l := s.large.next()
+	q.large.chargeServed(&s.turn, len(l.items[l.head].p.Mutation))
 	return l
 }
 
 // nextSmall is nextLarge for the other writes.
 func (q *fairQueue) nextSmall() *flow {
-	ring := &q.interactive
-	if ring.Len() == 0 || q.bulkNext && q.bulk.Len() > 0 {
-		ring = &q.bulk
+	s := q.small.Front().Value.(*share)
+	if s.left--; s.left == 0 {
+		s.left = flowTurn
+		q.small.MoveToBack(s.place)
+	}
+	if s.renewals.Len() > 0 {
+		return s.renewals.Front().Value.(*flow)
 	}
 
-	q.bulkNext = ring == &q.interactive
+	ring := &s.interactive
+	if ring.Len() == 0 || s.bulkNext && s.bulk.Len() > 0 {
+		ring = &s.bulk
+	}
+	s.bulkNext = ring == &s.interactive
 	l := ring.Front().Value.(*flow)
 	if l.left == 0 {
-		l.left = min(len(l.items)-l.head, flowTurn) // writes that come meanwhile wait for the next turn
+		l.left = min(l.queued(), flowTurn) // writes that come meanwhile wait for the next turn
 	}
 	if l.left--; l.left == 0 {
 		ring.MoveToBack(l.place)
@@ -209,46 +294,56 @@ func (q *fairQueue) finish(from *flow) {
 	q.forgetIdle(from)
 }
 
-// forgetIdle deletes a flow that has no write in progress.
+// forgetIdle deletes a flow that has no write in progress, and a share with its last flow.
 func (q *fairQueue) forgetIdle(l *flow) {
-	if l.open == 0 && l.ring == nil {
-		delete(q.flows, l.flowKey)
+	if l.inProgress() > 0 {
+		return
+	}
+	delete(q.flows, l.flowKey)
+	if l.share.flows--; l.share.flows == 0 {
+		delete(q.shares, l.share.user)
 	}
 }
 
-// popOld takes a write that is older than a time, if there is one, and ends it.
-func (q *fairQueue) popOld(before int64) (w waiting, ok bool) {
-	for _, ring := range []*list.List{&q.interactive, &q.bulk, &q.large} {
-		for e := ring.Front(); e != nil; e = e.Next() {
-			if l := e.Value.(*flow); l.items[l.head].since < before {
-				w = q.takeFirst(l)
-				q.forgetIdle(l)
-				return w, true
-			}
+// dropOld ends the writes that are older than a time, and calls refuse with each.
+func (q *fairQueue) dropOld(before int64, refuse func(server.Proposal)) {
+	for _, l := range q.flows {
+		for l.queued() > 0 && l.items[l.head].since < before {
+			refuse(q.takeFirst(l).p)
+		}
+		q.forgetIdle(l)
+	}
+}
+
+// countByAuthor returns how many writes of each author wait.
+func (q *fairQueue) countByAuthor() map[string]int64 {
+	if q.n == 0 {
+		return nil
+	}
+	counts := make(map[string]int64)
+	for _, l := range q.flows {
+		if l.queued() > 0 {
+			counts[l.items[l.head].p.Author] += int64(l.queued())
 		}
 	}
-	return w, false
+	return counts
 }
 
 // compactFrom is how many taken items may stand at the front of a flow. A flow that never gets
 // empty must not grow.
 const compactFrom = 64
 
-// takeFirst takes the first write of a flow. An empty flow leaves its ring.
+// takeFirst takes the first write of a flow.
 func (q *fairQueue) takeFirst(l *flow) waiting {
 	w := l.items[l.head]
 	l.items[l.head] = waiting{}
 	l.head++
-	q.n--
-	q.bytes -= len(w.p.Mutation)
-	if l.head == len(l.items) {
+	q.add(-1, -len(w.p.Mutation))
+	l.share.add(-1, -len(w.p.Mutation))
+	q.placeFlow(l)
+	if l.queued() == 0 {
 		l.items, l.head = l.items[:0], 0
-		l.leaveRing()
-		return w
-	}
-
-	q.chooseRing(l)
-	if l.head > compactFrom && l.head > len(l.items)/2 {
+	} else if l.head > compactFrom && l.head > len(l.items)/2 {
 		n := copy(l.items, l.items[l.head:])
 		clear(l.items[n:])
 		l.items, l.head = l.items[:n], 0

@@ -1,11 +1,13 @@
 package peer
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/server"
 )
@@ -83,13 +85,13 @@ func TestFairQueueCountsWhatIsOpen(t *testing.T) {
 	}
 
 	pushAll(t, &q, a, 10, 1)
-	assert.Equal(t, &q.bulk, q.flows[flowKey{to: a}].ring)
+	assert.Equal(t, &q.shares[""].bulk, q.flows[flowKey{to: a}].ring)
 	popAll(&q, 1000)
 	for _, l := range from {
 		q.finish(l)
 	}
 	pushAll(t, &q, a, 20, 1)
-	assert.Equal(t, &q.interactive, q.flows[flowKey{to: a}].ring)
+	assert.Equal(t, &q.shares[""].interactive, q.flows[flowKey{to: a}].ring)
 }
 
 func TestFairQueueBounds(t *testing.T) {
@@ -127,10 +129,10 @@ func TestFairQueueModel(t *testing.T) {
 				q.push(int64(i), server.Proposal{To: people[who], Tag: i})
 				twin[who] = append(twin[who], i)
 			case 4:
-				if w, ok := q.popOld(int64(i) - 1000); ok {
-					assert.T(t, w.p.Tag < i-1000)
-					twin[w.p.To.(*someone).name] = twin[w.p.To.(*someone).name][1:]
-				}
+				q.dropOld(int64(i)-1000, func(p server.Proposal) {
+					assert.T(t, p.Tag < i-1000)
+					twin[p.To.(*someone).name] = twin[p.To.(*someone).name][1:]
+				})
 			case 5:
 				for _, l := range open {
 					q.finish(l)
@@ -170,7 +172,7 @@ func TestFairQueueModel(t *testing.T) {
 		for _, l := range open {
 			q.finish(l)
 		}
-		assert.Equal(t, 0, len(q.flows))
+		assert.Equal(t, 0, len(q.flows)+len(q.shares))
 	}
 }
 
@@ -212,4 +214,77 @@ func TestFairQueueRoomForInteractive(t *testing.T) {
 		assert.T(t, !q.push(0, server.Proposal{To: light, Mutation: []byte("x")}))
 		assert.T(t, !q.push(0, server.Proposal{To: heavy, Mutation: []byte("x")}))
 	}
+}
+
+// A user with many connections and addresses gets as much as one with a single connection.
+func TestFairQueueUsersFirst(t *testing.T) {
+	for _, size := range []int{1, 1 << 10, largeTurn} {
+		var q fairQueue
+		single, value := &someone{}, make([]byte, size)
+		for i := range 500 {
+			q.push(0, server.Proposal{To: &someone{i}, Author: fmt.Sprint("batch@10.0.0.", i%2), Mutation: value})
+		}
+		for range 500 {
+			q.push(0, server.Proposal{To: single, Author: "app@10.0.0.1", Mutation: value})
+		}
+		popAll(&q, 8*flowTurn)
+		want := map[string]int64{"app@10.0.0.1": 372, "batch@10.0.0.0": 186, "batch@10.0.0.1": 186}
+		assert.Equal(t, want, q.countByAuthor(), size)
+	}
+}
+
+// One renewal of each session passes the user's other writes, but not the turn of another user.
+func TestFairQueueRenewalsFirst(t *testing.T) {
+	var q fairQueue
+	q.push(0, server.Proposal{To: &someone{}, Author: "other", Tag: 1})
+	q.push(0, server.Proposal{To: &someone{}, Tag: 2})
+	for i, name := range []string{"a", "a", "b"} {
+		renewal := mustSet(t, ctl.Sessions+"/"+name, "")
+		q.push(0, server.Proposal{To: &someone{}, Tag: uint64(10 + i), Mutation: renewal, Renews: true})
+	}
+	assert.Equal(t, []uint64{1, 10, 12, 2, 11}, popAll(&q, 10))
+}
+
+// A user that fills the queue by single requests, as over HTTP, leaves room for another one's burst.
+func TestFairQueueRoomForOtherUsers(t *testing.T) {
+	for _, size := range []int{largeWrite - 1, largeWrite} {
+		q, value, to := fairQueue{maxBytes: 1 << 20}, make([]byte, size), &someone{}
+		for q.push(0, server.Proposal{To: &someone{}, Author: "10.0.0.1", Mutation: value}) {
+		}
+		for range 4 * maxInteractive {
+			assert.T(t, q.push(0, server.Proposal{To: to, Author: "10.0.0.2", Mutation: value}))
+		}
+	}
+}
+
+// A write waits longer while the node applies others.
+func TestQueueTimeouts(t *testing.T) {
+	for limit, appliedAt := range map[int64]int64{int64(waitTimeout): 0, int64(maxWait): int64(maxWait)} {
+		c, to := clients{appliedAt: appliedAt}, new(pipeliner)
+		c.queue.push(0, server.Proposal{To: to})
+		c.expire(limit)
+		assert.Equal(t, 0, to.done)
+		c.expire(limit + 1)
+		assert.Equal(t, server.ErrReadonly, to.failed)
+	}
+}
+
+// Users with one large write at a time do not starve a user with many.
+func TestFairQueueServesBacklog(t *testing.T) {
+	var q fairQueue
+	many, value := &someone{}, make([]byte, 100_000)
+	for range 100 {
+		q.push(0, server.Proposal{To: many, Author: "many", Mutation: value})
+	}
+	for _, user := range []string{"a", "b", "c"} {
+		q.push(0, server.Proposal{To: &someone{}, Author: user, Mutation: value})
+	}
+	for range 100 {
+		w, from, _ := q.pop(true)
+		if q.finish(from); w.p.To != many {
+			q.push(0, w.p)
+		}
+	}
+	served := 100 - q.countByAuthor()["many"]
+	assert.T(t, 15 <= served && served <= 35, served)
 }

@@ -4,65 +4,74 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/peer/internal/window"
 )
 
-// maxHold is how long a large write waits for room in the largeWindow. After that it takes turns
-// like a small one. So slow disks do not make it fail, and the node goes on reading its connection.
-const maxHold = 1500 * time.Millisecond
+// largeWrite is the size from which a write needs room in the window. Smaller ones cost mostly
+// processor time, and the limit on their number bounds their bytes.
+const largeWrite = 512
 
-// largeWindow limits the bytes of large writes between the queue and the disks. The members and the
-// journals work in order, so each later write of any client waits for these bytes.
-type largeWindow struct {
-	open int // bytes that consensus has
+func isLarge(mutation []byte) bool { return len(mutation) >= largeWrite }
 
-	// In the durable mode: the writes that are applied, and not on disk yet.
-	unsaved      []unsavedWrite
-	unsavedBytes int
-	disks        *durable.Tracker
-	waiter       durable.Waiter // wakes the loop when the first of them is on disk
+// diskStall is the time without a saved change after which the disks have stalled. That is no
+// overload, so the window stops waiting for them. The node then keeps reading its connections, which
+// may also carry renewals, and these need no disk.
+const diskStall = 2 * time.Second
+
+// largeWrites keeps large writes in the window until they are on disk.
+type largeWrites struct {
+	window.Window
+	isPaused bool // see congestion.pauses
+
+	unsaved []unsavedWrite // applied; the window limits their number
+	saved   int64          // the latest revision that was seen on disk
+	awaited int64          // the highest revision of unsaved so far
+	movedAt int64          // when saved last rose, or the disks had no work
+	disks   *durable.Tracker
+	waiter  durable.Waiter // wakes the loop when the first of unsaved is on disk
 }
 
 type unsavedWrite struct {
-	rev  int64
-	size int
+	rev    int64
+	ticket window.Ticket
 }
 
-// maxUnsaved limits largeWindow.unsaved. Further writes are merged with the last one.
-const maxUnsaved = 2 * maxOpen
+// admits reports whether consensus gets a further large write.
+func (w *largeWrites) admits() bool { return w.HasRoom() && !w.isPaused }
 
-// hasRoom reports whether consensus gets a further large write, if it takes so many writes of any
-// size. The limit is 1.5 MiB, and up to 16 MiB with a long round trip. As much again may wait for
-// the disks, so that both work at the same time.
-func (w *largeWindow) hasRoom(places int) bool {
-	limit := places * largeWrite
-	return w.open < limit && w.open+w.unsavedBytes < 2*limit
-}
-
-// addUnsaved counts a write that was applied as revision rev until it is on disk.
-func (w *largeWindow) addUnsaved(rev int64, size int) {
+// addUnsaved notes that a write was applied as revision rev.
+func (w *largeWrites) addUnsaved(now, rev int64, t window.Ticket) {
 	if !w.disks.ByDefault() {
+		w.Finish(time.Duration(now), t)
 		return
 	}
-	if len(w.unsaved) < maxUnsaved {
-		w.unsaved = append(w.unsaved, unsavedWrite{})
+	if w.awaited <= w.saved {
+		w.movedAt = now
 	}
-	last := &w.unsaved[len(w.unsaved)-1]
-	last.rev = w.disks.LastChange(rev) // no journal reports a revision without changes
-	last.size += size
-	w.unsavedBytes += size
+	rev = w.disks.LastChange(rev) // no journal reports a revision without changes
+	w.unsaved, w.awaited = append(w.unsaved, unsavedWrite{rev, t}), max(w.awaited, rev)
 }
 
-// dropSaved forgets the writes that no client waits for any longer.
-func (w *largeWindow) dropSaved() {
-	for len(w.unsaved) > 0 && (w.unsaved[0].rev <= w.disks.Rev() || !w.disks.ByDefault()) {
-		w.unsavedBytes -= w.unsaved[0].size
-		w.unsaved = w.unsaved[1:]
+// dropSaved closes the writes that the window no longer waits for.
+func (w *largeWrites) dropSaved(now int64) {
+	for ; len(w.unsaved) > 0; w.unsaved = w.unsaved[1:] {
+		if rev := w.disks.Rev(); rev > w.saved {
+			w.saved, w.movedAt = rev, now
+		}
+		switch first := &w.unsaved[0]; {
+		case first.rev <= w.saved:
+			w.Finish(time.Duration(now), first.ticket)
+		case !w.disks.ByDefault() || now-w.movedAt > int64(diskStall):
+			w.Abandon(first.ticket)
+		default:
+			return
+		}
 	}
 }
 
 // wakeWhenSaved ensures a turn of the loop when the next write is on disk.
-func (w *largeWindow) wakeWhenSaved() {
-	for w.dropSaved(); len(w.unsaved) > 0; w.dropSaved() {
+func (w *largeWrites) wakeWhenSaved(now int64) {
+	for w.dropSaved(now); len(w.unsaved) > 0; w.dropSaved(now) {
 		w.disks.Remove(&w.waiter)
 		w.waiter.Rev = w.unsaved[0].rev
 		if w.disks.Add(&w.waiter) {

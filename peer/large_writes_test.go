@@ -2,13 +2,17 @@ package peer
 
 import (
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -25,7 +29,7 @@ func TestSmallWritePassesLargeOnes(t *testing.T) {
 		polite.keep(100, n.node)
 		n.loop.runOnce()
 		assert.Equal(t, 100, polite.done)
-		assert.Equal(t, 2, careless.done)
+		assert.Equal(t, 1, careless.done)
 
 		for n.loop.exec.pending.Load() {
 			n.loop.runOnce()
@@ -45,7 +49,7 @@ func TestLargeWritesTakeTurnsByBytes(t *testing.T) {
 	}
 	pushAll(t, &q, a, 4, 1)
 	assert.T(t, !q.canPop(false))
-	assert.Equal(t, []uint64{0, 10, 11, 1, 12, 13, 2, 3}, popAll(&q, 8))
+	assert.Equal(t, []uint64{10, 0, 11, 12, 1, 13, 2, 3}, popAll(&q, 8))
 	assert.T(t, q.canPop(false))
 }
 
@@ -62,39 +66,39 @@ func TestLargeWritesWaitForDisks(t *testing.T) {
 	}, 6, nil)
 	saved, woken := int64(2), 0
 	disks := durable.New(st, func(store.View) durable.Rule { return func(map[string]int64) int64 { return saved } })
-	w := largeWindow{disks: disks, waiter: durable.Waiter{Wake: func() { woken++ }}}
+	w := largeWrites{Window: window.New(), disks: disks, waiter: durable.Waiter{Wake: func() { woken++ }}}
+	stalled := w
+	stalled.addUnsaved(0, 3, stalled.Admit(0, 2<<20))
+	stalled.dropSaved(0)
+	stalled.dropSaved(int64(diskStall))
+	assert.T(t, !stalled.HasRoom())
+	stalled.dropSaved(int64(diskStall) + 1)
+	assert.T(t, stalled.HasRoom())
+
 	for _, rev := range []int64{3, 4, 6} { // the last one has changed nothing
-		w.addUnsaved(rev, 2<<20)
+		w.addUnsaved(0, rev, w.Admit(0, 2<<20))
 	}
-	for i, want := range []bool{false, false, true, true} {
-		w.wakeWhenSaved()
+	for i := range 4 {
+		w.wakeWhenSaved(int64(i) * int64(diskStall)) // slow disks have not stalled
 		assert.Equal(t, i, woken)
-		assert.Equal(t, want, w.hasRoom(minOpen), i)
+		assert.Equal(t, 3-i, len(w.unsaved))
+		assert.Equal(t, i == 3, w.HasRoom(), i)
 		saved++
 		disks.Update()
 	}
-	assert.Equal(t, 0, w.unsavedBytes)
 }
 
-// Without room for large writes, renewals on their connection go on, and old writes are released.
+// Without room for a large write, only renewals pass it on its connection.
 func TestHeldLargeWrites(t *testing.T) {
 	var q fairQueue
 	a := &someone{0}
-	for i := range 3 {
-		q.push(int64(i), server.Proposal{To: a, Tag: uint64(i), Mutation: make([]byte, largeWrite)})
-	}
-	q.push(3, server.Proposal{To: a, Tag: 3})
-	q.push(4, server.Proposal{To: a, Tag: 4, Renews: true})
-	for before, want := range [][]uint64{{4}, {0}, {1}, {2, 3}} {
-		q.releaseLarge(int64(before))
-		var tags []uint64
-		for w, from, ok := q.pop(false); ok; w, from, ok = q.pop(false) {
-			tags = append(tags, w.p.Tag)
-			q.finish(from)
-		}
-		assert.Equal(t, want, tags)
-	}
-	assert.Equal(t, 0, len(q.flows))
+	q.push(0, server.Proposal{To: a, Tag: 0, Mutation: make([]byte, largeWrite)})
+	q.push(0, server.Proposal{To: a, Tag: 1})
+	q.push(0, server.Proposal{To: a, Tag: 2, Renews: true})
+	w, _, _ := q.pop(false)
+	assert.Equal(t, uint64(2), w.p.Tag)
+	assert.T(t, !q.canPop(false))
+	assert.Equal(t, []uint64{0, 1}, popAll(&q, 3))
 }
 
 // A connection that fills the queue leaves room for the large writes of others, and these leave
@@ -109,4 +113,31 @@ func TestFullQueueTakesPoliteWrites(t *testing.T) {
 		assert.Equal(t, i < 4, q.push(0, server.Proposal{To: &someone{1}, Mutation: value}), i)
 	}
 	assert.T(t, q.push(0, server.Proposal{To: careless, Renews: true}))
+}
+
+// Writes over HTTP take turns by their authors, renewals go first, and the operator sees who waits.
+func TestLocalWritesInQueue(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := start(t, testConfig())
+		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		local, ctx := &Local{node: n.node}, origin.WithAuthor(t.Context(), "batch@10.0.0.7")
+		session := mustSet(t, ctl.Sessions+"/s", string((&ctl.Session{Deadline: time.Now().Add(time.Minute)}).Text()))
+		assert.Equal(t, nil, first(local.Commit(ctx, session)))
+		pauseLoops(t, n)
+		for range 5 {
+			large := mustSet(t, "/large", string(make([]byte, 1<<20)))
+			local.proposeAs(ctx, nil, server.Proposal{Mutation: large, To: newWaiter()})
+		}
+		small, renewal := newWaiter(), newWaiter()
+		local.proposeAs(ctx, nil, server.Proposal{Mutation: mustSet(t, "/small", ""), To: small})
+		local.proposeAs(ctx, nil, server.Proposal{Mutation: session, To: renewal})
+		n.loop.runOnce()
+		assert.T(t, (<-renewal).rev < (<-small).rev)
+
+		n.loop.upkept = 0
+		n.loop.tick()
+		rows := n.node.clusterLoad(ctx).Clients
+		load.Sort(rows, "waiting")
+		assert.Equal(t, []any{"batch", "10.0.0.7", int64(4)}, []any{rows[0].User, rows[0].Addr, rows[0].Waiting})
+	})
 }

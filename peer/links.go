@@ -311,6 +311,8 @@ func (l *loop) keepLinks() {
 
 	l.node.isAlone.Store(alone)
 	l.clients.openLimit = openLimitFor(farthest)
+	l.clients.large.SetNodes(1 + len(l.remotes))
+	l.noteCongestion(farthest)
 	l.checkQuorum()
 	l.giveUpIfOver()
 	for id, r := range l.remotes {
@@ -366,11 +368,21 @@ func (l *loop) dialEnded(id consensus.ID) {
 // maxSilence is how long a link may be silent before it is closed.
 func maxSilence(cfg *Config) time.Duration { return max(minSilence, silenceFill*cfg.Fill) }
 
-func (l *loop) keepAlive(k *link) {
-	if received := k.conn.Received(); received != k.received {
+// noteReceived notes the links on which bytes have arrived, and tells consensus of incomplete frames.
+func (l *loop) noteReceived() {
+	for k := range l.allLinks {
+		received := k.conn.Received()
+		if received == k.received {
+			continue
+		}
 		k.received, k.lastHeard = received, l.now
+		if k.conn.Owed() != 0 {
+			l.machine.NoteArriving(l.now, k.id)
+		}
 	}
+}
 
+func (l *loop) keepAlive(k *link) {
 	silence := int64(maxSilence(l.cfg))
 	if l.now-k.lastHeard > silence {
 		l.node.links.Info("closing an unresponsive link", "node", k.id, "addr", k.addr)

@@ -69,7 +69,8 @@ func (n *node) ownLoad() (r load.Report) {
 	if n.cfg.EtcdLoad != nil {
 		r = n.cfg.EtcdLoad()
 	}
-	r.Rows = load.Trim(slices.Concat(r.Rows, n.counts.TCP.Rows(load.TCP, r.Relays...), n.counts.HTTP.Rows(load.HTTP)))
+	r.Rows = load.Trim(slices.Concat(r.Rows, n.counts.TCP.Rows(load.TCP, r.Relays...), n.counts.HTTP.Rows(load.HTTP),
+		n.counts.Waiting.Rows()))
 	return r
 }
 

@@ -44,8 +44,9 @@ type loop struct {
 	fetching bool  // a snapshot is being fetched
 	fetchAt  int64 // no snapshot is fetched before
 
-	unapplied unappliedFiles
-	isolation isolation
+	unapplied  unappliedFiles
+	isolation  isolation
+	congestion congestion
 
 	hasWrongClock bool // the log has said so
 }
@@ -97,8 +98,8 @@ func (l *loop) endTurn() {
 	l.answerClients()
 	l.sendMessages()
 	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.clients.reads.n <= 1)
-	if l.clients.queue.large.Len() > 0 {
-		l.clients.large.wakeWhenSaved()
+	if !l.clients.queue.large.isEmpty() {
+		l.clients.large.wakeWhenSaved(l.node.now())
 	}
 	if l.clients.canPropose() {
 		l.exec.pending.Store(true) // there is room for writes that wait, and no other work may come
@@ -110,11 +111,14 @@ func (l *loop) tick() {
 	if l.node.hasRead.Swap(false) {
 		l.machine.NoteReads(l.now)
 	}
+	l.noteReceived()
+	l.clients.large.Probe(l.node.wall.Time())
 	l.machine.Tick(l.now)
 	l.setTick(time.Duration(l.machine.Due() - l.now))
 	if l.now-l.upkept >= int64(upkeepEvery) {
 		l.upkept = l.now
 		l.clients.expire(l.now)
+		l.node.counts.Waiting.Set(l.clients.queue.countByAuthor())
 		l.keepLinks()
 		l.keepTime()
 		l.noteSickness()
@@ -131,6 +135,9 @@ func (l *loop) applyEntries() (size int) {
 		}
 		for i := range entries {
 			size += len(entries[i].Value)
+			if isLarge(entries[i].Value) {
+				l.clients.large.NoteApplied(len(entries[i].Value))
+			}
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)

@@ -26,6 +26,7 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/recoveryreport"
 	"github.com/ha/doozer/peer/internal/snapshot"
+	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
@@ -55,6 +56,7 @@ type node struct {
 	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
 	sick         atomic.Bool          // see noteSickness
+	congested    atomic.Bool          // see noteCongestion
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	links        handshake.LimitedLog // logs links that begin and end
 	serving      atomic.Bool          // clients are served: see isServing
@@ -159,7 +161,8 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		ticks:   time.NewTimer(0), // the first tick
 		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit},
 		clients: clients{
-			large: largeWindow{
+			large: largeWrites{
+				Window: window.New(),
 				disks:  n.durable,
 				waiter: durable.Waiter{Wake: func() { n.inbox.call(func(*loop) {}) }},
 			},

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/proto"
@@ -186,8 +188,7 @@ func (l *Local) CommitOnce(
 	ctx context.Context, who *rights.Login, mutation []byte, id store.WriteID,
 ) (rev int64, err error) {
 	w := untimedWaiter{newWaiter()}
-	l.node.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who), ID: id}})
-	l.node.Hurry()
+	l.proposeAs(ctx, who, server.Proposal{Mutation: mutation, To: w, ID: id})
 	return w.await(ctx)
 }
 
@@ -197,9 +198,19 @@ func (l *Local) CommitGathered(
 	ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration,
 ) (rev int64, err error) {
 	w := newWaiter()
-	l.node.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who), MayWait: mayWait}})
-	l.node.Hurry()
+	l.proposeAs(ctx, who, server.Proposal{Mutation: mutation, To: w, MayWait: mayWait})
 	return w.await(ctx)
+}
+
+// proposeAs proposes the write of a client, with the facts that decide its place in the queue.
+func (l *Local) proposeAs(ctx context.Context, who *rights.Login, p server.Proposal) {
+	p.Guarded, p.Author = rights.NewGuardedWrite(who), cmp.Or(origin.AuthorIn(ctx), who.Name())
+	if file := renewedSession(p.Mutation); file != "" {
+		_, rev := l.node.st.View().Get(file)
+		p.Renews = rev > 0
+	}
+	l.node.Propose([]server.Proposal{p})
+	l.node.Hurry()
 }
 
 // Users returns the table of the users in the tree.

@@ -57,7 +57,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		Hears:    l.machine.Hearing(),
 		Trees:    l.treeStatus(info.Contradictions),
 
-		SlowNetwork: info.SlowNetwork,
+		SlowNetwork: info.SlowNetwork && !l.congestion.wasRecent(l.now),
 		Forwarded:   info.Forwarded,
 		LagMS:       time.Duration(info.Lag).Milliseconds(),
 	}

@@ -60,6 +60,7 @@ type conn struct {
 	mu       sync.Mutex
 	room     sync.Cond // waits until requests are below the limits again, or the connection is closed
 	closed   bool
+	isLocal  bool // the client is on this machine, and uses no link
 	leaving  bool // the client sends nothing more: see startRead
 	paused   bool // polled, and not read until there is room
 	requests requestTable
@@ -97,6 +98,8 @@ func newConn(srv *Server, nc net.Conn) *conn {
 	})
 	c.ctx, c.end = context.WithCancel(context.Background())
 	c.room.L = &c.mu
+	remote := hostAddr(nc.RemoteAddr())
+	c.isLocal = remote.IsLoopback() || remote.IsValid() && remote == hostAddr(nc.LocalAddr())
 	c.scratch.failover.srv = c.srv
 	c.setClient(cfg.Secrets.Anybody())
 	return c

@@ -32,6 +32,7 @@ type Proposal struct {
 	MayWait time.Duration        // how long the node may keep it, to propose it together with others
 	Renews  bool                 // it renews a session, and may pass earlier writes of its connection
 	ID      store.WriteID        // for store.Identify; only if Config.TakesIDs
+	Author  string               // as in "user@10.0.0.7"; under overload, users or else addresses take turns
 }
 
 // Completer receives the results of proposals. The node's loop calls it, so it must be quick, and

@@ -39,7 +39,18 @@ func (c *conn) roomReady() bool {
 	return true
 }
 
+// While Config.Congested is true, a connection is full if it has reached both of these. So a single
+// large write holds up no renewal.
+const (
+	congestedWriting  = 64 << 10
+	congestedRequests = 3
+)
+
 func (c *conn) isFullLocked() bool {
+	uploads := c.requests.bytes >= congestedWriting && c.requests.used-c.streams >= congestedRequests
+	if uploads && !c.isLocal && c.cfg.Congested != nil && c.cfg.Congested.Load() {
+		return true
+	}
 	return c.requests.used >= c.cfg.MaxOutstanding || c.requests.bytes >= c.cfg.MaxWriting
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -161,9 +162,28 @@ func TestOutstandingLimit(t *testing.T) {
 
 // TestWritingLimit: the size of unanswered writes has a limit that works in the same way.
 func TestWritingLimit(t *testing.T) {
-	const limit, size, all = 1 << 20, 100_000, 100
-	h := start(t, func(cfg *Config) { cfg.MaxWriting = limit })
+	checkWritingLimit(t, 1<<20, func(cfg *Config) { cfg.MaxWriting = 1 << 20 })
+}
+
+func TestWritingLimitWhileCongested(t *testing.T) {
+	checkWritingLimit(t, congestedRequests*100_000, func(cfg *Config) {
+		cfg.Congested = new(atomic.Bool)
+		cfg.Congested.Store(true)
+	})
+}
+
+func checkWritingLimit(t *testing.T, limit int, configure func(*Config)) {
+	const size, all = 100_000, 100
+	h := start(t, configure)
 	c := dial(t, h)
+	poll.Until(t, "the client counts as remote", func() (found bool) {
+		for sc := range h.conns() {
+			sc.mu.Lock()
+			sc.isLocal, found = false, true
+			sc.mu.Unlock()
+		}
+		return found
+	})
 	release := h.hold()
 	sent := make(chan bool)
 	go func() {

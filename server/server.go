@@ -107,6 +107,10 @@ type Config struct {
 	// Each response says so then. nil: the node is never sick.
 	Sick *atomic.Bool
 
+	// Congested is true while uploads compete with the traffic between the members. A connection is then
+	// read only as quickly as its writes are answered. nil: never.
+	Congested *atomic.Bool
+
 	// TakesIDs says that Node heeds Proposal.ID. Otherwise clients get no stamps, and repeat no write.
 	TakesIDs bool
 

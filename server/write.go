@@ -181,6 +181,7 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 		To:       c,
 		Guarded:  rights.NewGuardedWrite(c.who),
 		ID:       id,
+		Author:   c.author,
 	})
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
 
@@ -78,14 +79,15 @@ func (rq *request) withoutID() *request {
 
 // commitMutation commits the request's write, with its id if it has one.
 func (rq *request) commitMutation(mutation []byte) (rev int64, err error) {
+	ctx := origin.WithAuthor(rq.ctx, rq.who.Author(rq.remoteHost()))
 	if rq.id.IsZero() {
-		return commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
+		return commitAs(ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
 	}
 	node, ok := rq.cfg.Node.(failoverNode)
 	if !ok {
 		return 0, store.ErrStaleStamp
 	}
-	rev, err = node.CommitOnce(rq.ctx, rq.who, mutation, rq.id)
+	rev, err = node.CommitOnce(ctx, rq.who, mutation, rq.id)
 	rq.setFailoverHeaders(rq.w.Header()) // the write may have taken long
 	return rev, err
 }

@@ -1,0 +1,57 @@
+package peer
+
+import "time"
+
+// The window follows the quorum. This file handles two effects of full links that it does not see. Both
+// rules apply only while a node has a backlog: large writes that wait for the window.
+//
+//   - TCP gives each connection the same part of a link, so a few uploads leave little to the members.
+//     The node then reads writes only as quickly as it answers them. Otherwise it reads ahead, and
+//     finds the renewals behind them.
+//   - The link to a member outside the quorum never gets the time to work off its queue, for which
+//     that member's clients wait. The node then pauses its large writes. It does so for at most half
+//     of the time, so that a weak member does not set the pace.
+
+const (
+	congestedQueue = 150 * time.Millisecond // a round trip beyond twice the distance
+	stragglerQueue = 400 * time.Millisecond // a round trip beyond that of the quorum and the distance
+	stragglerPause = 500 * time.Millisecond
+	congestionEcho = 5 * time.Second // for which the measurements of consensus still show a congestion
+)
+
+// roundTrips are those to the other members.
+type roundTrips struct {
+	distance        time.Duration // to the farthest one, when its link began
+	quorum, slowest time.Duration // see consensus.Machine.RoundTrips
+}
+
+// congestion says what a node does about full links.
+type congestion struct {
+	slowsUploads, pauses bool
+	slowedAt, pausedAt   int64 // the last time, and the beginning of the last pause; 0: never
+}
+
+func (c *congestion) update(now int64, hasBacklog bool, trips roundTrips) {
+	if c.slowsUploads = hasBacklog && trips.slowest > 2*trips.distance+congestedQueue; c.slowsUploads {
+		c.slowedAt = now
+	}
+	straggles := hasBacklog && trips.slowest > max(trips.quorum, trips.distance)+stragglerQueue
+	if straggles && now-c.pausedAt >= int64(2*stragglerPause) {
+		c.pausedAt = now
+	}
+	c.pauses = straggles && now-c.pausedAt < int64(stragglerPause)
+}
+
+// wasRecent reports whether this node's writes explain a slow network.
+func (c *congestion) wasRecent(now int64) bool {
+	return c.slowedAt > 0 && now-c.slowedAt < int64(congestionEcho)
+}
+
+// noteCongestion updates the congestion, and tells the server and the window.
+func (l *loop) noteCongestion(distance time.Duration) {
+	queue, large, trips := &l.clients.queue, &l.clients.large, roundTrips{distance: distance}
+	trips.quorum, trips.slowest = l.machine.RoundTrips()
+	l.congestion.update(l.now, !queue.large.isEmpty(), trips)
+	l.node.congested.Store(l.congestion.slowsUploads)
+	large.isPaused = l.congestion.pauses
+}

@@ -1,0 +1,136 @@
+// Package window decides how many bytes of writes a node has between its queue and the disks. It has
+// no clock: the caller passes the time.
+//
+// Links, the log and journals work in order, so each write, read and renewal waits for all bytes that
+// any node has admitted before it. The window admits enough to keep them busy, and little more. It
+// compares the delay of each write with a target, and changes by their ratio in each round trip:
+//
+//	target = base + slack
+//	limit  = limit * target / delay    at least half, and at most twice
+//
+// The base is the delay without a queue. Distance, a congested network and slow syncs all belong to
+// it, since a smaller window would not shorten them. Any shorter delay lowers the base. A longer one
+// raises it only if the cluster was calm: no node had more open than the smallest window. So nodes do
+// not take each other's queues for distance. If the network slows down under load, all windows
+// shrink until the cluster is calm, measure the new base, and grow again. If it speeds up, the
+// queue hides that, so all nodes empty it at times: see Probe.
+package window
+
+import "time"
+
+const (
+	minLimit   = 32 << 10
+	firstLimit = 64 << 10
+	maxLimit   = 24 << 20 // bounds the memory
+
+	// evenShare is added to the limit in each round trip. That favours a small window, so the windows of
+	// several nodes converge.
+	evenShare = 2 << 10
+
+	hugeWrite = 2 * minLimit // the smallest window has less open, or a single write
+
+	minSlack  = 15 * time.Millisecond  // room for batches, and for the pauses of a busy processor
+	safeSlack = 150 * time.Millisecond // harms no lease
+	maxSlack  = 500 * time.Millisecond
+
+	probeEvery = 3 * time.Second
+)
+
+// Window is the limit of one node, and its open writes.
+type Window struct {
+	limit     float64
+	open      int // bytes
+	base      time.Duration
+	nodes     int   // that may admit writes
+	applied   int64 // bytes of all nodes' writes, each up to hugeWrite
+	calmBytes int64 // of these, during the latest write in a calm cluster
+
+	delay      time.Duration // of the latest write
+	hasQueue   bool          // that delay was near its target, or above it
+	period     int64         // of the latest Probe
+	probedBase time.Duration // the base at that time
+}
+
+// Ticket is an open write.
+type Ticket struct {
+	size    int
+	ahead   int // bytes that were open before it
+	at      time.Duration
+	applied int64 // Window.applied at that time
+}
+
+// New returns the window of a node that is alone.
+func New() Window { return Window{limit: firstLimit, nodes: 1} }
+
+// SetNodes says how many nodes may admit writes to the log.
+func (w *Window) SetNodes(n int) { w.nodes = n }
+
+// NoteApplied counts a write of any node that has passed the log.
+func (w *Window) NoteApplied(size int) { w.applied += int64(min(size, hugeWrite)) }
+
+// Probe shrinks a full window at the beginning of each period, so that a shorter base can show. The
+// time is that of the cluster, since the queue empties only if all nodes do this together.
+func (w *Window) Probe(now time.Time) {
+	period := now.UnixNano() / int64(probeEvery)
+	if period == w.period {
+		return
+	}
+	if w.base > minSlack && w.hasQueue && !w.HasRoom() {
+		depth := 0.75 // of the base: the path idles for a quarter of a round trip
+		if w.base < w.probedBase/8*7 {
+			depth = 0.4 // the base is falling
+		}
+		w.limit = max(w.limit*max(depth*float64(w.base)/float64(w.delay), 0.2), minLimit)
+	}
+	w.period, w.probedBase = period, w.base
+}
+
+// HasRoom reports whether a further write may be admitted, whatever its size.
+func (w *Window) HasRoom() bool { return float64(w.open) < w.limit }
+
+// Admit opens a write, which is not empty. Finish or Abandon has to follow.
+func (w *Window) Admit(now time.Duration, size int) Ticket {
+	t := Ticket{size: size, ahead: w.open, at: now, applied: w.applied}
+	w.open += size
+	return t
+}
+
+// Abandon closes a write whose delay says nothing about queues.
+func (w *Window) Abandon(t Ticket) { w.open -= t.size }
+
+// Finish closes a write, and adjusts the limit by its delay.
+func (w *Window) Finish(now time.Duration, t Ticket) {
+	load := float64(max(w.open, t.ahead+t.size))
+	w.open -= t.size
+	delay := max(now-t.at, 1)
+	w.measureBase(delay, t)
+
+	slack := w.slack(t.size)
+	w.delay, w.hasQueue = delay, delay > w.base+slack*3/4
+	change := min(max(float64(w.base+slack)/float64(delay)-1, -0.5), 1) + evenShare/load
+	if change < 0 {
+		change *= min(w.limit/load, 1) // the limit may have fallen since the admission
+	}
+	if change < 0 || 2*load > w.limit { // an unused limit is not proven
+		w.limit = min(max(w.limit+change*float64(t.size), minLimit), maxLimit)
+	}
+}
+
+// slack is twice the base: a write that just misses a sync waits for two, and one in a stream waits for
+// the worst jitter before it. It is less if the base may be mostly the transfer of many bytes.
+func (w *Window) slack(size int) time.Duration {
+	slack := 2 * w.base * hugeWrite / time.Duration(max(w.calmBytes, int64(size), hugeWrite))
+	return min(max(slack, min(w.base, safeSlack), minSlack), maxSlack)
+}
+
+// measureBase averages over about one round trip, so that jitter does not look like a queue.
+func (w *Window) measureBase(delay time.Duration, t Ticket) {
+	wasCalm := t.ahead < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
+	if wasCalm {
+		w.calmBytes = w.applied - t.applied
+	}
+	if wasCalm || delay < w.base {
+		w.base += time.Duration(float64(delay-w.base) * float64(t.size) / float64(t.ahead+t.size))
+		w.base = min(w.base, 2*delay) // a stall is forgotten at once
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -16,7 +17,7 @@ import (
 // loadReport returns the present report of a child.
 func (s *server) loadReport() load.Report {
 	return load.Report{
-		Rows:        load.Trim(append(s.port.load.Rows(load.Etcd), s.holders.rows()...)),
+		Rows:        load.Trim(slices.Concat(s.port.load.Rows(load.Etcd), s.holders.rows(), s.writes.rows())),
 		Relays:      s.opt.parent.relays.open(),
 		LeasePrefix: s.keys.Dir.SessionPrefix(),
 	}

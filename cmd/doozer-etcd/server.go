@@ -101,6 +101,7 @@ type server struct {
 	audit   *audit.Log
 	holders *leaseHolders // nil unless a node has started this program
 	bodies  bodyBudget
+	writes  openWrites
 	conns   *protocolListener
 	http    *http.Server
 	calls   *bufconn.Listener // for the calls that come by HTTP

@@ -88,9 +88,14 @@ func (s *server) register(d *grpc.ServiceDesc) {
 		) (answer any, err error) {
 			begun := time.Now()
 			err = s.call(ctx, name, func(of *services, from *sender) (err error) {
-				answer, err = m.Handler(of.byName[d.ServiceName], ctx, func(request any) error {
+				endWrite := func() {}
+				defer func() { endWrite() }()
+				answer, err = m.Handler(of.byName[d.ServiceName], ctx, func(request any) (err error) {
 					from.request = request
-					return decode(request)
+					if err = decode(request); err == nil {
+						endWrite, err = s.writes.begin(ctx, from)
+					}
+					return err
 				}, wrap)
 				if err == nil {
 					from.noteAnswer(answer)

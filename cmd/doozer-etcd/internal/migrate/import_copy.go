@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
@@ -24,6 +25,7 @@ import (
 
 const (
 	commitsAtOnce = 8                      // while keys are copied
+	bytesAtOnce   = 4 << 20                // of their values
 	retryPause    = 200 * time.Millisecond // before a refused write is repeated
 	reportEvery   = 5 * time.Second
 )
@@ -120,6 +122,15 @@ func (im *importer) copyAll(ctx context.Context) (changed int64, s survey, err e
 	return changed, s, err
 }
 
+// valueBytes returns the bytes that some changes take in a transaction.
+func (im *importer) valueBytes(changes []keyChange) int64 {
+	var size txnSize
+	for _, c := range changes {
+		size = size.plus(c, im.Dir)
+	}
+	return int64(size.bytes)
+}
+
 // write makes the changes up to a revision of the source, and notes that revision. They appear
 // together if they fit into one transaction. It returns their number.
 func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyChange, error]) (int64, error) {
@@ -128,6 +139,7 @@ func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyC
 	reported := time.Now()
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(commitsAtOnce)
+	open := semaphore.NewWeighted(bytesAtOnce)
 	for part, err := range inTransactions(im.Dir, changes) {
 		if err == nil && last != nil && im.state.Target != rev {
 			next := im.state
@@ -140,6 +152,11 @@ func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyC
 
 		if before := last; before != nil {
 			group.Go(func() error {
+				size := min(im.valueBytes(before), bytesAtOnce)
+				if err := open.Acquire(groupCtx, size); err != nil {
+					return err
+				}
+				defer open.Release(size)
 				defer written.Add(int64(len(before)))
 				return im.writePart(groupCtx, before)
 			})

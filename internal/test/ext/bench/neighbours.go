@@ -43,11 +43,12 @@ func neighbourGoals() []goal {
 		{row: pauseGrowthRow, most: 1},
 		{row: failedWritesRow},
 		{row: lostSessionsRow},
+		{row: lostLocksRow},
 	}
 }
 
 // losses are summed over the rounds, because a median would hide those of one round.
-type losses struct{ writes, sessions atomic.Int64 }
+type losses struct{ writes, sessions, locks atomic.Int64 }
 
 // neighbourhood is a cluster and the clients of its first node.
 type neighbourhood struct {
@@ -62,16 +63,22 @@ type neighbourhood struct {
 func (b *bench) compareNeighbours(ctx context.Context, t *table) error {
 	t.columns, t.counted = append(t.columns, b.name, rival(b, "etcd", b.old.name)), true
 	starters := []starter{b.journaled(true), rival(b, startEtcd, b.old.journaled(true))}
+	systems := []spreadSystem{spreadDoozer{b.build}, rival[spreadSystem](b, spreadEtcd{}, spreadDoozer{b.old})}
 	lost := make([]losses, len(starters))
 	for round := range b.rounds {
-		for _, part := range b.only.selected(largeWritesPart, deletionsPart) {
+		for _, part := range b.only.selected(largeWritesPart, deletionsPart, limitedLinksPart) {
 			for i, start := range starters {
 				name := t.columns[1+i]
 				n := &neighbourhood{bench: b, lost: &lost[i], add: func(row string, value float64) {
 					b.printProgress("round %d, %s: %s: %s", round+1, name, row, formatFigure(value))
 					t.add(row, 1+i, value)
 				}}
-				err := n.measurePart(ctx, start, part)
+				var err error
+				if part == limitedLinksPart {
+					err = n.measureLimitedLinks(ctx, systems[i])
+				} else {
+					err = n.measurePart(ctx, start, part)
+				}
 				if err != nil {
 					return fmt.Errorf("%s, %s: %w", name, part, err)
 				}
@@ -81,6 +88,9 @@ func (b *bench) compareNeighbours(ctx context.Context, t *table) error {
 	for i := range lost {
 		t.add(failedWritesRow, 1+i, float64(lost[i].writes.Load()))
 		t.add(lostSessionsRow, 1+i, float64(lost[i].sessions.Load()))
+		if b.only.selects(limitedLinksPart) {
+			t.add(lostLocksRow, 1+i, float64(lost[i].locks.Load()))
+		}
 	}
 	return nil
 }
@@ -147,7 +157,7 @@ func (n *neighbourhood) writePolitely(ctx context.Context, careless func() error
 			ctx, cancel := context.WithTimeout(ctx, politeTimeout)
 			defer cancel()
 			begun := time.Now()
-			err := n.polite.set(ctx, "/polite", fileValue(0))
+			err := n.polite.set(ctx, filesDir+"/polite", fileValue(0))
 			if err != nil {
 				n.lost.writes.Add(1)
 			}

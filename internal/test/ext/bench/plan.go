@@ -87,7 +87,7 @@ func (b *bench) plan() []section {
 			{row: tenfoldCPURow, most: 10},
 		}},
 		{clientsTable, nil, false, clientsTitle, b.measureClients, nil},
-		{"neighbours", []string{largeWritesPart, deletionsPart}, true, "three nodes, on disk",
+		{"neighbours", []string{largeWritesPart, deletionsPart, limitedLinksPart}, true, "three nodes, on disk",
 			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
 		{"restart1gb", nil, true, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},

@@ -119,10 +119,19 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 				if *check {
 					return cfg.checkListen()
 				}
-				cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr)
+				cfg.preferOpenReads(ctx, e)
 				return cfg.runWriter(ctx, e.errs)
 			}
 		},
+	}
+}
+
+// preferOpenReads warns if it drops the client file: a folder does not say which user has begun it.
+func (cfg *runConfig) preferOpenReads(ctx context.Context, e *env) {
+	chosen := cfg.file.File
+	if cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr); cfg.file.File != chosen {
+		e.warn("warning: open reads show more than the user of %s sees, so the backup uses them. "+
+			"If that user has begun %s, older files are missing there: use a new folder", chosen.Path, cfg.dir)
 	}
 }
 

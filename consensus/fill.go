@@ -189,7 +189,9 @@ func (m *Machine) repeatUnanswered() {
 		if m.now-in.sent < m.repeatAfter(in.times, in.coord.cval) {
 			continue
 		}
-		m.repeatRound(s, in)
+		if isPostponed := m.repeatRound(s, in); isPostponed {
+			continue
+		}
 		in.sent = m.now
 		in.times = min(in.times+1, maxTimes)
 	}
@@ -217,7 +219,8 @@ func (m *Machine) resetRepeatCounts() {
 
 // repeatRound sends the current INVITE or NOMINATE of s again, to the members that have not
 // answered. It also asks for a new vote where the old one waits for the holder of a read lease.
-func (m *Machine) repeatRound(s int64, in *instance) {
+// isPostponed reports that nothing was sent, because the value may still arrive.
+func (m *Machine) repeatRound(s int64, in *instance) (isPostponed bool) {
 	msg := Message{Kind: Invite, Lo: s, Hi: s + 1, Round: in.coord.round}
 	done := in.coord.rsvps
 	if in.coord.nominated {
@@ -226,14 +229,20 @@ func (m *Machine) repeatRound(s int64, in *instance) {
 
 	c := m.configs.at(s)
 	clear := in.coord.clearVoters(len(c.nodes))
+	sent := false
 	for i, x := range c.nodes {
 		switch {
+		case x == m.self:
 		case !done.has(i) && x.mayBeInTransit(msg.Value, in.sent):
+			isPostponed = true
 		case !done.has(i):
 			m.send(x, msg)
+			sent = true
 		case in.coord.votes.has(i) && !clear.has(i):
 			// asks for its present read lease holders
 			m.send(x, Message{Kind: Invite, Lo: s, Hi: s + 1, Round: in.coord.round})
+			sent = true
 		}
 	}
+	return isPostponed && !sent
 }

@@ -70,6 +70,27 @@ func TestLostLargeValueIsRepeated(t *testing.T) {
 	assert.T(t, c.ended("a", 1) != nil)
 }
 
+// Otherwise a lost value counts as on its way for as long as a round trip exceeds the longest pause.
+func TestPostponedRepetitionKeepsItsTime(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.pass(time.Second)
+	c.drop = func(from, _ ID, _ *Message) bool { return from == "a" }
+	a := c.ms["a"]
+	a.Propose(c.now, 1, make([]byte, largeValue))
+	sentAfter := func(span time.Duration) int64 {
+		c.pass(span)
+		for _, in := range a.win.instances(a.win.lo, a.win.hi) {
+			if len(in.coord.cval) == largeValue {
+				return in.sent
+			}
+		}
+		t.Fatal("the value has no open round")
+		return 0
+	}
+	first := sentAfter(5 * time.Millisecond)
+	assert.Equal(t, first, sentAfter(DefaultFill*3/4))
+}
+
 func TestLargeAnswerIsRepeatedOnlyIfLost(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	a := c.ms["a"]

@@ -253,14 +253,16 @@ func (r *overloadRun) followStatus(ctx context.Context) {
 // Promise: overload-costs-others-no-lock
 func TestRandomOverload(t *testing.T) {
 	testenv.SkipIfShort(t)
-	if modeltest.HasTimeFor(time.Minute) {
-		modeltest.Run(t, 0, func(t *testing.T, seed uint64) { runOverload(t, drawOverload(seed), seed) })
-		return
-	}
-	k := overload{layout: layout{members: 3}, capacity: 25 * megabit, conns: 3, open: 700, size: 30_000}
-	if r := runOverload(t, k, 0); r.median > time.Second || r.copies > 1.4 || r.written < 400 {
-		t.Error("want a median of at most 1 s, at most 1.4 copies, and at least 400 writes")
-	}
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+		if seed != 0 { // the fixed seed gets a small cluster, since a large one can take a minute
+			runOverload(t, drawOverload(seed), seed)
+			return
+		}
+		k := overload{layout: layout{members: 3}, capacity: 25 * megabit, conns: 3, open: 700, size: 30_000}
+		if r := runOverload(t, k, 0); r.median > time.Second || r.copies > 1.4 || r.written < 400 {
+			t.Error("want a median of at most 1 s, at most 1.4 copies, and at least 400 writes")
+		}
+	})
 }
 
 // A burst succeeds although its last writes wait for longer than consensus would.

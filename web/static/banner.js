@@ -43,7 +43,7 @@ async function askNode() {
 async function askForOtherPages() {
   /** @type {{node: {id: string, http_port?: number}, nodes: {id: string, addr: string}[]}} */
   const { node, nodes } = await getJSON("cluster", {}, AbortSignal.timeout(PATIENCE));
-  const all = nodes.filter(({ addr }) => URL.canParse(`http://${addr}`)).map(({ id, addr }) => ({ id, url: new URL(`http://${addr}`) }));
+  const all = nodes.filter(({ addr }) => URL.canParse(`//${addr}`, location.href)).map(({ id, addr }) => ({ id, url: new URL(`//${addr}`, location.href) }));
   const own = all.find(({ id }) => id === node.id)?.url;
   if (!own || !node.http_port) return [];
 

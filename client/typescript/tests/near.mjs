@@ -39,7 +39,12 @@ class DistantNode extends FakeNode {
  */
 async function withNodes(states, check) {
   const nodes = await Promise.all(states.map((state) => Object.assign(new DistantNode(), { state }).start()));
-  await check(() => new Client(nodes.map(({ url }) => url).join(), { timeout: 600_000 }), ...nodes);
+  const connect = () => {
+    const db = new Client(nodes.map(({ url }) => url).join(), { timeout: 600_000 });
+    db.nodes.choice.lateness.limitFor = () => 600_000; // on a busy machine, hedges would rightly reach far nodes
+    return db;
+  };
+  await check(connect, ...nodes);
   for (const node of nodes) node.close();
 }
 

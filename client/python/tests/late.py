@@ -23,6 +23,8 @@ from doozer._failover import Failover, Failure
 from doozer._inbox import Budget, Inbox
 from doozer._lateness import Lateness
 from doozer._request import Request
+from doozer._session import _Doubt
+from doozer._stamps import Claim
 from doozer._threads import Threads
 
 # An answer has a status, JSON and headers. An event in its place delays OK until it is set, and a function returns the answer.
@@ -82,7 +84,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
         answer = answer() if callable(answer) else answer
         status, told, headers = answer if isinstance(answer, tuple) else answer.wait() and OK
         self.close_connection = not status
-        body = json.dumps({**told, "session": "a", "lease_ms": 3_000_000, "held": True, "token": 7, "leader": None})
+        body = json.dumps({"session": "a", "lease_ms": 3_000_000, "held": True, "token": 7, "leader": None, **told})
         headers = {**node.headers, **headers, "ETag": '"7"', "Content-Length": len(body)}
         if status:
             self.wfile.write("\r\n".join([f"HTTP/1.1 {status}", *(f"{name}: {value}" for name, value in headers.items() if value), "", body]).encode())
@@ -162,7 +164,51 @@ def check_silent_stamp_route() -> None:
     result = THREADS.submit(write, db)
     until(lambda: skip(0.02) or result.done())
     skip(31)
-    assert result.result() == 7 and not db._nodes._stamps.is_due()
+    assert result.result() == write(db) == 7 and len(node.queries) == 1
+    assert Request("GET", "/v1/stamp", {}, {}, None, 0.3, True).patience < 0.25
+
+
+def check_balancer_without_nodes() -> None:
+    """A write waits for the end of an outage, and has an id. The refusal of a probe brings the stamp."""
+    for call, losses in ((write, 4), (lambda db: db.commit(), 2)):
+        node = Node(*[LOST] * losses, (400, {"error": "OTHER"}, {}))
+        node.scripted = ""
+        assert call(doozer.Client(node.url, timeout=3600)) == 7 and node.paths[losses] == node.paths[-1]
+        assert node.queries[losses] == {"probe": "stamp"} and node.queries[-1]["stamp"] == "first"
+
+
+def check_slow_join() -> None:
+    """The time for joining the queue of a lock shortens the poll."""
+    node = Node(lambda: skip(0.6) or (202, {"held": False}, {}))
+    node.headers, node.scripted = CURRENT, "/l"
+    with connect(node, late=3600) as db, contextlib.suppress(doozer.Locked):
+        db.session().lock("/l", 3.4)
+    assert all(int(query["wait"]) <= 2 for query in node.queries[1:]), node.queries
+
+
+def check_many_doubts() -> None:
+    """Many lost requests without an id share one search for their places."""
+    node = Node(*[(200, {"rev": 7, "files": [{"path": "/ctl/link/jobs/late/a-http", "rev": 7, "value": "a"}]}, {})] * 100)
+    node.scripted, claim = "/v1/walk", Claim()
+    claim.note_use(None)
+    with connect(node, late=3600) as db, mock.patch.multiple("doozer._session", CLOCK_CHECK=0.01, DOUBT=0, MAX_DOUBTS=2):
+        session = db.session()
+        for job in range(5):
+            session._doubts[f"/jobs/{job}"] = _Doubt(claim, 0, 0)
+        until(lambda: "/v1/files/jobs/late/a-http" in node.paths and len(session._doubts) == 2)
+        assert node.queries[0]["glob"] == "/ctl/link/jobs/**/a-http"
+
+
+def check_renewal_without_redials() -> None:
+    """A session survives although other calls take all redials after its early hedges."""
+    node, redials = Node(*[NEVER] * 3), iter([True, True])
+    node.headers = CURRENT
+    with connect(node, late=0.02) as db, mock.patch("doozer._renewal.CLOCK_CHECK", 0.01), db.session():
+        db.nodes.choice.take_redial = lambda: next(redials, False)
+        skip(1000)
+        until(lambda: len(node.queries) == 3)
+        skip(700)
+        until(lambda: len(node.queries) == 4)
 
 
 def check_seeded_program() -> None:
@@ -201,6 +247,25 @@ def check_internal_error() -> None:
     failover = Failover(Request("PUT", "/v1/files/a", {}, {}, b"", 10, False, has_id=True), 10)
     failures = [(1, Failure("stale", doozer.DoozerError("", status=409))), (0, Failure("refused", doozer.DoozerError("", status=500)))]
     assert isinstance(THREADS.submit(failover.note, failures, 0).exception(), doozer.OutcomeUnknown)
+
+
+def check_error_names_cause() -> None:
+    """An attempt for which no time is left does not hide why the earlier ones have failed."""
+    failover, cause = Failover(Request("GET", "/v1/files/a", {}, {}, None, 10, True), 10), doozer.Unavailable("no address")
+    cause.__cause__ = socket.gaierror()
+    failover.note([(0, Failure("not sent", cause))], 9)
+    failover.note([(0, Failure("not sent", doozer.Unavailable("no time")))], 10)
+    assert failover.error_after(1) is cause
+
+
+def check_failures_at_one_address() -> None:
+    """Calls that fail together advance by one address of a name, and so do not return to the same one."""
+    first = Node(*[lambda: until(lambda: len(first.queries) >= 2) or LOST] * 2)
+    with mock.patch("doozer._lookup._addresses_of", return_value=[(socket.AF_INET, node.server_address) for node in (first, Node())]):
+        db = connect(first, late=3600)
+        assert list(THREADS.map(write, [db, db])) == [7, 7]
+        db._nodes.close_idle()
+        assert write(db) == 7 and len(first.queries) == 2
 
 
 def check_move() -> None:

@@ -79,12 +79,14 @@ class Lookup {
 
 /** The lookups of a client. */
 export class Names {
-  private readonly latest = new Map<string, Lookup>();
-  private turn = 0; // of the address with which a dial begins
+  /** That of the address with which a dial begins. */
+  turn = 0;
 
-  /** Lets dials begin with the next address of a name: a failed node can still accept connections. */
-  rotate(): void {
-    this.turn++;
+  private readonly latest = new Map<string, Lookup>();
+
+  /** Lets dials begin after the address of some turn, unless they do already: a failed node can still accept connections. */
+  rotate(failed = this.turn): void {
+    this.turn = Math.max(this.turn, failed + 1);
   }
 
   private currentLookup(host: string): Lookup {

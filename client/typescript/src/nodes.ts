@@ -17,7 +17,7 @@ import { sleep, within } from "./time.js";
 import { connectTime, lookupLate, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
-import { Claim, isOfSession, stampPath, Stamps, takesStamp, Write } from "./write.js";
+import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
 export type Query = Record<string, string | number | undefined>;
@@ -270,7 +270,6 @@ export class Nodes {
       const winner = await new Race(this.choice, this.callOf(r, read, failover)).run(index);
       if (!winner) continue;
       if (attempt) this.choice.beginWith(winner.node);
-      failover.write?.noteSuccess();
       return winner.result;
     }
     throw failover.errorAfter(Math.floor(attempt / count));
@@ -349,6 +348,7 @@ export class Nodes {
     }
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
     if (r.afresh) this.names.rotate();
+    const { turn } = this.names;
     try {
       const isConnected = (failover.write || !r.repeatable) && (await this.prepareWrite(attempt, r, share, failover));
       const identity = failover.write ? failover.write.admit(attempt, await this.stamps.newID()) : {};
@@ -358,7 +358,7 @@ export class Nodes {
       }
       const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
       const outcome = await this.exchange(attempt, stamped, isConnected ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error, turn);
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -367,7 +367,7 @@ export class Nodes {
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
       this.choice.noteFailure(index);
-      if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate();
+      if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate(turn);
       pool.noteAttempt(false);
       return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${this.names.explain(hostOf(url), describe(why))}`) };
     } finally {
@@ -377,10 +377,10 @@ export class Nodes {
   }
 
   /** Leaves a node that cannot serve requests. At an only address, that takes a new connection. */
-  private async noteRefusal(node: number, error: DoozerError): Promise<void> {
+  private async noteRefusal(node: number, error: DoozerError, turn: number): Promise<void> {
     this.choice.noteFailure(node);
     if (!error.status || !this.choice.takeRedial()) return;
-    this.names.rotate();
+    this.names.rotate(turn);
     await (this.transport ?? this.fetch).retire?.(this.urls[node]!);
   }
 
@@ -390,28 +390,24 @@ export class Nodes {
     const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
     if (!needsStamp && !needsPing) return false;
     const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
-    const stampTime = needsStamp ? Math.max(1000, Math.min(r.timeout / 3, maxOvertime)) : Infinity; // a proxy may be silent at that route alone
-    const patience = Math.min(stampTime, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
+    const asked = needsStamp ? write?.nextRoute(r) : undefined;
+    const most = asked?.route === 0 ? Math.min(connectTime, Math.max(3 * shortest, (r.timeout * 2) / 3)) : maxPatience; // a proxy may be silent at that route alone
+    const stampTime = Math.min(Math.max(1000, r.timeout / 3), most);
+    const patience = Math.min(asked ? stampTime : Infinity, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
     const headers = needsStamp ? { ...this.headers, ...(login && { Authorization: login }) } : {};
-    const init = { headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
-    const isLast = () => end - performance.now() < r.timeout / 2;
-    const answer = await askBeforehand(exchange, url + (needsStamp ? stampPath : "/livez"), init, this.carrier).catch(async (why: NotSent) => {
-      if (!write?.needsStamp || attempt.isReplaced || attempt.isDropped || r.signal?.aborted || neverSent(why.cause)) throw why;
-      // A balancer without nodes closes connections, too. That outage must not cost the write its id.
-      const isSilent = why.cause instanceof NoAnswer;
-      if (isLast() || isSilent || (await ping(`${url}/livez`, stampTime, r.signal, this.carrier))) write.noteMiss(isLast());
-      if (write.needsStamp || performance.now() >= end - shortest) throw why;
+    const init = { method: asked?.method ?? "GET", headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
+    const target = asked ? targetOf(asked.path, asked.query) : "/livez";
+    const answer = await askBeforehand(exchange, url + target, init, this.carrier).catch((why: NotSent) => {
+      if (asked && why.cause && neverSent(why.cause)) write?.noteUnsent();
+      throw why;
     });
-    if (!answer || !write || !needsStamp) return answer !== undefined;
+    if (!write || !asked) return true;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
-    if (answer.status < 500) {
-      this.choice.lateness.noteLatency("read", attempt.silence);
-    } else {
-      write.noteMiss(isLast());
-      if (write.needsStamp) throw new NotSent(`${stampPath}: ${answer.status} ${answer.statusText}`);
-    }
+    write.noteAnswer(asked.route, answer.status);
+    if (answer.status < 500) this.choice.lateness.noteLatency("read", attempt.silence);
+    else if (write.needsStamp) throw new NotSent(`${asked.path}: ${answer.status} ${answer.statusText}`);
     return true;
   }
 

@@ -27,7 +27,7 @@ export async function ping(url: string, timeout: number, signal: AbortSignal | u
   return (await askBeforehand(exchange, url, { handshakeTime: timeout }, transport)).status === 200;
 }
 
-/** Returns the head of the answer to a GET that precedes a request. Without an answer it throws `NotSent`, for that request. */
+/** Returns the head of the answer to a probe that precedes a request. Without an answer it throws `NotSent`, for that request. */
 export async function askBeforehand(exchange: Exchange, url: string, init: Sending, transport?: Transport): Promise<Response> {
   try {
     const answer = await exchange.fetch(url, init, transport);

@@ -110,12 +110,17 @@ export class Renewer {
     return wait > 0 || this.wasLate ? wait : this.redial(lease, "early hedge");
   }
 
-  /** Renews on a new connection, if that is allowed. The oldest hedge makes room. Returns the time until the next look. */
+  /**
+   * Renews on a new connection, if that is allowed. The oldest early hedge makes room. Late calls may have taken all redials, so a
+   * renewal that the lease demands needs none to replace an early one. Returns the time until the next look.
+   */
   private redial(lease: number, action: "send" | "hedge" | "early hedge"): number {
-    if (!this.choice.takeRedial()) return leastLate;
+    const early = this.open.slice(1).find(({ isEarly, stop }) => isEarly && !stop.signal.aborted);
+    if ((!early || action === "early hedge") && !this.choice.takeRedial()) return leastLate;
     if (this.open.length >= balanced) {
-      this.open[1]?.attempt.drop(true);
-      this.open[1]?.stop.abort();
+      const replaced = early ?? this.open[1];
+      replaced?.attempt.drop(true);
+      replaced?.stop.abort();
     }
     void this.send(this.choice.first, lease, action);
     return 0;

@@ -4,7 +4,7 @@ import { atOnce, fileURL, isOutage } from "./nodes.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { check, del, type Step } from "./steps.js";
-import { sleep, Stopwatch, within } from "./time.js";
+import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, longestWait, queueTime, quickWait } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
@@ -12,9 +12,12 @@ import { Claim, type Identity } from "./write.js";
 
 const maxLooks = 20; // reads a second with which a session checks the locks that the shared stream does not carry
 const pause = 100; // milliseconds between two requests for a lock if the node does not wait
+const overrun = 100; // milliseconds by which a poll may outlast the timeout of its lock: to end it early costs a connection
+const maxDoubts = 16; // beyond so many, the old ones share one search for their places
 const links = "/ctl/link"; // has a file for each file of a session
 const taken = "another session has the lock";
 const doubts = Symbol("doubts"); // a name could collide with that of a subclass, and one with "#" fails behind a Proxy
+const searches = Symbol("searches");
 const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
@@ -52,7 +55,8 @@ export class SessionOf<C extends Requester = Requester> {
   private readonly held = new Set<LockOf>();
   private readonly guards = new WeakMap<LockOf, LockGuard>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
-  private leftLocks = ""; // a glob for the locks whose place this session has deleted
+  private leftLocks = ""; // a glob for the locks whose place this session has deleted, or a lost request may still create
+  private [searches] = false; // for the places of such requests, until the session ends
   private readonly [doubts] = new Map<string, Claim>(); // by path of a lock: unanswered requests, which a node may still carry out
 
   protected constructor(
@@ -300,7 +304,7 @@ export class SessionOf<C extends Requester = Requester> {
     this[doubts].set(path, claim);
 
     for (let delay = clockCheck; this[doubts].get(path) === claim; ) {
-      await sleep(delay, this.ended);
+      await sleepInBackground(delay); // Node.js would warn of many listeners to one signal
       if (this.state === "ended") return;
       try {
         for (const identity of claim.used) {
@@ -310,14 +314,25 @@ export class SessionOf<C extends Requester = Requester> {
         if (this.turns.has(path)) continue;
         if ((await this.findPlace(path)) && !this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
         if (!claim.isOpenEnded && this[doubts].get(path) === claim) this[doubts].delete(path);
+        if (delay === longestDelay && this[doubts].size > maxDoubts) break;
         delay = Math.min(2 * delay, longestDelay);
       } catch {
         // an outage: the next turn tries again
       }
     }
+    if (this[doubts].get(path) !== claim) return;
+
+    this[doubts].delete(path);
+    this.leftLocks = widenGlob(this.leftLocks, path);
+    if (this[searches]) return;
+    this[searches] = true;
+    while (!this.ended.aborted) {
+      this.epoch = undefined; // so the next renewal searches
+      await sleep(longestDelay, this.ended);
+    }
   }
 
-  /** After a lossy recovery, deletes the places that are back: a forced quorum can lose the release of a lock. */
+  /** Deletes the places that are back: a forced quorum can lose the release of a lock, and a lost request can resume. */
   private async leaveRevivedPlaces(epoch: string): Promise<void> {
     this.epoch = epoch;
     if (this.leftLocks === "") return;
@@ -359,7 +374,7 @@ export class SessionOf<C extends Requester = Requester> {
         const before = detail;
         detail = told.obstacle ? `${told.obstacle} is in the way: a lock or an election needs a directory of its own` : taken;
         if (told.obstacle && detail !== before) console.warn(`doozer: ${detail}`);
-        if (isPrompt && performance.now() - begun < 1000) continue;
+        if (isPrompt && performance.now() < Math.min(begun + 1000, end + overrun - 1000 * wait)) continue;
       } catch (why) {
         if (why instanceof Unavailable || why instanceof OutcomeUnknown) {
           if (cut === Infinity) outage = why;
@@ -374,7 +389,7 @@ export class SessionOf<C extends Requester = Requester> {
       const left = end - performance.now();
       if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
-      wait = Math.ceil(Math.min(pollTime(this.client), left / 1000));
+      wait = Math.max(1, Math.floor(Math.min(pollTime(this.client), (left + overrun) / 1000)));
       cut = left < 1000 ? left : Infinity;
       joins = left > 1000 * wait && this.client.nodes.takesClaims && this.client.nodes.choice.isQuick; // a node that is cut off ends a poll, too
     }

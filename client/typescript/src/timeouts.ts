@@ -44,7 +44,7 @@ export const maxPatience = 300_000;
 export const resendTime = 10_000;
 /** Milliseconds after which a write asks for a new stamp. */
 export const stampFresh = 30_000;
-/** No write asks for a stamp for so long if a proxy blocks that route. */
+/** Writes ask for stamps at another route for so long, after /v1/stamp has failed. */
 export const blockedTime = 600_000;
 
 // Late requests

@@ -3,13 +3,11 @@ import { importBuiltin } from "./disk.js";
 import { type DoozerError, OutcomeUnknown } from "./errors.js";
 import { blockedTime, stampFresh } from "./timeouts.js";
 
-/** The route that only returns a stamp. */
-export const stampPath = "/v1/stamp";
-
+const stampPath = "/v1/stamp";
 const stampHeader = "Doozer-Stamp";
 const sessionHeader = "Doozer-Session-Ids"; // the routes of sessions and locks take an id, too
 const maxIDs = 16; // that a claim remembers; beyond them it is open-ended
-const maxMisses = 3; // failed requests for a stamp, after which a write takes the old one; also stale stamps, after which it takes none
+const maxMisses = 3; // errors in place of a stamp, after which a write takes the old one; also stale stamps, after which it takes none
 
 /** Reports whether a request takes an id and a stamp. */
 export const takesStamp = (method: string, path: string): boolean => /^((PUT|DELETE) \/v1\/files|POST \/v1\/txn$)/.test(`${method} ${path}`);
@@ -42,19 +40,15 @@ export class Stamps {
   latest: string | undefined;
   /** Whether sessions and locks take ids, by the latest answer. */
   coversSessions = false;
+  /** The route at which writes first ask for a stamp, and until when. See `Write.nextRoute`. */
+  detour = { route: 0, until: -Infinity };
 
   private receivedAt = -Infinity;
-  private blockedUntil = -Infinity;
   private random: Crypto | undefined;
 
   /** Whether a write should first ask for a stamp. */
   get isDue(): boolean {
-    return this.latest !== "" && performance.now() > Math.max(this.receivedAt + stampFresh, this.blockedUntil);
-  }
-
-  /** Notes that a write has worked although its requests for a stamp have failed. Answers bring stamps, too. */
-  noteBlocked(): void {
-    this.blockedUntil = performance.now() + blockedTime;
+    return this.latest !== "" && performance.now() > this.receivedAt + stampFresh;
   }
 
   /** Notes the headers of an answer. `isExpected`: they would have a stamp if the cluster gave any. */
@@ -81,7 +75,8 @@ export class Write {
   private query: Identity | undefined;
   private readonly inFlight = new Set<object>();
   private isStale = false; // a node has refused the stamp
-  private misses = 0; // failed requests for a stamp
+  private misses = 0; // errors in place of a stamp
+  private asked = 0; // requests for a stamp
   private restarts = 0; // after stale stamps
   private sent = 0; // attempts
 
@@ -102,14 +97,27 @@ export class Write {
     return this.query ? !this.isStale : this.inFlight.size === 0;
   }
 
-  /** Notes that a request for a stamp has failed. A proxy may block its route. `isLast`: the write needs the remaining time. */
-  noteMiss(isLast: boolean): void {
-    this.misses = isLast ? maxMisses : this.misses + 1;
+  /**
+   * Returns where to ask for a stamp next. A proxy that blocks /v1/stamp looks like a balancer without nodes. So further requests take a
+   * route that the write needs anyway. A node refuses their unknown parameter, which needs no quorum, and sends a stamp with that error.
+   */
+  nextRoute(write: { method?: string; path: string }): { route: number; method: string; path: string; query: { probe?: string } } {
+    const [{ detour }, isTxn] = [this.stamps, write.method === "POST"];
+    const route = ((performance.now() < detour.until ? detour.route : 0) + this.asked++) % 3;
+    if (route === 0) return { route, method: "GET", path: stampPath, query: {} };
+    const [method, path] = !isTxn ? ["GET", write.path] : route === 1 ? ["GET", "/v1/files/"] : ["POST", write.path];
+    return { route, method, path, query: { probe: "stamp" } };
   }
 
-  /** Notes that the write has succeeded. */
-  noteSuccess(): void {
-    if (this.misses >= maxMisses) this.stamps.noteBlocked();
+  /** Notes that a request for a stamp got no connection. That says nothing about its route. */
+  noteUnsent(): void {
+    this.asked--;
+  }
+
+  /** Notes the status of an answer to a request for a stamp. Later writes skip the routes that have failed. */
+  noteAnswer(route: number, status: number): void {
+    if (status >= 500) this.misses++;
+    else if (this.asked > 1) this.stamps.detour = { route, until: performance.now() + blockedTime };
   }
 
   /** Counts an attempt as in flight, and returns its parameters. Undefined: it must not be sent. `id` is for a write that has none. */

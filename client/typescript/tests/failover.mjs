@@ -44,11 +44,12 @@ async function checkHungNode(urls) {
   const session = await beginAtHung(12_000).session({ lease: 4 });
   assert.ok(session.alive, "the session was made in time");
   await session.close();
-  const client = beginAtHung(1000);
-  await assert.rejects(client.set("/f/c", "four"), doozer.Unavailable); // it has only asked for a stamp
+  const hasty = new doozer.Client(`http://127.0.0.1:${hung.address().port}`, { timeout: 1000 });
+  await assert.rejects(hasty.set("/f/c", "four"), doozer.Unavailable); // it has only asked for a stamp
+  const client = beginAtHung(60_000);
+  const rev = await client.set("/f/c", "three");
   assert.notEqual(client.nodes.choice.first, 0, "the next request begins with another node");
-  client.timeout = 60_000;
-  assert.equal((await client.get("/f/c")).text, "three");
+  assert.equal((await client.get("/f/c")).rev, rev);
   for (const connection of connections) connection.destroy();
   hung.close();
 }

@@ -111,32 +111,37 @@ assert.equal(await db.send([], true), 7);
 
 // A new client asks for a stamp, and so does an idle one.
 db = await connect(null);
-for (const pause of [0, 31_000]) {
+for (const pause of [0, 601_000]) {
   await sleep(pause);
   answerWith(silent, ok);
   await db.set("/a", "x");
-  assert.deepEqual([sent("path"), asked[2].stamp], [["/v1/stamp", "/v1/stamp", "/v1/files/a"], "first"]);
+  assert.deepEqual([sent("path"), asked[2].stamp], [["/v1/stamp", "/v1/files/a", "/v1/files/a"], "first"]);
 }
 
 // If a node or a proxy refuses that, the write is sent once.
 for (const status of [403, 404, 503]) {
   db = await connect(null);
-  answerWith(({ path }) => (path === "/v1/stamp" ? json(status, {})() : silent()));
+  answerWith(({ path, probe }) => (path === "/v1/stamp" || probe ? json(status, {})() : silent()));
   await assert.rejects(db.set("/a", "x"), OutcomeUnknown);
-  assert.deepEqual(asked.filter(({ path }) => path !== "/v1/stamp").map(({ id }) => id), [undefined]);
+  assert.deepEqual(asked.filter(({ path, probe }) => path !== "/v1/stamp" && !probe).map(({ id }) => id), [undefined]);
 }
 
 // A proxy that drops or limits that route stops no write, and delays only the first one.
-for (const nodes of [[0], [0, 1, 2]]) {
+for (const [nodes, timeout] of [[[0], 10_000], [[0, 1, 2], 10_000], [[0], 500], [[0, 1, 2], 500]]) {
   for (const block of [lost, silent, json(429, {})]) {
-    db = await connect(null, { nodes });
-    for (const most of [9000, 10]) {
-      answerWith(({ path }) => (path === "/v1/stamp" ? block() : ok()));
+    db = await connect(null, { nodes, timeout });
+    for (const most of [2100, 10]) {
+      answerWith(({ path, probe }) => (path === "/v1/stamp" ? block() : probe ? refusal(400)() : ok()));
       assert.deepEqual([await db.set("/a", "x"), now - begun < most], [7, true], `${block} at ${nodes}: ${sent("at")}`);
       await sleep(31_000);
     }
   }
 }
+
+// A transaction needs no other route than its own.
+db = await connect(null);
+answerWith(({ path }) => (path === "/v1/txn" ? ok() : lost()));
+assert.deepEqual([await db.commit(), asked.at(-1).stamp], [7, "first"]);
 
 // An unreachable host means "not sent" only before there is a connection.
 for (const [syscall, result] of [["connect", Unavailable], ["read", OutcomeUnknown]]) {
@@ -241,10 +246,50 @@ answerWith(silent, current());
 await db.delete("/a");
 assert.deepEqual(sent("afresh"), [undefined, true, false]);
 
-// A balancer that closes all connections for a while does not cost a write its id.
-db = await connect(null, { nodes: [0] });
-answerWith(({ at }) => (at < 3000 ? lost() : ok()));
-assert.deepEqual([await db.delete("/a"), asked.at(-1).stamp], [7, "first"]);
+// A balancer without nodes does not cost a write its id. If the outage lasts, the write is not sent.
+for (const outage of [lost, silent]) {
+  db = await connect(null, { nodes: [0] });
+  answerWith(outage);
+  await assert.rejects(db.delete("/a"), Unavailable);
+  answerWith(({ at }) => (at < 8000 ? outage() : ok()));
+  assert.deepEqual([await db.delete("/a"), asked.at(-1).stamp], [7, "first"]);
+}
+
+// A lock keeps its timeout, also after a slow answer to its first request.
+for (const timeout of [1000, 2000, 4200]) {
+  db = await connect(slow(800, current()));
+  const own = await db.session();
+  const poll = ({ headers, wait }) => slow(headers.Prefer ? 800 : 1000 * wait, current({ held: false }))();
+  answerWith((request) => (request.wait ? poll(request) : current()()));
+  await assert.rejects(own.lock("/l", timeout), { status: 423 });
+  assert.ok(now - begun >= timeout && now - begun <= timeout + 110, `${timeout}: ${now - begun}`);
+  await db.close();
+}
+
+// Many lost requests without an id share one search for their places.
+db = await connect();
+const worker = await db.session();
+for (let job = 0; job < 40; job++) {
+  answerWith(lost, current({}, stamped));
+  await (await worker.lock(`/jobs/${job}`)).release();
+}
+const withLinks = (files) => ({ path }) => (path.startsWith("/v1/files") ? refusal(404) : current({ files }, stamped))();
+answerWith(withLinks([]));
+await sleep(300_000);
+answerWith(withLinks([{ path: "/ctl/link/jobs/0/s-http", rev: 7, value: "s" }]));
+await sleep(75_000);
+const looks = new Set(sent("path").filter((path) => path.startsWith("/v1/files")));
+assert.deepEqual([looks.size, looks.has("/v1/files/jobs/0/s-http"), sent("glob").find(Boolean)], [17, true, "/ctl/link/jobs/**/s-http"]);
+await db.close();
+
+// A session survives although other calls take all redials after its early hedges.
+db = await connect(current(), { nodes: [0] });
+const starved = await db.session();
+db.nodes.choice.takeRedial = () => asked.length < 3;
+answerWith(silent, silent, silent, current());
+await sleep(30_000);
+assert.ok(starved.alive);
+await db.close();
 
 // A denied release is repeated before the session takes the lock again. That also works behind a Proxy.
 db = await connect(current());
@@ -255,6 +300,12 @@ await denied.release();
 await wrapped.lock("/l");
 assert.deepEqual(sent("path"), [...Array(3).fill("/v1/txn"), ...Array(2).fill("/v1/locks/l")]);
 await db.close();
+
+// Calls that fail together advance by one address of a name.
+db = await connect(current(), { nodes: [0] });
+answerWith(slow(10, lost), slow(10, lost), current());
+await Promise.all([db.get("/a"), db.get("/a")]);
+assert.equal(db.nodes.names.turn, 1);
 
 // A gap in an answer causes no second download.
 db = await connect();

@@ -8,6 +8,7 @@ from typing import Literal, NamedTuple
 
 from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
 from ._request import Request
+from ._stream import NoAnswer
 from ._timeouts import LATE_TIME
 
 _RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
@@ -48,7 +49,7 @@ class Failover:
         self._is_write, self._repeatable = request.method in ("PUT", "DELETE"), request.repeatable
         self._has_id = request.has_id and not request.is_of_session  # a session removes what a failed request leaves behind
         self.count = 1  # of the nodes
-        self.misses = 0  # attempts that were sent, and that no node has answered
+        self.misses = 0  # attempts that a proxy has answered by itself
         self.end = end  # when the time of the request is over
         self.too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
         self.late_end = inf  # until when other nodes are asked after the first of these
@@ -84,8 +85,10 @@ class Failover:
 
     def _note_failure(self, node: int, failure: Failure, now: float) -> None:
         kind, error = failure
+        if kind == "not sent" and now >= self.end and error.__cause__ is None and self._last.__cause__ is not None:
+            return  # this attempt had no time to begin, and the earlier error names the cause
         self._last = error
-        self.misses += kind != "not sent" and not error.status
+        self.misses += (kind == "refused" and not error.status) or isinstance(error.__cause__, NoAnswer)
         if kind in ("refused", "recorded"):
             if error.status not in (0, 503) and not (error.status == 504 and self._repeatable):
                 raise error

@@ -61,9 +61,14 @@ class Lookup:
         return lookup
 
     @classmethod
-    def rotate(cls, host: str, port: int) -> None:
-        """Let dials begin with the next address of a name: a failed node can still accept connections."""
-        cls._first[host, port] = cls._first.get((host, port), 0) + 1
+    def rotation(cls, host: str, port: int) -> int:
+        """Return the turn of the address with which dials begin now."""
+        return cls._first.get((host, port), 0)
+
+    @classmethod
+    def rotate(cls, host: str, port: int, failed: int) -> None:
+        """Let dials begin after the address of some rotation, unless they do already: a failed node can still accept connections."""
+        cls._first[host, port] = max(cls.rotation(host, port), failed + 1)
 
     def expire(self) -> None:
         """Let the next dial ask the system again, unless this lookup still runs."""

@@ -28,7 +28,7 @@ from ._pool import Pool
 from ._race import Race, during_body
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
-from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps
+from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
 from ._values import Value, secret_in, user_of
@@ -148,10 +148,13 @@ class Nodes:
         self.choice.note_failure(index)
         self._pool_of(index).clear()
 
-    def _forget_route(self, index: int) -> None:
+    def _rotation(self, index: int) -> int:
+        return Lookup.rotation(self._nodes[index].host, self._nodes[index].port)
+
+    def _forget_route(self, index: int, rotation: int) -> None:
         """Let the next request to an address open a new connection, which may reach another node."""
         self._pool_of(index).clear()
-        Lookup.rotate(self._nodes[index].host, self._nodes[index].port)
+        Lookup.rotate(self._nodes[index].host, self._nodes[index].port, rotation)
 
     @property
     def takes_claims(self) -> bool:
@@ -182,7 +185,7 @@ class Nodes:
 
     async def _dial(self, index: int, timeout: float, handshake_time: float, alarm: Alarm = no_alarm) -> Connection:
         """Continue the handshake of an earlier request, or else open a connection."""
-        node, pool = self._nodes[index], self._pool_of(index)
+        node, pool, rotation = self._nodes[index], self._pool_of(index), self._rotation(index)
         while True:
             earlier = pool.take_unfinished()
             connection = earlier or await self._runtime.connect(node.host, node.port, node.tls, timeout, alarm)
@@ -197,7 +200,7 @@ class Nodes:
                     pool.keep_unfinished(connection)
                     raise
                 if isinstance(why, socket.timeout):
-                    Lookup.rotate(node.host, node.port)
+                    Lookup.rotate(node.host, node.port, rotation)
                 if earlier is None or not isinstance(why, OSError):
                     connection.discard()
                     raise
@@ -320,15 +323,9 @@ class Nodes:
 
         if not request.takes_id:
             return await self._send_in_rounds(request, request.read_answer, attempts, failover)
-        if request.is_of_session:  # it is safe without an id, so it asks for no stamp
-            return await self._send_write(request, attempts, failover)
-        if self._stamps.is_due():
-            failover.end = await self._fetch_stamp(timeout)
-        is_blocked = self._stamps.is_due()
-        answer = await self._send_write(request, attempts, failover)
-        if is_blocked:
-            self._stamps.note_blocked()
-        return answer
+        if self._stamps.is_due() and not request.is_of_session:  # those are safe without an id
+            failover.end = await self._fetch_stamp(StampSearch(self._stamps, request), timeout)
+        return await self._send_write(request, attempts, failover)
 
     async def _send_write(self, request: Request, attempts: Attempts, failover: Failover) -> Answer:
         """Send a write with an id, and with another one after a stale stamp."""
@@ -343,22 +340,19 @@ class Nodes:
             attempts.claim.note_use(None)
         return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, failover.end, failover))
 
-    async def _fetch_stamp(self, timeout: float) -> float:
+    async def _fetch_stamp(self, search: StampSearch, timeout: float) -> float:
         """Ask for a stamp, unless another request brings one first. Return when timeout seconds are over, without the time in queues."""
 
         async def read(answer: Response, _: int) -> bool:
             body = await answer.read(MAX_REFUSAL)
+            search.note_answer()
             with contextlib.suppress(ValueError, KeyError, TypeError):
                 self._stamps.note(str(json.loads(body)["stamp"]))  # a proxy may have removed the header
             return True
 
-        request, attempts = Request("GET", STAMP_PATH, {}, {}, None, timeout, True), Attempts(self._runtime)
+        request, attempts = Request("GET", STAMP_PATH, {}, {}, None, timeout, True, reroute=search.reroute), Attempts(self._runtime)
         failover = Failover(request, time.monotonic() + timeout)
-
-        def is_needed() -> bool:  # a proxy may block the route, so the write keeps some of the time
-            return self._stamps.is_due() and failover.misses < (MAX_FAILURES if failover.end - time.monotonic() > timeout / 2 else 1)
-
-        attempts.is_needed = is_needed
+        attempts.is_needed = lambda: self._stamps.is_due() and failover.misses < MAX_FAILURES
         try:
             await self._send_in_rounds(request, read, attempts, failover)
         except OutcomeUnknown as why:
@@ -460,12 +454,14 @@ class Nodes:
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{url}: another node has answered sooner"))
             if attempts.needs_new_connection:
-                self._forget_route(index)
+                self._forget_route(index, self._rotation(index))
+            rotation = self._rotation(index)
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
             connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
             if not attempts.is_needed():
                 await pool.keep(connection)
                 return Failure("not sent", Unavailable("the request was given up"))
+            request = request.reroute(request) if request.reroute else request
             slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             connection.silence, connection.end, connection.alarm = request.patience + slowness, failover.end, alarm
             outcome = await self._exchange(index, connection, request, read, attempts)
@@ -474,7 +470,7 @@ class Nodes:
             elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
                 if outcome.error.status and self.choice.take_redial():
-                    self._forget_route(index)
+                    self._forget_route(index, rotation)
             return outcome
         except CancelledError:
             if not request.query.get("wait") and pool.note_cancelled(begun):
@@ -484,7 +480,7 @@ class Nodes:
             if not attempts.abandoned.is_set:
                 self.leave(index)
                 if self.choice.has_one_address and connection is not None:
-                    self._forget_route(index)
+                    self._forget_route(index, rotation)
             error = Unavailable(f"{url}: {str(why) or repr(why)}")
             error.__cause__ = why
             return Failure("not sent" if connection is None else "unknown", error)
@@ -515,7 +511,7 @@ class Nodes:
             self._note_headers(index, request, answer.status, told)
             if answer.status < 500 and not request.query.get("wait"):
                 self.choice.lateness.note_latency(request.method != "GET" and not request.is_stream, pool.answered_at - sent)
-            if answer.status // 100 != 2:
+            if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)

@@ -172,7 +172,10 @@ class Renewer:
         return 0
 
     async def _redial(self, step: RenewalStep, at: float) -> RenewalStep:
-        """At an only address, hedge as any other call. The oldest hedge makes room, and the first attempt stays."""
+        """At an only address, hedge as any other call. The oldest early hedge makes room, and the first attempt stays.
+
+        Late calls may have taken all redials. So a hedge that the lease demands needs none to replace an early one.
+        """
         is_full = len(self._open) >= BALANCED
         if step.action == "wait" and self._choice.is_quick:
             left = self._open[-1].begun + pause_after_redials(self._hedges, self._choice.lateness.limit(is_write=True)) - at
@@ -180,10 +183,11 @@ class Renewer:
                 return RenewalStep("wait", min(step.wait, left))
         elif step.action != "hedge" or not is_full:
             return step
-        if not self._choice.take_redial():
+        early = next((renewal for renewal in self._open[1:] if renewal.is_early), None)
+        if not (early and step.action == "hedge") and not self._choice.take_redial():
             return RenewalStep("wait", LEAST_LATE)
         if is_full:
-            await self._abort(self._open[1])
+            await self._abort(early or self._open[1])
         self._failed.clear()
         return RenewalStep("hedge")
 

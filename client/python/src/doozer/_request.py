@@ -6,14 +6,14 @@ import http.client
 import json
 import re
 from collections.abc import Mapping
-from typing import Any, NamedTuple, Union
+from typing import Any, Callable, NamedTuple, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._errors import Denied, DoozerError, Unavailable, error_of
 from ._http import Response
 from ._pool import Lane, Pool
 from ._stream import NoAnswer
-from ._timeouts import MAX_OVERTIME, REACH_TIME
+from ._timeouts import CONNECT_TIMEOUT, MAX_OVERTIME, REACH_TIME
 
 Query = Mapping[str, Union[str, int, None]]
 
@@ -66,6 +66,7 @@ class Request(NamedTuple):
     node: int | None = None  # the only one that gets the request: once, and with all the time
     secret: str | None = None  # of this attempt
     has_id: bool = False  # the client has added one, so the cluster applies this write only once
+    reroute: Callable[[Request], Request] | None = None  # of a request for a stamp: see StampSearch
 
     @property
     def keeps_connection(self) -> bool:
@@ -84,7 +85,7 @@ class Request(NamedTuple):
         if not self.repeatable or self.node is not None:
             return self.timeout
         if self.path == STAMP_PATH:  # a proxy may be silent at this route alone
-            return max(1.0, min(self.timeout / 3, MAX_OVERTIME))
+            return min(max(1.0, self.timeout / 3), CONNECT_TIMEOUT, self.timeout * 2 / 3)
         if wait := float(self.query.get("wait") or 0):
             return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
         wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0

@@ -10,7 +10,7 @@ import socket
 import sys
 import time
 from functools import partial
-from math import ceil, inf
+from math import inf
 from typing import Any, Callable, Literal, NamedTuple, get_args
 
 from ._attempts import Attempts
@@ -30,6 +30,8 @@ log = logging.getLogger(__package__)
 
 MAX_LOOKS = 20  # reads a second with which a session checks the locks that the shared stream does not carry
 PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
+OVERRUN = 0.1  # seconds by which a poll may outlast the timeout of its lock: to end it early costs a connection
+MAX_DOUBTS = 16  # beyond so many, the old ones share one search for their places
 HELD = -1  # stands for a lock that this session has, or waits for
 LINKS = "/ctl/link"  # has a file for each file of a session
 TAKEN = "another session has the lock"
@@ -83,7 +85,8 @@ class BaseSession:
         self._jobs: list[Job] = []
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
         self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk
-        self._left_locks = ""  # a glob for the locks whose place this session has deleted
+        self._left_locks = ""  # a glob for the locks whose place this session has deleted, or a lost request may still create
+        self._search_at = inf  # when the places of such requests are next searched
         self._epoch = self._searched_epoch = ""  # of the latest renewal, and of the latest search for revived places
         self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
@@ -406,7 +409,7 @@ class BaseSession:
                 if detail not in (before, TAKEN):
                     log.warning("%s", detail)
                 why = Locked(detail, status=423)
-                if headers and _now() - begun < 1 and not attempts.abandoned.is_set:
+                if headers and _now() < min(begun + 1, end + OVERRUN - wait) and not attempts.abandoned.is_set:
                     continue
             except NotFound as lost:
                 claim.current = None
@@ -422,7 +425,7 @@ class BaseSession:
                 raise why
             if wait > 0 and _now() - begun < PAUSE:
                 await self._ended.wait(min(PAUSE, left / 2))
-            wait = ceil(min(_poll_time(self.client), left))
+            wait = max(1, int(min(_poll_time(self.client), left + OVERRUN)))
             cut = left if left < 1 else inf
             joins = left > wait and self.client._nodes.takes_claims and self.client._nodes.choice.is_quick  # a node that is cut off ends a poll, too
 
@@ -496,6 +499,9 @@ class BaseSession:
                     self._doubts[path] = doubt._replace(due=now + min(now - since, DOUBT))
                     if not claim.is_open_ended:
                         del self._doubts[path]
+                    elif now - since >= DOUBT and len(self._doubts) > MAX_DOUBTS:
+                        del self._doubts[path]
+                        self._left_locks, self._search_at = _widen_glob(self._left_locks, path), min(self._search_at, now + DOUBT)
 
     async def _void_id(self, path: str, identity: Query) -> bool:
         """Spend an id on a transaction that changes nothing. Return whether no request with it can write any more."""
@@ -509,14 +515,15 @@ class BaseSession:
         return True
 
     async def _find_revived_places(self) -> None:
-        """After a lossy recovery, mark the places for deletion that are back: a forced quorum can lose the release of a lock."""
+        """Mark the places for deletion that are back: a forced quorum can lose the release of a lock, and a lost request can resume."""
         epoch, name = self._epoch, f"/{self.name}-http"
-        if epoch != self._searched_epoch and self._left_locks:
+        if (epoch != self._searched_epoch or _now() >= self._search_at) and self._left_locks:
             with contextlib.suppress(Denied):  # then it may not delete them either
                 links = await self.client._walk(LINKS + self._left_locks + name)
                 with self._turn:
                     for link in links.files:
                         self._places.setdefault(link.path[len(LINKS) : -len(name)], 0)  # unless the program wants the lock
+            self._search_at = max(self._search_at, _now() + DOUBT)
         self._searched_epoch = epoch
 
     async def _find_place(self, path: str, timeout: float) -> int | None:

@@ -13,7 +13,7 @@ from ._timeouts import BLOCKED_TIME, STAMP_AGE
 STAMP = "Doozer-Stamp"
 SESSION_IDS = "Doozer-Session-Ids"  # the routes of sessions and locks take an id, too
 MAX_IDS = 16  # that a claim remembers; beyond them it is open-ended
-MAX_FAILURES = 3  # stale stamps of one write, or failed requests for one, after which it is sent without one
+MAX_FAILURES = 3  # stale stamps of one write, or a proxy's errors in place of one, after which it is sent without one
 
 
 class Claim:
@@ -39,15 +39,11 @@ class Stamps:
         self._stamp = ""
         self.covers_sessions = False  # by the latest answer
         self._due_at = -inf
-        self._blocked_until = -inf
+        self.route, self.route_until = 0, -inf  # where a StampSearch begins, and for how long
 
     def is_due(self) -> bool:
         """Return whether a write has to ask for a stamp first."""
-        return time.monotonic() >= max(self._due_at, self._blocked_until)
-
-    def note_blocked(self) -> None:
-        """Note that a write has worked although its requests for a stamp have failed. Answers bring stamps, too."""
-        self._blocked_until = time.monotonic() + BLOCKED_TIME
+        return time.monotonic() >= self._due_at
 
     def note(self, stamp: str) -> None:
         """Note the stamp of an answer. An empty one means that the cluster gives none, until an answer has one."""
@@ -60,3 +56,30 @@ class Stamps:
         if claim is not None:
             claim.note_use(identity)
         return write._replace(query={**write.query, **identity}, has_id=True) if identity else write
+
+
+class StampSearch:
+    """The requests of one write for a stamp.
+
+    A proxy that blocks /v1/stamp looks like a balancer without nodes. So further requests take a route that the write needs anyway.
+    A node refuses their unknown parameter with the status 400, which needs no quorum, and has a stamp.
+    """
+
+    def __init__(self, stamps: Stamps, write: Request) -> None:
+        self._stamps = stamps
+        self._routes = [("GET", "/v1/files/"), ("POST", write.path)] if write.method == "POST" else [("GET", write.path)] * 2
+        self._first = stamps.route if time.monotonic() < stamps.route_until else 0
+        self._latest = self._first - 1  # 0 stands for /v1/stamp
+
+    def reroute(self, request: Request) -> Request:
+        """Return the request for the next attempt."""
+        route = self._latest = (self._latest + 1) % (len(self._routes) + 1)
+        if route == 0:
+            return request
+        method, path = self._routes[route - 1]
+        return request._replace(method=method, path=path, query={"probe": "stamp"})
+
+    def note_answer(self) -> None:
+        """Let later writes skip the routes that have failed."""
+        if self._latest != self._first:
+            self._stamps.route, self._stamps.route_until = self._latest, time.monotonic() + BLOCKED_TIME

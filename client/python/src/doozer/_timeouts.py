@@ -19,7 +19,7 @@ REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not re
 LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
 MAX_OVERTIME = 3.0  # seconds that a node may be silent after the end of a long poll
 STAMP_AGE = 30.0  # seconds after which a write asks for a new stamp
-BLOCKED_TIME = 600.0  # seconds for which no write does that, if a proxy blocks the route
+BLOCKED_TIME = 600.0  # seconds for which writes ask at another route, after /v1/stamp has failed
 
 # Late calls
 LEAST_LATE = 0.15  # seconds of silence before which no call is late

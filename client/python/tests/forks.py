@@ -34,6 +34,7 @@ def until(holds: Callable[[], object]) -> None:
 
 def fork(work: Callable[[], object]) -> int:
     """Do work in a child, and return its process id."""
+    time.sleep(0)  # gevent prints an error if a fork directly follows the start of a thread, such as a hedge
     if child := os.fork():
         return child
     try:

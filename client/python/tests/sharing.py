@@ -295,6 +295,7 @@ def check_lock_without_stream(db: doozer.Client, keep: Callable) -> None:
 def check_fork(db: doozer.Client, keep: Callable) -> None:
     """Both processes get each change."""
     watch, rev = keep(db.watch(DIR + "/fork")), admin.set(DIR + "/fork", "")
+    time.sleep(0)  # gevent prints an error if a fork directly follows the start of a thread, such as a hedge
     if (child := os.fork()) == 0:
         with watch:
             is_right = next(watch).rev == rev

@@ -70,7 +70,7 @@ type delayedReads struct {
 	reads []read
 
 	waiter   durable.Waiter
-	limit    *time.Timer
+	limit    *time.Timer // its function can run before this is set
 	answered atomic.Bool
 }
 
@@ -94,6 +94,7 @@ func (h *delayedReads) answerDurable() {
 		}
 		t.Remove(&h.waiter) // Update may have missed it
 	}
+	h.limit.Stop()
 	h.answer(nil)
 }
 
@@ -102,7 +103,6 @@ func (h *delayedReads) answer(err error) {
 	if h.answered.Swap(true) {
 		return
 	}
-	h.limit.Stop()
 	for i := range h.reads {
 		if err != nil {
 			h.c.finish(h.reads[i].index, failed(err))

@@ -8,7 +8,7 @@ import (
 )
 
 func TestIsolation(t *testing.T) {
-	var i isolation
+	i := isolation{spread: func() time.Duration { return 0 }}
 	for _, step := range []struct {
 		why          string
 		ms, applied  int64

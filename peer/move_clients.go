@@ -65,12 +65,15 @@ func (l *loop) noteSickness() {
 	l.node.sick.Store(isIsolated || l.machine.IsWeak(l.me.ID))
 }
 
-// isolatedAfter is how long a node is without quorum and without changes before it is isolated.
+// isolatedAfter is how long a node is without quorum and without changes before it is isolated. A
+// crowd of clients adds the time of its move, which would cost more than a shorter lapse.
 const isolatedAfter = time.Second
 
 // isolation finds out whether the watches at a node may be missing changes. A node without quorum
 // that still learns the changes through another member is not isolated.
 type isolation struct {
+	spread func() time.Duration // see server.Server.Spread
+
 	applied   int64
 	isStalled bool
 	since     int64 // the first check of the stall, so a pause of this process does not count
@@ -82,7 +85,7 @@ func (i *isolation) check(now, applied int64, hearsQuorum bool) bool {
 		i.since = now
 	}
 	i.isStalled, i.applied = !hearsQuorum && applied == i.applied, applied
-	return i.isStalled && now-i.since >= int64(isolatedAfter)
+	return i.isStalled && now-i.since >= int64(isolatedAfter+i.spread())
 }
 
 // Sickness reports whether the node marks its answers as sick, and if so, the time over

@@ -173,6 +173,7 @@ func openInstance(
 	n.unconfirmed.Store(in.start.Unconfirmed)
 	in.past = past.New(n.st, cfg.OldFiles)
 	in.server, err = server.New(in.serverConfig(&cfg, me.Journal))
+	in.loop.isolation.spread = in.server.Spread
 	started.Store(in.server)
 	return in, err
 }

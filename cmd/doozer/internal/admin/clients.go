@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -37,7 +38,7 @@ list covers TCP, HTTP and etcd's port on all nodes. For administrators only.
   "ss -tnp sport = :51234" names the process.
 - REFUSED: failed logins, and requests denied by permissions, quotas or limits.
 - CONNS, PORTS, NODES: the connections, and where they arrive.
-- WAITING: writes that wait for their turn at an overloaded node.
+- WAITING, with -sort waiting: writes that wait at an overloaded node.
 - Beyond 250 clients, "(others)" sums up the rest.
 - A node that is unreachable for 2 s is named on standard error and skipped. The
   exit status stays 0.
@@ -77,8 +78,13 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 	if l.top > 0 {
 		shown = rows[:min(l.top, uint(len(rows)))]
 	}
-	t := inv.NewTable("USER", "ADDRESS", "REQ/S", "IN/S", "OUT/S", "WATCHES", "SESSIONS", "REFUSED/S",
-		"CONNS", "PORTS", "NODES", "WAITING")
+	titles := []string{"USER", "ADDRESS", "REQ/S", "IN/S", "OUT/S", "WATCHES", "SESSIONS", "REFUSED/S", "CONNS", "PORTS", "NODES"}
+	if l.order == "waiting" { // scripts expect NODES at the end of the other lists
+		titles = append(titles, "WAITING")
+	} else if slices.ContainsFunc(rows, func(r load.Row) bool { return r.Waiting > 0 }) {
+		inv.Report("writes wait at an overloaded node: -sort waiting shows whose")
+	}
+	t := inv.NewTable(titles...)
 	for _, r := range shown {
 		user, addr := r.User, cmp.Or(r.Conn, r.Addr)
 		switch l.by {
@@ -87,9 +93,10 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 		case load.ByAddress:
 			user = "*"
 		}
-		t.AddRow(r, user, addr, rateText(r.Requests), byteRateText(r.Received), byteRateText(r.Sent),
+		cells := []any{user, addr, rateText(r.Requests), byteRateText(r.Received), byteRateText(r.Sent),
 			r.Watches, r.Sessions, rateText(r.Refusals), r.Conns, strings.Join(r.Ports, ","),
-			cli.PrintableText(strings.Join(r.Nodes, ",")), r.Waiting)
+			cli.PrintableText(strings.Join(r.Nodes, ",")), r.Waiting}
+		t.AddRow(r, cells[:len(titles)]...)
 	}
 	t.Print()
 

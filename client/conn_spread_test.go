@@ -368,7 +368,9 @@ func sessionInCrowd(t *testing.T, persistent bool) (*fakeCluster, *Session, *ato
 				switch {
 				case q.GetVerb() == proto.Request_REV:
 					return []*proto.Response{eventFor(q, 3, "", "", 1)}
-				case strings.HasPrefix(q.GetPath(), ctl.Sessions): // an empty answer would end the session
+				case strings.HasPrefix(q.GetPath(), ctl.Sessions): // an unanswered read would move the client
+					return []*proto.Response{eventFor(q, 5, q.GetPath(), "", 1), answerTo(q, 2)}
+				case strings.HasPrefix(q.GetPath(), ctl.Ended): // the session's watch of its end
 					return []*proto.Response{}
 				}
 				return spread(q)

@@ -159,8 +159,10 @@ func (g *Goal) takeWholeCommand(ctx context.Context, src Source, m Mark, last Ev
 	scope, what, author := "/", "import", origin.Of(last.Fields).Author
 	if m.IsUndo {
 		scope, what = cutToDepth(last.Path, m.depth), "undo"
+	} else if m.isMove {
+		what = "move"
 	}
-	deletes := m.IsUndo || !g.Is[last.Path].Exists() // an import deletes last, except to make room
+	deletes := m.IsUndo || m.isMove || !g.Is[last.Path].Exists() // an import deletes last, except to make room
 	isReplaced := inTheWay(g.Is, func(f File) bool { return MarkIn(f.Fields, f.Rev).Begun == m.Begun })
 	var deletions map[string]Event
 	g.wants = func(c Change) bool {
@@ -209,7 +211,7 @@ func importJustBefore(t Tree) int64 {
 			newest = f
 		}
 	}
-	if m := MarkIn(newest.Fields, newest.Rev); !m.IsUndo {
+	if m := MarkIn(newest.Fields, newest.Rev); !m.IsUndo && !m.isMove {
 		return m.Begun
 	}
 	return 0

@@ -13,6 +13,7 @@ import (
 type Mark struct {
 	Begun  int64 // the revision before the first write of the command
 	IsUndo bool  // the command was an undo, and no import
+	isMove bool  // the command was a move, which deletes in each transaction
 
 	// goal is the revision that the undo has yet to reach after this write. It is 0 in the last
 	// transaction, and if the mark cannot describe the rest: for a glob, a Mistake, or a state from a
@@ -21,11 +22,12 @@ type Mark struct {
 	depth int // the number of names of the path that the command was given
 }
 
-// A note is the prefix and Begun. That of an undo continues with goal and depth. None may have 8
-// bytes, which doozer-etcd takes for a lease.
+// A note is the prefix and Begun. That of an undo continues with goal and depth, and that of a move
+// with one byte. None may have 8 bytes, which doozer-etcd takes for a lease.
 const (
 	notePrefix    = "\x00u"
 	importNoteLen = len(notePrefix) + 8
+	moveNoteLen   = importNoteLen + 1
 	undoNoteLen   = importNoteLen + 8 + 1
 )
 
@@ -37,6 +39,8 @@ func (m Mark) Note() []byte {
 	note := binary.BigEndian.AppendUint64([]byte(notePrefix), uint64(m.Begun))
 	if m.IsUndo {
 		note = append(binary.BigEndian.AppendUint64(note, uint64(m.goal)), byte(m.depth))
+	} else if m.isMove {
+		note = append(note, 'm')
 	}
 	return note
 }
@@ -45,11 +49,12 @@ func (m Mark) Note() []byte {
 // note, so one that makes no sense is none.
 func MarkIn(fields []byte, rev int64) Mark {
 	note := origin.Note(fields)
-	if !bytes.HasPrefix(note, []byte(notePrefix)) || len(note) != importNoteLen && len(note) != undoNoteLen {
+	m := Mark{IsUndo: len(note) == undoNoteLen, isMove: len(note) == moveNoteLen}
+	if !bytes.HasPrefix(note, []byte(notePrefix)) || len(note) != importNoteLen && !m.IsUndo && !m.isMove {
 		return Mark{}
 	}
 
-	m := Mark{Begun: int64(binary.BigEndian.Uint64(note[len(notePrefix):])), IsUndo: len(note) == undoNoteLen}
+	m.Begun = int64(binary.BigEndian.Uint64(note[len(notePrefix):]))
 	if m.IsUndo {
 		m.goal, m.depth = int64(binary.BigEndian.Uint64(note[importNoteLen:])), int(note[undoNoteLen-1])
 	}

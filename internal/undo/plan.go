@@ -1,11 +1,12 @@
 // Package undo plans how ordinary writes bring the files of a running cluster to another state: an
 // earlier one for "doozer undo", "doozer-backup undo" and the web page, or that of a folder for
-// "doozer import". It writes and prints nothing.
+// "doozer import", or that after a copy or a move. It writes and prints nothing.
 //
 //	source.go       Source, through which the planner reads a cluster
 //	goal.go         Goal: the present state of a path, and the wanted one
 //	last_change.go  the goal of an undo without a time
 //	mistake.go      the goal without one change, or without those of an author
+//	transfer.go     the plan of a copy or a move
 //	plan.go         Compare, which finds the changes
 //	split.go        Split, which puts them into transactions
 //	mark.go         the notes that make several transactions one change
@@ -54,6 +55,10 @@ type Change struct {
 	Path    string
 	Is, Was File
 	mark    Mark // for its write, if the plan takes several transactions
+
+	// Original is the deletion of the file that moves to Path, or nil. It is in the same transaction,
+	// so a file is never lost or doubled, and needs no room twice.
+	Original *Change
 }
 
 // Dir returns the directory for which a summary counts the change: at most one level below the path

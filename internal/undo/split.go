@@ -66,6 +66,10 @@ func (c *Change) steps(checked bool) (steps []store.Step) {
 	} else if c.Is.Lifetime > 0 {
 		steps = append(steps, store.Step{Kind: store.Del, Path: ctl.Links + c.Path, Rev: store.Clobber})
 	}
+	if o := c.Original; o != nil { // without the check, a file that was deleted meanwhile would come back
+		steps = append(steps, store.Step{Kind: store.Check, Path: o.Path, Rev: o.Is.Rev},
+			store.Step{Kind: store.Del, Path: o.Path, Rev: o.Is.Rev, Fields: fields})
+	}
 	return steps
 }
 

@@ -35,7 +35,7 @@ const (
 // printDiffs prints how each file differs.
 func printDiffs(w io.Writer, changes []undo.Change) error {
 	for _, c := range changes {
-		if _, err := io.WriteString(w, cli.PrintableText(diffText(c))); err != nil {
+		if _, err := io.WriteString(w, DiffText(c)); err != nil {
 			return err
 		}
 	}
@@ -52,7 +52,7 @@ func printOverview(w io.Writer, changes []undo.Change, created string) {
 	var texts []string
 	size := 0
 	for _, c := range changes[:most] {
-		text := cli.PrintableText(diffText(c))
+		text := DiffText(c)
 		if size += len(text); size > maxDiffBytes {
 			texts = texts[:min(len(texts), someDiffs)]
 			break
@@ -122,11 +122,14 @@ func question(changes []undo.Change) string {
 	return fmt.Sprintf("Write %s, and delete %d?", written, deleted)
 }
 
-// diffText returns the names of the two states, and the lines that differ, as "diff -u" does.
-// Of a binary value it returns the length.
-func diffText(c undo.Change) string {
-	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", c.Path, stateName(c.Is), c.Path, stateName(c.Was))
-	is, was := c.Is.Value, c.Was.Value
+// DiffText returns the unified diff from c.Is to c.Was, which is safe to print. Of a binary value it
+// has the length.
+func DiffText(c undo.Change) string { return cli.PrintableText(diffFiles(c.Path, c.Path, c.Is, c.Was)) }
+
+// diffFiles returns the names of two states, and the lines that differ, as "diff -u" does.
+func diffFiles(pathA, pathB string, a, b undo.File) string {
+	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", pathA, stateName(a), pathB, stateName(b))
+	is, was := a.Value, b.Value
 	if !utf8.Valid(is) || !utf8.Valid(was) {
 		return names + fmt.Sprintf("binary: %d bytes, then %d\n", len(is), len(was))
 	}

@@ -19,6 +19,7 @@ import (
 // begins. Stalls of less than 0.46 of a lease end none. Longer ones end some, but only a lease
 // after their last renewal, and only after the client has given them up.
 func TestManySessionsThroughStalls(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	for name, longest := range map[string]time.Duration{
 		"short":     proto.DefaultLease * 45 / 100,

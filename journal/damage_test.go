@@ -44,6 +44,7 @@ func (c *committed) whole(size int64) (n int) {
 // A process that is killed during a write may leave any part of it. For each possible length of a
 // segment, Open must find exactly the complete records, and continue after them.
 func TestCutAnywhere(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
 	c := commit(t, 12)

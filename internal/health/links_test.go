@@ -56,6 +56,7 @@ func (w *network) viewOf(self int) Facts {
 // Each link among three members fails in either direction or both. Among five, each set of links
 // fails in both directions, and in one.
 func TestAllPatternsOfBrokenLinks(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	try := func(size, up, down int) {
 		w, bit := &network{size: size}, 1

@@ -57,7 +57,7 @@ WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Te
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
 # processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
 PARTS      := compile 'unit lint sim mutants kubernetes' programs gateway e2e clients browser
-REST_PARTS := compile 'race modules e2e packages unit robustness browser gateway programs kubernetes shortchaos sim mutants api darwin' clients
+REST_PARTS := compile 'race lint modules e2e packages unit robustness browser gateway programs kubernetes shortchaos sim mutants api darwin' clients
 ALL_PARTS  := compile 'race lint e2e modules packages unit sim browser gateway programs kubernetes robustness mutants shortchaos api darwin' clients
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
@@ -143,19 +143,19 @@ compile:
 vet:
 	$(GO) vet ./...
 
-# Check the Go code of the main module, and the files in other languages.
+# Check the Go code of the main module, and the files in other languages. SHORT leaves out staticcheck, whose first run takes minutes.
 lint: vet
 	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && { [ -z "$$files" ] || { echo "FAIL: run gofmt -w" $$files; false; }; }
-	$(GO) run $(STATIC) ./...
+	$(if $(SHORT),,$(GO) run $(STATIC) ./...)
 	nice $(GO) run ./internal/test/lint
 
 # The long tests of REST and RACED mostly compute.
 unit:
 	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(if $(REST)$(RACED),,$(AT_ONCE)) $(call units_in,$(UNITS))
 
-# Test the commands and the examples, which start real nodes.
+# Test the commands and the examples, which start real nodes. They mostly wait, and with SHORT they have the machine to themselves.
 programs:
-	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(call units_in,$(PROGRAMS))
+	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(if $(SHORT),-parallel 4) $(call units_in,$(PROGRAMS))
 
 # Test doozer-etcd.
 gateway:

@@ -108,6 +108,7 @@ func (s *site) expectOldOrNew() {
 }
 
 func TestPowerCutAtEachStepOfDiscard(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	t.Parallel()
 	changes := []memdisk.Op{memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.Remove}

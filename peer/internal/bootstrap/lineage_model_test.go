@@ -136,6 +136,7 @@ func (m *lineModel) check(steps string) {
 }
 
 func TestLineageOfAllShortSequences(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
 	var explore func(m *lineModel, steps string)
 	explore = func(m *lineModel, steps string) {

@@ -40,7 +40,9 @@ func addFlags(fs *flag.FlagSet) *options {
 	o := &options{fresh: rand.Uint64(), failed: failedSeeds, isShort: testing.Short}
 	fs.Func("seed", "run each random test with this `number` alone; may be repeated", func(text string) error {
 		seed, err := strconv.ParseUint(text, 10, 64)
-		o.seeds = append(o.seeds, seed)
+		if !slices.Contains(o.seeds, seed) { // a TestMain may parse the flags more than once
+			o.seeds = append(o.seeds, seed)
+		}
 		return err
 	})
 	fs.DurationVar(&o.simtime, "simtime", 0, "how long each random test tries fresh seeds, after its fixed ones")

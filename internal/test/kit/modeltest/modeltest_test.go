@@ -33,7 +33,7 @@ func TestRun(t *testing.T) {
 func TestRunGivenSeed(t *testing.T) {
 	fs := flag.NewFlagSet("test", flag.ContinueOnError)
 	o := addFlags(fs)
-	assert.Equal(t, nil, fs.Parse([]string{"-seed", "0", "-seed", "18446744073709551615"}))
+	assert.Equal(t, nil, fs.Parse([]string{"-seed", "0", "-seed", "18446744073709551615", "-seed", "0"}))
 	var seeds []uint64
 	t.Run("replay", func(t *testing.T) {
 		o.run(t, 3, func(_ *testing.T, seed uint64) { seeds = append(seeds, seed) })

@@ -3,8 +3,8 @@ package peer
 import (
 	"cmp"
 	"container/list"
-	"strings"
 
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -146,10 +146,7 @@ func (q *fairQueue) flowOf(p *server.Proposal) *flow {
 
 // shareOf returns the share for the author of a write. It makes one if there is none.
 func (q *fairQueue) shareOf(author string) *share {
-	user := author
-	if at := strings.LastIndexByte(author, '@'); at >= 0 {
-		user = author[:at]
-	}
+	user := origin.UserOrAddr(author)
 	s := q.shares[user]
 	if s == nil {
 		s = &share{user: user}

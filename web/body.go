@@ -6,8 +6,10 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -41,7 +43,8 @@ func (rq *request) reserveBody(most int64) error {
 
 	ctx, cancel := context.WithTimeout(rq.ctx, bodyWait)
 	defer cancel()
-	release, err := rq.cfg.Bulk.Reserve(ctx, bodyCopies*int(most))
+	user := origin.UserOrAddr(rq.who.Author(rq.remoteHost()))
+	release, err := rq.bodyTurns.reserve(ctx, rq.cfg.Bulk, user, bodyCopies*int(most))
 	if err != nil {
 		rq.w.Header().Set("Retry-After", "5")
 		return errBodies
@@ -49,8 +52,54 @@ func (rq *request) reserveBody(most int64) error {
 
 	context.AfterFunc(rq.ctx, release) // when the request is answered
 	// the client did not cause the wait; in tests there is no deadline to set
-	_ = http.NewResponseController(rq.w).SetReadDeadline(time.Now().Add(readTimeout))
+	conn := http.NewResponseController(rq.w)
+	_ = conn.SetReadDeadline(time.Now().Add(readTimeout))
+	_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	return nil
+}
+
+// bodyTurns lets users take turns at the memory budget. The budget serves in order, so only one
+// body of each user waits there.
+type bodyTurns struct {
+	mu    sync.Mutex
+	users map[string]*bodyTurn
+}
+
+// bodyTurn is the bodies of one user that wait.
+type bodyTurn struct {
+	first  chan struct{} // full while one of them waits at the budget
+	bodies int
+}
+
+// reserve is budget.Reserve, in a user's turn.
+func (b *bodyTurns) reserve(ctx context.Context, budget *proto.ReadBufferBudget, user string, bytes int) (func(), error) {
+	turn := b.countBodies(user, 1)
+	defer b.countBodies(user, -1)
+	select {
+	case turn.first <- struct{}{}:
+		defer func() { <-turn.first }()
+		return budget.Reserve(ctx, bytes)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// countBodies adds n to a user's bodies, and forgets a user who has none.
+func (b *bodyTurns) countBodies(user string, n int) *bodyTurn {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.users == nil {
+		b.users = make(map[string]*bodyTurn)
+	}
+	turn := b.users[user]
+	if turn == nil {
+		turn = &bodyTurn{first: make(chan struct{}, 1)}
+		b.users[user] = turn
+	}
+	if turn.bodies += n; turn.bodies == 0 {
+		delete(b.users, user)
+	}
+	return turn
 }
 
 // readBody reads a request's body, and refuses one that is longer than most bytes.

@@ -108,6 +108,7 @@ type Server struct {
 	plans   listSemaphore // of undo
 
 	openPlans openPlans
+	bodyTurns bodyTurns
 
 	firstLinks health.FirstLinks
 

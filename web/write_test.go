@@ -1,13 +1,16 @@
 package web
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -238,5 +241,46 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 		release()
 		status, _ = put(store.LargestValue)
 		assert.Equal(t, http.StatusOK, status)
+	})
+}
+
+// slowBody takes a second to begin.
+type slowBody struct{}
+
+func (slowBody) Read([]byte) (int, error) {
+	time.Sleep(time.Second)
+	return 0, io.EOF
+}
+
+// A large body waits for two bodies of a flood at most: the one that is read, and the next.
+func TestLargeBodiesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 2 * smallBody
+		w := newWriter(t, store.Config{})
+		w.set("/ctl/format", "1")
+		s, err := New(Config{Store: w.Store, Node: lone{w}, Bulk: &proto.ReadBufferBudget{Most: 2 * bodyCopies * size}})
+		assert.Equal(t, nil, err)
+		put := func(from string) int {
+			ctx, answered := context.WithCancel(t.Context())
+			defer answered()
+			r := httptest.NewRequestWithContext(ctx, "PUT", "http://localhost/v1/files/a",
+				io.MultiReader(slowBody{}, strings.NewReader(strings.Repeat("x", size))))
+			r.ContentLength, r.RemoteAddr = size, from
+			got := httptest.NewRecorder()
+			s.ServeHTTP(got, r)
+			return got.Code
+		}
+
+		var flood sync.WaitGroup
+		for range 30 {
+			flood.Go(func() { put("127.0.0.2:1") })
+		}
+		synctest.Wait()
+		begun := time.Now()
+		status, took := put("127.0.0.3:1"), time.Since(begun)
+		flood.Wait()
+		assert.Equal(t, http.StatusOK, status)
+		assert.Equal(t, 3*time.Second, took)
+		assert.Equal(t, 0, len(s.bodyTurns.users))
 	})
 }

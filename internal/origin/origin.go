@@ -188,3 +188,12 @@ func ToJSON(change []byte) JSON {
 	}
 	return JSON{&from.Time, from.Author}
 }
+
+// UserOrAddr returns the user of an author, or the address if it has none. These take turns at an
+// overloaded node.
+func UserOrAddr(author string) string {
+	if at := strings.LastIndexByte(author, '@'); at >= 0 {
+		return author[:at]
+	}
+	return author
+}

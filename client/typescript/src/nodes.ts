@@ -390,22 +390,23 @@ export class Nodes {
     const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
     if (!needsStamp && !needsPing) return false;
     const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
-    const asked = needsStamp ? write?.nextRoute(r) : undefined;
+    const asked = write?.nextRoute(r);
     const most = asked?.route === 0 ? Math.min(connectTime, Math.max(3 * shortest, (r.timeout * 2) / 3)) : maxPatience; // a proxy may be silent at that route alone
     const stampTime = Math.min(Math.max(1000, r.timeout / 3), most);
-    const patience = Math.min(asked ? stampTime : Infinity, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
+    const patience = Math.min(needsStamp ? stampTime : Infinity, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
-    const headers = needsStamp ? { ...this.headers, ...(login && { Authorization: login }) } : {};
-    const init = { method: asked?.method ?? "GET", headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
+    const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
+    const body = (asked?.body ?? null) as BodyInit | null;
+    const init = { method: asked?.method ?? "GET", headers, body, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
     const target = asked ? targetOf(asked.path, asked.query) : "/livez";
     const answer = await askBeforehand(exchange, url + target, init, this.carrier).catch((why: NotSent) => {
       if (asked && why.cause && neverSent(why.cause)) write?.noteUnsent();
       throw why;
     });
-    if (!write || !asked) return true;
+    if (asked) write?.noteAnswer(asked.route, answer.status);
+    if (!write || !asked || !needsStamp) return true;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
-    write.noteAnswer(asked.route, answer.status);
     if (answer.status < 500) this.choice.lateness.noteLatency("read", attempt.silence);
     else if (write.needsStamp) throw new NotSent(`${asked.path}: ${answer.status} ${answer.statusText}`);
     return true;

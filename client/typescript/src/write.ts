@@ -64,6 +64,16 @@ export class Stamps {
   }
 }
 
+/** A request that precedes a write, and changes nothing. */
+interface Prelude {
+  route: number;
+  method: string;
+  path: string;
+  query: { probe?: string };
+  headers?: Record<string, string>;
+  body?: Uint8Array | string | undefined;
+}
+
 /** What a failed attempt means for its write. "as usual": the same as for a request without a stamp. */
 export type Verdict = "as usual" | "unsettled" | "begin again";
 
@@ -98,15 +108,17 @@ export class Write {
   }
 
   /**
-   * Returns where to ask for a stamp next. A proxy that blocks /v1/stamp looks like a balancer without nodes. So further requests take a
-   * route that the write needs anyway. A node refuses their unknown parameter, which needs no quorum, and sends a stamp with that error.
+   * Returns the next request for a stamp, or the next ping. A proxy that blocks their routes looks like a balancer without nodes. So the
+   * second request is another read, and the third takes the write's own route. A node refuses their unknown parameter, which needs no
+   * quorum, and sends a stamp with that error.
    */
-  nextRoute(write: { method?: string; path: string }): { route: number; method: string; path: string; query: { probe?: string } } {
-    const [{ detour }, isTxn] = [this.stamps, write.method === "POST"];
+  nextRoute({ method = "GET", path, body }: { method?: string; path: string; body?: Uint8Array | string }): Prelude {
+    const [{ detour }, query] = [this.stamps, { probe: "stamp" }];
     const route = ((performance.now() < detour.until ? detour.route : 0) + this.asked++) % 3;
-    if (route === 0) return { route, method: "GET", path: stampPath, query: {} };
-    const [method, path] = !isTxn ? ["GET", write.path] : route === 1 ? ["GET", "/v1/files/"] : ["POST", write.path];
-    return { route, method, path, query: { probe: "stamp" } };
+    if (route === 0) return { route, method: "GET", path: this.needsStamp ? stampPath : "/livez", query: {} };
+    if (route === 1) return { route, method: "GET", path: method === "POST" ? "/v1/files/" : path, query };
+    // If a proxy removes the query, a node refuses this condition. If it removes that too, the file must not become empty.
+    return { route, method, path, query, headers: { "If-Match": '"0"' }, body: method === "PUT" ? body : undefined };
   }
 
   /** Notes that a request for a stamp got no connection. That says nothing about its route. */

@@ -44,10 +44,10 @@ function stream(request) {
 }
 
 let [asked, script, begun] = [[], [], 0];
-globalThis.fetch = async (url, { signal, headers, afresh }) => {
+globalThis.fetch = async (url, { method, signal, headers, afresh }) => {
   signal.throwIfAborted();
   const { port, pathname: path, searchParams } = new URL(url);
-  const request = { node: port - 1, path, at: now - begun, signal, headers, afresh, ...Object.fromEntries(searchParams) };
+  const request = { node: port - 1, method, path, at: now - begun, signal, headers, afresh, ...Object.fromEntries(searchParams) };
   asked.push(request);
   const answer = path === "/v1/watch" ? stream : script.length > 1 ? script.shift() : script[0];
   return Promise.race([answer(request), new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)))]);
@@ -134,6 +134,18 @@ for (const [nodes, timeout] of [[[0], 10_000], [[0, 1, 2], 10_000], [[0], 500], 
       answerWith(({ path, probe }) => (path === "/v1/stamp" ? block() : probe ? refusal(400)() : ok()));
       assert.deepEqual([await db.set("/a", "x"), now - begun < most], [7, true], `${block} at ${nodes}: ${sent("at")}`);
       await sleep(31_000);
+    }
+  }
+}
+
+// Nor does a proxy that drops each GET, including the ping of an idle client.
+for (const nodes of [[0], [0, 1, 2]]) {
+  for (const block of [lost, silent]) {
+    db = await connect(null, { nodes });
+    for (const pause of [0, 5000, 31_000, 601_000]) {
+      await sleep(pause);
+      answerWith(({ method, probe }) => (method === "GET" ? block() : probe ? refusal(400)() : ok()));
+      assert.deepEqual([await db.set("/a", "x"), asked.at(-1).stamp], [7, "first"]);
     }
   }
 }

@@ -61,23 +61,25 @@ class Stamps:
 class StampSearch:
     """The requests of one write for a stamp.
 
-    A proxy that blocks /v1/stamp looks like a balancer without nodes. So further requests take a route that the write needs anyway.
-    A node refuses their unknown parameter with the status 400, which needs no quorum, and has a stamp.
+    A proxy that blocks /v1/stamp looks like a balancer without nodes. So the second request is another read, and the third takes the
+    write's own route. A node refuses their unknown parameter with the status 400, which needs no quorum, and has a stamp.
     """
 
     def __init__(self, stamps: Stamps, write: Request) -> None:
-        self._stamps = stamps
-        self._routes = [("GET", "/v1/files/"), ("POST", write.path)] if write.method == "POST" else [("GET", write.path)] * 2
+        self._stamps, self._write = stamps, write
         self._first = stamps.route if time.monotonic() < stamps.route_until else 0
         self._latest = self._first - 1  # 0 stands for /v1/stamp
 
     def reroute(self, request: Request) -> Request:
         """Return the request for the next attempt."""
-        route = self._latest = (self._latest + 1) % (len(self._routes) + 1)
+        route = self._latest = (self._latest + 1) % 3
         if route == 0:
             return request
-        method, path = self._routes[route - 1]
-        return request._replace(method=method, path=path, query={"probe": "stamp"})
+        write, probe = self._write, request._replace(query={"probe": "stamp"})
+        if route == 1:
+            return probe._replace(path="/v1/files/" if write.method == "POST" else write.path)
+        # If a proxy removes the query, a node refuses this condition. If it removes that too, the file must not become empty.
+        return probe._replace(method=write.method, path=write.path, headers={"If-Match": '"0"'}, body=write.body if write.method == "PUT" else None)
 
     def note_answer(self) -> None:
         """Let later writes skip the routes that have failed."""

@@ -5,6 +5,24 @@ import { Client } from "doozer-client";
 const [, , file, name] = process.argv;
 const db = await Client.fromFile(file, { timeout: 60_000 });
 Object.assign(db.nodes.choice, { ring: [0, 1, 2], first: 0, margin: 600_000, lookAround() {} }); // a busy machine makes a node far or sick by chance
+
+// No answer, beat or turn is late. A beat without a new revision would show a late pulse.
+db.nodes.choice.lateness.limitFor = () => 600_000;
+for (const { turns } of db.nodes.pools) turns.enter = turns.enter.bind(turns, 600_000, undefined);
+const open = db.nodes.open.bind(db.nodes);
+db.nodes.open = async (request) => {
+  const stream = await open(request, 600_000);
+  const [read, beats] = [stream.next.bind(stream), new Set()];
+  const next = async () => {
+    const event = await read();
+    if (!event || event.has("event") || event.has("watch")) return event;
+    if (beats.has(event.get("id"))) return next();
+    beats.add(event.get("id"));
+    return event;
+  };
+  return Object.assign(stream, { beat: 600_000, next });
+};
+
 const server = await db.register("/trials/servers", name, "me");
 const lock = await (await db.session()).lock(`/trials/locks/${name}`);
 const mirrors = [];

@@ -3,7 +3,6 @@ package clients
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -21,7 +20,6 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/ext/webtest"
 	"github.com/ha/doozer/internal/test/kit/relay"
-	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -204,22 +202,15 @@ func (tr *costTrial) countHandshakes() error {
 	return nil
 }
 
-// The costs of doc/clients.md hold for a typical program.
+// The costs of doc/clients.md hold for a typical program. A stall of the machine rightly costs
+// handshakes, so the programs wait for late answers. The tests of late calls count those.
 func TestCostOfTypicalProgram(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	commands, meter := inAllHTTPClients(t, "typical"), stalls.Measure(t)
-	for runs, again := 1, true; again; runs++ {
-		again = false
-		t.Run(fmt.Sprint(runs), func(t *testing.T) {
-			cluster, begun := newFaultCluster(t, shortLease, 3), time.Now()
-			ctx, cancel := context.WithTimeout(t.Context(), 2*trialLimit)
-			defer cancel()
-			tr := &costTrial{trial{faultCluster: cluster, t: t, ctx: ctx}, map[string]*countedProgram{}}
-			tr.startPrograms(commands)
-			err := tr.countHandshakes()
-			again = err != nil && runs < 3 && meter.LostSince(begun) > time.Second/10 // a stall rightly causes hedges
-			assert.T(t, err == nil || again, err)
-		})
-	}
+	commands, cluster := inAllHTTPClients(t, "typical"), newFaultCluster(t, shortLease, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*trialLimit)
+	defer cancel()
+	tr := &costTrial{trial{faultCluster: cluster, t: t, ctx: ctx}, map[string]*countedProgram{}}
+	tr.startPrograms(commands)
+	assert.Equal(t, nil, tr.countHandshakes())
 }

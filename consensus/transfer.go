@@ -10,8 +10,9 @@ import (
 // message arrives, its sender is heard, and its entries are neither filled nor requested from others.
 // And a large value is repeated only when it cannot be on its way. Safety does not depend on this file.
 
-// largeValue is the size from which a needless repetition costs more than a late one.
-const largeValue = 1 << 10
+// largeValue is the size from which a needless repetition costs more than a late one. It is low,
+// because all open entries are repeated together, and there may be thousands.
+const largeValue = 64
 
 // NoteArriving says that a further part of an incomplete message has arrived from a node.
 func (m *Machine) NoteArriving(now int64, from ID) {

@@ -43,6 +43,7 @@ type clients struct {
 	queue     fairQueue
 	open      handleTable[openProposal]
 	openBytes int
+	exempt    int // bytes of the open writes that the window does not count
 	large     largeWrites
 	appliedAt int64 // when a write of this node was last applied
 	openLimit int   // how many writes may be open, if that is more than minOpen
@@ -61,14 +62,15 @@ type clients struct {
 
 // openProposal is a write that consensus has, from a client or from the node itself.
 type openProposal struct {
-	to    server.Completer
-	tag   uint64
-	size  int
-	large *window.Ticket // nil: the write is small
-	since int64          // the beginning of the turn that took it from the inbox
-	from  *flow          // its flow in the queue, if it waited there
-	adds  []store.Charge
-	id    openID
+	to     server.Completer
+	tag    uint64
+	size   int
+	large  *window.Ticket // nil: the window does not count the write
+	exempt int            // its bytes in that case
+	since  int64          // the beginning of the turn that took it from the inbox
+	from   *flow          // its flow in the queue, if it waited there
+	adds   []store.Charge
+	id     openID
 
 	guarded *rights.GuardedWrite // see server.Proposal
 	author  string
@@ -81,7 +83,8 @@ type flusher interface{ Flush() }
 const maxQuickCost = 1 << 20
 
 func (c *clients) isFull() bool {
-	return c.open.n >= max(c.openLimit, minOpen) || c.openBytes >= maxOpenBytes
+	return c.open.n >= max(c.openLimit, minOpen) || c.openBytes >= maxOpenBytes ||
+		c.exempt >= maxExempt && !c.large.admits()
 }
 
 // canPropose reports whether there is room for a write that waits.
@@ -125,14 +128,18 @@ func (c *clients) proposeNow(now, since int64, p *server.Proposal, from *flow, m
 	c.expensive = c.expensive || extra > maxQuickCost
 	size := len(p.Mutation) + extra
 	var large *window.Ticket
-	if isLarge(p.Mutation) {
-		large = new(c.large.Admit(time.Duration(now), len(p.Mutation)))
+	var exempt int
+	if isLarge(p.Mutation) || c.exempt >= maxExempt || c.open.n == 0 && c.large.NeedsSample(time.Duration(now)) {
+		large = new(c.large.Admit(time.Duration(now), max(len(p.Mutation), 1)).Behind(c.exempt))
+	} else {
+		exempt = len(p.Mutation)
 	}
 	key := c.open.put(openProposal{
 		to:      p.To,
 		tag:     p.Tag,
 		size:    size,
 		large:   large,
+		exempt:  exempt,
 		since:   since,
 		from:    from,
 		adds:    adds,
@@ -141,6 +148,7 @@ func (c *clients) proposeNow(now, since int64, p *server.Proposal, from *flow, m
 		author:  p.Author,
 	})
 	c.openBytes += size
+	c.exempt += exempt
 	since = max(since, min(now, c.appliedAt)) // a queue that moves uses none of the time for consensus
 	if p.ID.IsZero() {
 		m.Propose(since, key, p.Mutation)
@@ -188,6 +196,7 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 	if !d.Read {
 		p := c.open.take(d.Key)
 		c.openBytes -= p.size
+		c.exempt -= p.exempt
 		c.quotas.release(p.adds)
 		if p.from != nil {
 			c.queue.finish(p.from)

@@ -7,9 +7,13 @@ import (
 	"github.com/ha/doozer/peer/internal/window"
 )
 
-// largeWrite is the size from which a write needs room in the window. Smaller ones cost mostly
-// processor time, and the limit on their number bounds their bytes.
-const largeWrite = 512
+// A write needs room in the window from the size largeWrite. Smaller ones cost mostly processor time,
+// and pass a full window. Many of them can still fill a link, so beyond maxExempt open bytes they
+// count as large.
+const (
+	largeWrite = 512
+	maxExempt  = 64 << 10
+)
 
 func isLarge(mutation []byte) bool { return len(mutation) >= largeWrite }
 

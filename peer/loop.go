@@ -98,7 +98,7 @@ func (l *loop) endTurn() {
 	l.answerClients()
 	l.sendMessages()
 	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.clients.reads.n <= 1)
-	if !l.clients.queue.large.isEmpty() {
+	if l.clients.queue.n > 0 {
 		l.clients.large.wakeWhenSaved(l.node.now())
 	}
 	if l.clients.canPropose() {
@@ -135,9 +135,7 @@ func (l *loop) applyEntries() (size int) {
 		}
 		for i := range entries {
 			size += len(entries[i].Value)
-			if isLarge(entries[i].Value) {
-				l.clients.large.NoteApplied(len(entries[i].Value))
-			}
+			l.clients.large.NoteApplied(len(entries[i].Value))
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -103,5 +104,26 @@ func TestWaitingGoesOn(t *testing.T) {
 			l.runOnce()
 		}
 		assert.Equal(t, 10*minOpen, p.done)
+	})
+}
+
+// Small writes fill no link by their number, even if the distance allows thousands.
+func TestSmallWritesFillTheWindow(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := start(t, testConfig())
+		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		l, c := n.loop, &n.loop.clients
+		pauseLoops(t, n)
+		mutation, err := store.EncodeSet("/a", make([]byte, 400), store.Clobber)
+		assert.Equal(t, nil, err)
+		to := new(pipeliner)
+
+		c.openLimit = maxOpen
+		c.propose(l.now, slices.Repeat([]server.Proposal{{Mutation: mutation, To: to}}, maxOpen), l.machine)
+		assert.T(t, c.openBytes > maxExempt && c.openBytes < 3*maxExempt, c.openBytes)
+		for l.runOnce(); l.exec.pending.Load(); {
+			l.runOnce()
+		}
+		assert.Equal(t, []any{maxOpen, nil, 0}, []any{to.done, to.failed, c.exempt})
 	})
 }

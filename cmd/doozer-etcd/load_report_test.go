@@ -115,6 +115,11 @@ func TestCarelessClientIsNamedAtEachPort(t *testing.T) {
 				t.Log(string(out), err)
 				return want.Match(out)
 			})
+
+			cmd := exec.Command("doozer", "-a", n.addr, "clients", "-sort", "waiting")
+			cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+parentSecret)
+			out, err := cmd.Output()
+			assert.T(t, regexp.MustCompile(`^USER .* NODES +WAITING\n.* 0\n`).Match(out), string(out), err)
 		})
 	}
 }

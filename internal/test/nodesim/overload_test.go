@@ -35,16 +35,21 @@ type overload struct {
 	congestion congestion
 	disk       memdisk.Faults // of each member; zero: healthyDisk
 
+	// Remote members forward their writes to another one. Its link can make it fall behind, which
+	// status rightly reports.
+	hasHub bool
+
 	conns, open, size int  // the program's connections, its open writes, and the bytes of each
 	once              bool // it makes one burst
 }
 
 // drawOverload returns an overload in which a link or disk carries one write of each member within a
-// twentieth of a lease, and needs more than a lease for all open ones.
+// twentieth of a lease, and needs more than a lease for all open ones, unless they are tiny.
 func drawOverload(seed uint64) overload {
 	r := rand.New(rand.NewPCG(seed, 2))
 	k := overload{layout: layout{members: 3 + r.IntN(5)}, conns: 1 + r.IntN(8)}
-	k.layout.topology = []topology{nil, nil, threeZones, threeRegions}[r.IntN(4)]
+	spread := r.IntN(4)
+	k.layout.topology, k.hasHub = []topology{nil, nil, threeZones, threeRegions}[spread], spread == 3
 	rate := 25*megabit + r.Int64N(25*megabit)
 	if r.IntN(4) == 0 {
 		k.disk = healthyDisk
@@ -52,8 +57,8 @@ func drawOverload(seed uint64) overload {
 	} else {
 		k.capacity = rate
 	}
-	k.size = int(rate) * 3 / 10 / k.layout.members >> r.IntN(6)
-	k.open = int(rate) * (6 + r.IntN(6)) / k.size
+	k.size = int(rate) * 3 / 10 / k.layout.members >> r.IntN(10)
+	k.open = min(int(rate)*(6+r.IntN(6))/k.size, 10_000)
 	return k
 }
 
@@ -85,7 +90,7 @@ type overloadRun struct {
 	locks                []*client.Lock
 }
 
-// runOverload fails the test if a neighbour loses its lock, or one of its calls fails.
+// runOverload fails the test if a neighbour loses its lock, one of its calls fails, or status finds a fault.
 func runOverload(t *testing.T, k overload, seed uint64) overloadResult {
 	s, r := on(k.layout).within(2*time.Minute), &overloadRun{k: k}
 	o := runPlay(t, s, seed, func(w *world) ([]string, error) {
@@ -171,6 +176,9 @@ func (r *overloadRun) measure() error {
 			r.result.harm = append(r.result.harm, fmt.Errorf("neighbour %d has lost its lock", i))
 		default:
 		}
+	}
+	if len(r.result.findings) > 0 && !r.k.hasHub {
+		r.result.harm = append(r.result.harm, fmt.Errorf("status finds %q", r.result.findings))
 	}
 	return errors.Join(r.result.harm[max(0, len(r.result.harm)-10):]...)
 }

@@ -45,6 +45,7 @@ type Window struct {
 	applied   int64 // bytes of all nodes' writes, each up to hugeWrite
 	calmBytes int64 // of these, during the latest write in a calm cluster
 
+	admittedAt time.Duration // of the latest write
 	delay      time.Duration // of the latest write
 	hasQueue   bool          // that delay was near its target, or above it
 	period     int64         // of the latest Probe
@@ -55,6 +56,7 @@ type Window struct {
 type Ticket struct {
 	size    int
 	ahead   int // bytes that were open before it
+	passed  int // see Behind
 	at      time.Duration
 	applied int64 // Window.applied at that time
 }
@@ -88,10 +90,21 @@ func (w *Window) Probe(now time.Time) {
 // HasRoom reports whether a further write may be admitted, whatever its size.
 func (w *Window) HasRoom() bool { return float64(w.open) < w.limit }
 
+// NeedsSample reports whether the base is old. A write that would pass the window should then be admitted,
+// since a flood leaves no calm in which to measure.
+func (w *Window) NeedsSample(now time.Duration) bool { return now-w.admittedAt >= probeEvery }
+
 // Admit opens a write, which is not empty. Finish or Abandon has to follow.
 func (w *Window) Admit(now time.Duration, size int) Ticket {
 	t := Ticket{size: size, ahead: w.open, at: now, applied: w.applied}
 	w.open += size
+	w.admittedAt = now
+	return t
+}
+
+// Behind returns the ticket of a write that also waits for bytes which have passed the window.
+func (t Ticket) Behind(bytes int) Ticket {
+	t.passed = bytes
 	return t
 }
 
@@ -125,7 +138,7 @@ func (w *Window) slack(size int) time.Duration {
 
 // measureBase averages over about one round trip, so that jitter does not look like a queue.
 func (w *Window) measureBase(delay time.Duration, t Ticket) {
-	wasCalm := t.ahead < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
+	wasCalm := max(t.ahead, t.passed) < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
 		w.calmBytes = w.applied - t.applied
 	}

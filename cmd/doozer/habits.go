@@ -163,10 +163,7 @@ func habitTable() []toolHabits {
 				advice: "doozer find <glob>", note: "rm deletes one file, and deldir a directory; find lists the matches",
 			},
 			{typed: "cp -r <path> <to> | cp -R <path> <to> | copy <path> <to>", advice: "doozer cp <path> <to>"},
-			{
-				typed:  "mv <path> <to> | move <path> <to> | rename <path> <to>",
-				advice: "doozer cp <path> <to>", note: "copy, and then delete the original with rm or deldir",
-			},
+			{typed: "move <path> <to> | rename <path> <to>", advice: "doozer mv <path> <to>"},
 			{
 				typed:  "mkdir <path> | mkdir -p <path>",
 				advice: "doozer put <path>/<name> <value>", note: "a directory appears with its first file",
@@ -174,7 +171,6 @@ func habitTable() []toolHabits {
 			{typed: "tail -f <path> | tail <path>", advice: "doozer watch <path>"},
 			{typed: "history <path> | blame <path> | versions <path>", advice: "doozer log <path>"},
 			{typed: "log -n=<count> <path> | log --max-count=<count> <path>", advice: "doozer log -limit <count> <path>"},
-			{typed: "diff <path>", advice: "doozer undo -dry-run <path>", note: "a dry run shows the last change, reversed"},
 			{typed: "revert <path> | restore <path> | rollback <path>", advice: "doozer undo <path>"},
 		}},
 	}
@@ -185,7 +181,7 @@ const pathPatterns = "get <path> | put <path> <value> | ls <path> | edit <path> 
 	"tree <path> | add <path> | touch <path> | deldir <path> | getdir <path> | leader <path> | " +
 	"set <path> <rev> | del <path> <rev> | cp <path> <to> | export <path> <file> | import <file> <path> | " +
 	"find <files> | walk <files> | watch <files> | wait <files> | log <files> | undo <files> | locks <files> | " +
-	"lock <path> <command...> | exec <path> <command...> | " +
+	"mv <path> <to> | diff <path> <to> | lock <path> <command...> | exec <path> <command...> | " +
 	"elect <path> <value> <command...> | register <path> <value> <command...>"
 
 // patternsOf splits a list of patterns.

@@ -223,7 +223,7 @@ func (g *guess) takeWord(want, arg string) bool {
 }
 
 // notePath notes an argument with the right slashes, if that makes it valid. <files> is a path or a
-// glob. Only a <prefix> can end with a slash, or be empty: otherwise a variable was not set.
+// glob. Only a <prefix> can be empty: otherwise a variable was not set.
 func (g *guess) notePath(want, arg string) {
 	path := "/" + strings.Trim(arg, "/")
 	err := validate.Path(path, true)
@@ -234,9 +234,12 @@ func (g *guess) notePath(want, arg string) {
 	case err != nil:
 	case want == "<prefix>":
 		g.own[want] = "/" + strings.TrimLeft(arg, "/")
-	case strings.HasSuffix(arg, "/") && slices.Contains([]string{"deldir", "undo"}, advisedVerb(g.advice)):
+	case strings.HasSuffix(arg, "/") && slices.Contains([]string{"deldir", "undo", "import"}, advisedVerb(g.advice)):
 		g.fixesPath = true // the placeholder stays: after /app/$UNSET, these verbs would change all of /app
 	case arg != "":
+		if strings.HasSuffix(arg, "/") && (want == "<to>" || want == "<files>") { // there it has a meaning
+			path = subcmd.DirPrefix(path)
+		}
 		g.own[want], g.fixesPath = path, g.fixesPath || path != arg
 	}
 }

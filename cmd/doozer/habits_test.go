@@ -126,7 +126,10 @@ func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
 	testnode.Write(t, addr, "/d/a")
 	for line, want := range map[string]string{
 		"rm -r -f d/":                             "doozer deldir <path>",
-		"deldir -f /d/":                           "doozer deldir <path>",
+		"deldir -f /d/":                           "",
+		"cp /d /e/":                               "",
+		"cp -r /d /e/":                            "doozer cp /d /e/",
+		"mv d/a e/":                               "doozer mv /d/a /e/",
 		"set /a ":                                 "",
 		"rm -r -f d":                              "doozer deldir /d",
 		"rm -rf ":                                 "doozer deldir <path>",

@@ -31,6 +31,10 @@ DOOZER_RWSECRET; DOOZER_ROSECRET; a default client file.
 
 Subcommands that read several files read them at one revision.
 
+A directory can end with a slash, and in place of a glob then means all its
+files. Because "/app/$UNSET" looks the same, the slash is refused by a push, and
+by deldir, undo and import with -f.
+
 If a node is lost, doozer fails over to another. With no node left, doozer gives
 up after 5 s, or with -local at once. These subcommands wait instead, up to -t:
 watch, wait, wait-durable, register, session; lock and elect without -n;
@@ -41,7 +45,7 @@ template and exec without -once; leader with -follow.
 func helpTopics() []cli.Topic {
 	return []cli.Topic{
 		cli.ExitStatus(map[int]string{
-			1:                     "no: permission is missing (can), or you declined (deldir, undo)",
+			1:                     "no permission (can), a difference (diff), or you declined (deldir, undo)",
 			3:                     "no node accepts writes here",
 			4:                     "that revision is no longer kept",
 			5:                     "revision mismatch: a file is newer, or exists already",

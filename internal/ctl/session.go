@@ -3,6 +3,7 @@ package ctl
 import (
 	"fmt"
 	"math"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -59,4 +60,12 @@ func OwnLease(own time.Duration, leaseRev, plannedRev int64) time.Duration {
 		return max(own, OutageLease)
 	}
 	return own
+}
+
+// LockOf returns the lock in whose queue the file of a session is, or "".
+func LockOf(file, session string) string {
+	if dir, name := path.Split(file); strings.HasPrefix(name, session+"-") {
+		return strings.TrimSuffix(dir, "/")
+	}
+	return ""
 }

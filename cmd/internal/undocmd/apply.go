@@ -144,19 +144,10 @@ func (a *applier) replan(
 	if err != nil {
 		return nil, err
 	}
-	present := make([]undo.File, len(part))
-	err = undo.ForEach(len(part), func(i int) error {
-		c := &part[i]
-		_, rev, err := a.client.Stat(ctx, c.Path, client.Past(now))
-		if err == nil && rev == c.Is.Rev {
-			present[i] = c.Is
-		} else if err == nil && rev > 0 {
-			var t undo.Tree
-			t, err = ReadTree(ctx, a.client, c.Path, now)
-			present[i] = t[c.Path]
-		}
-		if errors.Is(err, client.ErrNotDir) {
-			return nil
+	present, originals := make([]undo.File, len(part)), make([]undo.File, len(part))
+	err = undo.ForEach(len(part), func(i int) (err error) {
+		if present[i], err = a.readAgain(ctx, &part[i], now); err == nil && part[i].Original != nil {
+			originals[i], err = a.readAgain(ctx, part[i].Original, now)
 		}
 		return err
 	})
@@ -169,9 +160,14 @@ func (a *applier) replan(
 	for i, c := range part {
 		isInTheWay := c.Path == refused && (giveUp || !errors.Is(why, client.ErrRevMismatch))
 		switch {
-		case present[i].Equals(c.Was):
+		case present[i].Equals(c.Was) && !originals[i].Exists():
+		case c.Original != nil && !originals[i].Equals(c.Original.Is):
+			changed = append(changed, c.Original.Path)
 		case present[i].Equals(c.Is) && !isInTheWay:
 			c.Is = present[i]
+			if c.Original != nil {
+				c.Original = &undo.Change{Path: c.Original.Path, Is: originals[i]}
+			}
 			left = append(left, c)
 		default:
 			changed = append(changed, c.Path)
@@ -187,6 +183,20 @@ func (a *applier) replan(
 		return nil, why
 	}
 	return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
+}
+
+// readAgain returns the file of a change as it is at a revision.
+func (a *applier) readAgain(ctx context.Context, c *undo.Change, now int64) (undo.File, error) {
+	switch _, rev, err := a.client.Stat(ctx, c.Path, client.Past(now)); {
+	case errors.Is(err, client.ErrNotDir):
+		return undo.File{}, nil
+	case err != nil, rev <= 0:
+		return undo.File{}, err
+	case rev == c.Is.Rev:
+		return c.Is, nil
+	}
+	t, err := ReadTree(ctx, a.client, c.Path, now)
+	return t[c.Path], err
 }
 
 // isAny is errors.Is for several kinds of errors.

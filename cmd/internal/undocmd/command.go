@@ -1,6 +1,7 @@
 // Package undocmd runs the plans of package undo for the command lines: it reads through a client,
 // shows the difference, asks, and writes. "doozer undo" takes the wanted state from the cluster,
-// "doozer-backup undo" from a backup or a snapshot, and "doozer import" from its source.
+// "doozer-backup undo" from a backup or a snapshot, and "doozer import", "cp" and "mv" from their
+// source. "doozer diff" only shows a difference.
 package undocmd
 
 import (
@@ -224,7 +225,7 @@ func (cmd *Command) readNow(ctx context.Context, g *undo.Goal) error {
 	if err != nil {
 		return err
 	}
-	return g.ReadPresent(ctx, cmd.source(), now)
+	return g.ReadPresent(ctx, cmd.meteredSource(), now)
 }
 
 // checkHasExisted returns an error for a path without files in both states, which is probably
@@ -254,7 +255,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 		cmd.report("going back to %s", cmd.Moment)
 	}
 	if limited && slices.ContainsFunc(goals, func(g *undo.Goal) bool { return !g.IsFile() }) {
-		cmd.report("files that this user may not read are left out, if there are any")
+		cmd.report(hiddenFilesNote)
 	}
 
 	if len(p.Changes) == 0 {
@@ -308,6 +309,8 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 	}
 	return a.rev, nil
 }
+
+const hiddenFilesNote = "files that this user may not read are left out, if there are any"
 
 // makePlan returns the changes that reach all goals, as far as the user may make them.
 func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal, limited bool) (p undo.Plan, err error) {
@@ -419,9 +422,9 @@ func (cmd *Command) applyInParts(
 		undo.MarkParts(parts, begun)
 	}
 
-	bar := progress{w: cmd.Errs, isTerminal: cli.IsTerminal(cmd.Errs), total: files}
-	err = a.applyAll(ctx, parts, func() { bar.show(a.done + len(a.changed)) })
-	bar.end()
+	bar := NewProgress(cmd.Errs, files)
+	err = a.applyAll(ctx, parts, func() { bar.Show(a.done + len(a.changed)) })
+	bar.End()
 	if a.done > 0 {
 		cmd.report("to take this back: %s", cmd.undoTo(begun))
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Push is an import that is planned, shown and written like an undo.
+// Push is an import or a copy that is planned, shown and written like an undo.
 type Push struct {
 	Dir   string
 	Files undo.Tree // of the source, below Dir, with the revision undo.Unwritten
@@ -24,8 +24,10 @@ type Push struct {
 	Since     *int64 // replace and delete only files that have not changed after this revision
 	DryRun    bool
 
-	// CheckDeletion, if not nil, gets each file that would be deleted. An error refuses the push.
-	CheckDeletion func(path string) error
+	OverwriteFlags string // the flags that let it replace other values, for a message
+
+	// CheckDeletions, if not nil, gets the files that would be deleted. An error refuses the push.
+	CheckDeletions func(ctx context.Context, paths []string) error
 }
 
 // Push makes a directory have the files of a source, and returns a revision at which it has them,
@@ -140,12 +142,9 @@ func (push *Push) result(is undo.Tree) undo.Tree {
 
 // checkPush returns an error if a push cannot be complete, or would replace a file that it must not.
 func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *undo.Plan) error {
-	for _, c := range p.Changes {
-		if c.Was.Exists() || push.CheckDeletion == nil {
-			continue
-		}
-		err := push.CheckDeletion(c.Path)
-		if err != nil {
+	if push.CheckDeletions != nil {
+		deleted := filter(p.Changes, func(c undo.Change) bool { return !c.Was.Exists() })
+		if err := push.CheckDeletions(ctx, pathsOf(deleted)); err != nil {
 			return err
 		}
 	}
@@ -164,8 +163,8 @@ func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *
 		return nil
 	}
 	return refusalf(client.ErrRevMismatch,
-		"%s there already with another value, as %s (-n keeps them, -f or -unchanged-since overwrites them)",
-		cli.Plural(len(replaced), "file is", "files are"), replaced[0].Path)
+		"%s there already with another value, as %s (-n keeps them, %s overwrites them)",
+		cli.Plural(len(replaced), "file is", "files are"), replaced[0].Path, push.OverwriteFlags)
 }
 
 // checkSince returns an error if the file of a change was written, created or deleted after a

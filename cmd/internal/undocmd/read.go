@@ -48,8 +48,12 @@ func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error)
 
 // Files implements undo.Source.
 func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
+	return collectFiles(s.Walk(ctx, glob, client.Past(at)))
+}
+
+func collectFiles(files iter.Seq2[client.File, error]) (undo.Tree, error) {
 	t := make(undo.Tree)
-	for f, err := range s.Walk(ctx, glob, client.Past(at)) {
+	for f, err := range files {
 		if err != nil {
 			return nil, plannerError(err)
 		}

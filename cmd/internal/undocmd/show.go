@@ -175,26 +175,5 @@ func listText(paths []string, most int) string {
 	return strings.Join(paths, ", ")
 }
 
-// progress shows how many files are done: in one line of a terminal, or else in a line for each
-// tenth.
-type progress struct {
-	w          io.Writer
-	isTerminal bool
-	total      int
-	tenths     int // shown so far
-}
-
-func (p *progress) show(done int) {
-	if tenths := done * 10 / p.total; p.isTerminal {
-		fmt.Fprintf(p.w, "\r%d of %s", done, filesText(p.total))
-	} else if tenths > p.tenths {
-		p.tenths = tenths
-		fmt.Fprintf(p.w, "%d of %s\n", done, filesText(p.total))
-	}
-}
-
-func (p *progress) end() {
-	if p.isTerminal {
-		fmt.Fprintln(p.w)
-	}
-}
+// ListText returns as many of some paths as a message should have.
+func ListText(paths []string) string { return listText(paths, maxListed) }

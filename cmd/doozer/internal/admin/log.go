@@ -19,7 +19,7 @@ import (
 
 // LogVerb is "doozer log".
 var LogVerb = subcmd.Verb{
-	Name: "log", Args: "[path or glob]", Max: 1, AtNode: true, Formats: "json",
+	Name: "log", Args: "[path or glob]", Max: 1, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "audit who changed which files, and when",
 	Help: `Prints past changes, newest first: revision, time, "set" or "del", path, new
 length, and author.
@@ -52,7 +52,7 @@ type changeLog struct {
 }
 
 func (l *changeLog) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	path := cmp.Or(strings.TrimSuffix(subcmd.GlobArg(args), "/"), "/")
+	path := cmp.Or(subcmd.GlobArg(args), "/")
 	l.filter.Clients = !ctl.Contains(path)
 	err := cli.CheckLogFilter(l.filter)
 	if err == nil {

@@ -456,8 +456,9 @@ func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable b
 func completeSlot(c *subcmd.Completing) (list []string) {
 	c.AskCluster(func(ctx context.Context, cl *client.Client) {
 		for f, err := range cl.Walk(ctx, ctl.Slots+"/*", client.Local()) {
-			if err != nil || len(list) >= subcmd.MaxPaths {
-				break
+			if err != nil {
+				list = nil // see subcmd.NamesIn
+				return
 			}
 			list = append(list, strings.TrimPrefix(f.Path, ctl.Slots+"/"))
 			if id := string(f.Value); isID(id) {

@@ -103,16 +103,9 @@ func completeUser(c *subcmd.Completing, args []string, word string) []string {
 	return nil
 }
 
-// userOrGroup returns the names of all users and groups.
-func userOrGroup(c *subcmd.Completing, _ string) (list []string) {
-	c.AskCluster(func(ctx context.Context, cl *client.Client) {
-		for name, err := range cl.Getdir(ctx, ctl.Users, client.Local()) {
-			if err != nil || len(list) == subcmd.MaxPaths {
-				break
-			}
-			list = append(list, name)
-		}
-	})
+// userOrGroup returns the names of the users and groups that begin with word.
+func userOrGroup(c *subcmd.Completing, word string) (list []string) {
+	c.AskCluster(func(ctx context.Context, cl *client.Client) { list = subcmd.NamesIn(ctx, cl, ctl.Users, word) })
 	return list
 }
 

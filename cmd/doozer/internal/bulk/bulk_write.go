@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"maps"
 	"slices"
@@ -32,6 +33,8 @@ type bulkWrite struct {
 	files   []*plannedFile
 	skip    bool // keep existing files
 	leftOut leftOut
+
+	progress io.Writer // for that of writeEach; nil: it is not shown
 }
 
 // plannedFile is a file to write, and its result.
@@ -52,10 +55,42 @@ func (p *bulkWrite) addFile(path, from string, value []byte, lives life) *planne
 	return f
 }
 
+func hasSession(f *plannedFile) bool { return f.Session != "" }
+
+// isPlace reports whether a file would hold a lock or lead an election, or wait to. Its session does
+// not know of it, and so would never release it.
+func isPlace(f *plannedFile) bool {
+	return hasSession(f) && (ctl.LockOf(f.Path, f.Session) != "" || mayBeOldLock(f.Path) && string(f.Value) == f.Session)
+}
+
+// chooseSessionFiles removes the files of sessions that must not be written, and names the others.
+func (p *bulkWrite) chooseSessionFiles(ctx context.Context) error {
+	if _, err := p.dropOrphans(ctx); err != nil {
+		return err
+	}
+	p.reportFiles("left out, as places in locks or elections", isPlace)
+	p.files = slices.DeleteFunc(p.files, isPlace)
+	p.reportFiles("these copies belong to the sessions of their originals, and end with them", hasSession)
+	return nil
+}
+
+// reportFiles names the first of some files, if there are any.
+func (p *bulkWrite) reportFiles(what string, selects func(*plannedFile) bool) {
+	var paths []string
+	for _, f := range p.files {
+		if selects(f) {
+			paths = append(paths, f.Path)
+		}
+	}
+	if len(paths) > 0 {
+		p.Report("%s: %s", what, undocmd.ListText(paths))
+	}
+}
+
 // dropOrphans removes the files of sessions that do not live in this cluster, because it would
 // never delete them. It prints how many there are.
 func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
-	if !slices.ContainsFunc(p.files, func(f *plannedFile) bool { return f.Session != "" }) {
+	if !slices.ContainsFunc(p.files, hasSession) {
 		return 0, nil
 	}
 	sessions, err := p.SessionsIn(ctx, ctl.Sessions, nil)
@@ -193,7 +228,7 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 		disks, err = p.BeginDiskWait(ctx)
 	}
 	if err == nil {
-		_, err = p.dropOrphans(ctx)
+		err = p.chooseSessionFiles(ctx)
 	}
 	if err == nil {
 		err = p.compareWithTree(ctx)
@@ -251,13 +286,18 @@ func (p *bulkWrite) writeEach(ctx context.Context) error {
 	}
 
 	w := putfiles.Writer{Client: p.Client, Force: p.Force, Note: note}
+	bar, done := undocmd.NewProgress(cmp.Or(p.progress, io.Discard), len(files)), 0
+	defer bar.End()
 	w.PutAll(ctx, files, func(i int, r putfiles.Result) bool {
 		if r.Outcome == putfiles.Conflict && p.skip {
 			r = putfiles.Result{Outcome: putfiles.Skipped}
 		} else if r.Outcome == putfiles.Conflict {
 			r.Outcome = putfiles.Failed
 		}
-		pending[i].Result = r
+		if pending[i].Result = r; r.Err == nil {
+			done++
+			bar.Show(done)
+		}
 		return r.Err == nil
 	})
 	return nil

@@ -1,16 +1,23 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
+	"fmt"
+	"slices"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/undo"
 )
 
 // CpVerb is "doozer cp".
 var CpVerb = subcmd.Verb{
-	Name: "cp", Args: "<from> <to>", Min: 2, Max: 2,
+	Name: "cp", Args: "<from> <to>", Min: 2, Max: 2, TakesDir: true,
 	AtRev: true, CleansUpOnSignal: true, Formats: "json", Durable: true,
 	Force: "overwrite existing files",
 	Brief: "copy a file or directory",
@@ -19,37 +26,119 @@ var CpVerb = subcmd.Verb{
     $ doozer cp -at "yesterday 14:00" /config /config-yesterday
     3 files written, 0 there already, 0 skipped
 
-- Existing files and failed writes are handled as in "doozer import".
-- A copy has the TTL of the original. If you copy a directory, the copy of an
-  ephemeral file belongs to the same session, if that is still alive.
-- A copy of the root omits /ctl.
+` + targetHelp + `- Existing files and failed writes are handled as in "doozer import".
+- A copy has the TTL of the original. A copy of the root omits /ctl.
+- A directory is copied without its places in locks and elections. Copies of its
+  other session files belong to the same sessions, and cp names them.
+
+-delete promotes a directory: it makes <to> equal to <from>, like a push of
+"doozer import". It shows a diff, and prints the new revision.
+
+    $ doozer cp -delete -dry-run /staging /prod
+    $ doozer cp -delete -f /staging /prod
+    24
+
+- One "doozer undo <to>" takes that back.
+- Session files are neither copied nor deleted.
+- Neither path may contain the other.
+- Nothing is written if you may not read the original of a file to delete.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
-		var p bulkWrite
-		flags.BoolVar(&p.skip, "n", false, "keep existing files")
-		return p.copySubtree
+		var c copier
+		flags.BoolVar(&c.skip, "n", false, "keep existing files")
+		flags.BoolVar(&c.push.Delete, "delete", false, "delete the files below <to> that <from> lacks")
+		flags.BoolVar(&c.push.DryRun, "dry-run", false, "print the whole diff, and write nothing")
+		return c.copySubtree
 	},
-	Complete: subcmd.ByPosition(subcmd.TreePath, subcmd.TreePath),
+	Complete: completeTransfer,
 }
 
-func (p *bulkWrite) copySubtree(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	p.Invocation, p.dir = inv, args[1]
-	if err := validate.Path(p.dir, true); err != nil {
+const targetHelp = `- <to> is the new path, and a directory merges with an existing one. For a file,
+  a final slash means "into". For a directory, it is refused as ambiguous.
+`
+
+// completeTransfer completes a source and its target, which ends with a slash only for a file.
+func completeTransfer(c *subcmd.Completing, args []string, word string) []string {
+	target := subcmd.BarePath
+	if len(args) == 1 {
+		c.AskCluster(func(ctx context.Context, cl *client.Client) {
+			if _, rev, err := cl.Stat(ctx, args[0], client.Local()); err == nil && rev > 0 {
+				target = subcmd.TreePath
+			}
+		})
+	}
+	return subcmd.ByPosition(subcmd.TreePath, target)(c, args, word)
+}
+
+// copier is one run of cp.
+type copier struct {
+	bulkWrite
+	source *sourceTree
+	push   undocmd.Push
+}
+
+func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	if err := checkBothPaths(args[0], args[1]); err != nil {
 		return err
 	}
 	t, err := readToCopy(ctx, inv, args[0])
 	if err != nil {
 		return err
 	}
+	c.Invocation, c.source, c.progress = inv, t, inv.Errs
+	if c.dir, err = undo.TargetOf(t.Path, args[1], t.Single); err != nil {
+		return explainTransfer(err)
+	}
 
 	for _, f := range t.files {
-		path, lives := p.dir, t.lives[f.Path]
+		lives := t.lives[f.Path]
 		if t.Single {
 			lives.session = "" // the copy of one value, such as an address, is to stay
-		} else {
-			path = subcmd.DirPrefix(p.dir) + t.relativePath(f.Path)[1:]
 		}
-		p.addFile(path, f.Path, f.Value, lives)
+		c.addFile(undo.Rebase(f.Path, t.Path, c.dir), f.Path, f.Value, lives)
 	}
-	return p.writeFiles(ctx)
+
+	switch {
+	case c.push.Delete:
+		err = c.checkPromotion()
+	case c.push.DryRun: // a push has no files of sessions, so the preview only names them
+		err = c.chooseSessionFiles(ctx)
+		c.files = slices.DeleteFunc(c.files, hasSession)
+	default:
+		return c.writeFiles(ctx)
+	}
+	if err := cmp.Or(err, c.checkFiles()); err != nil {
+		return nothingWritten(err)
+	}
+	c.push.CheckDeletions, c.push.OverwriteFlags = c.checkDeletions, "-f"
+	return c.pushFiles(ctx, c.push)
+}
+
+// checkPromotion returns an error if -delete would delete the source, or all of the target.
+func (c *copier) checkPromotion() error {
+	switch from := c.source.Path; {
+	case c.source.Single:
+		return fmt.Errorf("-delete is for directories: %s: %w", from, client.ErrNotDir)
+	case !slices.ContainsFunc(c.files, func(f *plannedFile) bool { return !hasSession(f) }):
+		return validate.Errorf("%s has only files of sessions, so -delete would delete all of %s", from, c.dir)
+	default:
+		return explainTransfer(undo.CheckApart(from, c.dir))
+	}
+}
+
+// checkDeletions refuses to delete a file whose original may only be hidden from the user. The rules
+// alone decide that, so the answer does not reveal whether there is one.
+func (c *copier) checkDeletions(ctx context.Context, paths []string) error {
+	if !c.source.mayBePartial {
+		return nil
+	}
+	return undo.ForEach(len(paths), func(i int) error {
+		original := undo.Rebase(paths[i], c.dir, c.source.Path)
+		_, err := c.Client.Search(ctx, client.Search{Glob: original, NoFiles: true, AllReadable: true})
+		if errors.Is(err, client.ErrPermission) {
+			return subcmd.ErrorLike(client.ErrPermission,
+				"-delete would delete %s, but this user may not see whether %s exists", paths[i], original)
+		}
+		return err
+	})
 }

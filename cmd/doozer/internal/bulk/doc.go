@@ -1,2 +1,3 @@
-// Package bulk has the subcommands that copy or change a whole subtree: import, export, cp and undo.
+// Package bulk has the subcommands that compare, copy or change a whole subtree: import, export, diff,
+// cp, mv and undo.
 package bulk

@@ -23,7 +23,7 @@ import (
 
 // ExportVerb is "doozer export".
 var ExportVerb = subcmd.Verb{
-	Name: "export", Args: "<path> <dir|file.jsonl|->", Min: 2, Max: 2,
+	Name: "export", Args: "<path> <dir|file.jsonl|->", Min: 2, Max: 2, TakesDir: true,
 	AtRev: true, AtNode: true, CleansUpOnSignal: true, SavesTree: true,
 	Force: "overwrite existing files",
 	Brief: "save to a local directory, or as JSON",

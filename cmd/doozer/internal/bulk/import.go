@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -44,7 +45,8 @@ var ImportVerb = subcmd.Verb{
   a TTL that the source lacks.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
   first error, and lists what was written.
-- An exported ephemeral file is skipped if its session does not exist.
+- An exported ephemeral file is skipped if its session does not exist, or if it
+  is a place in a lock or an election.
 - .git, .hg, .svn, .bzr and .jj are skipped.
 - Invalid JSON or YAML, or a repeated key, gets a warning.
 - A symbolic link is copied as its target. The target must be inside the
@@ -85,7 +87,7 @@ diff, and prints the revision for the next -unchanged-since. See
 		im.addPushFlags(flags)
 		return im.importFiles
 	},
-	Complete: subcmd.ByPosition(subcmd.LocalFile, subcmd.TreePath),
+	Complete: subcmd.ByPosition(subcmd.LocalFile, subcmd.BarePath),
 }
 
 // importer collects the files of an import, in any of its formats.
@@ -106,8 +108,9 @@ type importer struct {
 }
 
 func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	from, dir := args[0], args[1]
-	if err := validate.Path(dir, true); err != nil {
+	from := args[0]
+	dir, err := subcmd.DirToChange(args[1], (inv.Force || im.isPush()) && !im.push.DryRun)
+	if err := cmp.Or(err, validate.Path(dir, true)); err != nil {
 		return err
 	}
 	im.Invocation, im.dir, im.under = inv, dir, strings.TrimSuffix(dir, "/")
@@ -137,7 +140,7 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 	case err != nil:
 		return nothingWritten(err)
 	case im.isPush():
-		err = im.pushFiles(ctx)
+		err = im.pushSource(ctx)
 	default:
 		err = im.writeFiles(ctx)
 	}

@@ -9,12 +9,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
-	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/undo"
 )
 
 // addPushFlags adds the flags that make an import a push: see undocmd.Push.
@@ -51,35 +48,14 @@ func (im *importer) checkPushFlags() error {
 	return nil
 }
 
-// pushFiles pushes the files that were read from a source, and prints the revision of the result.
-func (im *importer) pushFiles(ctx context.Context) error {
+// pushSource pushes the files that were read from a source.
+func (im *importer) pushSource(ctx context.Context) error {
 	if err := cmp.Or(im.checkFiles(), im.checkComplete()); err != nil {
 		return nothingWritten(err)
 	}
-	disks, err := im.BeginDiskWait(ctx)
-	if err != nil {
-		return nothingWritten(err)
-	}
 	reportLeftOut(im.Invocation, im.leftOut)
-
-	push := im.push
-	push.CheckDeletion = im.checkDeletion
-	push.Dir, push.Overwrite, push.Keep, push.Files = im.dir, im.Force, im.skip, make(undo.Tree)
-	for _, f := range im.files {
-		push.Files[f.Path] = undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
-	}
-	cmd := undocmd.Command{Client: im.Writer(), Program: "doozer", Out: im.Out, Errs: im.Errs}
-	rev, err := cmd.Push(ctx, &push)
-	if push.DryRun {
-		return err
-	}
-	if err == nil || errors.Is(err, client.ErrRevMismatch) { // then some files may be written
-		err = cmp.Or(disks.AwaitSaved(ctx), err)
-	}
-	if err != nil {
-		return err
-	}
-	return im.PrintField("rev", rev)
+	im.push.CheckDeletions, im.push.OverwriteFlags = im.checkDeletions, "-f or -unchanged-since"
+	return im.pushFiles(ctx, im.push)
 }
 
 // checkComplete refuses -delete for a source that looks like a failed checkout or export. -f does
@@ -96,18 +72,20 @@ func (im *importer) checkComplete() error {
 	return nil
 }
 
-// checkDeletion refuses to delete a file that the source may lack by accident. git has no empty
+// checkDeletions refuses to delete a file that the source may lack by accident. git has no empty
 // folders, so one is probably a submodule that is not checked out, or a mount that has failed.
-func (im *importer) checkDeletion(file string) error {
-	if im.hasNoEnd && !im.trustLines {
+func (im *importer) checkDeletions(_ context.Context, files []string) error {
+	if len(files) > 0 && im.hasNoEnd && !im.trustLines {
 		return validate.Errorf("-delete would delete %s, but JSON lines do not show whether they are cut off "+
-			"(check that the export has succeeded, and add -trust-lines)", file)
+			"(check that the export has succeeded, and add -trust-lines)", files[0])
 	}
-	for dir := range dirsAbove(file) {
-		name, isEmpty := im.emptyFolders[dir]
-		if isEmpty && !im.forceEmpty {
-			return validate.Errorf("the folder %s is empty, so -delete would delete all of %s "+
-				"(check out its files, remove it, or add -force-empty)", name, dir)
+	for _, file := range files {
+		for dir := range dirsAbove(file) {
+			name, isEmpty := im.emptyFolders[dir]
+			if isEmpty && !im.forceEmpty {
+				return validate.Errorf("the folder %s is empty, so -delete would delete all of %s "+
+					"(check out its files, remove it, or add -force-empty)", name, dir)
+			}
 		}
 	}
 	return nil

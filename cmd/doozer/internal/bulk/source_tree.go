@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -18,6 +19,8 @@ type sourceTree struct {
 	*subcmd.Subtree
 	files []client.File   // in order; their paths are whole
 	lives map[string]life // of the files that are deleted at some time, by path: see readLives
+
+	mayBePartial bool // the user's rules can hide files
 }
 
 // readToCopy reads a subtree for a copy: without /ctl, and with the lives of the files.
@@ -27,7 +30,7 @@ func readToCopy(ctx context.Context, inv *subcmd.Invocation, path string) (*sour
 		return nil, err
 	}
 	t := &sourceTree{Subtree: found}
-	for f, err := range inv.Client.Walk(ctx, t.Glob(), t.At...) {
+	for f, err := range undocmd.MeterWalk(inv.Errs, t.Glob(), inv.Client.Walk(ctx, t.Glob(), t.At...)) {
 		if err != nil {
 			return nil, subcmd.NameRequest(inv.Verb.Name+" "+path, err)
 		}
@@ -64,7 +67,8 @@ func readLives(ctx context.Context, inv *subcmd.Invocation, t *sourceTree) error
 	if err != nil {
 		return err
 	}
-	if !t.Single && !live.Listed { // which only users with rules may not
+	t.mayBePartial = !t.Single && !live.Listed // which only users with rules may not
+	if t.mayBePartial {
 		inv.Report("files that this user may not read are left out, if there are any")
 	}
 

@@ -46,7 +46,7 @@ can be /.
 
 - Files that did not exist then are deleted. Session files are left alone.
 - -change and -user skip and list the files that others have changed since.
-- A whole deldir, import, cp or undo is one change. Rewriting the same value
+- A whole deldir, import, cp, mv or undo is one change. Rewriting the same value
   does not count.
 - Up to 512 files and 2 MiB are one transaction. If one has changed since the
   prompt, nothing is written.
@@ -67,7 +67,7 @@ can be /.
 			return undoPaths(ctx, inv, options, only, paths)
 		}
 	},
-	Complete: func(c *subcmd.Completing, _ []string, word string) []string { return subcmd.TreePath(c, word) },
+	Complete: func(c *subcmd.Completing, _ []string, word string) []string { return subcmd.BarePath(c, word) },
 }
 
 // mistakeFlags select the changes that undo takes back.
@@ -122,8 +122,9 @@ func undoMistake(
 func undoPaths(
 	ctx context.Context, inv *subcmd.Invocation, options undocmd.Options, only mistakeFlags, paths []string,
 ) error {
-	for _, path := range paths {
-		err := validate.Path(path, true)
+	for i := range paths {
+		path, err := subcmd.DirToChange(paths[i], inv.Force && options.Writes())
+		paths[i], err = path, cmp.Or(err, validate.Path(path, true))
 		if undo.IsGlob(path) {
 			_, err = validate.Glob(path)
 		}

@@ -14,7 +14,8 @@ import (
 // ElectVerb is "doozer elect".
 var ElectVerb = subcmd.Verb{
 	Name: "elect", Args: "<path> <value> <command...>", Min: 2, Max: 2, Runs: true, GroupFlags: addSessionFlags,
-	Brief: "run a command while being the leader",
+	TakesDir: true,
+	Brief:    "run a command while being the leader",
 	Help: `Joins an election, and runs the command while this process is the leader. Others
 read the value, usually an address, with "doozer leader". Everything else works
 as in "doozer lock".

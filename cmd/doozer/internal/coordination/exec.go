@@ -24,7 +24,7 @@ import (
 
 // ExecVerb is "doozer exec".
 var ExecVerb = subcmd.Verb{
-	Name: "exec", Args: "<dir> <command...>", Min: 1, Max: 1, Runs: true, SurvivesOutage: true,
+	Name: "exec", Args: "<dir> <command...>", Min: 1, Max: 1, Runs: true, SurvivesOutage: true, TakesDir: true,
 	GroupFlags: addCommandFlags,
 	Brief:      "run a command with files as environment",
 	Help: `Runs a command with a directory's files as environment variables, and restarts

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +21,8 @@ import (
 // LockVerb is "doozer lock".
 var LockVerb = subcmd.Verb{
 	Name: "lock", Args: "<path> <command...>", Min: 1, Max: 1, Runs: true, GroupFlags: addSessionFlags,
-	Brief: "run a command while holding a lock",
+	TakesDir: true,
+	Brief:    "run a command while holding a lock",
 	Help: `Waits for the lock, and runs the command while holding it. DOOZER_LOCK_TOKEN is
 a fencing token, higher than any earlier holder's: the protected resource should
 reject lower ones. The token is the revision of DOOZER_LOCK_FILE, so a
@@ -121,7 +121,7 @@ func campaign(
 		defer stop(nil)
 		go func() {
 			for l, err := range e.Observe(ctx) {
-				if err == nil && l.Token != 0 && lockOf(l.Path, s.Name()) == "" {
+				if err == nil && l.Token != 0 && ctl.LockOf(l.Path, s.Name()) == "" {
 					stop(client.ErrLocked)
 				}
 			}
@@ -141,7 +141,8 @@ func campaign(
 // LeaderVerb is "doozer leader".
 var LeaderVerb = subcmd.Verb{
 	Name: "leader", Args: "<path>", Min: 1, Max: 1, CleansUpOnSignal: true, Connects: true, Formats: "json, raw",
-	Brief: "print an election's leader",
+	TakesDir: true,
+	Brief:    "print an election's leader",
 	Help: `Prints "<token> <value>" of the leader from "doozer elect".
 
     $ doozer leader /job/leader
@@ -274,13 +275,13 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	if err != nil {
 		return err
 	}
-	locks, err := readLocks(ctx, inv, o, subcmd.GlobArg(args))
+	locks, err := readLocks(ctx, inv, o, subcmd.ArgOr(args, 0, "/**"))
 	if err != nil {
 		return err
 	}
 
 	if len(locks) == 0 && len(args) > 0 {
-		_, err := inv.Client.Search(ctx, client.Search{Glob: args[0], NoFiles: true}, inv.ReadOptions()...)
+		_, err := inv.Client.Search(ctx, client.Search{Glob: subcmd.GlobArg(args), NoFiles: true}, inv.ReadOptions()...)
 		if errors.Is(err, client.ErrPermission) {
 			inv.Warn("locks %s: %v", args[0], client.ErrPermission)
 		}
@@ -302,15 +303,15 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names
 // that the clients give to their places in a queue.
 func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob string) (locks []lock, err error) {
-	matches, err := validate.Glob(glob)
+	matches, err := validate.Glob(subcmd.GlobOf(glob))
 	if err != nil {
 		return nil, err
 	}
 
 	seen := make(map[string]bool)
 	for _, file := range o.files {
-		dir := lockOf(file, o.links[file])
-		if dir == "" || seen[dir] || !matches.Match(dir) {
+		dir := ctl.LockOf(file, o.links[file])
+		if dir == "" || seen[dir] || !matches.Match(dir) && dir+"/" != glob {
 			continue
 		}
 		seen[dir] = true
@@ -324,14 +325,6 @@ func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob stri
 		}
 	}
 	return locks, nil
-}
-
-// lockOf returns the lock in whose queue the file of a session is, or "".
-func lockOf(file, session string) string {
-	if dir, name := path.Split(file); strings.HasPrefix(name, session+"-") {
-		return strings.TrimSuffix(dir, "/")
-	}
-	return ""
 }
 
 // readQueue returns the queue of a lock, the holder first.

@@ -14,7 +14,7 @@ import (
 
 // LsVerb is "doozer ls".
 var LsVerb = subcmd.Verb{
-	Name: "ls", Args: "[path]", Max: 1, AtRev: true, AtNode: true, Formats: "json",
+	Name: "ls", Args: "[path]", Max: 1, AtRev: true, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "list a directory",
 	Help: `Lists one level of a directory, or of the root. A directory ends with a slash.
 
@@ -31,7 +31,7 @@ var LsVerb = subcmd.Verb{
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		long := fs.Bool("l", false, "also print size, age and author")
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			path := subcmd.ParentDir(subcmd.ArgOr(args, 0, "/"))
+			path := subcmd.ArgOr(args, 0, "/")
 			if strings.ContainsAny(path, "*?") {
 				return fmt.Errorf("ls %s: %w", path, &client.Error{Code: client.ErrBadPath.Code, Detail: "that is a glob"})
 			}

@@ -61,7 +61,7 @@ func etcdKeyHint(ctx context.Context, inv *subcmd.Invocation, key string) string
 
 // StatVerb is "doozer stat".
 var StatVerb = subcmd.Verb{
-	Name: "stat", Args: "<path>", Min: 1, Max: 1, AtRev: true, AtNode: true, Formats: "json",
+	Name: "stat", Args: "<path>", Min: 1, Max: 1, AtRev: true, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "print a file's revision and length",
 	Help: `Prints "<rev> <len>" for a file, or "d <entries>" for a directory.
 
@@ -224,7 +224,7 @@ func reportHidden(inv *subcmd.Invocation, files int, all string) error {
 
 // TreeVerb is "doozer tree".
 var TreeVerb = subcmd.Verb{
-	Name: "tree", Args: "[path]", Max: 1, AtRev: true, AtNode: true, Formats: "json",
+	Name: "tree", Args: "[path]", Max: 1, AtRev: true, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "draw a directory tree",
 	Help: `Draws everything below the path, or below the root.
 
@@ -307,7 +307,7 @@ func drawDirectory(inv *subcmd.Invocation, dir, indent string, files []client.Fi
 
 // GetdirVerb is "doozer getdir".
 var GetdirVerb = subcmd.Verb{
-	Name: "getdir", Args: "<dir>", Min: 1, Max: 1, AtRev: true, AtNode: true, Formats: "json",
+	Name: "getdir", Args: "<dir>", Min: 1, Max: 1, AtRev: true, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "print the names in a directory",
 	Help: `Prints the names in a directory, sorted bytewise.
 

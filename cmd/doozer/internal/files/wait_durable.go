@@ -51,7 +51,7 @@ func waitDurable(ctx context.Context, inv *subcmd.Invocation, args []string) err
 		return err
 	}
 
-	glob := subcmd.ArgOr(args, 1, durableFiles)
+	glob := subcmd.GlobOf(subcmd.ArgOr(args, 1, durableFiles))
 	report, err := untilDurable(ctx, inv, glob, *want)
 	if err != nil {
 		return err

@@ -185,12 +185,13 @@ The root and /ctl cannot be deleted.
 - Exit status 1: you declined. 5: files changed since the prompt, and nothing
   was deleted. 20: the path is a file. 22: no such directory (not with -f).
 `,
-	Run: deleteDirectory,
+	Run:      deleteDirectory,
+	Complete: subcmd.ByPosition(subcmd.BarePath),
 }
 
 func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	dir := args[0]
-	switch err := validate.Path(dir, true); {
+	dir, err := subcmd.DirToChange(args[0], inv.Force)
+	switch err := cmp.Or(err, validate.Path(dir, true)); {
 	case err != nil:
 		return err
 	case dir == "/":

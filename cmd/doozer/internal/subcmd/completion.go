@@ -2,6 +2,7 @@ package subcmd
 
 import (
 	"context"
+	"path"
 	"strings"
 
 	"github.com/ha/doozer/client"
@@ -54,9 +55,6 @@ func (v *Verb) cliCompleter(inv *Invocation) cli.Completer {
 	}
 }
 
-// MaxPaths bounds how many names are looked at to tell directories from files.
-const MaxPaths = 200
-
 // TreePath returns the paths that begin with word, up to the next slash. Directories end with one.
 func TreePath(c *Completing, word string) (list []string) {
 	if !strings.HasPrefix(word, "/") {
@@ -64,25 +62,56 @@ func TreePath(c *Completing, word string) (list []string) {
 		return []string{"/"}
 	}
 
-	dir := word[:strings.LastIndex(word, "/")+1]
+	dir, prefix := path.Split(word)
 	c.AskCluster(func(ctx context.Context, cl *client.Client) {
-		for name, err := range cl.Getdir(ctx, ParentDir(dir), client.Local()) {
-			if err != nil || len(list) == MaxPaths {
-				break
-			}
-			if path := dir + name; strings.HasPrefix(path, word) {
-				list = append(list, path)
-			}
+		for _, name := range NamesIn(ctx, cl, TrimSlash(dir), prefix) {
+			list = append(list, dir+name)
+		}
+		if len(list) == 0 {
+			return
 		}
 
-		for i, path := range list {
-			if _, rev, err := cl.Stat(ctx, path, client.Local()); err == nil && rev == client.Dir {
+		isFile := make(map[string]bool)
+		for f, err := range cl.WalkInfo(ctx, word+"*", client.Local()) {
+			if err != nil { // any of them can be a directory
+				c.shell = cli.Parts
+				return
+			}
+			isFile[f.Path] = true
+		}
+		for i := range list {
+			if !isFile[list[i]] {
 				list[i] += "/"
 				c.shell = cli.Parts
 			}
 		}
 	})
 	return list
+}
+
+// BarePath is TreePath for an argument that may not end with a slash. The user types one to go on.
+func BarePath(c *Completing, word string) []string {
+	list := TreePath(c, word)
+	for i := range list {
+		list[i] = TrimSlash(list[i])
+	}
+	return list
+}
+
+// NamesIn returns all names in a directory that have a prefix, or none after an error. A shell
+// inserts what the names have in common, which would be too much for a part of them.
+func NamesIn(ctx context.Context, cl *client.Client, dir, prefix string) (names []string) {
+	for name, err := range cl.Getdir(ctx, dir, client.Local()) {
+		switch {
+		case err != nil:
+			return nil
+		case strings.HasPrefix(name, prefix):
+			names = append(names, name)
+		case name > prefix: // they are sorted
+			return names
+		}
+	}
+	return names
 }
 
 // AskCluster calls ask if a node answers, with a context that ends after the time that a person
@@ -97,12 +126,4 @@ func (c *Completing) AskCluster(ask func(context.Context, *client.Client)) {
 		defer cl.Close()
 		ask(ctx, cl)
 	}
-}
-
-// ParentDir returns a directory without the slash at its end.
-func ParentDir(dir string) string {
-	if dir == "/" {
-		return dir
-	}
-	return strings.TrimSuffix(dir, "/")
 }

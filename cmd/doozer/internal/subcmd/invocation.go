@@ -89,6 +89,9 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 		return ExitError{int(client.ErrBadPath.Code),
 			errors.New(`the path comes before the value, and begins with "/": doozer ` + v.Name + " " + v.Args)}
 	}
+	if v.TakesDir && len(words) > 0 {
+		words[0] = TrimSlash(words[0])
+	}
 	if v.Compares {
 		if inv.Rev, err = ParseRev(words[1]); err != nil {
 			if _, wrong := ParseRev(words[0]); wrong == nil && strings.HasPrefix(words[1], "/") {

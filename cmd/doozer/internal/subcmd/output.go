@@ -81,9 +81,6 @@ func (inv *Invocation) PrintRev(path string, rev int64) error {
 	return inv.PrintLine(Entry{Path: path, Rev: &rev}, "%d", rev)
 }
 
-// GlobArg returns the only argument, or the glob that matches every file.
-func GlobArg(args []string) string { return ArgOr(args, 0, "/**") }
-
 // ArgOr returns an argument, or another text if it was left out.
 func ArgOr(args []string, i int, other string) string {
 	if i < len(args) {

@@ -28,6 +28,7 @@ type Verb struct {
 	GroupFlags func(fs *flag.FlagSet, inv *Invocation)
 
 	// How it is run: see runVerb.
+	TakesDir         bool   // the first argument can be a directory, and loses its final slash
 	Compares         bool   // the second argument is a revision, for Invocation.Rev
 	Connects         bool   // it connects itself, after it has checked its arguments, or needs no node
 	ChoosesCluster   bool   // it reads its client file itself, or needs none

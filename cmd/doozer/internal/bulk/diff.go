@@ -1,0 +1,59 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"flag"
+
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+)
+
+// DiffVerb is "doozer diff".
+var DiffVerb = subcmd.Verb{
+	Name: "diff", Args: "<path> [other]", Min: 1, Max: 2, TakesDir: true, AtRev: true,
+	Rev:   "read <path> at this `revision`",
+	Brief: "compare files or directories",
+	Help: `Prints a unified diff of two files or directories. -at and -r apply to the first
+path. With one of them, a single path is compared with its present state.
+
+    $ doozer diff /prod /staging
+    --- /prod/rate, revision 17
+    +++ /staging/rate, revision 24
+    @@ -1,1 +1,1 @@
+    -5
+    +7
+    $ doozer diff -at "yesterday 14:00" /prod
+
+- Values and TTLs count. Revisions and authors do not.
+- In a directory, session files are left out, as are files that you cannot see.
+  The root omits /ctl.
+- Control characters are escaped, and a binary value shows only its length.
+- Exit status 1, with -exit-code: there is a difference. 4: that time is no
+  longer kept. 21: only one path is a directory. 22: no such path.
+`,
+	Setup: func(flags *flag.FlagSet) subcmd.Action {
+		setsStatus := flags.Bool("exit-code", false, "exit with status 1 if there is a difference")
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			return printDiff(ctx, inv, args, *setsStatus)
+		}
+	},
+	Complete: subcmd.ByPosition(subcmd.TreePath, subcmd.TreePath),
+}
+
+func printDiff(ctx context.Context, inv *subcmd.Invocation, args []string, setsStatus bool) error {
+	a, b := args[0], args[len(args)-1]
+	if err := checkBothPaths(a, b); err != nil {
+		return err
+	}
+	if len(args) == 1 && inv.Rev == nil {
+		return subcmd.UsageError("name a second path, or a time, as in: diff -at 1h " + a)
+	}
+	differs, err := newCommand(inv).Diff(ctx, a, subcmd.TrimSlash(b), inv.Rev)
+	if err == nil {
+		err = inv.Out.Flush() // so that status 1 hides no failure of the output
+	}
+	if err == nil && differs && setsStatus {
+		return subcmd.ExitError{Status: 1, Err: errors.New("")}
+	}
+	return err
+}

@@ -1,0 +1,51 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/undocmd"
+)
+
+// MvVerb is "doozer mv".
+var MvVerb = subcmd.Verb{
+	Name: "mv", Args: "<from> <to>", Min: 2, Max: 2, TakesDir: true,
+	CleansUpOnSignal: true, Formats: "json", Durable: true,
+	Force: "overwrite existing files",
+	Brief: "move or rename a file or directory",
+	Help: `Moves a file or directory to <to>, and prints the new revision.
+
+    $ doozer mv /config/db /config/database
+    doozer: 2 files moved
+    31
+
+` + targetHelp + `- Neither path may contain the other. Move by way of a third one.
+- Up to 170 files and 2 MiB are one transaction: if one of them changes
+  meanwhile, nothing moves. With TTLs or deep paths, fewer fit.
+- A larger move says so first. Each file is still at exactly one of its paths,
+  and stays if it changes meanwhile. Repeat the command to move the rest.
+- Session files, and files that you cannot see, stay. A TTL starts again.
+- To take a move back, name both paths: "doozer undo <from> <to>".
+- Exit status 5: a target has another value, or a file has changed meanwhile.
+  22: no such path.
+`,
+	Run:      moveFiles,
+	Complete: completeTransfer,
+}
+
+func moveFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	if err := checkBothPaths(args[0], args[1]); err != nil {
+		return err
+	}
+	return writePlanned(ctx, inv, func(cmd *undocmd.Command) (int64, error) {
+		rev, err := cmd.Move(ctx, args[0], args[1], inv.Force)
+		return rev, explainTransfer(err)
+	})
+}
+
+// checkBothPaths returns an error if a path is invalid. The second can end with a slash.
+func checkBothPaths(from, to string) error {
+	return cmp.Or(validate.Path(from, true), validate.Path(subcmd.TrimSlash(to), true))
+}

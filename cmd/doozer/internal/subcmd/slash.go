@@ -1,0 +1,41 @@
+package subcmd
+
+import (
+	"strings"
+
+	"github.com/ha/doozer/client"
+)
+
+// This file has the rule for "/dir/". It names the directory, as the completion spells it, unless the
+// command destroys files without a question: "/app/$UNSET" ends with a slash, too. For the target
+// of a copy or a move, see undo.TargetOf.
+
+// TrimSlash returns a directory without its final slash.
+func TrimSlash(dir string) string {
+	if dir == "/" {
+		return dir
+	}
+	return strings.TrimSuffix(dir, "/")
+}
+
+// DirToChange is TrimSlash for a directory whose files a verb deletes or overwrites. If it does so
+// unasked, a final slash is an error. BarePath completes such an argument.
+func DirToChange(arg string, isUnasked bool) (string, error) {
+	dir := TrimSlash(arg)
+	if dir != arg && isUnasked {
+		return "", ErrorLike(client.ErrBadPath, "%.100q ends with a slash: is a variable not set? "+
+			"To change the whole directory without a question, leave out the slash", arg)
+	}
+	return dir, nil
+}
+
+// GlobOf returns an argument that is a glob. A directory with a final slash stands for all its files.
+func GlobOf(arg string) string {
+	if TrimSlash(arg) != arg {
+		return arg + "**"
+	}
+	return arg
+}
+
+// GlobArg returns the only argument as a glob, or the glob that matches every file.
+func GlobArg(args []string) string { return GlobOf(ArgOr(args, 0, "/**")) }

@@ -1,0 +1,80 @@
+package undocmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/undo"
+)
+
+// Progress shows how many files are written: in one line of a terminal, or else in a line for each
+// tenth.
+type Progress struct {
+	w          io.Writer
+	isTerminal bool
+	total      int
+	percent    int // at the last call of Show
+}
+
+// NewProgress returns the progress for a number of files, which is above 0.
+func NewProgress(w io.Writer, total int) *Progress {
+	return &Progress{w: w, isTerminal: cli.IsTerminal(w), total: total, percent: -1}
+}
+
+// Show shows the number of files that are done, if it has grown enough.
+func (p *Progress) Show(done int) {
+	before := p.percent
+	switch p.percent = done * 100 / p.total; {
+	case p.isTerminal && p.percent > before:
+		fmt.Fprintf(p.w, "\r%d of %s", done, filesText(p.total))
+	case p.percent/10 > before/10:
+		fmt.Fprintf(p.w, "%d of %s\n", done, filesText(p.total))
+	}
+}
+
+// End ends the line of a terminal.
+func (p *Progress) End() {
+	if p.isTerminal {
+		fmt.Fprintln(p.w)
+	}
+}
+
+// A long walk is reported at this interval. One that has yielded few files is only waiting.
+const (
+	walkReportEvery = 2 * time.Second
+	fewWalked       = 100
+)
+
+// MeterWalk yields the files of a walk over a glob, and reports their number while that takes long.
+func MeterWalk(w io.Writer, glob string, files iter.Seq2[client.File, error]) iter.Seq2[client.File, error] {
+	return func(yield func(client.File, error) bool) {
+		read, shown := 0, time.Now()
+		for f, err := range files {
+			if read++; read > fewWalked && time.Since(shown) >= walkReportEvery {
+				fmt.Fprintf(w, "%s of %s read so far\n", filesText(read), glob)
+				shown = time.Now()
+			}
+			if !yield(f, err) {
+				return
+			}
+		}
+	}
+}
+
+// meteredSource is the source of a command, and reports long walks.
+type meteredSource struct {
+	undo.Source
+	cmd *Command
+}
+
+func (cmd *Command) meteredSource() undo.Source { return meteredSource{cmd.source(), cmd} }
+
+// Files implements undo.Source.
+func (s meteredSource) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
+	return collectFiles(MeterWalk(s.cmd.Errs, glob, s.cmd.Client.Walk(ctx, glob, client.Past(at))))
+}

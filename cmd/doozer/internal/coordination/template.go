@@ -51,6 +51,9 @@ changes. Functions:
   gets "/a/*"        the files that match; getvs "/a/*": their values
   ls "/a"            the names in a directory; lsdir "/a": those of directories
   exists "/a"        whether there is such a file
+  service "web"      the valid instances in /services/web, or in a directory.
+                     Each prints as host:port, and has .ID .Host .Port .Weight
+                     .Priority .Tags
   json .Value        JSON as data, for . and index; its numbers keep their
                      digits, and compare with others by value
   env "HOME"         the environment
@@ -64,11 +67,22 @@ right:
   join (ls "/a") ","         ls "/a" | joinList ","
   contains .Value "x"        .Value | hasText "x"
 
+These have the names of Sprig and Helm, but bad input is an error:
+
+  fromJson fromYaml            text as data, like json
+  toJson toPrettyJson toYaml   data as text
+  b64enc b64dec                base64
+  indent 4, nindent 4          indent each line; nindent begins a new one first
+  .port | default 80           80 if .port is missing, null, empty, false or 0
+  add add1 sub mul div mod     integers, also from text: add (getv "/port") 1
+  max min int                  int drops a fraction
+  addf subf mulf divf          numbers with fractions
+
 For example:
 
     $ cat upstream.tmpl
     upstream app {
-    {{range gets "/app/*"}}  server {{trim .Value}}; # {{base .Path}}
+    {{range service "app"}}  server {{.}}; # {{.ID}}
     {{end}}}
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
@@ -78,7 +92,7 @@ For example:
 - A listing omits the files that you may not read, and fails if all is
   forbidden. A single forbidden file counts as missing, with a warning.
 - If you lose access to a file later, rendering fails, and the last text stays.
-- Printing a JSON null is an error. "{{or .port 80}}" gives it a default.
+- Printing a JSON null is an error. Give it a default.
 - When the text changes, -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
   place. The file cannot be a pipe, a device or the template.
@@ -264,7 +278,7 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	}
 
 	warnings, denied := r.source.checkAccess(ctx, r.live)
-	for _, warning := range warnings {
+	for _, warning := range append(warnings, r.live.NewlySkipped()...) {
 		r.inv.Warn("%s", warning)
 	}
 	switch {

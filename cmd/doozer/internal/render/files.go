@@ -28,6 +28,10 @@ type Files struct {
 	lookups   lookups // of the latest Execute
 	allowed   lookups // see AcceptLookups
 	allowedAt int64   // the readRev of allowed
+
+	maybeDirs []string        // the first globs of the latest Execute without a wildcard and a match
+	skipped   []string        // why the latest Execute has left out instances of services
+	reported  map[string]bool // see NewlySkipped
 }
 
 // FilesMatching returns the files that match a glob. With "" it returns those outside of /ctl that

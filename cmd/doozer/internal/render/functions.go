@@ -33,6 +33,8 @@ type file struct {
 // from l.
 func templateFunctions(l *Files) template.FuncMap {
 	funcs := comparisonFunctions()
+	maps.Copy(funcs, conversionFunctions())
+	maps.Copy(funcs, arithmeticFunctions())
 	maps.Copy(funcs, template.FuncMap{
 		"get":      l.getFile,
 		"getv":     l.getValue,
@@ -41,11 +43,13 @@ func templateFunctions(l *Files) template.FuncMap {
 		"exists":   l.fileExists,
 		"ls":       func(dir string) ([]string, error) { return l.listNames(dir, false) },
 		"lsdir":    func(dir string) ([]string, error) { return l.listNames(dir, true) },
+		"service":  l.listInstances,
+		"default":  orDefault,
 		"json":     parseJSON,
 		"env":      os.Getenv,
 		"base":     path.Base,
 		"dir":      path.Dir,
-		"join":     strings.Join,
+		"join":     joinValues,
 		"split":    strings.Split,
 		"replace":  strings.ReplaceAll,
 		"trim":     strings.TrimSpace,
@@ -54,7 +58,7 @@ func templateFunctions(l *Files) template.FuncMap {
 		"contains": strings.Contains,
 
 		// A pipeline passes its value as the last argument.
-		"joinList":   func(sep string, list []string) string { return strings.Join(list, sep) },
+		"joinList":   func(sep string, list any) (string, error) { return joinValues(list, sep) },
 		"splitList":  func(sep, text string) []string { return strings.Split(text, sep) },
 		"replaceAll": func(from, to, text string) string { return strings.ReplaceAll(text, from, to) },
 		"hasText":    func(part, text string) bool { return strings.Contains(text, part) },
@@ -132,6 +136,8 @@ func (l *Files) getFiles(glob string) (list []file, err error) {
 	}
 	if len(list) > 0 {
 		l.noteLookup(glob, list[0].Path)
+	} else if !isList(glob) && len(l.maybeDirs) < fewGlobs && !slices.Contains(l.maybeDirs, glob) {
+		l.maybeDirs = append(l.maybeDirs, glob)
 	}
 	return list, nil
 }

@@ -1,5 +1,5 @@
 // Package render turns files of the tree into text. Files follows a part of the tree, always at one
-// revision, and a Template reads from it. functions.go has the functions that templates can call.
+// revision, and a Template reads from it. functions.go lists the functions that templates can call.
 //
 // The verb template writes the text to a file, and exec makes an environment of Files. They also
 // decide how long to wait for the cluster.
@@ -25,11 +25,12 @@ func Parse(name, text string, files *Files) (*Template, error) {
 	nulls := new(nullGuard)
 	parsed, err := template.New(name).Option("missingkey=error").
 		Funcs(nulls.trace(templateFunctions(files))).Funcs(nulls.trace(nulls.printFunctions())).
-		Funcs(template.FuncMap{outputFunction: nulls.checkOutput}).Parse(text)
+		Funcs(template.FuncMap{outputFunction: nulls.checkOutput, optionalFunction: withOptionalKey}).Parse(text)
 	if err != nil {
 		return nil, validate.Error(err.Error())
 	}
 	for _, t := range parsed.Templates() {
+		allowMissingKeys(t.Root)
 		err = addGuards(t.Tree, t.Root)
 		if err != nil {
 			return nil, validate.Error(err.Error())
@@ -44,7 +45,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}
-		t.files.lookups = nil
+		t.files.lookups, t.files.maybeDirs, t.files.skipped = nil, nil, nil
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

@@ -1,0 +1,123 @@
+package render
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"text/template"
+	"unicode/utf8"
+)
+
+// The functions of this file, arithmetic.go and default.go have the names and arguments of Sprig's.
+// That library turns bad input into 0, an empty text or the text of an error, which would reach a
+// server's configuration. Here it is an error, so the last good file stays.
+
+// conversionFunctions returns the functions that convert between data and text.
+func conversionFunctions() template.FuncMap {
+	return template.FuncMap{
+		"fromJson":     parseJSON,
+		"toJson":       func(v any) (string, error) { return formatJSON(v, "") },
+		"toPrettyJson": func(v any) (string, error) { return formatJSON(v, "  ") },
+		"fromYaml":     parseYAML,
+		"toYaml":       formatYAML,
+		"b64enc":       encodeBase64,
+		"b64dec":       decodeBase64,
+		"indent":       indentLines,
+		"nindent": func(width, v any) (string, error) {
+			text, err := indentLines(width, v)
+			return "\n" + text, err
+		},
+	}
+}
+
+// scalarText returns a single value as a template prints it.
+func scalarText(v any) (string, error) {
+	switch v.(type) {
+	case nil:
+		return "", errNull
+	case []any, []string, []file, []instance, map[string]any, file:
+		return "", errors.New("a list or an object is no text; choose a field, or use toJson")
+	}
+	return fmt.Sprint(v), nil
+}
+
+// joinValues joins any list of single values. A null is an empty list.
+func joinValues(list any, sep string) (_ string, err error) {
+	if list == nil {
+		return "", nil
+	}
+	items := reflect.ValueOf(list)
+	if items.Kind() != reflect.Slice {
+		return "", errors.New("the value is not a list")
+	}
+	texts := make([]string, items.Len())
+	for i := range texts {
+		if texts[i], err = scalarText(items.Index(i).Interface()); err != nil {
+			return "", fmt.Errorf("element %d: %w", i, err)
+		}
+	}
+	return strings.Join(texts, sep), nil
+}
+
+// MarshalJSON implements json.Marshaler.
+func (n number) MarshalJSON() ([]byte, error) { return []byte(n.String()), nil }
+
+// formatJSON returns a value as JSON, with sorted keys, and without a final line feed.
+func formatJSON(v any, indent string) (string, error) {
+	if hasBinary(reflect.ValueOf(v)) { // package json would replace the bytes
+		return "", errors.New("a value is not UTF-8; use b64enc")
+	}
+	if list := reflect.ValueOf(v); list.Kind() == reflect.Slice && list.IsNil() { // an empty listing
+		return "[]", nil
+	}
+	var text strings.Builder
+	enc := json.NewEncoder(&text)
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", indent)
+	err := enc.Encode(v)
+	return strings.TrimSuffix(text.String(), "\n"), err
+}
+
+// hasBinary reports whether a text, a file or a list of them is not UTF-8. Parsed data always is.
+func hasBinary(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.String:
+		return !utf8.ValidString(v.String())
+	case reflect.Struct:
+		return hasBinary(v.FieldByName("Value"))
+	case reflect.Slice:
+		for _, item := range v.Seq2() {
+			if hasBinary(item) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func encodeBase64(v any) (string, error) {
+	text, err := scalarText(v)
+	return base64.StdEncoding.EncodeToString([]byte(text)), err
+}
+
+func decodeBase64(text string) (string, error) {
+	decoded, err := base64.StdEncoding.DecodeString(text)
+	return string(decoded), err
+}
+
+// maxIndent keeps a wrong number in a file from filling the memory.
+const maxIndent = 1000
+
+// indentLines puts spaces before each line.
+func indentLines(width, v any) (string, error) {
+	n, err := toInteger(width)
+	if err != nil || n < 0 || n > maxIndent {
+		return "", fmt.Errorf("the width comes first, and is a number from 0 to %d", maxIndent)
+	}
+	text, err := scalarText(v)
+	spaces := strings.Repeat(" ", int(n))
+	return spaces + strings.ReplaceAll(text, "\n", "\n"+spaces), err
+}

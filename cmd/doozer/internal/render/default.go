@@ -1,0 +1,93 @@
+package render
+
+import (
+	"strconv"
+	"text/template"
+	"text/template/parse"
+)
+
+// A missing key is an error in a template, but it is the usual reason to call default. So within the
+// value for that function, .a becomes (optional . "a").a.
+
+const optionalFunction = "optional"
+
+// orDefault returns a value unless "if" takes it for false.
+func orDefault(other, v any) any {
+	if isSet, _ := template.IsTrue(v); isSet {
+		return v
+	}
+	return other
+}
+
+// withOptionalKey returns a value in which a key is null, if it was missing.
+func withOptionalKey(v any, key string) any {
+	if object, isObject := v.(map[string]any); isObject || v == nil {
+		return map[string]any{key: object[key]}
+	}
+	return v
+}
+
+// allowMissingKeys rewrites the values for default in some nodes of a template.
+func allowMissingKeys(nodes ...parse.Node) {
+	for _, node := range nodes {
+		switch n := node.(type) {
+		case *parse.ListNode:
+			if n != nil {
+				allowMissingKeys(n.Nodes...)
+			}
+		case *parse.IfNode:
+			allowMissingKeys(n.Pipe, n.List, n.ElseList)
+		case *parse.RangeNode:
+			allowMissingKeys(n.Pipe, n.List, n.ElseList)
+		case *parse.WithNode:
+			allowMissingKeys(n.Pipe, n.List, n.ElseList)
+		case *parse.ActionNode:
+			allowMissingKeys(n.Pipe)
+		case *parse.TemplateNode:
+			allowMissingKeys(n.Pipe)
+		case *parse.ChainNode:
+			allowMissingKeys(n.Node)
+		case *parse.PipeNode:
+			if n != nil {
+				rewriteDefaults(n)
+			}
+		}
+	}
+}
+
+func rewriteDefaults(pipe *parse.PipeNode) {
+	for i, cmd := range pipe.Cmds {
+		allowMissingKeys(cmd.Args...)
+		switch {
+		case cmd.Args[0].String() != "default":
+		case len(cmd.Args) == 3:
+			cmd.Args[2] = makeOptional(cmd.Args[2])
+		case i > 0 && len(pipe.Cmds[i-1].Args) == 1:
+			pipe.Cmds[i-1].Args[0] = makeOptional(pipe.Cmds[i-1].Args[0])
+		}
+	}
+}
+
+// makeOptional returns a chain of fields in which each can be missing, or any other node as it is.
+func makeOptional(node parse.Node) parse.Node {
+	var keys []string
+	at := node.Position()
+	switch n := node.(type) {
+	case *parse.FieldNode:
+		node, keys = &parse.DotNode{NodeType: parse.NodeDot, Pos: at}, n.Ident
+	case *parse.VariableNode:
+		node, keys = &parse.VariableNode{NodeType: parse.NodeVariable, Pos: at, Ident: n.Ident[:1]}, n.Ident[1:]
+	case *parse.ChainNode:
+		node, keys = n.Node, n.Field
+	}
+
+	for _, key := range keys {
+		call := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: at, Args: []parse.Node{
+			parse.NewIdentifier(optionalFunction).SetPos(at), node,
+			&parse.StringNode{NodeType: parse.NodeString, Pos: at, Quoted: strconv.Quote(key), Text: key},
+		}}
+		value := &parse.PipeNode{NodeType: parse.NodePipe, Pos: at, Cmds: []*parse.CommandNode{call}}
+		node = &parse.ChainNode{NodeType: parse.NodeChain, Pos: at, Node: value, Field: []string{key}}
+	}
+	return node
+}

@@ -1,0 +1,121 @@
+package render
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// parseYAML reads one document into the types of parseJSON.
+func parseYAML(text string) (any, error) {
+	if rest, ok := strings.CutPrefix(text, "%YAML 1.2"); ok { // the library refuses only the directive
+		text = "%YAML 1.1" + rest
+	}
+	documents := yaml.NewDecoder(strings.NewReader(text))
+	var document yaml.Node
+	if err := documents.Decode(&document); errors.Is(err, io.EOF) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if err := documents.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
+		return nil, cmp.Or(err, errors.New("the text has several documents"))
+	}
+
+	// The library notices aliases that loop or explode only within one call, and yamlValue makes many.
+	if err := document.Decode(new(any)); err != nil {
+		return nil, err
+	}
+	var v yamlValue
+	err := document.Decode(&v)
+	return withNumbers(v.data), err
+}
+
+// yamlValue decodes YAML so that numbers keep their digits, and keys and dates stay text.
+type yamlValue struct{ data any }
+
+// orNull returns the data. The library decodes a null as a nil pointer.
+func (v *yamlValue) orNull() any {
+	if v == nil {
+		return nil
+	}
+	return v.data
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (v *yamlValue) UnmarshalYAML(n *yaml.Node) (err error) {
+	switch n.Kind {
+	case yaml.MappingNode:
+		var fields map[string]*yamlValue
+		err = n.Decode(&fields)
+		object := make(map[string]any, len(fields))
+		for key, field := range fields {
+			object[key] = field.orNull()
+		}
+		v.data = object
+	case yaml.SequenceNode:
+		var items []*yamlValue
+		err = n.Decode(&items)
+		list := make([]any, len(items))
+		for i, item := range items {
+			list[i] = item.orNull()
+		}
+		v.data = list
+	default:
+		v.data, err = decodeScalar(n)
+	}
+	return err
+}
+
+func decodeScalar(n *yaml.Node) (v any, err error) {
+	err = n.Decode(&v)
+	switch v.(type) {
+	case nil, bool:
+		return v, err
+	case int, int64, uint64, float64:
+		for _, digits := range []string{n.Value, fmt.Sprint(v)} { // the second for a form such as 0x1f
+			if json.Valid([]byte(digits)) {
+				return json.Number(digits), err
+			}
+		}
+		return v, err // infinite
+	}
+	return n.Value, err
+}
+
+// MarshalYAML implements yaml.Marshaler. For readers of YAML 1.1, an exponent needs a point and a
+// sign.
+func (n number) MarshalYAML() (any, error) {
+	digits, exponent, hasExponent := strings.Cut(strings.ToLower(n.String()), "e")
+	if hasExponent {
+		if !strings.Contains(digits, ".") {
+			digits += ".0"
+		}
+		if !strings.ContainsAny(exponent, "+-") {
+			exponent = "+" + exponent
+		}
+		digits += "e" + exponent
+	}
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: digits}, nil
+}
+
+// formatYAML returns the data of formatJSON as YAML, without a final line feed.
+func formatYAML(v any) (string, error) {
+	asJSON, err := formatJSON(v, "")
+	if err == nil {
+		v, err = parseJSON(asJSON)
+	}
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	enc := yaml.NewEncoder(&text)
+	enc.SetIndent(2)
+	err = errors.Join(enc.Encode(v), enc.Close())
+	return strings.TrimSuffix(text.String(), "\n"), err
+}

@@ -1,5 +1,5 @@
 // Package editcheck finds texts that are probably mistakes. It is the one check of JSON and YAML
-// for the web UI, doozer edit and doozer import. Nodes accept any value.
+// for the web UI and the command line. Nodes accept any value.
 package editcheck
 
 import (
@@ -96,6 +96,9 @@ func CheckFile(name string, text []byte) *Problem {
 	}
 	return nil
 }
+
+// CheckJSONLike returns the first problem of JSON that may have the dialect of an old value, or nil.
+func CheckJSONLike(old, text []byte) *Problem { return findProblem(dialectOf(old).parse, text, nil) }
 
 // Check warns if an edit empties a file, or breaks its JSON or YAML. A template gets a notice.
 //

@@ -18,7 +18,6 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/undocmd"
-	"github.com/ha/doozer/internal/text/editcheck"
 )
 
 // ImportVerb is "doozer import".
@@ -82,8 +81,7 @@ diff, and prints the revision for the next -unchanged-since. See
 		flags.BoolVar(&im.skip, "n", false, "keep existing files")
 		flags.StringVar(&im.dirValue, "dir-value", "",
 			"if a directory has a value, write it to a file with this `name`")
-		flags.BoolVar(&im.strict, "strict", false, "write nothing if a .json file does not parse")
-		flags.BoolVar(&im.strictAll, "strict-all", false, "like -strict, also for .yaml and .yml files, and for repeated keys")
+		im.texts.AddFlags(flags)
 		im.addPushFlags(flags)
 		return im.importFiles
 	},
@@ -96,9 +94,7 @@ type importer struct {
 	under    string // what the paths of the source are appended to
 	dirValue string // the name of the file for the value of a directory, if the source has one
 	caveat   string // what the source may lack
-
-	strict    bool // invalid JSON is an error
-	strictAll bool // so are invalid YAML and repeated keys
+	texts    subcmd.TextCheck
 
 	push         undocmd.Push
 	forceEmpty   bool              // an empty source or subfolder may delete all its files
@@ -134,7 +130,7 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 		err = im.placeDirValues()
 	}
 	if err == nil {
-		err = im.checkTexts()
+		err = im.checkTexts(ctx)
 	}
 	switch {
 	case err != nil:
@@ -153,44 +149,12 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 	return nil
 }
 
-// checkTexts warns of broken JSON and YAML files, or returns as an error what the flags refuse.
-// YAML takes many times longer to parse than to import, so mere warnings cover only its first files.
-func (im *importer) checkTexts() error {
-	var refused, invalidJSON, others validate.Problems
-	yamlLeft, unchecked := editcheck.MaxYAML, 0
-	for _, f := range im.files {
-		if editcheck.IsYAML(f.Path) && !im.strictAll {
-			if len(f.Value) > yamlLeft {
-				unchecked++
-				continue
-			}
-			yamlLeft -= len(f.Value)
-		}
-		problem := editcheck.CheckFile(f.Path, f.Value)
-		if problem == nil {
-			continue
-		}
-		err := validate.Errorf("%s %v", f.Path, problem)
-		switch isJSON := problem.Kind == editcheck.InvalidJSON; {
-		case im.strictAll, im.strict && isJSON:
-			refused.Add(err)
-		case isJSON:
-			invalidJSON.Add(err)
-		default:
-			others.Add(err)
-		}
+func (im *importer) checkTexts(ctx context.Context) error {
+	texts := make([]subcmd.Text, len(im.files))
+	for i, f := range im.files {
+		texts[i] = subcmd.Text{Path: f.Path, Value: f.Value}
 	}
-	if err := invalidJSON.Err(); err != nil {
-		im.Warn("%v (-strict refuses that)", err)
-	}
-	if err := others.Err(); err != nil {
-		im.Warn("%v (-strict-all refuses that)", err)
-	}
-	if unchecked > 0 {
-		im.Report("the YAML of %s was not checked: beyond %d KiB, only -strict-all does that",
-			subcmd.FilesText(unchecked), editcheck.MaxYAML>>10)
-	}
-	return refused.Err()
+	return im.texts.Check(ctx, im.Invocation, texts...)
 }
 
 const standardInput = "standard input"

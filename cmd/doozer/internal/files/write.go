@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -29,16 +30,13 @@ standard input. For compare-and-set, use "doozer set".
 - Without -ttl, an existing TTL starts again. set-persistent in "doozer txn"
   removes it.
 - Write -- before a value that is or begins with a dash: "put /flags -- -v".
+- An empty value gets a warning, as does a broken .json, .yaml or .yml file.
+  -strict and -strict-all also refuse an empty value, with exit status 65.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		ttl := addTTLFlag(fs)
-		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			if args[1] == "-" && !inv.PlainDash {
-				return setFromStdin(ctx, inv, args[0], client.Clobber, *ttl)
-			}
-			inv.WarnOfNoValue(args[1])
-			return writeValue(ctx, inv, args[0], client.Clobber, []byte(args[1]), *ttl)
-		}
+		w := newValueWrite(fs)
+		w.addTTLFlag(fs)
+		return w.put
 	},
 }
 
@@ -55,7 +53,7 @@ var SetVerb = subcmd.Verb{
 	Hint:     "doozer put <path> <value> writes a file without a revision",
 	Help: `Writes standard input to the file if its revision is at most <rev>, and prints
 the new revision. With 0 the file must not exist; -1 matches any revision.
-Directories and TTLs work as in "doozer put".
+Directories, TTLs and the strict flags work as in "doozer put".
 
     $ echo "hello, world" | doozer set /message 0
     17
@@ -63,9 +61,10 @@ Directories and TTLs work as in "doozer put".
 - Exit status 5: the file is newer than <rev>.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		ttl := addTTLFlag(fs)
+		w := newValueWrite(fs)
+		w.addTTLFlag(fs)
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return setFromStdin(ctx, inv, args[0], *inv.Rev, *ttl)
+			return w.setFromStdin(ctx, inv, args[0], *inv.Rev)
 		}
 	},
 }
@@ -81,8 +80,11 @@ var AddVerb = subcmd.Verb{
 
 - Exit status 5: the file exists.
 `,
-	Run: func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-		return setFromStdin(ctx, inv, args[0], client.Missing, 0)
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		w := newValueWrite(fs)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			return w.setFromStdin(ctx, inv, args[0], client.Missing)
+		}
 	},
 }
 
@@ -261,21 +263,64 @@ func countFilesBelow(ctx context.Context, inv *subcmd.Invocation, dir string) (*
 	return all, subcmd.NameRequest("deldir "+dir, err)
 }
 
-// addTTLFlag adds -ttl, whose value is 0 unless it is given.
-func addTTLFlag(fs *flag.FlagSet) *time.Duration {
-	ttl := new(time.Duration)
-	fs.Var(subcmd.LimitFlag(ttl), "ttl", "the TTL: delete the file after this `time` without a write, as in 90 or 10m")
-	return ttl
+// valueWrite has the flags of put, set and add.
+type valueWrite struct {
+	ttl   time.Duration // 0: not given
+	texts subcmd.TextCheck
 }
 
-// setFromStdin is writeValue with standard input as the value.
-func setFromStdin(ctx context.Context, inv *subcmd.Invocation, path string, rev int64, ttl time.Duration) error {
+func newValueWrite(fs *flag.FlagSet) *valueWrite {
+	w := new(valueWrite)
+	w.texts.AddFlags(fs)
+	return w
+}
+
+func (w *valueWrite) addTTLFlag(fs *flag.FlagSet) {
+	fs.Var(subcmd.LimitFlag(&w.ttl), "ttl", "the TTL: delete the file after this `time` without a write, as in 90 or 10m")
+}
+
+func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []string) (err error) {
+	value, isPiped := []byte(args[1]), args[1] == "-" && !inv.PlainDash
+	if isPiped {
+		if value, err = inv.ReadBody(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case w.refusesBlank():
+	case !isPiped:
+		inv.WarnOfNoValue(args[1])
+	case isBlank(value):
+		inv.Warn("standard input is empty: has the command before failed? (-strict refuses that)")
+	}
+	return w.checkAndWrite(ctx, inv, args[0], client.Clobber, value)
+}
+
+// setFromStdin is checkAndWrite with standard input as the value.
+func (w *valueWrite) setFromStdin(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
 	body, err := inv.ReadBody(ctx)
 	if err != nil {
 		return err
 	}
-	return writeValue(ctx, inv, path, rev, body, ttl)
+	return w.checkAndWrite(ctx, inv, path, rev, body)
 }
+
+// checkAndWrite is writeValue for a value that the strict flags accept.
+func (w *valueWrite) checkAndWrite(
+	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte,
+) error {
+	if w.refusesBlank() && isBlank(value) { // which is valid YAML
+		return validate.Error("nothing was written: the value is empty")
+	}
+	if err := w.texts.Check(ctx, inv, subcmd.Text{Path: path, Value: value}); err != nil {
+		return fmt.Errorf("nothing was written: %w", err)
+	}
+	return writeValue(ctx, inv, path, rev, value, w.ttl)
+}
+
+func (w *valueWrite) refusesBlank() bool { return w.texts.Strict || w.texts.StrictAll }
+
+func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
 
 // writeValue writes a file, and prints the new revision. A ttl of 0 sets none.
 func writeValue(

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
 )
 
@@ -67,13 +68,13 @@ func (cmd *Command) checkMove(ctx context.Context, t *undo.Transfer, p *undo.Pla
 
 	lots := slices.Collect(slices.Chunk(p.Changes, askedTogether/2))
 	return undo.ForEach(len(lots), func(i int) error {
-		var written []undo.Change
+		var written []string
 		for _, c := range lots[i] {
-			written = append(written, *c.Original, c)
+			written = append(written, c.Original.Path, c.Path)
 		}
-		allowed, err := countWritable(ctx, cmd.Client, written)
+		allowed, err := own.CountWritable(ctx, cmd.Client, written...)
 		if err == nil && allowed < len(written) {
-			return refusalf(client.ErrPermission, "this user may not write %s", written[allowed].Path)
+			return refusalf(client.ErrPermission, "this user may not write %s", written[allowed])
 		}
 		return err
 	})

@@ -35,7 +35,7 @@ func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goa
 		return guard, err
 	}
 
-	// A user can check a range only if it may read all of it. This is a dry run: see countWritable.
+	// A user can check a range only if it may read all of it. See own.CountWritable.
 	_, err = c.Commit(ctx, new(client.Txn).CheckRange(client.Range{Dir: g.Root}, 0, 0).Check(ctl.Users, math.MaxInt64))
 	if step, ok := client.FailedStep(err); ok {
 		guard.byRange, err = step > 0 || !errors.Is(err, client.ErrPermission), nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"slices"
 	"time"
 
@@ -173,7 +172,7 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan) error {
 	err := undo.ForEach((len(p.Changes)+askedTogether-1)/askedTogether, func(lot int) error {
 		end := min((lot+1)*askedTogether, len(p.Changes))
 		for next := lot * askedTogether; next < end; next++ {
-			allowed, err := countWritable(ctx, c, p.Changes[next:end])
+			allowed, err := own.CountWritable(ctx, c, pathsOf(p.Changes[next:end])...)
 			if next += allowed; err != nil || next == end {
 				return err
 			}
@@ -183,22 +182,4 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan) error {
 	})
 	p.DropReadOnly(func(i int) bool { return denied[i] })
 	return err
-}
-
-// countWritable returns how many of the first files a user with rules may write.
-//
-// Users cannot read their rules, but a node names the first step of a transaction that they deny.
-// The last step here is denied to all of them, so nothing is proposed. It can never hold either, so
-// nothing is written for a user that has become an administrator. Nodes do not log that step as a
-// refusal: see audit.IsDryRun.
-func countWritable(ctx context.Context, c *client.Client, changes []undo.Change) (int, error) {
-	t := new(client.Txn)
-	for i := range changes {
-		t.Del(changes[i].Path, client.Missing)
-	}
-	_, err := c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
-	if step, ok := client.FailedStep(err); ok && errors.Is(err, client.ErrPermission) {
-		return step, nil
-	}
-	return len(changes), err
 }

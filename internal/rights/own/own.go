@@ -1,10 +1,11 @@
-// Package own tells a tool how much it may do. Trying a request instead would leave a refusal in the
-// audit log.
+// Package own tells a tool how much it may do. Only the answer "no" about a path leaves a refusal in
+// the audit log.
 package own
 
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -32,4 +33,31 @@ func tryListing(ctx context.Context, c *client.Client, dir string) error {
 		return err
 	}
 	return nil
+}
+
+// CountWritable returns how many of the first files a user with rules may write.
+//
+// Users cannot read their rules, but a node names the first step of a transaction that they deny.
+// The last step here is denied to all of them, so nothing is proposed. It can never hold either, so
+// nothing is written for a user that has become an administrator. Nodes do not log that step as a
+// refusal: see audit.IsDryRun.
+func CountWritable(ctx context.Context, c *client.Client, paths ...string) (int, error) {
+	t := new(client.Txn)
+	for _, path := range paths {
+		t.Del(path, client.Missing)
+	}
+	_, err := c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
+	if step, ok := client.FailedStep(err); ok && errors.Is(err, client.ErrPermission) {
+		return step, nil
+	}
+	return len(paths), err
+}
+
+// MayRead reports whether a client may read the file at a path, which need not exist.
+func MayRead(ctx context.Context, c *client.Client, path string) (bool, error) {
+	_, err := c.Search(ctx, client.Search{Glob: path, NoFiles: true, AllReadable: true})
+	if errors.Is(err, client.ErrPermission) {
+		return false, nil
+	}
+	return err == nil, err
 }

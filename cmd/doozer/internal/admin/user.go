@@ -14,6 +14,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/own"
+	"github.com/ha/doozer/proto"
 )
 
 // UserVerb is "doozer user".
@@ -290,7 +292,7 @@ func readGroup(ctx context.Context, inv *subcmd.Invocation, name string) ([]*rig
 
 // CanVerb is "doozer can".
 var CanVerb = subcmd.Verb{
-	Name: "can", Args: "<user> <right> <path>", Min: 3, Max: 3, Formats: "json",
+	Name: "can", Args: "[user] <right> <path>", Min: 2, Max: 3, Formats: "json",
 	Brief: "check a user's permission",
 	Help: `Says whether a user may read or write a path, and which rule decides. The file
 need not exist.
@@ -300,30 +302,89 @@ need not exist.
     $ doozer can deploy read /app/web/keys/tls
     no: rule 3 is "none /app/web/keys/**"
 
+- Without a user, it answers for you. Only administrators can ask about others,
+  and see the rule. For anyone else, a "no" is a refusal in the audit log.
 - Exit status 1: no.
 `,
 	Run:      printCan,
-	Complete: subcmd.ByPosition(userOrGroup, subcmd.OneOf("read", "write"), subcmd.TreePath),
+	Complete: completeCan,
+}
+
+func completeCan(c *subcmd.Completing, args []string, word string) []string {
+	needs := []string{"read", "write"}
+	switch {
+	case len(args) == 0:
+		return append(userOrGroup(c, word), needs...)
+	case slices.Contains(needs, args[len(args)-1]):
+		return subcmd.TreePath(c, word)
+	case len(args) == 1:
+		return needs
+	}
+	return nil
 }
 
 // errMayNot ends "doozer can" with its exit status, after the answer was printed.
 var errMayNot = subcmd.ExitError{Status: 1, Err: errors.New("")}
 
 func printCan(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	need, err := rights.ParseRight(args[1])
+	isNamed, name := len(args) == 3, inv.LoginName()
+	if isNamed {
+		name, args = args[0], args[1:]
+	}
+	need, err := rights.ParseRight(args[0])
 	if err != nil || need == rights.None {
-		return cli.Usagef("%.40q is not read or write", args[1])
+		return cli.Usagef("%.40q is not read or write", args[0])
 	}
-	if err := validate.Path(args[2], false); err != nil {
-		return err
-	}
-	u, err := readJoined(ctx, inv, args[0])
-	if err != nil {
+	path := subcmd.TrimSlash(args[1])
+	if err := validate.Path(path, false); err != nil {
 		return err
 	}
 
-	d := newDecision(u, need, args[2])
-	inv.PrintLine(d, "%s: %s", yesOrNo(d.May), d.explain(u))
+	if !isNamed || name != "" && name == inv.LoginName() {
+		has, err := own.Rights(ctx, inv.Client)
+		if err != nil {
+			return err
+		}
+		if !isNamed || has != proto.RightsAdmin {
+			return printOwnRight(ctx, inv, has, need, path)
+		}
+	}
+	u, err := readJoined(ctx, inv, name)
+	if err != nil {
+		return err
+	}
+	d := newDecision(u, need, path)
+	return d.print(inv, d.explain(u))
+}
+
+// printOwnRight asks the node, because users cannot read their rules.
+func printOwnRight(
+	ctx context.Context, inv *subcmd.Invocation, has proto.Rights, need rights.Right, path string,
+) (err error) {
+	d := &decision{User: inv.LoginName(), Right: need.String(), Path: path}
+	switch {
+	case has == proto.RightsAdmin:
+		d.May = true
+		return d.print(inv, "you are an administrator")
+	case need == rights.Read:
+		d.May, err = own.MayRead(ctx, inv.Client, path)
+	case has == proto.RightsRules:
+		var writable int
+		writable, err = own.CountWritable(ctx, inv.Client, path)
+		d.May = writable > 0
+	}
+	if err != nil {
+		return err
+	}
+	if has != proto.RightsRules {
+		return d.print(inv, "you have read-only access")
+	}
+	return d.print(inv, "by your rules, which only an administrator can list")
+}
+
+// print prints the answer with its reason, and returns errMayNot for a no.
+func (d *decision) print(inv *subcmd.Invocation, reason string) error {
+	inv.PrintLine(d, "%s: %s", yesOrNo(d.May), reason)
 	if !d.May {
 		return errMayNot
 	}

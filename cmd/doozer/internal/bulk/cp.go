@@ -3,7 +3,6 @@ package bulk
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
 )
 
@@ -134,8 +134,8 @@ func (c *copier) checkDeletions(ctx context.Context, paths []string) error {
 	}
 	return undo.ForEach(len(paths), func(i int) error {
 		original := undo.Rebase(paths[i], c.dir, c.source.Path)
-		_, err := c.Client.Search(ctx, client.Search{Glob: original, NoFiles: true, AllReadable: true})
-		if errors.Is(err, client.ErrPermission) {
+		may, err := own.MayRead(ctx, c.Client, original)
+		if err == nil && !may {
 			return subcmd.ErrorLike(client.ErrPermission,
 				"-delete would delete %s, but this user may not see whether %s exists", paths[i], original)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -138,7 +137,7 @@ func undoPaths(
 	}
 
 	cmd := undocmd.Command{Options: options, Client: inv.Writer(), Program: "doozer", Out: inv.Out, Errs: inv.Errs}
-	cmd.User = loginName(inv)
+	cmd.User = inv.LoginName()
 	if !inv.Force && options.Writes() {
 		if !cli.IsTerminal(inv.In) {
 			return subcmd.UsageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
@@ -172,18 +171,4 @@ func undoPaths(
 		return err
 	}
 	return inv.PrintField("rev", rev)
-}
-
-// loginName returns the name of the user as which doozer connects, or "".
-func loginName(inv *subcmd.Invocation) string {
-	cfg := inv.ClientConfig(false)
-	uri, err := cfg.ParseURI(inv.Addr)
-	if err != nil {
-		return ""
-	}
-	name, _, isUser := strings.Cut(cmp.Or(uri.Secret, cfg.Secret), ":")
-	if !isUser {
-		return ""
-	}
-	return name
 }

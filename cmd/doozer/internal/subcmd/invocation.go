@@ -2,6 +2,7 @@ package subcmd
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -173,4 +174,18 @@ func CheckAddress(cfg client.Config, addr string) error {
 		return UsageError(strings.Replace(err.Error(), client.ErrNoBoot.Error(), noBoot, 1))
 	}
 	return nil
+}
+
+// LoginName returns the name of the user as which doozer connects, or "".
+func (inv *Invocation) LoginName() string {
+	cfg := inv.ClientConfig(false)
+	uri, err := cfg.ParseURI(inv.Addr)
+	if err != nil {
+		return ""
+	}
+	name, _, isUser := strings.Cut(cmp.Or(uri.Secret, cfg.Secret), ":")
+	if !isUser {
+		return ""
+	}
+	return name
 }

@@ -55,11 +55,12 @@ func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
 	return s.acquireLock(ctx, path, []byte(s.name), (*queueEntry).awaitHead)
 }
 
-// TryLock takes the lock at path if it is free. Otherwise it returns [ErrLocked].
+// TryLock takes the lock at path if it is free. Otherwise it returns [ErrLocked]. If a file without
+// a session blocks the lock, the error names it.
 func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 	holder, err := s.client.readHead(ctx, path, isTooLate)
 	if holder.Path != "" {
-		err = ErrLocked
+		err = s.client.whyLocked(ctx, holder)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
@@ -72,6 +73,28 @@ func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 		}
 		return err
 	})
+}
+
+// obstacleError is ErrLocked for a lock whose first file, at this path, belongs to no session.
+type obstacleError string
+
+func (e obstacleError) Error() string { return ctl.ObstacleText(string(e)) }
+
+func (obstacleError) Unwrap() error { return ErrLocked }
+
+// whyLocked returns the error for a lock with a first file. An ordinary holder costs no request.
+func (c *Client) whyLocked(ctx context.Context, first Leader) error {
+	if ctl.LockOf(first.Path, string(first.Value)) != "" {
+		return ErrLocked
+	}
+	link, rev, err := c.Get(ctx, ctl.Links+first.Path)
+	if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != Missing && !isLifetime {
+		return ErrLocked
+	}
+	if _, rev, err := c.Stat(ctx, first.Path); err != nil || rev != first.Token { // deleted with its link
+		return ErrLocked
+	}
+	return obstacleError(first.Path)
 }
 
 // acquireLock adds an entry to the queue of a lock, and calls wait until the entry is the first.

@@ -253,7 +253,7 @@ func (rq *request) findObstacle(v store.View, lock string) (obstacle string) {
 // whyLocked returns the error for a lock that is not free.
 func (rq *request) whyLocked(v store.View, lock string) error {
 	if file := rq.findObstacle(v, lock); file != "" {
-		return otherError(http.StatusLocked, file+" is in the way: a lock or an election needs a directory of its own")
+		return otherError(http.StatusLocked, ctl.ObstacleText(file))
 	}
 	return errLocked
 }

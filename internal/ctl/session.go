@@ -69,3 +69,8 @@ func LockOf(file, session string) string {
 	}
 	return ""
 }
+
+// ObstacleText says that a file without a session blocks the lock in whose directory it is.
+func ObstacleText(file string) string {
+	return file + " is in the way: a lock or an election needs a directory of its own"
+}

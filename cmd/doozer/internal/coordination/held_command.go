@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // heldCommand is a command that runs only while something is held in the cluster, such as a session
@@ -172,6 +173,9 @@ func (h *heldCommand) runLocked(
 	case errors.Is(err, client.ErrLocked):
 		if elects {
 			err = fmt.Errorf("elect %s: another process is the leader", dir)
+			if file := findOtherFile(ctx, h.inv, dir); file != "" {
+				err = fmt.Errorf("elect %s: %s", dir, ctl.ObstacleText(file))
+			}
 		}
 		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: err}
 	case errors.Is(err, client.ErrNotDir):

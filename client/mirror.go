@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -42,6 +44,8 @@ type Mirror struct {
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
 // node has accepted to report their changes. If all nodes that it asks have too many watches, the
 // error is [ErrFull]. The mirror lasts until ctx ends or Close is called.
+//
+// The files of a directory are "/dir/**". The plain "/dir" matches none, and Config.Log gets a warning.
 //
 // If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files
 // again. The differences then appear as changes, so every reader still gets the latest state. It
@@ -105,11 +109,24 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 		}
 		w, err := m.acceptedWatchAfter(ctx, view)
 		if err == nil {
+			m.warnOfDirectory(ctx, view)
 			return view, w, nil
 		}
 		if !isTooLate(err) {
 			return nil, nil, err
 		}
+	}
+}
+
+// warnOfDirectory logs a warning if the first view is empty because the glob lacks its wildcard.
+func (m *Mirror) warnOfDirectory(ctx context.Context, first *View) {
+	log := m.client.conns.cfg.Log
+	if first.Len() > 0 || strings.ContainsAny(m.glob, "*?") || !log.Enabled(ctx, slog.LevelWarn) {
+		return
+	}
+	if _, rev, err := m.client.Stat(ctx, m.glob, Local()); err == nil && rev == Dir {
+		log.Warn("the glob of a mirror is a directory, so it matches no file",
+			"glob", m.glob, "try", strings.TrimSuffix(m.glob, "/")+"/**")
 	}
 }
 

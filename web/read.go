@@ -132,6 +132,9 @@ func (rq *request) serveWalk() error {
 	if err != nil {
 		return err
 	}
+	if rq.isDirectory(search.Glob) {
+		rq.w.Header().Set(directoryHeader, "1")
+	}
 	if whole {
 		return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (wholeFile, int) {
 			return wholeFile{f.Path, f.Rev, newWholeValue(f.Value), origin.ToJSON(f.Fields)}, len(f.Value)

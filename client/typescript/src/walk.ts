@@ -32,6 +32,7 @@ export async function readFiles(client: Requester, glob: string, more: Partial<R
       continue;
     }
 
+    if (answer.headers.has("Doozer-Directory")) console.warn(`doozer: ${glob} is a directory, so it matches no file: did you mean "${glob.replace(/\/$/, "")}/**"?`);
     const part = (await answer.json()) as { rev: number; next?: string; files: Listed[] };
     [after, rev] = [part.next, part.rev];
     for (const file of part.files) {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import logging
 import numbers
 import ssl
 import weakref
@@ -20,6 +21,8 @@ from ._seen import SeenChanges
 from ._sharing import Sharing
 from ._values import ANY, Value, check_glob, condition, decode, encode, lifetime_text, value_in
 from ._weak import WeakBag
+
+log = logging.getLogger(__package__)
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
 
@@ -187,6 +190,8 @@ class BaseClient:
                     raise
                 whole = {}  # nodes of older releases do not know the parameter, and send the beginning of each value
                 continue
+            if "Doozer-Directory" in answer.headers:
+                log.warning("%s is a directory, so it matches no file: did you mean %r?", glob, glob.rstrip("/") + "/**")
             told = answer.json()
             after, rev = told.get("next"), int(told["rev"])
             for file in told["files"]:

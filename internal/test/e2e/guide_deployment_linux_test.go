@@ -34,7 +34,8 @@ func TestDeploymentGuide(t *testing.T) {
 	dir, front := t.TempDir(), freeAddr(t)
 	extendLeases(t, startGuideCluster(t, "guide-deployment.md", dir))
 	block := func(marker string) string { return printed.Block(t, "guide-deployment.md", marker) }
-	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m", "-t 5", "-t ${LIMIT:-300}")
+	adapted := strings.NewReplacer("-drain 5", "-drain 1h -check-timeout 5m", "-t 5", "-t ${LIMIT:-300}",
+		` "$HOST:$PORT"`, ` "${VALUE:-$HOST:$PORT}"`)
 	shell := func(marker string, env ...string) *process {
 		cmd := exec.Command("sh", "-ec", adapted.Replace(block(marker)))
 		cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "HOST=127.0.0.1"), env...)
@@ -121,7 +122,7 @@ func TestDeploymentGuide(t *testing.T) {
 
 	for _, old := range servers {
 		port := newPort()
-		shell("doozer register", asServer, "PORT="+port)
+		shell("doozer register", asServer, "PORT="+port, `VALUE={"host":"127.0.0.1","port":`+port+`,"tags":["new"]}`)
 		deploy := shell("$OLD", asServer, "PORT="+port, fmt.Sprint("OLD=", old.Cmd.Process.Pid))
 		assert.Equal(t, 0, deploy.status(t, patience))
 		isDrained := drained(old, progress)

@@ -24,7 +24,7 @@ import (
 func TestConfigurationGuide(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	testenv.NeedsTool(t, "git", "gunicorn")
+	testenv.NeedsTool(t, "git", "gunicorn", "jq")
 	usePython(t)
 	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1})
 	g := &configGuide{t: t, dir: webtest.BundleTypeScript(t)}
@@ -32,15 +32,20 @@ func TestConfigurationGuide(t *testing.T) {
 	g.save("push.sh", g.block("set -eu"))
 	g.save("app.py", g.block("def application"))
 	g.save("service.mjs", g.block("createServer"))
+	g.save("service.go", g.block("package main"))
+	build := exec.Command("go", "build", "-o", filepath.Join(g.dir, "service"), filepath.Join(g.dir, "service.go"))
+	out, err := build.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
 	g.run(0, "git init; git config user.name Ann; git config user.email ann@example.com")
 	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; sh push.sh")
 	g.addService("gunicorn --preload", "8000", 2)
 	g.addService("node service.mjs", "3000", 1)
+	g.addService("./service", "9000", 1)
 	g.restart("hello")
 
 	g.run(0, "git rm config/obsolete")
 	g.commit(`{"greeting": "hi"}`)
-	g.run(0, g.block("-dry-run"), `+{"greeting": "hi"}`, "+++ /config/obsolete, missing")
+	g.run(0, g.block("import -dry-run"), `+{"greeting": "hi"}`, "+++ /config/obsolete, missing")
 	g.run(0, "sh push.sh", "1 file written, 1 deleted")
 	g.await("hi", noProblem)
 
@@ -56,10 +61,14 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(0, g.block("doozer undo")+ci)
 	g.await("hi", noProblem)
 
+	g.run(65, "jq() { false; }\n"+g.block("back soon"), "nothing was written")
 	g.run(0, g.block("back soon"))
 	g.await("back soon", noProblem)
 	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by ci")
 	g.run(0, g.block("Keep the hotfix")+ci, "0 files written")
+
+	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"; doozer cp /config /staging; doozer put /prod/old x\n"+
+		g.block("doozer diff")+"doozer diff -exit-code /prod /staging", "1 file written, 1 deleted")
 
 	cluster.Kill()
 	g.await("back soon", anyProblem)
@@ -178,7 +187,7 @@ func (g *configGuide) restart(greeting string) {
 func (g *configGuide) await(greeting, problem string) {
 	g.t.Helper()
 	browser := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	for i, name := range []string{"app.copy.json", "service.copy.json"} {
+	for i, name := range []string{"app.copy.json", "service.copy.json", "go.copy.json"} {
 		var got struct {
 			Greeting, Problem string
 			PID               int

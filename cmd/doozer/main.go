@@ -34,7 +34,7 @@ func runProcess(inv *subcmd.Invocation) {
 // runArgs executes a command line, or completes it for a shell. It returns the exit status, and the
 // signal by which doozer has to end, if there is one.
 func runArgs(inv *subcmd.Invocation, args []string) (status int, by os.Signal) {
-	inv.PlainDash = len(args) >= 2 && args[len(args)-2] == "--" && args[len(args)-1] == "-"
+	inv.Line = args
 	p := program(inv)
 	execute := p.Run
 	if cli.IsCompletion(args) {

@@ -225,7 +225,7 @@ func (cl *cluster) latest() *client.Status {
 // does not answer, old reports do not count.
 func answers(inv *subcmd.Invocation, n *node) (writes, lease, answers string) {
 	if !n.Answers {
-		return "", "", inv.Paint(subcmd.ErrorColor, "no: "+n.Error)
+		return "", "", inv.Paint(errorColor, "no: "+n.Error)
 	}
 	return yesOrNo(n.Writable), yesOrNo(n.Says.LeaseMS != 0), "yes"
 }

@@ -16,12 +16,19 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
+// The colours of a verdict.
+const (
+	errorColor = "31" // red
+	wellColor  = "32" // green
+	riskColor  = "33" // yellow
+)
+
 // This file collects the facts for the first lines of "doozer status". Package health has the words.
 
 // printVerdict prints a line for each finding, and then where the steps for the worst one are.
 func printVerdict(inv *subcmd.Invocation, v health.Verdict) {
 	colors := map[health.State]string{
-		health.Well: subcmd.WellColor, health.AtRisk: subcmd.RiskColor, health.Down: subcmd.ErrorColor,
+		health.Well: wellColor, health.AtRisk: riskColor, health.Down: errorColor,
 	}
 	for _, f := range v {
 		text := cli.PrintableText(f.String())

@@ -137,12 +137,21 @@ func checkTarget(to string, force bool) error {
 	return err
 }
 
+// exportedFile is one of the JSON lines.
+type exportedFile struct {
+	Path    string `json:"path"`
+	Rev     int64  `json:"rev"`
+	Event   string `json:"event,omitempty"`   // with its lifetime
+	Session string `json:"session,omitempty"` // to which it belongs
+	jsonlines.Body
+}
+
 func (t *sourceTree) writeLines(w io.Writer) error {
 	enc := jsonlines.NewEncoder(w)
 	for _, f := range t.files {
-		e := subcmd.Entry{
+		e := exportedFile{
 			Path:    t.relativePath(f.Path),
-			Rev:     &f.Rev,
+			Rev:     f.Rev,
 			Body:    jsonlines.NewBody(f.Value),
 			Session: t.lives[f.Path].session,
 		}

@@ -45,8 +45,8 @@ func addSessionFlags(fs *flag.FlagSet, inv *subcmd.Invocation) {
 }
 
 func setLease(inv *subcmd.Invocation, text string) (err error) {
-	if inv.Lease, err = quantity.ParseSeconds(text); err != nil {
+	if inv.Config.SessionLease, err = quantity.ParseSeconds(text); err != nil {
 		return err
 	}
-	return proto.CheckSessionLease(inv.Lease)
+	return proto.CheckSessionLease(inv.Config.SessionLease)
 }

@@ -96,7 +96,7 @@ func setupLocking(fs *flag.FlagSet) subcmd.Action {
 
 // connectForLock dials the cluster. A process that waits keeps its session during an outage.
 func connectForLock(ctx context.Context, inv *subcmd.Invocation, wait bool) error {
-	inv.Persistent = wait
+	inv.Config.Persistent = wait
 	return inv.Connect(ctx, wait)
 }
 
@@ -337,7 +337,7 @@ func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir strin
 		if session == "" {
 			continue
 		}
-		h := holder{Session: session, Label: o.Known[session].Label, Token: f.Rev}
+		h := holder{Session: session, Label: o.describe(session).Label, Token: f.Rev}
 		h.at, _ = f.Origin()
 		if string(f.Value) != session {
 			if dir == ctl.Roll { // the process on a node only stands for the operator

@@ -44,7 +44,7 @@ files are deleted when the command exits, or doozer or its machine dies.
 			})
 		persistent := fs.Bool("persistent", false, "keep the session until the cluster ends it")
 		return func(ctx context.Context, inv *subcmd.Invocation, _ []string) error {
-			inv.Persistent = *persistent
+			inv.Config.Persistent = *persistent
 			return runInSession(ctx, inv, files)
 		}
 	},
@@ -113,10 +113,10 @@ func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) erro
 	}
 	t := inv.NewTable("SESSION", "FILES", "ENDS", "LABEL")
 	for _, name := range slices.Sorted(maps.Keys(o.Known)) {
-		of := o.Known[name]
-		if of == nil {
+		if o.Known[name] == nil {
 			continue
 		}
+		of := o.describe(name)
 		object := struct {
 			Session  string    `json:"session"`
 			Label    string    `json:"label,omitempty"`
@@ -135,6 +135,20 @@ type owners struct {
 	*subcmd.SessionSet
 	links map[string]string // from the path of a file to its session
 	files []string          // with a link, in order
+
+	leases map[string]time.Duration // by the path of a session that has its own
+}
+
+// describe returns a session that exists. Clients of release 1.2.0 write a deadline without their
+// lock-delay, which the session's own lease includes.
+func (o *owners) describe(name string) ctl.Session {
+	f := o.Known[name]
+	s := ctl.ParseSession(string(f.Value))
+	renewed, _ := f.Origin()
+	if lease, has := o.leases[f.Path]; has && renewed.Add(lease).After(s.Deadline) {
+		s.Deadline = renewed.Add(lease)
+	}
+	return s
 }
 
 // readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose
@@ -153,13 +167,15 @@ func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
 		return nil, err
 	}
 
-	o := &owners{SessionSet: sessions, links: make(map[string]string)}
+	o := &owners{SessionSet: sessions, links: make(map[string]string), leases: make(map[string]time.Duration)}
 	for f, err := range inv.Client.Walk(ctx, ctl.Links+"/**", at...) {
 		if err != nil {
 			return nil, err
 		}
 		path, session := strings.TrimPrefix(f.Path, ctl.Links), string(f.Value)
-		sessions.ExtendByOwnLease(path, string(f.Value))
+		if lease, ok := ctl.ParseLifetime(string(f.Value)); ok && ctl.Contains(path) {
+			o.leases[path] = lease
+		}
 		lives, err := sessions.Has(ctx, session)
 		if err != nil {
 			return nil, err

@@ -48,7 +48,7 @@ var LsVerb = subcmd.Verb{
 type listEntry struct {
 	Name  string `json:"name"`
 	IsDir bool   `json:"dir,omitempty"`
-	subcmd.Entry
+	entry
 
 	written origin.Origin
 }
@@ -95,8 +95,8 @@ func describeFiles(
 		if err != nil {
 			return nil, err
 		}
-		details := subcmd.Entry{Rev: new(f.Rev), Len: new(f.Len), JSON: origin.ToJSON(f.Fields)}
-		files[f.Path] = listEntry{Entry: details, written: origin.Of(f.Fields)}
+		details := entry{Rev: new(f.Rev), Len: new(f.Len), JSON: origin.ToJSON(f.Fields)}
+		files[f.Path] = listEntry{entry: details, written: origin.Of(f.Fields)}
 	}
 	return files, nil
 }
@@ -107,7 +107,7 @@ func printListing(inv *subcmd.Invocation, list []listEntry, long bool) {
 	for _, e := range list {
 		name := e.Name
 		if e.IsDir {
-			name = inv.Paint(subcmd.DirColor, name) + "/"
+			name = inv.Paint(dirColor, name) + "/"
 		}
 		switch {
 		case !long:

@@ -9,11 +9,30 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/served"
 )
+
+const dirColor = "34" // blue
+
+// entry is the JSON object for a file, a directory or a change.
+type entry struct {
+	Path  string `json:"path"`
+	Rev   *int64 `json:"rev,omitempty"`
+	Event string `json:"event,omitempty"`
+	Len   *int   `json:"len,omitempty"`
+	Dir   *int   `json:"entries,omitempty"`
+
+	Created int64 `json:"created,omitempty"` // see client.Since
+	Writes  int64 `json:"writes,omitempty"`
+
+	served.LifetimeJSON
+	origin.JSON
+	jsonlines.Body
+}
 
 // printValue prints a file or a change. As text that is head, the length of the value, LF, the
 // value, LF. On a terminal it escapes control characters.
-func printValue(inv *subcmd.Invocation, object subcmd.Entry, head string, value []byte) error {
+func printValue(inv *subcmd.Invocation, object entry, head string, value []byte) error {
 	if inv.Format == subcmd.InRaw {
 		return inv.Printf("%s", value)
 	}
@@ -26,7 +45,7 @@ func printValue(inv *subcmd.Invocation, object subcmd.Entry, head string, value 
 
 // printFile prints a file after a head.
 func printFile(inv *subcmd.Invocation, head string, f client.File) error {
-	return printValue(inv, subcmd.Entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)}, head, f.Value)
+	return printValue(inv, entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)}, head, f.Value)
 }
 
 // printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
@@ -35,8 +54,8 @@ func printEvent(inv *subcmd.Invocation, ev client.Event) error {
 	return printValue(inv, e, fmt.Sprintf("%s %d %s", inv.Paint(subcmd.PathColor, e.Path), ev.Rev, e.Event), ev.Value)
 }
 
-func newChange(ev client.Event) subcmd.Entry {
-	e := subcmd.Entry{Path: ev.Path, Rev: &ev.Rev, Event: "del", JSON: origin.ToJSON(ev.Fields)}
+func newChange(ev client.Event) entry {
+	e := entry{Path: ev.Path, Rev: &ev.Rev, Event: "del", JSON: origin.ToJSON(ev.Fields)}
 	if !ev.Del {
 		e.Event, e.Body = "set", jsonlines.NewBody(ev.Value)
 	}

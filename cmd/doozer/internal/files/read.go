@@ -87,7 +87,7 @@ func statPath(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	case rev == client.Missing:
 		return fmt.Errorf("stat %s: %w", args[0], client.ErrNoEnt)
 	case rev == client.Dir:
-		return inv.PrintLine(subcmd.Entry{Path: args[0], Dir: &length}, "d %d", length)
+		return inv.PrintLine(entry{Path: args[0], Dir: &length}, "d %d", length)
 	}
 
 	var lifetime served.Lifetime
@@ -118,7 +118,7 @@ func reportTimeLeft(inv *subcmd.Invocation, path string, l served.Lifetime) erro
 func printFileStat(
 	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, length int, l served.Lifetime,
 ) error {
-	e := subcmd.Entry{Path: path, Rev: &rev, Len: &length, LifetimeJSON: l.ToJSON()}
+	e := entry{Path: path, Rev: &rev, Len: &length, LifetimeJSON: l.ToJSON()}
 	f, err := getFileIfSupported(ctx, inv, path)
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func findFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error
 }
 
 func printFound(inv *subcmd.Invocation, f client.FileInfo) error {
-	return inv.PrintLine(subcmd.Entry{Path: f.Path, Rev: &f.Rev, Len: &f.Len}, "%s", f.Path)
+	return inv.PrintLine(entry{Path: f.Path, Rev: &f.Rev, Len: &f.Len}, "%s", f.Path)
 }
 
 // WalkVerb is "doozer walk".
@@ -274,7 +274,7 @@ func drawSubtree(inv *subcmd.Invocation, t *subcmd.Subtree, files []client.FileI
 	if t.Single {
 		inv.Printf("%s\n", t.Path)
 	} else {
-		inv.Printf("%s\n", inv.Paint(subcmd.DirColor, t.Path))
+		inv.Printf("%s\n", inv.Paint(dirColor, t.Path))
 		dirs = drawDirectory(inv, subcmd.DirPrefix(t.Path), "", files)
 	}
 	inv.Printf("\n%s, %s\n", cli.Plural(dirs, "directory", "directories"), subcmd.FilesText(len(files)))
@@ -295,7 +295,7 @@ func drawDirectory(inv *subcmd.Invocation, dir, indent string, files []client.Fi
 			branch, more = "└── ", "    "
 		}
 		if deeper {
-			inv.Printf("%s%s\n", indent+branch, inv.Paint(subcmd.DirColor, name))
+			inv.Printf("%s%s\n", indent+branch, inv.Paint(dirColor, name))
 			dirs += 1 + drawDirectory(inv, dir+name+"/", indent+more, files[:n])
 		} else {
 			inv.Printf("%s%s\n", indent+branch, name)

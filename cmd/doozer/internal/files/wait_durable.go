@@ -57,7 +57,7 @@ func waitDurable(ctx context.Context, inv *subcmd.Invocation, args []string) err
 		return err
 	}
 	rev := parseReport(string(report.Value))
-	return inv.PrintLine(subcmd.Entry{Path: report.Path, Rev: &rev}, "%s %d", report.Path, rev)
+	return inv.PrintLine(entry{Path: report.Path, Rev: &rev}, "%s %d", report.Path, rev)
 }
 
 // untilDurable waits until a backup has revision want, and returns the file that says so. It

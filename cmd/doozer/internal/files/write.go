@@ -280,7 +280,7 @@ func (w *valueWrite) addTTLFlag(fs *flag.FlagSet) {
 }
 
 func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []string) (err error) {
-	value, isPiped := []byte(args[1]), args[1] == "-" && !inv.PlainDash
+	value, isPiped := []byte(args[1]), args[1] == "-" && !endsWithPlainDash(inv.Line)
 	if isPiped {
 		if value, err = inv.ReadBody(ctx); err != nil {
 			return err
@@ -294,6 +294,12 @@ func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []str
 		inv.Warn("standard input is empty: has the command before failed? (-strict refuses that)")
 	}
 	return w.checkAndWrite(ctx, inv, args[0], client.Clobber, value)
+}
+
+// endsWithPlainDash reports whether a command line ends with "-- -", where the dash is a value, and
+// not standard input.
+func endsWithPlainDash(line []string) bool {
+	return len(line) >= 2 && line[len(line)-2] == "--" && line[len(line)-1] == "-"
 }
 
 // setFromStdin is checkAndWrite with standard input as the value.

@@ -34,26 +34,26 @@ type Invocation struct {
 	// Dial connects to nodes; nil: by the machine's network. Tests in virtual time have their own.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	Verb       Verb // that it executes
-	Addr       string
-	Addrs      int           // how often -a was given
-	TLS        client.Files  // -tlsca and so on
-	Limit      time.Duration // -t; 0: none
-	Rev        *int64        // -r, or the revision that a write compares with; nil: not given
-	At         time.Time     // -at; zero: not given
-	atText     string        // as it was typed
-	Local      bool          // -local
-	Durable    bool          // -durable
-	Force      bool          // -f
-	Format     string        // -o
-	color      string        // -color
-	Command    []string      // to run, of a verb that runs one
-	Lease      time.Duration // of its session; 0: that of the cluster
-	Persistent bool          // its session survives outages
+	// Config is the basis of ClientConfig. A verb adds its own settings before it connects.
+	Config client.Config
+
+	Line    []string // the arguments as they were typed
+	Verb    Verb     // that it executes
+	Addr    string
+	Addrs   int           // how often -a was given
+	TLS     client.Files  // -tlsca and so on
+	Limit   time.Duration // -t; 0: none
+	Rev     *int64        // -r, or the revision that a write compares with; nil: not given
+	At      time.Time     // -at; zero: not given
+	atText  string        // as it was typed
+	Local   bool          // -local
+	Durable bool          // -durable
+	Force   bool          // -f
+	Format  string        // -o
+	color   string        // -color
+	Command []string      // to run, of a verb that runs one
 
 	File secrets.ClientFile // -client-file, or the default
-
-	PlainDash bool // the command line ends with "-- -", where the dash is a value, and not standard input
 }
 
 // NewInvocation returns an invocation with the default settings, which is not connected.
@@ -145,12 +145,13 @@ func (inv *Invocation) WithTimeLimit() (context.Context, context.CancelFunc) {
 // ClientConfig returns the settings of the client. With -local it stays with the node that it
 // dials.
 func (inv *Invocation) ClientConfig(wait bool) client.Config {
-	cfg := client.Config{Pinned: inv.Local, TLS: inv.TLS, Keepalive: inv.Timeouts.Keepalive}.WithEnv(os.Getenv)
+	cfg := inv.Config
+	cfg.Pinned, cfg.TLS, cfg.Keepalive = inv.Local, inv.TLS, inv.Timeouts.Keepalive
+	cfg = cfg.WithEnv(os.Getenv)
 	if !wait {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}
 	cfg.DialContext = inv.Dial
-	cfg.SessionLease, cfg.Persistent = inv.Lease, inv.Persistent
 	if len(inv.Command) > 0 {
 		cfg.SessionLabel = client.ProcessLabel(inv.Command[0])
 	}

@@ -11,8 +11,6 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/served"
 )
 
 // The formats of -o.
@@ -22,21 +20,10 @@ const (
 	InRaw  = "raw"  // values, and nothing else
 )
 
-// Entry is the JSON object for a file, a directory or a change.
+// Entry is the JSON object for a file.
 type Entry struct {
-	Path  string `json:"path"`
-	Rev   *int64 `json:"rev,omitempty"`
-	Event string `json:"event,omitempty"`
-	Len   *int   `json:"len,omitempty"`
-	Dir   *int   `json:"entries,omitempty"`
-
-	Session string `json:"session,omitempty"` // to which the file belongs, in an export
-
-	Created int64 `json:"created,omitempty"` // see client.Since
-	Writes  int64 `json:"writes,omitempty"`
-
-	served.LifetimeJSON
-	origin.JSON
+	Path string `json:"path"`
+	Rev  *int64 `json:"rev,omitempty"`
 	jsonlines.Body
 }
 
@@ -147,14 +134,8 @@ func QuotedWord(text string) string {
 	return text
 }
 
-// The colours, as parameters of the terminal's escape sequence.
-const (
-	PathColor  = "1"  // bold
-	DirColor   = "34" // blue
-	ErrorColor = "31" // red
-	WellColor  = "32" // green
-	RiskColor  = "33" // yellow
-)
+// PathColor is bold. A colour is a parameter of the terminal's escape sequence.
+const PathColor = "1"
 
 // Paint returns a text in a colour, if -color or else the kind of output asks for colours. -color
 // takes precedence over NO_COLOR, which disables them with any value.

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -19,16 +17,13 @@ type SessionSet struct {
 	c      *client.Client
 	dir    string
 	At     []client.ReadOption
-	Known  map[string]*ctl.Session // by name; nil: there is no such session
+	Known  map[string]*client.File // by name; nil: there is no such session
 	Listed bool                    // all that exist are known; false: the user may not list them
-
-	renewed map[string]time.Time // by the path of a listed session
 }
 
 // SessionsIn reads the sessions in a directory, if the user may list them.
 func (inv *Invocation) SessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*SessionSet, error) {
-	l := &SessionSet{c: inv.Client, dir: dir, At: at, Known: make(map[string]*ctl.Session)}
-	l.renewed = make(map[string]time.Time)
+	l := &SessionSet{c: inv.Client, dir: dir, At: at, Known: make(map[string]*client.File)}
 	if has, err := own.Rights(ctx, inv.Client); err != nil || has == proto.RightsRules {
 		return l, err
 	}
@@ -37,20 +32,9 @@ func (inv *Invocation) SessionsIn(ctx context.Context, dir string, at []client.R
 		if err != nil {
 			return nil, err
 		}
-		l.Known[strings.TrimPrefix(f.Path, dir+"/")] = new(ctl.ParseSession(string(f.Value)))
-		l.renewed[f.Path], _ = f.Origin()
+		l.Known[strings.TrimPrefix(f.Path, dir+"/")] = &f
 	}
 	return l, nil
-}
-
-// ExtendByOwnLease corrects a session's deadline if the link of path is that session's own lease.
-// Clients of release 1.2.0 write a deadline without their lock-delay, which that lease includes.
-func (l *SessionSet) ExtendByOwnLease(path, link string) {
-	lease, isLease := ctl.ParseLifetime(link)
-	s, end := l.Known[strings.TrimPrefix(path, l.dir+"/")], l.renewed[path].Add(lease)
-	if isLease && s != nil && end.After(s.Deadline) {
-		s.Deadline = end
-	}
 }
 
 // Has reports whether a session is in the set. The name can be any text.
@@ -66,7 +50,7 @@ func (l *SessionSet) Has(ctx context.Context, name string) (bool, error) {
 	case err != nil:
 		return false, err
 	default:
-		l.Known[name] = new(ctl.ParseSession(string(text)))
+		l.Known[name] = &client.File{Path: path, Value: text, Rev: rev}
 	}
 	return l.Known[name] != nil, nil
 }

@@ -98,7 +98,12 @@ func CheckFile(name string, text []byte) *Problem {
 }
 
 // CheckJSONLike returns the first problem of JSON that may have the dialect of an old value, or nil.
-func CheckJSONLike(old, text []byte) *Problem { return findProblem(dialectOf(old).parse, text, nil) }
+// A trailing comma in a value without comments is more likely a typo, and must not turn off the check.
+func CheckJSONLike(old, text []byte) *Problem {
+	d := dialectOf(old)
+	d.trailingCommas = d.trailingCommas && d.comments
+	return findProblem(d.parse, text, nil)
+}
 
 // Check warns if an edit empties a file, or breaks its JSON or YAML. A template gets a notice.
 //

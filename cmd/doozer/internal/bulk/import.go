@@ -47,7 +47,8 @@ var ImportVerb = subcmd.Verb{
 - An exported ephemeral file is skipped if its session does not exist, or if it
   is a place in a lock or an election.
 - .git, .hg, .svn, .bzr and .jj are skipped.
-- Invalid JSON or YAML, or a repeated key, gets a warning.
+- Invalid JSON or YAML, or a repeated key, gets a warning. -strict-all refuses
+  all three, and -strict invalid JSON.
 - A symbolic link is copied as its target. The target must be inside the
   directory or tracked by the same git repository, so that a link cannot publish
   a local secret. The source directory itself may be any link.

@@ -27,7 +27,7 @@ type Text struct {
 func (c *TextCheck) AddFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&c.Strict, "strict", false, "write nothing if a .json file does not parse")
 	fs.BoolVar(&c.StrictAll, "strict-all", false, "like -strict, also for .yaml and .yml files, and for repeated keys. "+
-		"JSON may have comments, trailing commas or a BOM if the stored value has them")
+		"JSON may have comments or a BOM if the stored value has them")
 }
 
 // Check warns of broken JSON and YAML files, or returns as an error what the flags refuse.

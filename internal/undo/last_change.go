@@ -67,9 +67,12 @@ func BeforeLastChange(ctx context.Context, src Source, root string, now int64, u
 	}
 
 	// One action of a person can be several changes: an import that was repeated, or a script.
-	if before := importJustBefore(g.Was); before > 0 {
+	if earlier := newestMark(g.Was); earlier.isMove && m.isMove {
+		g.remark("the change before that is a move, which stays. To take back both, name their sources and targets "+
+			"after doozer undo -r %d", earlier.Begun)
+	} else if earlier.Begun > 0 && !earlier.IsUndo && !earlier.isMove {
 		g.remark("the change before that is an import, which stays. To take back both: doozer undo -r %d %s",
-			before, Quote(root))
+			earlier.Begun, Quote(root))
 	} else if n, before := writtenJustBefore(g.Is, ev); n > 0 && m.Begun == 0 {
 		g.remark("%s had written %s just before. To take back all: doozer undo -r %d %s",
 			origin.Of(ev.Fields).Author, plural(n, "other file"), before, Quote(root))
@@ -202,19 +205,15 @@ func (g *Goal) takeWholeCommand(ctx context.Context, src Source, m Mark, last Ev
 	return err
 }
 
-// importJustBefore returns the revision before the import that has written the newest file of a
-// tree, or 0 if none has.
-func importJustBefore(t Tree) int64 {
+// newestMark returns the mark of the newest file of a tree.
+func newestMark(t Tree) Mark {
 	var newest File
 	for _, f := range t {
 		if f.Rev > newest.Rev && f.Session == "" {
 			newest = f
 		}
 	}
-	if m := MarkIn(newest.Fields, newest.Rev); !m.IsUndo && !m.isMove {
-		return m.Begun
-	}
-	return 0
+	return MarkIn(newest.Fields, newest.Rev)
 }
 
 // longestPause is the longest time between two writes that a person takes for one action.

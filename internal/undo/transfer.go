@@ -174,3 +174,19 @@ func obstacleError(t Tree, path string) error {
 	}
 	return fmt.Errorf("%s: %w", path, store.ErrIsDir)
 }
+
+// FindHalfMove returns the deletion of a moved file, if the goals have one and restore no file.
+// They would then delete its only copy.
+func FindHalfMove(goals []*Goal) (deletion Change, found bool) {
+	for _, g := range goals {
+		for _, c := range g.compare().Changes {
+			if !c.Is.Exists() {
+				return Change{}, false
+			}
+			if !c.Was.Exists() && MarkIn(c.Is.Fields, c.Is.Rev).isMove {
+				deletion, found = c, true
+			}
+		}
+	}
+	return deletion, found
+}

@@ -119,6 +119,10 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 		cmd.begun = cmp.Or(g.Begun, cmd.begun)
 		goals = append(goals, g)
 	}
+	if c, found := undo.FindHalfMove(goals); found && cmd.begun == 0 {
+		return 0, cli.Usagef("%s was moved there, and this would only delete it. To move it back: doozer undo -change %d /",
+			c.Path, c.Is.Rev)
+	}
 	return cmd.reachGoals(ctx, goals)
 }
 

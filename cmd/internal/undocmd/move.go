@@ -41,7 +41,12 @@ func (cmd *Command) Move(ctx context.Context, from, to string, overwrite bool) (
 			"After an interruption, repeat the command", len(parts))
 		err = cmd.applyInParts(ctx, a, parts, len(p.Changes), format)
 	case len(p.Changes) > 0:
-		err = a.applyAll(ctx, parts, func() {})
+		if format > 0 { // otherwise the cluster keeps no notes
+			undo.MarkParts(parts, now)
+		}
+		if err = a.applyAll(ctx, parts, func() {}); err == nil {
+			cmd.report("to take this back: doozer undo -change %d %s", a.rev, cmd.Words(cmd.paths))
+		}
 	}
 	if err != nil {
 		return 0, cmd.explainStop(err, a, &p, []*undo.Goal{{IsImport: true}})
@@ -82,7 +87,7 @@ func (cmd *Command) checkMove(ctx context.Context, t *undo.Transfer, p *undo.Pla
 
 // checkMoved returns an error if the source still has files at a revision, except those of sessions.
 func (cmd *Command) checkMoved(ctx context.Context, from string, rev int64) error {
-	left, err := ReadTree(ctx, cmd.Client, from, rev)
+	left, err := cmd.ReadTree(ctx, from, rev)
 	if err != nil {
 		return fmt.Errorf("the result cannot be read: %w", err)
 	}

@@ -143,3 +143,16 @@ func TestLongWalkShowsProgress(t *testing.T) {
 		assert.Equal(t, "201 files of /d/** read so far\n401 files of /d/** read so far\n", said.String())
 	})
 }
+
+func TestOneUndoTakesBackLargePromotion(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(500, "/d/old", "old"))
+	_, err := c.command(nil).Push(t.Context(), &Push{Dir: "/d", Files: manyFiles(100, "/d/new", "new"), Delete: true})
+	assert.Equal(t, nil, err)
+	assert.T(t, strings.Contains(c.said.String(), "this is not one transaction"), c.said.String())
+	assert.Equal(t, map[string]int{"new": 100}, c.values())
+
+	_, err = c.command(nil).TakeBackLastChange(t.Context(), dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, map[string]int{"old": 500}, c.values())
+}

@@ -78,3 +78,8 @@ func (cmd *Command) meteredSource() undo.Source { return meteredSource{cmd.sourc
 func (s meteredSource) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
 	return collectFiles(MeterWalk(s.cmd.Errs, glob, s.cmd.Client.Walk(ctx, glob, client.Past(at))))
 }
+
+// ReadTree is undo.ReadTree, and reports a long walk.
+func (cmd *Command) ReadTree(ctx context.Context, root string, rev int64) (undo.Tree, error) {
+	return undo.ReadTree(ctx, cmd.meteredSource(), root, rev)
+}

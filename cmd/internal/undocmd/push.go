@@ -252,7 +252,7 @@ func (cmd *Command) checkPushed(ctx context.Context, push *Push, g *undo.Goal, a
 	if a.rev == g.Now {
 		return nil
 	}
-	is, err := ReadTree(ctx, cmd.Client, g.Root, a.rev)
+	is, err := cmd.ReadTree(ctx, g.Root, a.rev)
 	if err != nil {
 		return fmt.Errorf("the result cannot be read: %w", err)
 	}

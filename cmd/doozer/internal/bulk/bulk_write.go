@@ -151,7 +151,11 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return p.compareWith(there)
+}
 
+// compareWith is compareWithTree for a result of readExisting.
+func (p *bulkWrite) compareWith(there undo.Tree) error {
 	var conflicts []string
 	for _, f := range p.files {
 		for dir := range dirsAbove(f.Path) {
@@ -188,7 +192,7 @@ func (p *bulkWrite) readExisting(ctx context.Context) (undo.Tree, error) {
 	if err != nil || rev == 0 {
 		return nil, err
 	}
-	there, err := undocmd.ReadTree(ctx, p.Client, p.dir, rev)
+	there, err := newCommand(p.Invocation).ReadTree(ctx, p.dir, rev)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package bulk
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -17,7 +18,7 @@ import (
 
 // CpVerb is "doozer cp".
 var CpVerb = subcmd.Verb{
-	Name: "cp", Args: "<from> <to>", Min: 2, Max: 2, TakesDir: true,
+	Name: "cp", Args: "<from> <to>", Min: 2, Max: 2,
 	AtRev: true, CleansUpOnSignal: true, Formats: "json", Durable: true,
 	Force: "overwrite existing files",
 	Brief: "copy a file or directory",
@@ -67,7 +68,7 @@ func completeTransfer(c *subcmd.Completing, args []string, word string) []string
 			}
 		})
 	}
-	return subcmd.ByPosition(subcmd.TreePath, target)(c, args, word)
+	return subcmd.ByPosition(subcmd.BarePath, target)(c, args, word)
 }
 
 // copier is one run of cp.
@@ -78,10 +79,11 @@ type copier struct {
 }
 
 func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	if err := checkBothPaths(args[0], args[1]); err != nil {
+	from, err := subcmd.DirToChange(args[0], c.push.Delete && !c.push.DryRun)
+	if err := cmp.Or(err, checkBothPaths(from, args[1])); err != nil {
 		return err
 	}
-	t, err := readToCopy(ctx, inv, args[0])
+	t, err := readToCopy(ctx, inv, from)
 	if err != nil {
 		return err
 	}
@@ -100,14 +102,43 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 
 	switch {
 	case c.push.Delete:
-		err = c.checkPromotion()
-	case c.push.DryRun: // a push has no files of sessions, so the preview only names them
-		err = c.chooseSessionFiles(ctx)
-		c.files = slices.DeleteFunc(c.files, hasSession)
-	default:
-		return c.writeFiles(ctx)
+		return c.promote(ctx)
+	case c.push.DryRun:
+		return c.preview(ctx)
 	}
-	if err := cmp.Or(err, c.checkFiles()); err != nil {
+	return c.writeFiles(ctx)
+}
+
+// preview prints what writeFiles would write. Like that of a push, it needs no -f.
+func (c *copier) preview(ctx context.Context) error {
+	err := c.checkFiles()
+	if err == nil {
+		err = c.chooseSessionFiles(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	there, err := c.readExisting(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.compareWith(there); err != nil && !errors.Is(err, client.ErrRevMismatch) {
+		return err
+	}
+
+	pending := c.pendingFiles()
+	for _, f := range pending {
+		c.Printf("%s", undocmd.DiffText(undo.Change{Path: f.Path, Is: there[f.Path], Was: f.state()}))
+	}
+	err = c.Out.Flush()
+	c.reportTemporary()
+	c.Report("%s to write, 0 to delete", subcmd.FilesText(len(pending)))
+	return err
+}
+
+// promote pushes the files, and deletes the others.
+func (c *copier) promote(ctx context.Context) error {
+	if err := cmp.Or(c.checkPromotion(), c.checkFiles()); err != nil {
 		return nothingWritten(err)
 	}
 	c.push.CheckDeletions, c.push.OverwriteFlags = c.checkDeletions, "-f"

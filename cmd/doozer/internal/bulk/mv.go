@@ -11,13 +11,14 @@ import (
 
 // MvVerb is "doozer mv".
 var MvVerb = subcmd.Verb{
-	Name: "mv", Args: "<from> <to>", Min: 2, Max: 2, TakesDir: true,
+	Name: "mv", Args: "<from> <to>", Min: 2, Max: 2,
 	CleansUpOnSignal: true, Formats: "json", Durable: true,
 	Force: "overwrite existing files",
 	Brief: "move or rename a file or directory",
 	Help: `Moves a file or directory to <to>, and prints the new revision.
 
-    $ doozer mv /config/db /config/database
+    $ doozer mv /config/db /config/sql
+    doozer: to take this back: doozer undo -change 31 /config/db /config/sql
     doozer: 2 files moved
     31
 
@@ -27,7 +28,6 @@ var MvVerb = subcmd.Verb{
 - A larger move says so first. Each file is still at exactly one of its paths,
   and stays if it changes meanwhile. Repeat the command to move the rest.
 - Session files, and files that you cannot see, stay. A TTL starts again.
-- To take a move back, name both paths: "doozer undo <from> <to>".
 - Exit status 5: a target has another value, or a file has changed meanwhile.
   22: no such path.
 `,
@@ -36,11 +36,12 @@ var MvVerb = subcmd.Verb{
 }
 
 func moveFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	if err := checkBothPaths(args[0], args[1]); err != nil {
+	from, err := subcmd.DirToChange(args[0], true)
+	if err := cmp.Or(err, checkBothPaths(from, args[1])); err != nil {
 		return err
 	}
 	return writePlanned(ctx, inv, func(cmd *undocmd.Command) (int64, error) {
-		rev, err := cmd.Move(ctx, args[0], args[1], inv.Force)
+		rev, err := cmd.Move(ctx, from, args[1], inv.Force)
 		return rev, explainTransfer(err)
 	})
 }

@@ -35,11 +35,16 @@ func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undoc
 	return inv.PrintField("rev", rev)
 }
 
+// state returns the file as it is going to be.
+func (f *plannedFile) state() undo.File {
+	return undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
+}
+
 // pushFiles writes the files as a push, and prints the revision of the result.
 func (p *bulkWrite) pushFiles(ctx context.Context, push undocmd.Push) error {
 	push.Dir, push.Overwrite, push.Keep, push.Files = p.dir, p.Force, p.skip, make(undo.Tree, len(p.files))
 	for _, f := range p.files {
-		push.Files[f.Path] = undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
+		push.Files[f.Path] = f.state()
 	}
 	if push.DryRun {
 		_, err := newCommand(p.Invocation).Push(ctx, &push)

@@ -14,7 +14,7 @@ import (
 // ElectVerb is "doozer elect".
 var ElectVerb = subcmd.Verb{
 	Name: "elect", Args: "<path> <value> <command...>", Min: 2, Max: 2, Runs: true, GroupFlags: addSessionFlags,
-	TakesDir: true,
+	Complete: subcmd.ByPosition(subcmd.BarePath),
 	Brief:    "run a command while being the leader",
 	Help: `Joins an election, and runs the command while this process is the leader. Others
 read the value, usually an address, with "doozer leader". Everything else works

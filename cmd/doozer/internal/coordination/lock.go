@@ -21,7 +21,7 @@ import (
 // LockVerb is "doozer lock".
 var LockVerb = subcmd.Verb{
 	Name: "lock", Args: "<path> <command...>", Min: 1, Max: 1, Runs: true, GroupFlags: addSessionFlags,
-	TakesDir: true,
+	Complete: subcmd.ByPosition(subcmd.BarePath),
 	Brief:    "run a command while holding a lock",
 	Help: `Waits for the lock, and runs the command while holding it. DOOZER_LOCK_TOKEN is
 a fencing token, higher than any earlier holder's: the protected resource should
@@ -69,8 +69,8 @@ func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) stri
 		if err != nil {
 			return ""
 		}
-		_, link, err := inv.Client.Get(ctx, ctl.Links+f.Path)
-		if err != nil || link != client.Missing {
+		link, rev, err := inv.Client.Get(ctx, ctl.Links+f.Path)
+		if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != client.Missing && !isLifetime {
 			continue
 		}
 		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev { // it was not deleted with its link

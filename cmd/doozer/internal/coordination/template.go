@@ -71,7 +71,7 @@ These have the names of Sprig and Helm, but bad input is an error:
 
   fromJson fromYaml            text as data, like json
   toJson toPrettyJson toYaml   data as text
-  b64enc b64dec                base64
+  b64enc b64dec                base64; get "/a" | b64enc has the exact bytes
   indent 4, nindent 4          indent each line; nindent begins a new one first
   .port | default 80           80 if .port is missing, null, empty, false or 0
   add add1 sub mul div mod     integers, also from text: add (getv "/port") 1

@@ -285,13 +285,9 @@ func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []str
 		if value, err = inv.ReadBody(ctx); err != nil {
 			return err
 		}
-	}
-	switch {
-	case w.refusesBlank():
-	case !isPiped:
+		w.warnOfNoInput(inv, value)
+	} else if !w.refusesBlank() {
 		inv.WarnOfNoValue(args[1])
-	case isBlank(value):
-		inv.Warn("standard input is empty: has the command before failed? (-strict refuses that)")
 	}
 	return w.checkAndWrite(ctx, inv, args[0], client.Clobber, value)
 }
@@ -308,7 +304,17 @@ func (w *valueWrite) setFromStdin(ctx context.Context, inv *subcmd.Invocation, p
 	if err != nil {
 		return err
 	}
-	return w.checkAndWrite(ctx, inv, path, rev, body)
+	err = w.checkAndWrite(ctx, inv, path, rev, body)
+	if err == nil && rev > 0 { // it replaces a value that the caller has read
+		w.warnOfNoInput(inv, body)
+	}
+	return err
+}
+
+func (w *valueWrite) warnOfNoInput(inv *subcmd.Invocation, input []byte) {
+	if isBlank(input) && !w.refusesBlank() {
+		inv.Warn("standard input is empty: has the command before failed? (-strict refuses that)")
+	}
 }
 
 // checkAndWrite is writeValue for a value that the strict flags accept.

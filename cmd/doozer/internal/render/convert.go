@@ -16,14 +16,14 @@ import (
 // server's configuration. Here it is an error, so the last good file stays.
 
 // conversionFunctions returns the functions that convert between data and text.
-func conversionFunctions() template.FuncMap {
+func conversionFunctions(l *Files) template.FuncMap {
 	return template.FuncMap{
 		"fromJson":     parseJSON,
 		"toJson":       func(v any) (string, error) { return formatJSON(v, "") },
 		"toPrettyJson": func(v any) (string, error) { return formatJSON(v, "  ") },
 		"fromYaml":     parseYAML,
 		"toYaml":       formatYAML,
-		"b64enc":       encodeBase64,
+		"b64enc":       l.encodeBase64,
 		"b64dec":       decodeBase64,
 		"indent":       indentLines,
 		"nindent": func(width, v any) (string, error) {
@@ -98,7 +98,11 @@ func hasBinary(v reflect.Value) bool {
 	return false
 }
 
-func encodeBase64(v any) (string, error) {
+// encodeBase64 encodes a text, or the stored bytes of a file, with any byte order mark.
+func (l *Files) encodeBase64(v any) (string, error) {
+	if f, isFile := v.(file); isFile {
+		v = string(l.Value(f.Path))
+	}
 	text, err := scalarText(v)
 	return base64.StdEncoding.EncodeToString([]byte(text)), err
 }

@@ -20,7 +20,7 @@ func sampleFiles() *Files {
 		"/j": `{"zero":0,"id":9007199254740993,"half":0.5,"null":null,"list":["a:1",0,true],"holes":[null],
 			"db":{"n":0,"v":1.10,"e":1e7,"s":"007","on":"yes","url":"a?b&c","none":[]}}`,
 		"/y": "base: &b {n: 0, v: 1.10}\nprod:\n  <<: *b\n  80: [0x1f, '5', ~, true, 2026-01-02]\n",
-		"/n": "010\n", "/binary": "a\xff", "/bomb": bomb,
+		"/n": "010\n", "/binary": "a\xff", "/bom": "\uFEFF", "/bomb": bomb,
 
 		"/services/web/a": "10.0.0.1:80\n",
 		"/services/web/b": `{"host":"2001:db8::1","port":"81","weight":2,"tags":["canary"]}`,
@@ -50,9 +50,11 @@ func TestDataFunctions(t *testing.T) {
 		{`{{(getv "/y" | fromYaml).prod | toJson}}`, `{"80":[31,"5",null,true,"2026-01-02"],"n":0,"v":1.10}`},
 		{`{{.id | toYaml | fromYaml}} {{not (fromYaml "0")}} {{fromYaml "" | toJson}}`, "9007199254740993 true null"},
 		{`{{getv "/binary" | b64enc}} {{b64enc .zero}} {{b64dec "aGk=\n"}}`, "Yf8= MA== hi"},
+		{`{{get "/bom" | b64enc}}`, "77u/"},
 		{`{{join .list ","}} {{.list | joinList ";"}} {{join .null ","}}`, "a:1,0,true a:1;0;true "},
 
 		{`{{.port | default 80}} {{default 80 $c.tls.port}} {{(json "{}").a | default 80}}`, "80 80 80"},
+		{`{{getv "/none" | default 1}} {{default 1 (getv "/none")}} {{default 1 (.port)}}`, "1 1 1"},
 		{`{{.null | default 1}} {{.zero | default 1}} {{add (.db.x | default 1) 1}}`, "1 1 2"},
 		{`{{.db.v | default 1}} {{(get "/n").Path | default "x"}} {{(.x | default .db).v}}`, "1.10 /n 1.10"},
 

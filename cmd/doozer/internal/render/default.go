@@ -7,7 +7,7 @@ import (
 )
 
 // A missing key is an error in a template, but it is the usual reason to call default. So within the
-// value for that function, .a becomes (optional . "a").a.
+// value for that function, .a becomes (optional . "a").a, and getv "/a" becomes getv "/a" "".
 
 const optionalFunction = "optional"
 
@@ -62,9 +62,20 @@ func rewriteDefaults(pipe *parse.PipeNode) {
 		case cmd.Args[0].String() != "default":
 		case len(cmd.Args) == 3:
 			cmd.Args[2] = makeOptional(cmd.Args[2])
-		case i > 0 && len(pipe.Cmds[i-1].Args) == 1:
-			pipe.Cmds[i-1].Args[0] = makeOptional(pipe.Cmds[i-1].Args[0])
+		case i > 0:
+			makeResultOptional(pipe.Cmds[i-1], i > 1)
 		}
+	}
+}
+
+// makeResultOptional rewrites a stage of a pipeline, unless it gets an argument from an earlier one.
+func makeResultOptional(cmd *parse.CommandNode, isPiped bool) {
+	switch {
+	case isPiped:
+	case len(cmd.Args) == 1:
+		cmd.Args[0] = makeOptional(cmd.Args[0])
+	case len(cmd.Args) == 2 && cmd.Args[0].String() == "getv":
+		cmd.Args = append(cmd.Args, &parse.StringNode{NodeType: parse.NodeString, Pos: cmd.Pos, Quoted: `""`})
 	}
 }
 
@@ -79,6 +90,8 @@ func makeOptional(node parse.Node) parse.Node {
 		node, keys = &parse.VariableNode{NodeType: parse.NodeVariable, Pos: at, Ident: n.Ident[:1]}, n.Ident[1:]
 	case *parse.ChainNode:
 		node, keys = n.Node, n.Field
+	case *parse.PipeNode:
+		makeResultOptional(n.Cmds[len(n.Cmds)-1], len(n.Cmds) > 1)
 	}
 
 	for _, key := range keys {

@@ -33,7 +33,7 @@ type file struct {
 // from l.
 func templateFunctions(l *Files) template.FuncMap {
 	funcs := comparisonFunctions()
-	maps.Copy(funcs, conversionFunctions())
+	maps.Copy(funcs, conversionFunctions(l))
 	maps.Copy(funcs, arithmeticFunctions())
 	maps.Copy(funcs, template.FuncMap{
 		"get":      l.getFile,

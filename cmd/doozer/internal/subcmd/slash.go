@@ -7,8 +7,8 @@ import (
 )
 
 // This file has the rule for "/dir/". It names the directory, as the completion spells it, unless the
-// command destroys files without a question: "/app/$UNSET" ends with a slash, too. For the target
-// of a copy or a move, see undo.TargetOf.
+// command destroys files without a question, or takes a lock: "/app/$UNSET" ends with a slash, too.
+// For the target of a copy or a move, see undo.TargetOf.
 
 // TrimSlash returns a directory without its final slash.
 func TrimSlash(dir string) string {
@@ -24,7 +24,7 @@ func DirToChange(arg string, isUnasked bool) (string, error) {
 	dir := TrimSlash(arg)
 	if dir != arg && isUnasked {
 		return "", ErrorLike(client.ErrBadPath, "%.100q ends with a slash: is a variable not set? "+
-			"To change the whole directory without a question, leave out the slash", arg)
+			"If you mean the whole directory, leave out the slash", arg)
 	}
 	return dir, nil
 }

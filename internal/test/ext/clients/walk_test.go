@@ -8,10 +8,12 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // A walk of a directory without a wildcard finds nothing, and says why.
 func TestWalkWarnsOfDirectory(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	usePython(t)
 	const globs = `["/ctl", "/ctl/name", "/ctl/*", "/none"]`

@@ -233,7 +233,7 @@ func (m *Machine) repeatRound(s int64, in *instance) (isPostponed bool) {
 	for i, x := range c.nodes {
 		switch {
 		case x == m.self:
-		case !done.has(i) && x.mayBeInTransit(msg.Value, in.sent):
+		case !done.has(i) && m.mayBeInTransit(x, msg.Value, in.sent):
 			isPostponed = true
 		case !done.has(i):
 			m.send(x, msg)

@@ -10,9 +10,12 @@ import (
 // message arrives, its sender is heard, and its entries are neither filled nor requested from others.
 // And a large value is repeated only when it cannot be on its way. Safety does not depend on this file.
 
-// largeValue is the size from which a needless repetition costs more than a late one. It is low,
-// because all open entries are repeated together, and there may be thousands.
-const largeValue = 64
+// From the size largeValue, a needless repetition costs more than a late one. Open entries are
+// repeated together, so each value counts as large while a node has largeLoad bytes open.
+const (
+	largeValue = 1 << 10
+	largeLoad  = 16 << 10
+)
 
 // NoteArriving says that a further part of an incomplete message has arrived from a node.
 func (m *Machine) NoteArriving(now int64, from ID) {
@@ -46,8 +49,9 @@ func (m *Machine) awaitsTransfer() bool {
 }
 
 // mayBeInTransit reports whether a large value that was sent to x at a time may still arrive.
-func (x *node) mayBeInTransit(value []byte, sentAt int64) bool {
-	return len(value) >= largeValue && !x.HasReceived(sentAt)
+func (m *Machine) mayBeInTransit(x *node, value []byte, sentAt int64) bool {
+	isLoaded := m.proposals.inflight+m.forwards.bytes >= largeLoad
+	return (len(value) >= largeValue || value != nil && isLoaded) && !x.HasReceived(sentAt)
 }
 
 // answerKey names a VALUE or an RSVP.
@@ -62,11 +66,11 @@ const maxNotedAnswers = 1024
 // repeatsAnswer reports whether msg is a large answer that is still on its way to x. Otherwise it notes
 // that msg is sent. Questions are small, so a member can repeat them faster than it takes the answers.
 func (m *Machine) repeatsAnswer(x *node, msg *Message) bool {
-	if msg.Kind != Value && msg.Kind != Rsvp || !x.mayBeInTransit(msg.Value, m.now) {
+	if msg.Kind != Value && msg.Kind != Rsvp || !m.mayBeInTransit(x, msg.Value, m.now) {
 		return false
 	}
 	key := answerKey{msg.Kind, msg.Lo, msg.Round}
-	if at, ok := x.answers[key]; ok && x.mayBeInTransit(msg.Value, at) && m.now-at < int64(m.cfg.Timeout) {
+	if at, ok := x.answers[key]; ok && m.mayBeInTransit(x, msg.Value, at) && m.now-at < int64(m.cfg.Timeout) {
 		return true
 	}
 	if x.answers == nil || len(x.answers) >= maxNotedAnswers {

@@ -109,3 +109,22 @@ func TestLargeAnswerIsRepeatedOnlyIfLost(t *testing.T) {
 		assert.Equal(t, want, answers)
 	}
 }
+
+func TestSmallValuesAreRepeatedEarlyUnlessMany(t *testing.T) {
+	const size = largeValue / 2
+	for count, isRepeated := range map[int]bool{2: true, largeLoad / size: false} {
+		c, sent := newCluster(t, 256, "a", "b", "c"), 0
+		c.pass(time.Second)
+		c.drop = func(from, to ID, msg *Message) bool {
+			if to == "b" && len(msg.Value) == size {
+				sent++
+			}
+			return from == "a"
+		}
+		for i := range count {
+			c.ms["a"].Propose(c.now, uint64(1+i), make([]byte, size))
+		}
+		c.pass(DefaultFill * 3 / 4)
+		assert.Equal(t, isRepeated, sent > count, count, sent)
+	}
+}

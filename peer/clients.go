@@ -43,7 +43,7 @@ type clients struct {
 	queue     fairQueue
 	open      handleTable[openProposal]
 	openBytes int
-	exempt    int // bytes of the open writes that the window does not count
+	exempt    int // bytes of the open writes that the window does not count, except renewals
 	large     largeWrites
 	appliedAt int64 // when a write of this node was last applied
 	openLimit int   // how many writes may be open, if that is more than minOpen
@@ -66,7 +66,7 @@ type openProposal struct {
 	tag    uint64
 	size   int
 	large  *window.Ticket // nil: the window does not count the write
-	exempt int            // its bytes in that case
+	exempt int            // its part of clients.exempt
 	since  int64          // the beginning of the turn that took it from the inbox
 	from   *flow          // its flow in the queue, if it waited there
 	adds   []store.Charge
@@ -83,8 +83,15 @@ type flusher interface{ Flush() }
 const maxQuickCost = 1 << 20
 
 func (c *clients) isFull() bool {
-	return c.open.n >= max(c.openLimit, minOpen) || c.openBytes >= maxOpenBytes ||
-		c.exempt >= maxExempt && !c.large.admits()
+	return c.open.n >= max(c.openLimit, minOpen) || c.openBytes >= maxOpenBytes || c.holdsSmallWrites()
+}
+
+// holdsSmallWrites reports whether small writes have to wait for the window, too.
+func (c *clients) holdsSmallWrites() bool { return !c.large.Exempts(c.exempt) && !c.large.admits() }
+
+// hasBacklog reports whether writes wait for the window.
+func (c *clients) hasBacklog() bool {
+	return !c.queue.large.isEmpty() || c.queue.n > 0 && !c.large.Exempts(c.exempt)
 }
 
 // canPropose reports whether there is room for a write that waits.
@@ -129,9 +136,9 @@ func (c *clients) proposeNow(now, since int64, p *server.Proposal, from *flow, m
 	size := len(p.Mutation) + extra
 	var large *window.Ticket
 	var exempt int
-	if isLarge(p.Mutation) || c.exempt >= maxExempt || c.open.n == 0 && c.large.NeedsSample(time.Duration(now)) {
-		large = new(c.large.Admit(time.Duration(now), max(len(p.Mutation), 1)).Behind(c.exempt))
-	} else {
+	if isLarge(p.Mutation) || !c.large.Exempts(c.exempt) {
+		large = new(c.large.Admit(time.Duration(now), max(len(p.Mutation), 1)))
+	} else if !p.Renews { // a full window must not slow down the renewals of a fleet
 		exempt = len(p.Mutation)
 	}
 	key := c.open.put(openProposal{

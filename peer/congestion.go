@@ -3,7 +3,7 @@ package peer
 import "time"
 
 // The window follows the quorum. This file handles two effects of full links that it does not see. Both
-// rules apply only while a node has a backlog: writes that wait in its queue.
+// rules apply only while a node has a backlog: writes that wait for the window.
 //
 //   - TCP gives each connection the same part of a link, so a few uploads leave little to the members.
 //     The node then reads writes only as quickly as it answers them. Otherwise it reads ahead, and
@@ -49,9 +49,9 @@ func (c *congestion) wasRecent(now int64) bool {
 
 // noteCongestion updates the congestion, and tells the server and the window.
 func (l *loop) noteCongestion(distance time.Duration) {
-	queue, large, trips := &l.clients.queue, &l.clients.large, roundTrips{distance: distance}
+	large, trips := &l.clients.large, roundTrips{distance: distance}
 	trips.quorum, trips.slowest = l.machine.RoundTrips()
-	l.congestion.update(l.now, queue.n > 0, trips)
+	l.congestion.update(l.now, l.clients.hasBacklog(), trips)
 	l.node.congested.Store(l.congestion.slowsUploads)
 	large.isPaused = l.congestion.pauses
 }

@@ -7,13 +7,9 @@ import (
 	"github.com/ha/doozer/peer/internal/window"
 )
 
-// A write needs room in the window from the size largeWrite. Smaller ones cost mostly processor time,
-// and pass a full window. Many of them can still fill a link, so beyond maxExempt open bytes they
-// count as large.
-const (
-	largeWrite = 512
-	maxExempt  = 64 << 10
-)
+// largeWrite is the size from which a write needs room in the window. Smaller ones cost mostly processor
+// time, and pass a full window. Many of them can still fill a link: see window.Window.Exempts.
+const largeWrite = 512
 
 func isLarge(mutation []byte) bool { return len(mutation) >= largeWrite }
 

@@ -98,7 +98,7 @@ func (l *loop) endTurn() {
 	l.answerClients()
 	l.sendMessages()
 	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.clients.reads.n <= 1)
-	if l.clients.queue.n > 0 {
+	if l.clients.hasBacklog() {
 		l.clients.large.wakeWhenSaved(l.node.now())
 	}
 	if l.clients.canPropose() {

@@ -120,7 +120,7 @@ func TestSmallWritesFillTheWindow(t *testing.T) {
 
 		c.openLimit = maxOpen
 		c.propose(l.now, slices.Repeat([]server.Proposal{{Mutation: mutation, To: to}}, maxOpen), l.machine)
-		assert.T(t, c.openBytes > maxExempt && c.openBytes < 3*maxExempt, c.openBytes)
+		assert.T(t, c.exempt > 0 && c.openBytes > 2*c.exempt && c.openBytes < 128<<10, c.openBytes)
 		for l.runOnce(); l.exec.pending.Load(); {
 			l.runOnce()
 		}

@@ -29,7 +29,7 @@ const (
 
 	hugeWrite = 2 * minLimit // the smallest window has less open, or a single write
 
-	minSlack  = 15 * time.Millisecond  // room for batches, and for the pauses of a busy processor
+	minSlack  = 10 * time.Millisecond  // room for batches, and for the pauses of a busy processor
 	safeSlack = 150 * time.Millisecond // harms no lease
 	maxSlack  = 500 * time.Millisecond
 
@@ -45,7 +45,6 @@ type Window struct {
 	applied   int64 // bytes of all nodes' writes, each up to hugeWrite
 	calmBytes int64 // of these, during the latest write in a calm cluster
 
-	admittedAt time.Duration // of the latest write
 	delay      time.Duration // of the latest write
 	hasQueue   bool          // that delay was near its target, or above it
 	period     int64         // of the latest Probe
@@ -56,7 +55,6 @@ type Window struct {
 type Ticket struct {
 	size    int
 	ahead   int // bytes that were open before it
-	passed  int // see Behind
 	at      time.Duration
 	applied int64 // Window.applied at that time
 }
@@ -90,21 +88,14 @@ func (w *Window) Probe(now time.Time) {
 // HasRoom reports whether a further write may be admitted, whatever its size.
 func (w *Window) HasRoom() bool { return float64(w.open) < w.limit }
 
-// NeedsSample reports whether the base is old. A write that would pass the window should then be admitted,
-// since a flood leaves no calm in which to measure.
-func (w *Window) NeedsSample(now time.Duration) bool { return now-w.admittedAt >= probeEvery }
+// Exempts reports whether a further small write may pass without a ticket, if so many bytes have done
+// so and are open. That shrinks with the limit, so a cluster with the smallest windows is calm.
+func (w *Window) Exempts(open int) bool { return float64(open) <= w.limit/2 }
 
 // Admit opens a write, which is not empty. Finish or Abandon has to follow.
 func (w *Window) Admit(now time.Duration, size int) Ticket {
 	t := Ticket{size: size, ahead: w.open, at: now, applied: w.applied}
 	w.open += size
-	w.admittedAt = now
-	return t
-}
-
-// Behind returns the ticket of a write that also waits for bytes which have passed the window.
-func (t Ticket) Behind(bytes int) Ticket {
-	t.passed = bytes
 	return t
 }
 
@@ -131,14 +122,16 @@ func (w *Window) Finish(now time.Duration, t Ticket) {
 
 // slack is twice the base: a write that just misses a sync waits for two, and one in a stream waits for
 // the worst jitter before it. It is less if the base may be mostly the transfer of many bytes.
+// But it leaves room for one more huge write in the cluster, so that links and disks work at once.
 func (w *Window) slack(size int) time.Duration {
 	slack := 2 * w.base * hugeWrite / time.Duration(max(w.calmBytes, int64(size), hugeWrite))
-	return min(max(slack, min(w.base, safeSlack), minSlack), maxSlack)
+	nextWrite := min(w.base*hugeWrite/time.Duration(max(w.calmBytes, hugeWrite)), safeSlack)
+	return min(max(slack, nextWrite, minSlack), maxSlack)
 }
 
 // measureBase averages over about one round trip, so that jitter does not look like a queue.
 func (w *Window) measureBase(delay time.Duration, t Ticket) {
-	wasCalm := max(t.ahead, t.passed) < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
+	wasCalm := t.ahead < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
 		w.calmBytes = w.applied - t.applied
 	}

@@ -115,16 +115,3 @@ func TestUnusedLimitDoesNotGrow(t *testing.T) {
 		t.Errorf("the limit is %v, with %d bytes open", w.limit, w.open)
 	}
 }
-
-// A queue of writes that passed the window is not distance. The base is that of the last sample.
-func TestQueueOutsideWindowRaisesNoBase(t *testing.T) {
-	w, now := New(), time.Minute
-	if !w.NeedsSample(now) {
-		t.Error("a new window needs no sample")
-	}
-	w.Finish(now+20*ms, w.Admit(now, 100))
-	w.Finish(now+time.Second, w.Admit(now+20*ms, 100).Behind(hugeWrite))
-	if w.base != 20*ms || w.NeedsSample(now+time.Second) {
-		t.Errorf("the base is %v; want 20 ms, and no further sample yet", w.base)
-	}
-}

@@ -18,10 +18,9 @@ from first_node import begin_at_first
 from stalls import ignore_stalls, skip
 
 import doozer
-from doozer import _nodes
-from doozer._failover import Failover, Failure
+from doozer import _failover, _nodes
+from doozer._failover import Failover, Failure, Lateness
 from doozer._inbox import Budget, Inbox
-from doozer._lateness import Lateness
 from doozer._request import Request
 from doozer._session import _Doubt
 from doozer._stamps import Claim
@@ -312,6 +311,24 @@ def check_one_search() -> None:
     assert [result.result() for result in results] == [7] * 40
 
 
+def check_large_write() -> None:
+    """A large write is uploaded again only when its node stops answering probes."""
+    first, other = Node(), Node()
+    db, uploads = connect(first, other, late=3600), []
+    first.scripted, first.answers = "", [NEVER, OK, OK, lambda: uploads.append(len(other.queries)) or NEVER, *[NEVER] * 9]
+    db.nodes.choice.lateness.limit = lambda *_: 0.5 if first.queries else 3600
+    with mock.patch("doozer._pool.MAX_IDLE_FOR_WRITE", 60):
+        assert db.set("/a", bytes(17_000)) == 7 and uploads == [0] and first.paths.count("/v1/files/ctl/id") == 3
+
+
+def check_first_session() -> None:
+    """A new client passes silent connections, and its session has an id."""
+    node = Node(NEVER, NEVER)
+    node.headers, node.scripted = CURRENT, ""
+    with mock.patch("doozer._failover.FIRST_REDIAL", 0.02), doozer.Client(node.url, timeout=3600) as db:
+        assert db.session().alive and any("id" in query for query in node.queries)
+
+
 def check_held_back() -> None:
     """A write without a stamp is never hedged, and one in a crowd only after its delay."""
     for headers in ({}, {"Doozer-Stamp": "first", "Doozer-Spread": "600000"}):
@@ -444,7 +461,8 @@ def count_searches(latency: Callable[[int], float]) -> int:
     while now < 3600:
         took, calls = latency(calls), calls + 1
         now += took
-        if took > lateness.limit(True) and lateness.begin_search(took, now):
+        if took > lateness.limit(True) and lateness.wait_for_search(took, now) <= 0:
+            lateness.begin_search(now)
             searches += 1
             lateness.end_search(now)
         lateness.note_latency(True, took)
@@ -459,7 +477,7 @@ def check_no_storm() -> None:
 
 
 ignore_stalls()
-_nodes.CONNECT_TIMEOUT = 60
+_nodes.CONNECT_TIMEOUT = _failover.FIRST_REDIAL = 60
 THREADS = ThreadPoolExecutor(40)
 for check in [value for name, value in globals().items() if name.startswith("check_")]:
     check()

@@ -16,7 +16,7 @@ from typing import Callable
 from stalls import ignore_stalls, skip
 
 import doozer
-from doozer import _choice, _lateness, _survey
+from doozer import _choice, _failover, _survey
 
 
 class Node(http.server.ThreadingHTTPServer):
@@ -202,7 +202,7 @@ def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _choice.SURVEY_TIME = vars(sys.modules["doozer._nodes"])["SURVEY_TIME"] = 60
-    _lateness.LEAST_LATE = 600  # on a busy machine, hedges would rightly reach far nodes
+    _failover.LEAST_LATE = _failover.LONG_SILENCE = 600  # on a busy machine, hedges would rightly reach far nodes
     for check in (check_rule, check_first_request, check_no_probes, check_way_back, check_stream_after_hedge, check_sick_node, check_late_answers):
         check()
     asyncio.run(check_close(), debug=False)  # that would report the skipped time

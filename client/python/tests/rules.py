@@ -1,12 +1,11 @@
-"""Check the pure parts of failover against testdata/resend.json and redials.json, whose paths are the arguments."""
+"""Check the pure parts of failover against testdata/resend.json and failover.json, whose paths are the arguments."""
 
 import json
 import sys
 from pathlib import Path
 
 from doozer import DoozerError, Mismatch, OutcomeUnknown, Unavailable
-from doozer._failover import Failover, Failure, StaleStamp
-from doozer._redials import Redials, pause_after_redials
+from doozer._failover import Failover, Failure, Hedging, Lateness, OpenAttempt, Redials, StaleStamp, View, pause_after_redials
 from doozer._request import Request
 
 ENDS = {
@@ -35,10 +34,38 @@ def settle(ends: list[dict]) -> str:
     return "resend" if failover.may_hedge_after(failures) else "wait"
 
 
-resend, redialing = (json.loads(Path(path).read_text()) for path in sys.argv[1:])
+def play(given: dict) -> str:
+    """Return the steps of a scenario."""
+    lateness, redials, order, steps = Lateness(), Redials(), list(range(given["nodes"])), []
+    if given["latency_ms"]:
+        lateness.note_latency(True, given["latency_ms"] / 1000)
+    for name in given["names"]:
+        redials.note_node(name)
+    request = Request("PUT", "/v1/files/a", {"wait": given["poll_ms"] // 1000}, {}, bytes(given["bytes"]), 10, False)
+    calls = [(Hedging(lateness, redials, request, 1, 0, 0), [(0, 0.0)]) for _ in range(given["calls"])]
+    for ms in range(0, given["until_ms"], 125):
+        now = ms / 1000
+        if ms >= given["moved_ms"]:
+            order.sort(reverse=True)
+            redials.note_help(now)
+        for hedging, sent in calls:
+            view = View(now, [OpenAttempt(node, now - at, given["answered"]) for node, at in sent], order, given["spread_ms"] / 1000, given["useless"])
+            if not hedging.take(step := hedging.plan(view), view):
+                continue
+            steps.append(f"{ms} {step.action} {step.node}")
+            if step.action == "probe" and ms < given["works_ms"]:
+                lateness.worked_at[step.node] = now
+            if step.action != "probe" and not given["refuse"]:
+                sent.append((step.node, now))
+    return ", ".join(steps)
+
+
+resend, late = (json.loads(Path(path).read_text()) for path in sys.argv[1:])
 for case in resend["cases"]:
     assert settle(case["ends"]) == case["result"], case
-for case in redialing["cases"]:
+for case in late["scenarios"]:
+    assert (played := play(late["defaults"] | case)) == case["steps"], (case, played)
+for case in late["redials"]:
     redials, count = Redials(), 0
     for node in case["nodes"]:
         redials.note_node(node)
@@ -48,7 +75,7 @@ for case in redialing["cases"]:
             if case["helps"]:
                 redials.note_help(turn / 8)
     assert count == case["redials"], (case, count)
-for case in redialing["pauses"]:
+for case in late["pauses"]:
     for count, pause in enumerate(case["pauses_ms"], 1):
         assert round(1000 * pause_after_redials(count, case["late_ms"] / 1000)) == pause, case
 print("all is well")

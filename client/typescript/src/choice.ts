@@ -1,7 +1,6 @@
 import { inRandomOrder } from "./backoff.js";
 import { Crowd } from "./crowd.js";
-import { Lateness } from "./lateness.js";
-import { Redials } from "./redials.js";
+import { Lateness, Redials } from "./failover.js";
 import { survey, type IsReady } from "./survey.js";
 import { sleepInBackground, within } from "./time.js";
 import { avoidTime, crowdedPause, firstLook, lastLook, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";

@@ -1,7 +1,18 @@
-// What the failed attempts of a request mean: whether another node gets it, and which error its caller gets.
+// The decisions of failover: what the failed attempts of a request mean, and when and where a late one is sent again. Nothing here does
+// I/O, or reads a clock. Times are milliseconds. testdata/resend.json and failover.json test the rules, also for Python.
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
-import { lateTime, resendTime, shortest } from "./timeouts.js";
+import {
+  firstLate, firstRedial, hedgePause, lateTime, leastLate, longestWork, overdue, redialRefill, resendTime, searchCalm, searchPause, shortest,
+  slowestRedial, slowUpload,
+} from "./timeouts.js";
 import type { Verdict, Write } from "./write.js";
+
+const burst = 8; // futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
+const crowdCost = 4; // a redial counts so many times while the cluster has many clients
+const largeWrite = 16 << 10; // bytes from which a second upload costs more than a probe
+
+/** The open attempts of a call. A further hedge waits for the end of one, or replaces one at an only address. */
+export const maxOpen = 3;
 
 /** The reasons of a "too late" that all nodes say. */
 export const unanimous = ["RECOVERED", "RIGHTS_CHANGED"];
@@ -22,7 +33,7 @@ export function failureOf(error: DoozerError, headers: Headers): Failure {
   return { kind: error instanceof TooLate && !unanimous.includes(error.reason) ? "too late" : "refused", error, headers };
 }
 
-/** The failures of one request at `count` nodes. It does no I/O, and reads no clock. */
+/** The failures of one request at `count` nodes. */
 export class Failover {
   /** The errors of the nodes whose history does not reach back far enough. */
   readonly tooLate = new Map<number, DoozerError>();
@@ -75,5 +86,219 @@ export class Failover {
     if (late && rounds >= 2) return late;
     const { last } = this;
     return this.mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
+  }
+}
+
+/** Reads need no other node while a lease lasts, so each kind has its own latency. */
+export type Kind = "read" | "write";
+
+/** The recent latency of a client, and its searches for a quicker node. Each search can cost handshakes, so one runs at a time. */
+export class Lateness {
+  /** When each node has last carried out a write or a probe. */
+  readonly workedAt: number[] = [];
+  /** When each node was last sent a probe. */
+  readonly probedAt: number[] = [];
+
+  private readonly latency: { read?: number; write?: number } = {};
+  private isSearching = false;
+  private pause = 0; // after the latest search
+  private pausedUntil = -Infinity;
+
+  /** Whether any request has had an answer. */
+  get hasSample(): boolean {
+    return (this.latency.read ?? this.latency.write) !== undefined;
+  }
+
+  /** Returns the silence after which a small request is late, among few clients. */
+  limitFor(kind: Kind): number {
+    const latency = this.latency[kind] ?? this.latency.read ?? this.latency.write;
+    return latency === undefined ? firstLate : Math.max(leastLate, 4 * latency);
+  }
+
+  /** Notes the time of an answer. A single stall counts little. */
+  noteLatency(kind: Kind, took: number): void {
+    const before = this.latency[kind];
+    this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
+  }
+
+  /** Returns how long a late request with this silence has to wait before it may search. At most 0: not at all. */
+  waitForSearch(silence: number, now: number): number {
+    return this.isSearching ? Infinity : Math.min(this.pausedUntil - now, overdue - silence);
+  }
+
+  /** Keeps other requests from searching until `endSearch`. */
+  beginSearch(now: number): void {
+    const [least, most] = searchPause;
+    this.pause = now - this.pausedUntil >= searchCalm ? least : Math.min(2 * this.pause, most);
+    this.isSearching = true;
+  }
+
+  /** Begins the pause, also after a move: under overload, any node can win by chance. */
+  endSearch(now: number): void {
+    [this.isSearching, this.pausedUntil] = [false, now + this.pause];
+  }
+}
+
+/** Returns the time until a call redials again. It was late after `limit`. */
+export const pauseAfterRedials = (count: number, limit: number): number => Math.max(limit, Math.min(limit * 1.5 ** (count - 1), slowestRedial));
+
+/** A token bucket for new connections to an only address, so an outage starts no storm of handshakes. */
+export class Redials {
+  /** The latest name in an answer. Nodes of older releases send none. */
+  node = "";
+  /** When a redial has last overtaken a late attempt. */
+  helpedAt = -Infinity;
+
+  private isBalanced = false; // different nodes have answered
+  private tokens = burst;
+  private countedAt = -Infinity;
+
+  /** Whether all answers have named the same node. */
+  get isOneNode(): boolean {
+    return this.node !== "" && !this.isBalanced;
+  }
+
+  /** Notes which node has answered, if it says so. */
+  noteNode(name: string | null): void {
+    if (!name) return;
+    this.isBalanced ||= this.node !== "" && this.node !== name;
+    this.node = name;
+  }
+
+  /** Returns whether the client may redial, and counts that. */
+  take(now: number, inCrowd: boolean): boolean {
+    const [quick, slow] = redialRefill;
+    const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / (this.isBalanced ? quick : slow));
+    const cost = inCrowd ? crowdCost : 1;
+    if (tokens >= cost) [this.tokens, this.countedAt] = [tokens - cost, now];
+    return tokens >= cost;
+  }
+
+  /** Returns the token of a redial that has helped. At a single node that was chance. */
+  noteHelp(now: number): void {
+    if (!this.isOneNode) this.helpedAt = now;
+    if (this.isBalanced) this.tokens++;
+  }
+}
+
+/** What decides when a call is late. */
+export interface Shape {
+  kind: Kind;
+  /** The bytes of its body. */
+  size: number;
+  timeout: number;
+  /** For how long a healthy node may hold back its answer to the first attempt. */
+  pollTime: number;
+  /** The part of the spread by which its hedges are delayed. */
+  jitter: number;
+}
+
+/** What a call knows when it plans a step. */
+export interface View {
+  now: number;
+  /** Its attempts without an outcome, the oldest first. There is at least one. See `Attempt`. */
+  open: { node: number; silence: number; isAnswered: boolean }[];
+  /** All nodes: the client's own, and then the best for a hedge. */
+  order: number[];
+  /** See `Crowd.spread`. */
+  spread: number;
+  /** The nodes whose history does not reach back far enough. */
+  useless: number[];
+}
+
+/**
+ * "follow" is a hedge where another call has had an answer, "search" one at a further node, and "redial" one on a new connection to the
+ * only address. "probe" is a read that shows whether a node works.
+ */
+export type Step = { action: "probe" | "follow" | "search" | "redial"; node: number };
+
+/** When and where a late call is sent again. Its earlier attempts stay open, so a cluster that is only slow fails no call. */
+export class Hedging {
+  /** Other calls wait for its search. */
+  isSearching = false;
+
+  private readonly tried: number[]; // the node of each attempt
+  private hasFollowed = false; // at an only address that costs no token, so a call does it once
+
+  /** The first attempt has begun at `node` and `sentAt`. */
+  constructor(
+    private readonly lateness: Lateness,
+    private readonly redials: Redials,
+    private readonly call: Shape,
+    node: number,
+    private sentAt: number,
+  ) {
+    this.tried = [node];
+  }
+
+  /** Returns the step that is due, which the caller begins with `take`, or else the time until one may be. */
+  plan(view: View): Step | number {
+    const [{ kind, size, timeout, pollTime, jitter }, isSingle] = [this.call, view.order.length === 1];
+    const longest = 0.7 * timeout; // some time is left for a hedge
+    const allowance = Math.min(size / slowUpload, longest) + jitter * view.spread; // hedges share the uplink
+    const limit = this.limitIn(view) + allowance;
+    const silence = Math.min(...view.open.map((attempt) => attempt.silence)) - (this.tried.length === 1 ? pollTime : 0);
+
+    const canProbe = size >= largeWrite && kind === "write" && (!isSingle || this.redials.isOneNode);
+    const step = canProbe && Math.max(silence, limit) < Math.min(longest, limit + longestWork) && this.awaitWork(view, silence, limit);
+    if (step) return typeof step === "number" ? Math.min(step, leastLate) : step; // the answers of other calls change it
+    if (silence < limit) return Math.min(limit - silence, this.lateness.hasSample ? Infinity : leastLate); // the first sample lowers the limit
+    return isSingle ? this.planRedial(view, limit) : this.planSearch(view, silence - allowance, limit);
+  }
+
+  private limitIn({ open, order, spread }: View): number {
+    const limit = this.lateness.limitFor(this.call.kind);
+    if (open.some((attempt) => attempt.isAnswered)) return Math.max(limit, overdue); // a hedge would take half of a narrow link
+    if (order.length > 1 || (this.redials.node && spread === 0)) return limit;
+    const isNew = !this.lateness.hasSample && this.tried.length < maxOpen; // it may be one of a crowd, so it soon slows down
+    return isNew ? firstRedial : Math.max(limit, overdue);
+  }
+
+  /** Holds a large write back while its node works: a second upload would only add to the load. All calls share one probe. */
+  private awaitWork({ open, now }: View, silence: number, limit: number): Step | number {
+    const { node } = open.at(-1)!;
+    const [worked, probed] = [now - (this.lateness.workedAt[node] ?? -Infinity), now - (this.lateness.probedAt[node] ?? -Infinity)];
+    const left = limit / 2 - Math.min(silence, worked);
+    if (left > 0) return left;
+    return probed >= Math.min(worked, longestWork) ? { action: "probe", node } : Math.max(0, limit / 2 - probed);
+  }
+
+  private planRedial({ order, now }: View, limit: number): Step | number {
+    const left = this.sentAt + pauseAfterRedials(this.tried.length - 1, limit) - now;
+    return left > 0 ? left : { action: !this.hasFollowed && this.redials.helpedAt > this.sentAt ? "follow" : "redial", node: order[0]! };
+  }
+
+  private planSearch({ open, order, useless, now }: View, silence: number, limit: number): Step | number {
+    const free = order.filter((node) => !useless.includes(node) && open.every((attempt) => attempt.node !== node));
+    if (open.length === 1 && this.tried.length >= maxOpen) this.endSearch(now); // the refusals may be about this call alone
+    const tries = (node: number) => this.tried.filter((other) => other === node).length;
+    const [node] = free.sort((a, b) => tries(a) - tries(b));
+    if (node === undefined || open.length >= maxOpen) return Infinity;
+    if (node === order[0] && tries(node) === 0) return { action: "follow", node };
+    const pause = Math.min(limit * 2 ** (this.tried.length - 1), Math.max(2 * limit, hedgePause));
+    const left = Math.max(this.sentAt + pause - now, this.isSearching ? 0 : this.lateness.waitForSearch(silence, now));
+    return left > 0 ? left : { action: "search", node };
+  }
+
+  /** Returns whether a step may begin, and counts it. */
+  take({ action, node }: Step, { now, spread }: View): boolean {
+    if (action === "redial" && !this.redials.take(now, spread > 0)) return false;
+    if (action === "probe") {
+      this.lateness.probedAt[node] = now;
+      return true;
+    }
+    if (action === "search" && !this.isSearching) {
+      this.isSearching = true;
+      this.lateness.beginSearch(now);
+    }
+    this.tried.push(node);
+    [this.sentAt, this.hasFollowed] = [now, this.hasFollowed || action === "follow"];
+    return true;
+  }
+
+  /** Lets other calls search. */
+  endSearch(now: number): void {
+    if (this.isSearching) this.lateness.endSearch(now);
+    this.isSearching = false;
   }
 }

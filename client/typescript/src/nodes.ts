@@ -7,14 +7,13 @@ import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
-import { Failover, failureOf, type Outcome } from "./failover.js";
-import { type Kind, uploadTime } from "./lateness.js";
+import { Failover, failureOf, type Kind, type Outcome } from "./failover.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Race } from "./race.js";
 import { sleep, within } from "./time.js";
-import { connectTime, lookupLate, maxOvertime, maxPatience, near, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
+import { connectTime, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
@@ -55,6 +54,7 @@ export const atOnce = { Prefer: "wait=0" };
 
 const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
 const forcedHeader = "Doozer-Forced"; // requests repeat its greatest value, so that a superseded cluster refuses them
+const probePath = "/v1/files/ctl/id"; // it needs quorum, and each user may read it
 const tooLarge = [413, 414, 431]; // these statuses are about the request, so another attempt would not help
 
 /** The key that a node's JSON has for these requests. */
@@ -267,7 +267,7 @@ export class Nodes {
       if (content !== this.#content) return this.sendInRounds(r, read, failover);
       const index = order[attempt % count]!;
       if (failover.tooLate.has(index) || (attempt >= count && !this.pools[index]!.allowRetry())) continue;
-      const winner = await new Race(this.choice, this.callOf(r, read, failover)).run(index);
+      const winner = await new Race(this.choice, this.callOf(r, read, failover), index).run();
       if (!winner) continue;
       if (attempt) this.choice.beginWith(winner.node);
       return winner.result;
@@ -277,13 +277,14 @@ export class Nodes {
 
   /** Returns a request as a race needs it. */
   private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
-    const { hasOneAddress, isQuick } = this.choice;
-    const isWorthwhile = hasOneAddress ? isQuick : !(r.stream && r.inBackground); // otherwise it gives up a silent connection as soon
+    const [{ hasOneAddress, isQuick, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
+    const isWorthwhile = hasOneAddress ? isQuick || (isAwaited && !lateness.hasSample) : isAwaited; // otherwise it gives up a silent connection as soon
+    const pollTime = r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000;
     return {
       failover,
-      kind: failover.write || (isIdempotent(r) && isWorthwhile) ? kindOf(r) : undefined,
-      allowance: uploadTime(r.body?.length ?? 0, r.timeout) + this.crowd.spread * (0.5 + Math.random()),
-      pollTime: r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000,
+      shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime, jitter: 0.5 + Math.random() },
+      canBeHedged: failover.write !== undefined || (isIdempotent(r) && isWorthwhile),
+      probe: (node) => this.ask({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
       isStream: keepsConnection(r),
       onUnknown: r.onUnknown,
       send: (attempt, isHedge, afresh) => this.attemptWithFile(attempt, isHedge ? { ...asHedge(r), afresh, skipsQueue: hasOneAddress } : r, read, failover),
@@ -449,6 +450,7 @@ export class Nodes {
     const result = await read(answer, exchange, index);
     this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
     this.servedAt = performance.now();
+    if (kindOf(r) === "write") this.choice.lateness.workedAt[index] = this.servedAt;
     return { kind: "answered", result };
   }
 }

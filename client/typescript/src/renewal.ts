@@ -3,8 +3,8 @@ import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
+import { pauseAfterRedials } from "./failover.js";
 import type { Request } from "./nodes.js";
-import { pauseAfterRedials } from "./redials.js";
 import { sleep, Stopwatch } from "./time.js";
 import { clockCheck, leastLate, longestAttempt, queueTime } from "./timeouts.js";
 

@@ -61,6 +61,12 @@ export const searchPause = [500, 30_000] as const;
 export const searchCalm = 10_000;
 /** After this silence a late call ignores the pause between searches, and redials an only address even in a crowd. */
 export const overdue = 3000;
+/** The time between the hedges of a call doubles up to this. */
+export const hedgePause = 1000;
+/** A working node can postpone the hedge of a large write by so much. The write's own connection may be dead. */
+export const longestWork = 10_000;
+/** After this silence a client without any answer redials an only address. */
+export const firstRedial = 500;
 /** The time between the redials of a call grows up to this. */
 export const slowestRedial = 2000;
 /** A client earns a redial in this time: if several nodes have answered at its address, and otherwise. */

@@ -94,12 +94,12 @@ export class Write {
   constructor(
     private readonly stamps: Stamps,
     private readonly repeatable: boolean,
-    private readonly claim?: Claim, // only for sessions and locks. They are safe without an id, so they ask for no stamp
+    private readonly claim?: Claim, // only for sessions and locks. They are safe without an id, so only a new client asks for a stamp
   ) {}
 
   /** Whether the next attempt should first ask for a stamp. */
   get needsStamp(): boolean {
-    return !this.query && !this.claim && this.misses < maxMisses && this.stamps.isDue;
+    return !this.query && !(this.claim && this.stamps.latest !== undefined) && this.misses < maxMisses && this.stamps.isDue;
   }
 
   /** Whether a further attempt may be sent now. */

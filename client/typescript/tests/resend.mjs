@@ -190,7 +190,6 @@ for (const [name, client, call, least, most] of [
   ["a LAN", [], () => db.get("/a"), 150, 155],
   ["a slow network", [slow(400, ok)], () => db.get("/a"), 1600, 1605],
   ["a crowd", [okWith({ ...stamped, "Doozer-Spread": "2000" })], () => db.delete("/a"), 1150, 3155],
-  ["a large value", [], () => db.set("/a", new Uint8Array(200_000)), 2150, 2155],
   ["an only address", [ok, { nodes: [0] }], () => db.delete("/a"), 3000, 3005],
   ["a long poll", [], () => db.ask("GET", "/v1/files/a", { wait: 1 }), 4000, 4005],
 ]) {
@@ -226,6 +225,21 @@ for (const [nodes, failures, most] of [[[0, 1, 2], [silent], 160], [[0], Array(4
   assert.ok(asked.length === failures.length + 1 && asked.at(-1).at - asked[0].at < most, `${sent("at")}`);
   await db.close();
 }
+
+// A large write is uploaded again only when its node stops answering probes.
+for (const [works, least, most] of [[0, 2150, 2160], [3000, 4300, 4400]]) {
+  db = await connect();
+  answerWith(({ node, method, at }) => (node > 0 || (method === "GET" && at < works) ? ok() : silent()));
+  await db.set("/a", new Uint8Array(200_000));
+  assert.ok(now - begun >= least && now - begun <= most, `${sent("at")}`);
+}
+
+// A new client passes silent connections, and its session has an id.
+db = await connect(null, { nodes: [0] });
+answerWith(silent, silent, current());
+await db.session();
+assert.ok(now - begun < 1020 && asked.at(-1).id, `${sent("at")}`);
+await db.close();
 
 // An older node refuses the id of a lock. The session looks for the place of a lost request without one as long as it lives.
 db = await connect(current());

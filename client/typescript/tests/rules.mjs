@@ -1,9 +1,8 @@
-// Checks the pure parts of failover against testdata/resend.json and redials.json, whose paths are the arguments.
+// Checks the pure parts of failover against testdata/resend.json and failover.json, whose paths are the arguments.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { errorOf, OutcomeUnknown, Unavailable } from "../src/errors.ts";
-import { Failover, failureOf } from "../src/failover.ts";
-import { pauseAfterRedials, Redials } from "../src/redials.ts";
+import { Failover, failureOf, Hedging, Lateness, pauseAfterRedials, Redials } from "../src/failover.ts";
 import { Stamps, Write } from "../src/write.ts";
 
 const stamped = { "Doozer-Stamp": "first" };
@@ -38,9 +37,35 @@ function settle(ends) {
   return write.mayResend ? "resend" : "wait";
 }
 
-const [resend, redialing] = process.argv.slice(2).map((path) => JSON.parse(readFileSync(path, "utf8")));
+/** Returns the steps of a scenario. */
+function play(given) {
+  const [lateness, redials, order, steps] = [new Lateness(), new Redials(), [...Array(given.nodes).keys()], []];
+  if (given.latency_ms) lateness.noteLatency("write", given.latency_ms);
+  for (const name of given.names) redials.noteNode(name);
+  const shape = { kind: "write", size: given.bytes, timeout: 10_000, pollTime: given.poll_ms, jitter: 1 };
+  const calls = Array.from({ length: given.calls }, () => [new Hedging(lateness, redials, shape, 0, 0), [[0, 0]]]);
+  for (let now = 0; now < given.until_ms; now += 125) {
+    if (now >= given.moved_ms) {
+      order.sort((a, b) => b - a);
+      redials.noteHelp(now);
+    }
+    for (const [hedging, sent] of calls) {
+      const open = sent.map(([node, at]) => ({ node, silence: now - at, isAnswered: given.answered }));
+      const view = { now, open, order, spread: given.spread_ms, useless: given.useless };
+      const step = hedging.plan(view);
+      if (typeof step === "number" || !hedging.take(step, view)) continue;
+      steps.push(`${now} ${step.action} ${step.node}`);
+      if (step.action === "probe" && now < given.works_ms) lateness.workedAt[step.node] = now;
+      if (step.action !== "probe" && !given.refuse) sent.push([step.node, now]);
+    }
+  }
+  return steps.join(", ");
+}
+
+const [resend, late] = process.argv.slice(2).map((path) => JSON.parse(readFileSync(path, "utf8")));
 for (const { name, ends, result } of resend.cases) assert.equal(settle(ends), result, name);
-for (const { name, nodes, crowd, helps, redials: wanted } of redialing.cases) {
+for (const given of late.scenarios) assert.equal(play({ ...late.defaults, ...given }), given.steps, given.name);
+for (const { name, nodes, crowd, helps, redials: wanted } of late.redials) {
   const redials = new Redials();
   for (const node of nodes) redials.noteNode(node);
   let count = 0;
@@ -51,5 +76,5 @@ for (const { name, nodes, crowd, helps, redials: wanted } of redialing.cases) {
   }
   assert.equal(count, wanted, name);
 }
-for (const { late_ms, pauses_ms } of redialing.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
+for (const { late_ms, pauses_ms } of late.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
 console.log("all is well");

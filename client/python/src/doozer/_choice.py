@@ -9,8 +9,7 @@ from math import inf
 from typing import Callable
 
 from ._crowd import Crowd
-from ._lateness import Lateness
-from ._redials import Redials
+from ._failover import Lateness, Redials
 from ._runtime import Runtime, Work
 from ._stream import Stream
 from ._survey import survey, try_to_spawn

@@ -1,15 +1,25 @@
-"""What the failed attempts of a request mean: whether another node gets it, and which error its caller gets."""
+"""The decisions of failover: what the failed attempts of a request mean, and when and where a late one is sent again.
+
+Nothing here does I/O, or reads a clock. Times are seconds. testdata/resend.json and failover.json test the rules, also for TypeScript.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from math import inf
 from typing import Literal, NamedTuple
 
 from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
 from ._request import Request
 from ._stream import NoAnswer
-from ._timeouts import LATE_TIME
+from ._timeouts import FIRST_REDIAL, HEDGE_PAUSE, LATE_TIME, LEAST_LATE, LONG_SILENCE, LONGEST_WORK, REDIAL_REFILL, SEARCH_MEMORY, SEARCH_PAUSE, SLOWEST_REDIAL
+
+LATE_FACTOR = 4  # times the average latency
+SLOW_LINK = 100_000  # bytes a second of an upload, whose link a hedge would have to share
+LARGE_WRITE = 16 << 10  # bytes from which a second upload costs more than a probe
+MAX_OPEN = 3  # attempts of a call; a further hedge waits for the end of one, or replaces one at an only address
+BURST = 8  # futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
+CROWD_COST = 4  # a redial counts so many times while the cluster has many clients
 
 _RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
 
@@ -42,7 +52,7 @@ class Failure(NamedTuple):
 
 
 class Failover:
-    """The failures of one request. It does no I/O, and reads no clock."""
+    """The failures of one request."""
 
     def __init__(self, request: Request, end: float, earlier: Failover | None = None) -> None:
         """earlier is of the same write with a stale stamp."""
@@ -122,3 +132,207 @@ def _doubt_after(failure: Failure, is_sole: bool) -> OutcomeUnknown | None:
     doubt = OutcomeUnknown(failure.error.detail)
     doubt.__cause__ = failure.error.__cause__
     return doubt
+
+
+class Lateness:
+    """The latencies and searches of a client. It needs no lock: a race costs one sample, or one more search."""
+
+    def __init__(self) -> None:
+        self._latency: dict[bool, float] = {}  # by is_write, since writes also wait for disks
+        self._pause = 0.0  # after the latest search
+        self._searched_at = -inf  # the latest time at which a search was under way
+        self._is_searching = False
+        self.worked_at: dict[int, float] = {}  # when each node has last carried out a write or a probe
+        self.probed_at: dict[int, float] = {}
+
+    @property
+    def has_sample(self) -> bool:
+        """Whether any request has had an answer."""
+        return bool(self._latency)
+
+    def limit(self, is_write: bool) -> float:
+        """Return the silence after which a small request is late, among few clients."""
+        latency = self._latency.get(is_write, self._latency.get(not is_write))
+        return LONG_SILENCE if latency is None else max(LEAST_LATE, LATE_FACTOR * latency)
+
+    def note_latency(self, is_write: bool, took: float) -> None:
+        """Count an answer. One outage raises the limit little, but a slow cluster almost doubles it with each answer."""
+        average = self._latency.setdefault(is_write, took)
+        self._latency[is_write] = average + (min(took, 2 * self.limit(is_write)) - average) / 8
+
+    def wait_for_search(self, silence: float, now: float) -> float:
+        """Return how long a late call has to wait before it may search. At most 0: not at all."""
+        since = now - self._searched_at
+        if self._is_searching and since < LONG_SILENCE:  # otherwise the call was left behind, as by a fork
+            return inf
+        return min(self._pause - since, LONG_SILENCE - silence)
+
+    def begin_search(self, now: float) -> None:
+        """Note a search. Its call uses continue_search while it waits, and then end_search."""
+        least, most = SEARCH_PAUSE
+        self._pause = least if now - self._searched_at >= self._pause + SEARCH_MEMORY else min(2 * self._pause, most)
+        self.continue_search(now)
+
+    def continue_search(self, now: float) -> None:
+        """Keep other calls from searching."""
+        self._searched_at, self._is_searching = now, True
+
+    def end_search(self, now: float) -> None:
+        """Begin the pause. It also follows a move, or else the clients of a slow cluster would move in circles."""
+        self._searched_at, self._is_searching = now, False
+
+
+def pause_after_redials(count: int, limit: float) -> float:
+    """Return the time until a call redials again. It was late after limit."""
+    return max(limit, min(limit * 1.5 ** min(count - 1, 20), SLOWEST_REDIAL))
+
+
+class Redials:
+    """A token bucket for new connections to an only address, so an outage starts no storm of handshakes. It needs no lock: a race costs one token."""
+
+    def __init__(self) -> None:
+        self.node = ""  # the latest name in an answer. Nodes of older releases send none
+        self.helped_at = -inf  # when a redial has last overtaken a late attempt
+        self._is_balanced = False  # different nodes have answered
+        self._tokens, self._counted_at = float(BURST), -inf
+
+    @property
+    def is_one_node(self) -> bool:
+        """Whether all answers have named the same node."""
+        return bool(self.node) and not self._is_balanced
+
+    def note_node(self, name: str) -> None:
+        """Note which node has answered, if it says so."""
+        if name:
+            self._is_balanced |= self.node not in ("", name)
+            self.node = name
+
+    def take(self, now: float, in_crowd: bool) -> bool:
+        """Return whether the client may redial, and count that."""
+        quick, slow = REDIAL_REFILL
+        tokens = min(BURST, self._tokens + (now - self._counted_at) / (quick if self._is_balanced else slow))
+        cost = CROWD_COST if in_crowd else 1
+        if tokens >= cost:
+            self._tokens, self._counted_at = tokens - cost, now
+        return tokens >= cost
+
+    def note_help(self, now: float) -> None:
+        """Return the token of a redial that has helped. At a single node that was chance."""
+        if not self.is_one_node:
+            self.helped_at = now
+        self._tokens += self._is_balanced
+
+
+class OpenAttempt(NamedTuple):
+    """An attempt without an outcome."""
+
+    node: int
+    silence: float  # since its latest progress
+    is_answered: bool = False  # the head of its answer has arrived
+
+
+class View(NamedTuple):
+    """What a call knows when it plans a step."""
+
+    now: float
+    open: Sequence[OpenAttempt]  # the oldest first; at least one
+    order: Sequence[int]  # all nodes: the client's own, and then the best for a hedge
+    spread: float = 0  # see Crowd.spread
+    useless: Collection[int] = ()  # their history does not reach back far enough
+
+
+class Step(NamedTuple):
+    """What a call does next.
+
+    "follow" is a hedge where another call has had an answer, "search" one at a further node, and "redial" one on a new connection to the
+    only address. "probe" is a read that shows whether a node works.
+    """
+
+    action: Literal["wait", "probe", "follow", "search", "redial"]
+    wait: float = 0  # until the step may change by itself
+    node: int = 0
+
+
+class Hedging:
+    """When and where a late call is sent again. Its earlier attempts stay open, so a cluster that is only slow fails no call."""
+
+    def __init__(self, lateness: Lateness, redials: Redials, request: Request, jitter: float, node: int, now: float) -> None:
+        """The first attempt has begun now, at node. jitter is the part of the spread by which hedges are delayed."""
+        self._lateness, self._redials, self._request, self._jitter = lateness, redials, request, jitter
+        self._tried, self._sent_at = [node], now
+        self._has_followed = False  # at an only address that costs no token, so a call does it once
+        self._is_searching = False
+
+    def plan(self, view: View) -> Step:
+        """Return the next step. The caller begins it with take."""
+        request, is_single = self._request, len(view.order) == 1
+        if self._is_searching:
+            self._lateness.continue_search(view.now)
+        size, longest = len(request.body or b""), 0.7 * request.timeout  # some time is left for a hedge
+        allowance = min(size / SLOW_LINK, longest) + self._jitter * view.spread
+        limit = self._limit(view) + allowance
+        silence = min(attempt.silence for attempt in view.open) - (request.poll_time if len(self._tried) == 1 else 0)
+
+        can_probe = size >= LARGE_WRITE and not request.is_stream and (not is_single or self._redials.is_one_node)
+        if can_probe and max(silence, limit) < min(longest, limit + LONGEST_WORK) and (step := self._await_work(view, silence, limit)):
+            return step
+        if silence < limit:
+            return Step("wait", limit - silence if self._lateness.has_sample else LEAST_LATE)  # the first sample lowers the limit
+        return self._plan_redial(view, limit) if is_single else self._plan_search(view, silence - allowance, limit)
+
+    def _limit(self, view: View) -> float:
+        limit = self._lateness.limit(self._request.is_write)
+        if any(attempt.is_answered for attempt in view.open):  # a hedge would take half of a narrow link
+            return max(limit, LONG_SILENCE)
+        if len(view.order) > 1 or (self._redials.node and not view.spread):
+            return limit
+        is_new = not self._lateness.has_sample and len(self._tried) < MAX_OPEN  # it may be one of a crowd, so it soon slows down
+        return FIRST_REDIAL if is_new else max(limit, LONG_SILENCE)
+
+    def _await_work(self, view: View, silence: float, limit: float) -> Step | None:
+        """Hold a large write back while its node works: a second upload would only add to the load. All calls share one probe."""
+        node = view.open[-1].node
+        worked, probed = (view.now - times.get(node, -inf) for times in (self._lateness.worked_at, self._lateness.probed_at))
+        if (left := limit / 2 - min(silence, worked)) > 0:
+            return Step("wait", left)
+        if probed >= min(worked, LONGEST_WORK):
+            return Step("probe", node=node)
+        return Step("wait", limit / 2 - probed) if probed < limit / 2 else None
+
+    def _plan_redial(self, view: View, limit: float) -> Step:
+        if (left := self._sent_at + pause_after_redials(len(self._tried) - 1, limit) - view.now) > 0:
+            return Step("wait", left)
+        return Step("follow" if not self._has_followed and self._redials.helped_at > self._sent_at else "redial", node=view.order[0])
+
+    def _plan_search(self, view: View, silence: float, limit: float) -> Step:
+        free = [node for node in view.order if node not in view.useless and all(attempt.node != node for attempt in view.open)]
+        if len(view.open) == 1 and len(self._tried) >= MAX_OPEN:  # the refusals may be about this call alone
+            self.end_search(view.now)
+        if not free or len(view.open) >= MAX_OPEN:
+            return Step("wait", inf)
+        node = min(free, key=self._tried.count)
+        if node == view.order[0] and node not in self._tried:
+            return Step("follow", node=node)
+        pause = min(limit * 2 ** min(len(self._tried) - 1, 8), max(2 * limit, HEDGE_PAUSE))
+        left = max(self._sent_at + pause - view.now, 0 if self._is_searching else self._lateness.wait_for_search(silence, view.now))
+        return Step("wait", left) if left > 0 else Step("search", node=node)
+
+    def take(self, step: Step, view: View) -> bool:
+        """Return whether a step may begin, and count it."""
+        if step.action == "wait" or (step.action == "redial" and not self._redials.take(view.now, view.spread > 0)):
+            return False
+        if step.action == "probe":
+            self._lateness.probed_at[step.node] = view.now
+            return True
+        if step.action == "search" and not self._is_searching:
+            self._is_searching = True
+            self._lateness.begin_search(view.now)
+        self._tried.append(step.node)
+        self._sent_at, self._has_followed = view.now, self._has_followed or step.action == "follow"
+        return True
+
+    def end_search(self, now: float) -> None:
+        """Let other calls search."""
+        if self._is_searching:
+            self._is_searching = False
+            self._lateness.end_search(now)

@@ -25,7 +25,7 @@ from ._failover import Failover, Failure, StaleStamp
 from ._http import Response, exchange
 from ._lookup import Lookup
 from ._pool import Pool
-from ._race import Race, during_body
+from ._race import Race
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
@@ -323,8 +323,9 @@ class Nodes:
 
         if not request.takes_id:
             return await self._send_in_rounds(request, request.read_answer, attempts, failover)
-        if self._stamps.is_due() and not request.is_of_session:  # those are safe without an id
-            failover.end = await self._fetch_stamp(StampSearch(self._stamps, request), timeout)
+        # Sessions are safe without an id, but are hedged only with one. An old stamp is refused with a new one.
+        if self._stamps.is_due() and not (request.is_of_session and self.choice.lateness.has_sample):
+            failover.end = await self._fetch_stamp(StampSearch(self._stamps, request), timeout, attempts.abandoned)
         return await self._send_write(request, attempts, failover)
 
     async def _send_write(self, request: Request, attempts: Attempts, failover: Failover) -> Answer:
@@ -340,7 +341,7 @@ class Nodes:
             attempts.claim.note_use(None)
         return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, failover.end, failover))
 
-    async def _fetch_stamp(self, search: StampSearch, timeout: float) -> float:
+    async def _fetch_stamp(self, search: StampSearch, timeout: float, abandoned: Flag) -> float:
         """Ask for a stamp, unless another request brings one first. Return when timeout seconds are over, without the time in queues."""
 
         async def read(answer: Response, _: int) -> bool:
@@ -352,6 +353,7 @@ class Nodes:
 
         request, attempts = Request("GET", STAMP_PATH, {}, {}, None, timeout, True, reroute=search.reroute), Attempts(self._runtime)
         failover = Failover(request, time.monotonic() + timeout)
+        attempts.abandoned = abandoned
         attempts.is_needed = lambda: self._stamps.is_due() and failover.misses < MAX_FAILURES
         try:
             await self._send_in_rounds(request, read, attempts, failover)
@@ -412,10 +414,9 @@ class Nodes:
         def attempt(sent: Request, node: int, own: Attempts, alarm: Alarm) -> Work[T | Failure]:
             return self._attempt_with_file(sent, read, failover, node, own, alarm)
 
+        is_worthwhile = not (request.is_stream and attempts.in_background)
         if self.choice.has_one_address:  # other requests give up a silent connection as soon
-            is_worthwhile = request.has_id or self.choice.is_quick
-        else:
-            is_worthwhile = not (request.is_stream and attempts.in_background)
+            is_worthwhile = request.has_id or self.choice.is_quick or (is_worthwhile and not self.choice.lateness.has_sample)
         if request.can_be_hedged and is_worthwhile:
             race: Race[T] = Race(self._runtime, self.choice, request, failover, attempt, index)
             return await race.run(attempts)
@@ -510,7 +511,7 @@ class Nodes:
             told = {name.title(): value for name, value in answer.headers.raw_items()}  # each lookup in the message would scan it
             self._note_headers(index, request, answer.status, told)
             if answer.status < 500 and not request.query.get("wait"):
-                self.choice.lateness.note_latency(request.method != "GET" and not request.is_stream, pool.answered_at - sent)
+                self.choice.lateness.note_latency(request.is_write, pool.answered_at - sent)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
                 is_free = answer.frees_connection
@@ -520,10 +521,11 @@ class Nodes:
                     self._stamps.note(told.get(STAMP, ""))
                     return Failure("stale", error)
                 return Failure.of_answer(error, "Doozer-Recorded" in told)
-            connection.alarm = during_body(connection.alarm)
             result = await read(answer, index)
             self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
             self.served_at = time.monotonic()
+            if request.is_write:
+                self.choice.lateness.worked_at[index] = self.served_at
             is_free, is_streaming = answer.frees_connection, request.is_stream and answer.status != 204
             attempts.unanswered -= 1
             return result

@@ -5,36 +5,37 @@ from __future__ import annotations
 import random
 import time
 from asyncio import CancelledError
+from math import inf
 from typing import Callable, Generic, Union
 
 from ._attempts import Attempts
 from ._choice import LOOK_JOB, Choice
-from ._failover import Failover, Failure
-from ._redials import pause_after_redials
+from ._failover import MAX_OPEN, Failover, Failure, Hedging, OpenAttempt, View
 from ._request import Request
 from ._runtime import Alarm, Flag, Job, Overtaken, Runtime, T, Work, no_alarm
 from ._stream import Stream
 from ._survey import try_to_spawn
 from ._timeouts import HEDGE_PAUSE, LEAST_LATE, LONG_SILENCE
 
-MAX_HEDGES = 2  # open ones of a request
+PROBE = Request("GET", "/v1/files/ctl/id", {}, {}, None, LONG_SILENCE, True)  # it needs quorum, and each user may read it
 POLL = 0.01, 0.25  # the least and the most seconds between two looks of a late call at its hedges
 
 Attempt = Callable[[Request, int, Attempts, Alarm], Work[Union[T, Failure]]]  # at a node
 
 
-def during_body(alarm: Alarm) -> Alarm:
-    """Return an alarm that ignores short gaps in an answer: on a slow link, a hedge would halve its speed."""
-    return alarm if alarm is no_alarm else lambda silence: alarm(silence if silence >= LONG_SILENCE else 0)
-
-
 class _Hedge(Generic[T]):
-    """A further attempt. Its job writes only the outcome."""
+    """A further attempt. Its job writes only the outcome and the time of its progress."""
 
     def __init__(self, node: int, attempts: Attempts) -> None:
         self.node, self.attempts = node, attempts
         self.outcome: T | Failure | None = None
         self.job: Job | None = None
+        self.progress_at = time.monotonic()
+
+    def note_silence(self, silence: float) -> float:
+        """The Alarm of the attempt."""
+        self.progress_at = time.monotonic() - silence
+        return inf
 
     def discard(self) -> None:
         if isinstance(self.outcome, Stream) and not self.outcome.is_only_checked:
@@ -53,16 +54,13 @@ class Race(Generic[T]):
         self._failure: Failure | None = None  # of the first attempt
         self._hedges: list[_Hedge[T]] = []
         self._winner: _Hedge[T] | None = None
-        self._jitter = 0.0  # the part of the spread by which hedges are delayed; 0 until one is due
-        self._sent_at = self._begun  # of the latest attempt
-        self._has_followed = False  # that costs no token, so a call does it once
-        self._hedge_at = 0.0  # the earliest time of the next hedge
-        self._abandoned: Flag | None = None  # by the caller
-        self._searches = self._is_over = False
+        self._hedging: Hedging | None = None  # a punctual call needs none
+        self._first: Attempts  # the caller's
+        self._is_over = False
 
     async def run(self, attempts: Attempts) -> list[tuple[int, T | Failure]]:
         """Return the outcome that settles the request, or else the failures of all attempts, each with its node."""
-        self._abandoned = attempts.abandoned
+        self._first, attempts.is_answered = attempts, False
         try:
             outcome = await self._attempt(self._request, self._node, attempts, self._attend)
             if not isinstance(outcome, Failure) or self._failover.is_settled_by(outcome, is_hedge=False):
@@ -82,8 +80,8 @@ class Race(Generic[T]):
             raise
         finally:
             self._is_over = True  # open hedges end by themselves, and leave their connections to the next search
-            if self._searches:
-                self._choice.lateness.end_search(time.monotonic())
+            if self._hedging:
+                self._hedging.end_search(time.monotonic())
             for hedge in self._hedges:
                 attempts.unanswered += 1  # this one, or the attempt that it has overtaken
                 if hedge is not self._winner:
@@ -121,61 +119,45 @@ class Race(Generic[T]):
         """The Alarm of the first attempt."""
         if not silence and not self._hedges:
             return LEAST_LATE  # always the same, since a new timeout costs a system call
-        if (silence := silence - self._request.poll_time) < 0 and not self._hedges:
-            return LEAST_LATE - silence
+        if silence < self._request.poll_time and not self._hedges:
+            return LEAST_LATE + self._request.poll_time - silence
         if self._find_winner():
             raise Overtaken
-        if self._searches:
-            self._choice.lateness.continue_search(time.monotonic())
-        if not (self._abandoned and self._abandoned.is_set):
-            self._hedge_if_due(silence)
+        if not self._first.abandoned.is_set:
+            self._take_step(silence)
         least, most = POLL
-        return min(max(least, silence / 16), most)
+        return min(max(least, (silence - self._request.poll_time) / 16), most)
 
-    def _hedge_if_due(self, silence: float) -> None:
-        choice, request, now = self._choice, self._request, time.monotonic()
-        self._jitter = self._jitter or random.uniform(0.5, 1.5)
-        limit, delay = choice.lateness.limit(request.method != "GET") + request.upload_time, self._jitter * choice.crowd.spread
-        failures = [outcome for outcome in (self._failure, *(hedge.outcome for hedge in self._hedges)) if isinstance(outcome, Failure)]
-        if not self._hedge_at <= now < self._failover.end or not self._failover.may_hedge_after(failures):
+    def _take_step(self, silence: float) -> None:
+        choice, now, hedges = self._choice, time.monotonic(), self._open_hedges()
+        ends = [(self._node, self._failure), *((hedge.node, hedge.outcome) for hedge in self._hedges)]
+        failures = [(node, end) for node, end in ends if isinstance(end, Failure)]
+        attempts = [] if self._failure else [OpenAttempt(self._node, silence, self._first.is_answered)]
+        attempts += [OpenAttempt(hedge.node, now - hedge.progress_at, hedge.attempts.is_answered) for hedge in hedges]
+        if not attempts or now >= self._failover.end or not self._failover.may_hedge_after([failure for _, failure in failures]):
             return
-        if choice.has_one_address:
-            limit = limit if choice.is_quick else max(limit, LONG_SILENCE) + delay
-            if silence >= limit and self._redial(now):
-                self._hedge_at = now + pause_after_redials(len(self._hedges), limit)
-            return
-        follows = not self._hedges and choice.has_left(self._node, self._begun)
-        if silence < limit + (0 if follows else delay) or (node := self._find_free_node()) is None:
-            return
-        if not follows and not self._searches:
-            self._searches = choice.lateness.begin_search(silence - delay, now)
-        if follows or self._searches:
-            self._begin_hedge(node)
-            self._hedge_at = now + delay + min(limit * 2 ** min(len(self._hedges), 8), max(limit, HEDGE_PAUSE))
 
-    def _redial(self, now: float) -> bool:
-        """Hedge at the only address, if that is allowed. A call first tries the connection that another one has found."""
-        hedges, follows = self._open_hedges(), not self._has_followed and self._choice.redials.helped_at > self._sent_at
-        if any(hedge.attempts.is_answered for hedge in hedges) or not (follows or self._choice.take_redial()):
-            return False
-        if len(hedges) >= MAX_HEDGES:
+        useless = [*self._failover.too_late, *(node for node, failure in failures if failure.kind == "too late")]
+        view = View(now, attempts, choice.order_of_hedges(), choice.crowd.spread, useless)
+        self._hedging = self._hedging or Hedging(choice.lateness, choice.redials, self._request, random.uniform(0.5, 1.5), self._node, self._begun)
+        step = self._hedging.plan(view)
+        if not self._hedging.take(step, view):
+            return
+        if step.action == "probe":
+            try_to_spawn(self._runtime, self._probe(step.node), LOOK_JOB)
+            return
+        if len(attempts) >= MAX_OPEN:
             hedges[0].attempts.interrupt()
-        self._sent_at, self._has_followed = now, self._has_followed or follows
-        self._begin_hedge(self._node, needs_new_connection=not follows)
-        return True
+        self._begin_hedge(step.node, needs_new_connection=step.action == "redial")
 
-    def _find_free_node(self) -> int | None:
-        """Return the node of the next hedge, if one can help. Only a write asks a node again: its first attempt has all the time."""
-        busy, asked = [hedge.node for hedge in self._open_hedges()], [self._node, *(hedge.node for hedge in self._hedges)]
-        if len(busy) >= MAX_HEDGES:
-            return None
-        nodes = self._choice.order_of_hedges()
-        if not self._request.has_id:
-            return next((node for node in nodes if node not in asked), None)
-        free = [node for node in nodes if node not in busy and (node != self._node or self._failure)]
-        return min(free, key=asked.count) if free else None
+    async def _probe(self, node: int) -> None:
+        attempts = Attempts(self._runtime)
+        attempts.skips_queue = True
+        outcome = await self._attempt(PROBE._replace(node=node), node, attempts, no_alarm)
+        if not isinstance(outcome, Failure) or outcome.error.status == 404:
+            self._choice.lateness.worked_at[node] = time.monotonic()
 
-    def _begin_hedge(self, node: int, needs_new_connection: bool = False) -> None:
+    def _begin_hedge(self, node: int, needs_new_connection: bool) -> None:
         hedge: _Hedge[T] = _Hedge(node, Attempts(self._runtime))
         hedge.attempts.is_needed = lambda: not self._is_over
         hedge.attempts.needs_new_connection, hedge.attempts.skips_queue = needs_new_connection, self._choice.has_one_address
@@ -186,7 +168,7 @@ class Race(Generic[T]):
     async def _send(self, hedge: _Hedge[T]) -> None:
         outcome: T | Failure = Failure.given_up()
         try:
-            outcome = await self._attempt(self._request.as_hedge(), hedge.node, hedge.attempts, no_alarm)
+            outcome = await self._attempt(self._request.as_hedge(), hedge.node, hedge.attempts, hedge.note_silence)
         finally:
             hedge.outcome = outcome
             if self._is_over and hedge is not self._winner:

@@ -11,8 +11,8 @@ from typing import Literal, NamedTuple, Protocol
 from ._attempts import Attempts, Backoff
 from ._crowd import hedge_delay
 from ._errors import DoozerError
+from ._failover import pause_after_redials
 from ._nodes import Nodes
-from ._redials import pause_after_redials
 from ._runtime import Flag, Job, Runtime, Signal
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONGEST_ATTEMPT, QUEUE_TIME
@@ -197,8 +197,9 @@ class Renewer:
             return RenewalStep("wait", wait)
         lateness, at = self._choice.lateness, time.monotonic()
         left = lateness.limit(is_write=True) - silence
-        if left > 0 or not lateness.begin_search(silence, at):
+        if left > 0 or lateness.wait_for_search(silence, at) > 0:
             return RenewalStep("wait", min(wait, left if left > 0 else LEAST_LATE))
+        lateness.begin_search(at)
         lateness.end_search(at)  # the lease times any further hedges
         return RenewalStep("hedge")
 

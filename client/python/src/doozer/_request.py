@@ -17,7 +17,6 @@ from ._timeouts import CONNECT_TIMEOUT, MAX_OVERTIME, REACH_TIME
 
 Query = Mapping[str, Union[str, int, None]]
 
-SLOW_LINK = 100_000  # bytes a second
 STAMP_PATH = "/v1/stamp"
 WATCHES = "/v1/watches"
 CHECK = "Doozer-Check"  # with this header, only older nodes answer a watch with a stream
@@ -92,9 +91,9 @@ class Request(NamedTuple):
         return wait + max(1.0, (self.timeout - wait) / 3)
 
     @property
-    def upload_time(self) -> float:
-        """The seconds that the body may need on a slow link, which a hedge would have to share. Some time is left for one."""
-        return min(len(self.body or b"") / SLOW_LINK, 0.7 * self.timeout)
+    def is_write(self) -> bool:
+        """Whether the answer needs other nodes, and so has the latency of writes."""
+        return self.method != "GET" and not self.is_stream
 
     @property
     def is_of_session(self) -> bool:

@@ -21,7 +21,7 @@ const (
 	httpOverdue          = 3 * time.Second
 )
 
-// httpLateness has a program's latency and searches, as lateness.ts does. It is safe for concurrent
+// httpLateness has a program's latency and searches, as failover.ts does. It is safe for concurrent
 // use.
 type httpLateness struct {
 	mu          sync.Mutex

@@ -48,12 +48,12 @@ func checkTypeScriptRule(t *testing.T, name, module string) {
 	assert.Equal(t, "all is well\n", string(out))
 }
 
-// Both clients follow the tables "resend" and "redials".
+// Both clients follow the tables "resend" and "failover".
 func TestRulesOfFailover(t *testing.T) {
 	t.Parallel()
 	t.Run("python", func(t *testing.T) {
 		usePython(t)
-		checkPython(t, nil, pythonTests+"rules.py", ruleTable(t, "resend"), ruleTable(t, "redials"))
+		checkPython(t, nil, pythonTests+"rules.py", ruleTable(t, "resend"), ruleTable(t, "failover"))
 	})
 	t.Run("typescript", func(t *testing.T) {
 		dir := webtest.BundleTypeScript(t)
@@ -62,6 +62,6 @@ func TestRulesOfFailover(t *testing.T) {
 			Bundle: true, Format: api.FormatESModule, Platform: api.PlatformNode, Write: true,
 		})
 		assert.Equal(t, 0, len(built.Errors), built.Errors)
-		checkProgram(t, "node", dir+"/rules.mjs", ruleTable(t, "resend"), ruleTable(t, "redials"))
+		checkProgram(t, "node", dir+"/rules.mjs", ruleTable(t, "resend"), ruleTable(t, "failover"))
 	})
 }

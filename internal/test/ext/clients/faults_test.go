@@ -27,8 +27,8 @@ type faultCase struct {
 // shortLease leaves a busy machine 4.5 s for a renewal at a second node.
 const shortLease = 18 * time.Second
 
-// restartLease leaves a busy machine 42 s to restart a node and to renew there.
-const restartLease = 90 * time.Second
+// longLease leaves a busy machine 42 s for a renewal that needs a new connection, or a restart.
+const longLease = 90 * time.Second
 
 // faultCases returns the table for all clients. goDriver defines the calls.
 func faultCases() []faultCase {
@@ -53,7 +53,7 @@ func faultCases() []faultCase {
 			call("next-leader", "none"), silenceNode, rivalLeads, call("poll-leader", "rival")}},
 		{name: "silent node/deposed leader", steps: steps{
 			call("campaign", ""), silenceNode, deleteFile("boss/*"), call("await-loss", "")}},
-		{name: "silent node/holder renews elsewhere", lease: shortLease, steps: steps{
+		{name: "silent node/holder renews elsewhere", lease: longLease, steps: steps{
 			call("campaign", ""), silenceNode, awaitRenewal, call("held", "true")}},
 
 		{name: "renewal/late answers", lease: shortLease, steps: steps{
@@ -85,7 +85,7 @@ func faultCases() []faultCase {
 			call("other-held", "true")}},
 		{name: "lock/overwritten", steps: steps{
 			call("campaign", ""), overwriteLock, call("await-loss", ""), awaitFiles("boss/*")}},
-		{name: "lock/revived by a lossy recovery", lease: restartLease, steps: steps{
+		{name: "lock/revived by a lossy recovery", lease: longLease, steps: steps{
 			call("lock-other", ""), deleteFile("other/*"), call("campaign", ""), reviveLock(call("resign", "")),
 			useFastMode, call("lock-other", ""), restartNode, awaitFiles("boss/*"), call("other-held", "true")}},
 

@@ -148,6 +148,8 @@ export class Redials {
   node = "";
   /** When a redial has last overtaken a late attempt. */
   helpedAt = -Infinity;
+  /** The number of all redials so far. */
+  count = 0;
 
   private isBalanced = false; // different nodes have answered
   private tokens = burst;
@@ -170,7 +172,7 @@ export class Redials {
     const [quick, slow] = redialRefill;
     const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / (this.isBalanced ? quick : slow));
     const cost = inCrowd ? crowdCost : 1;
-    if (tokens >= cost) [this.tokens, this.countedAt] = [tokens - cost, now];
+    if (tokens >= cost) [this.tokens, this.countedAt, this.count] = [tokens - cost, now, this.count + 1];
     return tokens >= cost;
   }
 
@@ -250,7 +252,7 @@ export class Hedging {
     const limit = this.lateness.limitFor(this.call.kind);
     if (open.some((attempt) => attempt.isAnswered)) return Math.max(limit, overdue); // a hedge would take half of a narrow link
     if (order.length > 1 || (this.redials.node && spread === 0)) return limit;
-    const isNew = !this.lateness.hasSample && this.tried.length < maxOpen; // it may be one of a crowd, so it soon slows down
+    const isNew = !this.lateness.hasSample && this.redials.count < maxOpen - 1; // it may be one of a crowd, so it soon slows down
     return isNew ? firstRedial : Math.max(limit, overdue);
   }
 

@@ -193,6 +193,7 @@ class Redials:
     def __init__(self) -> None:
         self.node = ""  # the latest name in an answer. Nodes of older releases send none
         self.helped_at = -inf  # when a redial has last overtaken a late attempt
+        self.count = 0  # of all redials so far
         self._is_balanced = False  # different nodes have answered
         self._tokens, self._counted_at = float(BURST), -inf
 
@@ -213,7 +214,7 @@ class Redials:
         tokens = min(BURST, self._tokens + (now - self._counted_at) / (quick if self._is_balanced else slow))
         cost = CROWD_COST if in_crowd else 1
         if tokens >= cost:
-            self._tokens, self._counted_at = tokens - cost, now
+            self._tokens, self._counted_at, self.count = tokens - cost, now, self.count + 1
         return tokens >= cost
 
     def note_help(self, now: float) -> None:
@@ -286,7 +287,7 @@ class Hedging:
             return max(limit, LONG_SILENCE)
         if len(view.order) > 1 or (self._redials.node and not view.spread):
             return limit
-        is_new = not self._lateness.has_sample and len(self._tried) < MAX_OPEN  # it may be one of a crowd, so it soon slows down
+        is_new = not self._lateness.has_sample and self._redials.count < MAX_OPEN - 1  # it may be one of a crowd, so it soon slows down
         return FIRST_REDIAL if is_new else max(limit, LONG_SILENCE)
 
     def _await_work(self, view: View, silence: float, limit: float) -> Step | None:

@@ -17,15 +17,18 @@ const (
 	localRead
 	quorumRead
 	quorumWrite
-	longRead // of the journal, the history, or the node's state
+	longRead  // of the journal, the history, or the node's state
+	sickCheck // of the quorum, at a node that calls itself sick
 	callKinds
 )
 
 // kind returns the kind of a request. seen is the highest revision that the client knows.
 func (q *request) kind(seen int64) callKind {
 	switch {
-	case !q.hedges:
+	case !q.hedges, q.isDelayed():
 		return neverLate
+	case q.isCheck:
+		return sickCheck
 	case q.isStamped(), q.verb == proto.Request_NOP, q.verb == proto.Request_TXN && q.idempotent:
 		return quorumWrite
 	case q.verb == proto.Request_SELF:
@@ -56,7 +59,10 @@ type lateCalls struct {
 
 // lateAt returns when the calls of a kind are late.
 func (l *lateCalls) lateAt(kind callKind) reconnect.Time {
-	if kind == longRead {
+	switch kind {
+	case sickCheck: // a weak node answers slowly, and that is no reason to move far away
+		return l.backlogs[kind].LateAt(6 * l.least)
+	case longRead:
 		return l.backlogs[kind].LateAt(2 * l.least) // the second half is for a workProbe
 	}
 	return l.backlogs[kind].LateAt(l.least)
@@ -64,7 +70,7 @@ func (l *lateCalls) lateAt(kind callKind) reconnect.Time {
 
 // firstLateAt returns when any call is late.
 func (l *lateCalls) firstLateAt() reconnect.Time {
-	return min(l.lateAt(localRead), l.lateAt(quorumRead), l.lateAt(quorumWrite), l.lateAt(longRead))
+	return min(l.lateAt(localRead), l.lateAt(quorumRead), l.lateAt(quorumWrite), l.lateAt(longRead), l.lateAt(sickCheck))
 }
 
 // age is the clock of the connection's calls.

@@ -72,6 +72,18 @@ func TestWaitingCallsAreNeverLate(t *testing.T) {
 	})
 }
 
+// A weak node may answer slowly. Only a long silence shows that it has no quorum.
+func TestCheckAtSickNodeHasMoreTime(t *testing.T) {
+	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
+		w.freeze()
+		w.c.conns.checkQuorum(w.c.conns.current.Load(), true)
+		time.Sleep(5 * lateAfter)
+		assert.Equal(t, 0, w.got(w.other, proto.Request_SELF))
+		time.Sleep(2 * lateAfter)
+		assert.NotEqual(t, 0, w.got(w.other, proto.Request_SELF))
+	})
+}
+
 func TestListThatHasBegunIsNeverLate(t *testing.T) {
 	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 		w.do(w.own, func(a *fakeMember) {

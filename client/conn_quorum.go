@@ -55,7 +55,7 @@ type quorumCheck struct {
 func (cm *connManager) checkQuorum(cn *conn, timed bool) {
 	if !cn.quorumAsked.Swap(true) || timed && !cn.late.Load() {
 		check := newCall(proto.Request_REV).askForStamp()
-		check.hedges = timed
+		check.hedges, check.isCheck = timed, true
 		cn.postRequest(&check.request, quorumCheck{cm, cn})
 	}
 }

@@ -225,6 +225,16 @@ func sessionCases() map[string]failoverCase {
 		"Session.Lock, held": asLeader(func(p *program, l *Leadership) error { return l.Err() }),
 		"Registration.Close": registered(func(p *program, r *Registration) error { return r.Close(p.ctx) }),
 		"Registration.Drain": registered(func(p *program, r *Registration) error { return r.Drain(p.ctx, 0) }),
+		"Client.Checkin, new": func(p *program) func() error {
+			return func() error { return p.c.Checkin(p.ctx, "new", Missing) }
+		},
+		"Client.Checkin, at a revision": func(p *program) func() error {
+			p.waits, p.ownTime = true, proto.Lease(nil)/2
+			assert.Equal(p.t, nil, p.c.Checkin(p.ctx, "own", Missing))
+			_, rev, err := p.c.Get(p.ctx, "/ctl/sess/own")
+			assert.Equal(p.t, nil, err)
+			return func() error { return p.c.Checkin(p.ctx, "own", rev) }
+		},
 		"Client.Checkin": func(p *program) func() error {
 			p.waits, p.ownTime = true, proto.Lease(nil)/2
 			return func() error { return p.c.Checkin(p.ctx, p.rival.Name(), Clobber) }

@@ -28,6 +28,7 @@ type request struct {
 	shown      int64    // of a watch: the latest revision whose files or changes the caller has seen
 
 	hedges    bool // it may go to a second node while it is open, if its kind allows that
+	isCheck   bool // it is a quorumCheck, for which no caller waits
 	isRepeat  bool // it is such a further attempt
 	withoutID bool // it is a write that gets no id
 	fallsBack bool // after ErrNoJournals the caller writes again, whatever other attempts have done
@@ -64,6 +65,11 @@ func (q *request) setOffset(offset int32) {
 // table of verbs decides, except for the renewal of a session.
 func (q *request) repeatable() bool { return q.info.Repeatable || q.idempotent }
 
+// isDelayed reports whether the request is a CHECKIN that renews, which a node answers after half a lease.
+func (q *request) isDelayed() bool {
+	return q.verb == proto.Request_CHECKIN && q.msg.GetRev() != Missing
+}
+
 // readsJournal reports whether the node's journal may have to answer the request.
 func (q *request) readsJournal() bool { return q.msg.GetPast() || q.msg.Time != nil }
 
@@ -89,7 +95,7 @@ func (q *request) prepareID() bool {
 	}
 	q.msg.Id, q.msg.Stamp = nil, nil
 	switch q.verb {
-	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
+	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN, proto.Request_CHECKIN:
 		return q.hedges && !q.withoutID && q.fitsFrame(stampRoom)
 	}
 	return false

@@ -21,7 +21,7 @@
 //     globs.txtar is a short model. The language is that of package testscript, and main_test.go
 //     adds a node and commands such as "fails". A script that needs real nodes goes into
 //     testdata/cluster, and runs as TestCluster/<name>. Tests that run no command line lie in the
-//     verb's package.
+//     verb's package. Also add a line to failoverCommands in failover_test.go.
 //
 // A new verb of the protocol is another matter: see internal/api/verbs.
 

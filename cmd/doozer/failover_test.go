@@ -34,7 +34,7 @@ func failoverCommands() []string {
 	return []string{
 		"get /a/x", "stat /a/x", "ls /a", "tree /a", "find /a/*", "walk /a/*", "getdir /a", "rev", "self", "nop",
 		"put /e 1", "set /set -1", "add /add", "rm /c", "del /del -1", "touch /d", "deldir -f /b", "txn", "edit /a/x",
-		"cp /a /f", "export /a -", "import folder /imported", "template -once folder/x rendered", "log -n 1 /a/x",
+		"cp /a /f", "export /a -", "import folder /imported", "template -once folder/x rendered", "log /a/x",
 		"undo -f /undo", "locks", "sessions", "leader /led", "checkin new 0", "eset /eset 0 old", "user",
 		"can web read /a", "exec /a true", "session true", "lock /free true", "lock -n /tried true",
 		"elect /open me true", "register /servers/a me true",
@@ -178,7 +178,11 @@ func runCommandsInFailure(t *testing.T, r clusterRoute, fail func(*testing.T, *v
 
 	fail(t, c)
 	for _, command := range failoverCommands() {
-		running.Go(func() { c.succeedsWithin(t, r.call, r, command) })
+		limit := r.call
+		if strings.HasPrefix(command, "log ") { // it asks each node for an older history
+			limit = r.wait
+		}
+		running.Go(func() { c.succeedsWithin(t, limit, r, command) })
 	}
 	endWaits()
 }

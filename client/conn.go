@@ -271,7 +271,7 @@ func (c *conn) addRequest(q *request, s sink, many bool) {
 		past:      q.readsJournal(),
 		noRepeat:  !q.repeatable(),
 		stays:     q.stays,
-		checkin:   q.isDelayed() && (q.idempotent || q.isStamped()),
+		checkin:   q.verb == proto.Request_CHECKIN && q.idempotent,
 		valueSize: q.valueSize(),
 	}
 	c.valueBytes += p.valueSize
@@ -281,9 +281,9 @@ func (c *conn) addRequest(q *request, s sink, many bool) {
 	if p.isStream {
 		c.streams++
 	}
-	if kind := q.kind(c.cluster.seen.Load()); kind != neverLate || q.isStamped() {
+	if kind := q.kind(c.cluster.seen.Load()); kind != neverLate {
 		q.sent = c.age()
-		if c.calls.least > 0 && kind != neverLate {
+		if c.calls.least > 0 {
 			p.kind, p.sent = kind, q.sent
 			c.beginTiming(kind, q.sent)
 		}
@@ -457,7 +457,7 @@ func (c *conn) moveRequests(matches func(openRequest) bool) {
 		c.end(errMoved)
 	}
 	for _, s := range moved {
-		s.takeReply(reply{err: errMoved, sent: true})
+		s.takeReply(reply{err: errMoved})
 	}
 }
 

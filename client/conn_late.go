@@ -25,7 +25,7 @@ const (
 // kind returns the kind of a request. seen is the highest revision that the client knows.
 func (q *request) kind(seen int64) callKind {
 	switch {
-	case !q.hedges, q.isDelayed():
+	case !q.hedges:
 		return neverLate
 	case q.isCheck:
 		return sickCheck

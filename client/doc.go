@@ -56,8 +56,9 @@
 //
 // If that time or the context ends first, the error is [ErrOutcomeUnknown]: the write happened, did
 // not happen, or will still happen. A lost answer also causes that error if the cluster has
-// recovered meanwhile, has forgotten the id, or has a format below 4, and for a Pinned client.
-// [Client.Settle] finds out for a compare-and-set, and [Client.SettleCommit] for a transaction:
+// recovered meanwhile, has forgotten the id, or has a format below 4, and for a Pinned client or a
+// Checkin at a positive revision. [Client.Settle] finds out for a compare-and-set, and
+// [Client.SettleCommit] for a transaction:
 //
 //	newRev, err := c.Set(ctx, path, rev, value)
 //	if errors.Is(err, client.ErrOutcomeUnknown) {

@@ -228,13 +228,6 @@ func sessionCases() map[string]failoverCase {
 		"Client.Checkin, new": func(p *program) func() error {
 			return func() error { return p.c.Checkin(p.ctx, "new", Missing) }
 		},
-		"Client.Checkin, at a revision": func(p *program) func() error {
-			p.waits, p.ownTime = true, proto.Lease(nil)/2
-			assert.Equal(p.t, nil, p.c.Checkin(p.ctx, "own", Missing))
-			_, rev, err := p.c.Get(p.ctx, "/ctl/sess/own")
-			assert.Equal(p.t, nil, err)
-			return func() error { return p.c.Checkin(p.ctx, "own", rev) }
-		},
 		"Client.Checkin": func(p *program) func() error {
 			p.waits, p.ownTime = true, proto.Lease(nil)/2
 			return func() error { return p.c.Checkin(p.ctx, p.rival.Name(), Clobber) }

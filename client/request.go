@@ -65,11 +65,6 @@ func (q *request) setOffset(offset int32) {
 // table of verbs decides, except for the renewal of a session.
 func (q *request) repeatable() bool { return q.info.Repeatable || q.idempotent }
 
-// isDelayed reports whether the request is a CHECKIN that renews, which a node answers after half a lease.
-func (q *request) isDelayed() bool {
-	return q.verb == proto.Request_CHECKIN && q.msg.GetRev() != Missing
-}
-
 // readsJournal reports whether the node's journal may have to answer the request.
 func (q *request) readsJournal() bool { return q.msg.GetPast() || q.msg.Time != nil }
 
@@ -95,8 +90,10 @@ func (q *request) prepareID() bool {
 	}
 	q.msg.Id, q.msg.Stamp = nil, nil
 	switch q.verb {
-	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN, proto.Request_CHECKIN:
+	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
 		return q.hedges && !q.withoutID && q.fitsFrame(stampRoom)
+	case proto.Request_CHECKIN: // the repeat of a renewal would wait for half a lease, and renew nothing
+		return q.hedges && q.rev == Missing && q.fitsFrame(stampRoom)
 	}
 	return false
 }

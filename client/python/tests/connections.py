@@ -83,6 +83,8 @@ def check_forced(node: Node, db: doozer.Client) -> None:
 
 def check_limit(node: Node, db: doozer.Client) -> None:
     """Reads wait for their turn, and neither renewals nor waits are behind them."""
+    db.get("/a")  # a new client would redial
+    node.asked.clear()
     with ThreadPoolExecutor(50) as threads:
         reads = [threads.submit(db.get, "/slow") for _ in range(50)]
         while len(node.asked) + len(db._nodes._pools[0].requests._waiting) < len(reads):

@@ -314,11 +314,22 @@ def check_one_search() -> None:
 def check_large_write() -> None:
     """A large write is uploaded again only when its node stops answering probes."""
     first, other = Node(), Node()
-    db, uploads = connect(first, other, late=3600), []
-    first.scripted, first.answers = "", [NEVER, OK, OK, lambda: uploads.append(len(other.queries)) or NEVER, *[NEVER] * 9]
-    db.nodes.choice.lateness.limit = lambda *_: 0.5 if first.queries else 3600
-    with mock.patch("doozer._pool.MAX_IDLE_FOR_WRITE", 60):
-        assert db.set("/a", bytes(17_000)) == 7 and uploads == [0] and first.paths.count("/v1/files/ctl/id") == 3
+    db = connect(first, other)
+    first.scripted, first.answers, worked_at = "", [NEVER, OK, OK, *[NEVER] * 100], db.nodes.choice.lateness.worked_at
+    is_waiting = threading.Event()
+    db.nodes.choice.lateness.limit = lambda *_: (first.queries and is_waiting.set()) or 60
+    with mock.patch("doozer._pool.MAX_IDLE_FOR_WRITE", 60), mock.patch("doozer._failover.LONGEST_WORK", 600):
+        result = THREADS.submit(db.set, "/a", bytes(17_000))
+        until(is_waiting.is_set)
+        for _ in range(2):
+            before = worked_at.get(0)
+            skip(35)
+            until(lambda before=before: worked_at.get(0) != before)
+        assert not other.queries
+        skip(35)
+        until(lambda: len(first.queries) == 4)
+        skip(35)
+        assert result.result(60) == 7
 
 
 def check_first_session() -> None:

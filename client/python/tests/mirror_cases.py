@@ -15,6 +15,9 @@ import warnings
 from collections.abc import Iterator
 
 import doozer
+from doozer import _failover
+
+_failover.FIRST_REDIAL = 600  # on a busy machine, a new client would rightly ask twice
 
 
 class Node(http.server.ThreadingHTTPServer):

@@ -27,10 +27,11 @@ def until(holds: Callable[[], object]) -> None:
         time.sleep(0.005)
 
 
-def hold_renewals(count: int = 3, **granted: int) -> tuple[doozer.Session, list[SimpleNamespace]]:
+def hold_renewals(count: int = 3, latency: float = LEASE, **granted: int) -> tuple[doozer.Session, list[SimpleNamespace]]:
     """Return a session, and its renewals. Each is answered when it gets the attribute told."""
     db, sent = doozer.Client(URLS[:count]), []
     db.nodes.choice.look_around = lambda: None
+    db.nodes.choice.lateness.note_latency(True, latency)
 
     async def ask(method: str, *_: Any, **named: Any) -> Any:
         request = SimpleNamespace(told=None if method == "PUT" else granted, **named)
@@ -75,8 +76,7 @@ def check_one_for_each_node() -> None:
 
 def check_early_hedge() -> None:
     """A hedge by the rule for late calls postpones no renewal, also if it stays open."""
-    session, sent = hold_renewals()
-    session.client.nodes.choice.lateness.note_latency(True, LEASE / 400)
+    session, sent = hold_renewals(latency=LEASE / 400)
     with session:
         advance(0.34, sent, 1)
         advance(0.02, sent, 2)

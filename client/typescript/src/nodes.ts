@@ -278,7 +278,8 @@ export class Nodes {
   /** Returns a request as a race needs it. */
   private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
     const [{ hasOneAddress, isQuick, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
-    const isWorthwhile = hasOneAddress ? isQuick || (isAwaited && !lateness.hasSample) : isAwaited; // otherwise it gives up a silent connection as soon
+    const isFirst = !lateness.hasSample && !r.query?.["rev"]; // a node may wait for a revision
+    const isWorthwhile = hasOneAddress ? isQuick || (isAwaited && isFirst) : isAwaited; // otherwise it gives up a silent connection as soon
     const pollTime = r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000;
     return {
       failover,
@@ -397,9 +398,8 @@ export class Nodes {
     const patience = Math.min(needsStamp ? stampTime : Infinity, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
-    const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
-    const body = (asked?.body ?? null) as BodyInit | null;
-    const init = { method: asked?.method ?? "GET", headers, body, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
+    const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...(login && { Authorization: login }) } : {};
+    const init = { method: asked?.method ?? "GET", headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
     const target = asked ? targetOf(asked.path, asked.query) : "/livez";
     const answer = await askBeforehand(exchange, url + target, init, this.carrier).catch((why: NotSent) => {
       if (asked && why.cause && neverSent(why.cause)) write?.noteUnsent();

@@ -12,6 +12,7 @@ const held = [];
 node.answer = (url, response) => (url.endsWith("/slow") ? held.push(() => answer(url, response)) : answer(url, response));
 
 // Reads wait for their turn, and neither renewals nor waits are behind them.
+await db.get("/a"); // a new client would redial
 const reads = Array.from({ length: 200 }, () => db.get("/slow"));
 await until("the first reads arrive", () => held.length >= 32);
 await db.ask("PUT", "/v1/sessions/s", {});

@@ -5,6 +5,13 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import * as doozer from "doozer-client";
 
+/** Returns a client that has had an answer. On a busy machine, a new one would rightly ask twice. */
+function connect(server) {
+  const db = new doozer.Client(`http://127.0.0.1:${server.address().port}`, { timeout: 60_000 });
+  db.nodes.choice.lateness.noteLatency("read", 1);
+  return db;
+}
+
 /** Hands over steps of a case, each to one request. */
 class Steps {
   sent = [];
@@ -96,7 +103,7 @@ for (const test of JSON.parse(readFileSync(process.argv[2], "utf8")).mirrors) {
   const node = await startNode(steps);
   const [first, ...later] = test.steps;
   steps.put(first);
-  const mirror = await new doozer.Client(`http://127.0.0.1:${node.address().port}`, { timeout: 60_000 }).mirror("/m/*");
+  const mirror = await connect(node).mirror("/m/*");
   assert.deepEqual(Object.fromEntries([...mirror.view.files].map(([path, file]) => [path, [file.text, file.rev]])), first.files, test.name);
   const changes = mirror.changes();
   for (const step of later) {
@@ -126,7 +133,7 @@ const paths = Array.from({ length: 60 }, (_, i) => `/m/${i >> 1}${i % 2 ? "/a" :
 const steps = new Steps();
 const node = await startNode(steps);
 steps.put({ rev: 1, files: Object.fromEntries(paths.map((path) => [path, ["0", 1]])) });
-const mirror = await new doozer.Client(`http://127.0.0.1:${node.address().port}`, { timeout: 60_000 }).mirror("/m/**");
+const mirror = await connect(node).mirror("/m/**");
 const files = new Map(paths.map((path) => [path, "0"]));
 const kept = [];
 for (let rev = 2; rev < 300; rev++) {

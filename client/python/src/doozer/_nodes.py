@@ -416,7 +416,8 @@ class Nodes:
 
         is_worthwhile = not (request.is_stream and attempts.in_background)
         if self.choice.has_one_address:  # other requests give up a silent connection as soon
-            is_worthwhile = request.has_id or self.choice.is_quick or (is_worthwhile and not self.choice.lateness.has_sample)
+            is_first = not self.choice.lateness.has_sample and not request.query.get("rev")  # a node may wait for a revision
+            is_worthwhile = request.has_id or self.choice.is_quick or (is_worthwhile and is_first)
         if request.can_be_hedged and is_worthwhile:
             race: Race[T] = Race(self._runtime, self.choice, request, failover, attempt, index)
             return await race.run(attempts)

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/ha/doozer/internal/test/ext/webtest"
@@ -21,7 +22,7 @@ func TestWritesPassProxyThatDropsReads(t *testing.T) {
 		})
 		for _, removesQuery := range []bool{false, true} {
 			proxy := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method == http.MethodGet || r.URL.Path != "/v1/files/a" {
+				if r.Method == http.MethodGet || !strings.HasPrefix(r.URL.Path, "/v1/files/a") {
 					panic(http.ErrAbortHandler)
 				}
 				if removesQuery && r.URL.Query().Has("probe") {

@@ -9,6 +9,8 @@ import type { Verdict, Write } from "./write.js";
 
 const burst = 8; // futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
 const crowdCost = 4; // a redial counts so many times while the cluster has many clients
+const idleTurn = 5; // the longest turn of an event loop that is not busy
+const busyTurns = 16; // for which a busy program postpones a hedge
 const largeWrite = 16 << 10; // bytes from which a second upload costs more than a probe
 
 /** The open attempts of a call. A further hedge waits for the end of one, or replaces one at an only address. */
@@ -180,6 +182,23 @@ export class Redials {
   noteHelp(now: number): void {
     if (!this.isOneNode) this.helpedAt = now;
     if (this.isBalanced) this.tokens++;
+  }
+}
+
+/**
+ * Tells a late node from a busy program. Timers run before I/O, and an answer needs several turns of the event loop. So a hedge that is
+ * due waits for one turn, or for several if they are long. Its handshake would make the program busier, and further calls late.
+ */
+export class SecondLook {
+  private dueAt: number | undefined;
+  private lookedAt = 0;
+
+  /** Returns whether a hedge may begin. If one is due and may not, the caller looks again in the next turn. */
+  confirms(isDue: boolean, now: number): boolean {
+    const turn = now - this.lookedAt;
+    const isConfirmed = isDue && this.dueAt !== undefined && (turn <= idleTurn || now - this.dueAt >= Math.min(busyTurns * turn, overdue));
+    [this.dueAt, this.lookedAt] = [isDue && !isConfirmed ? (this.dueAt ?? now) : undefined, now];
+    return isConfirmed;
   }
 }
 

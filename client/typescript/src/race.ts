@@ -2,7 +2,7 @@
 import { Attempt } from "./attempt.js";
 import type { Choice } from "./choice.js";
 import { NotFound, OutcomeUnknown } from "./errors.js";
-import { type Failover, type Failure, Hedging, maxOpen, type Outcome, type Shape } from "./failover.js";
+import { type Failover, type Failure, Hedging, maxOpen, type Outcome, SecondLook, type Shape } from "./failover.js";
 import { after } from "./time.js";
 import { leastLate, shortest } from "./timeouts.js";
 
@@ -24,7 +24,7 @@ export class Race<T> {
   private readonly open: Attempt[] = []; // the oldest first
   private readonly ended: [Attempt, Promise<Outcome<T>>][] = []; // those of them whose outcome is not counted yet
   private readonly hedging: Hedging;
-  private wasDue = false; // a hedge, at the previous look
+  private readonly look = new SecondLook();
   private wake = (): void => undefined;
 
   constructor(
@@ -111,9 +111,9 @@ export class Race<T> {
     const view = { now, open, order: choice.orderForHedges(), spread: choice.crowd.spread, useless: [...failover.tooLate.keys()] };
     const [wasSearching, step] = [hedging.isSearching, hedging.plan(view)];
     if (wasSearching && !hedging.isSearching) choice.notify();
-    this.wasDue = typeof step !== "number" && !this.wasDue;
+    const isConfirmed = this.look.confirms(typeof step !== "number", now);
     if (typeof step === "number") return step;
-    if (this.wasDue) return 0; // timers run before I/O, so a program that was busy may have an unread answer
+    if (!isConfirmed) return 0;
     if (!hedging.take(step, view)) return leastLate;
 
     if (step.action === "probe") {

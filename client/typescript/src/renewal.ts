@@ -3,7 +3,7 @@ import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
-import { pauseAfterRedials } from "./failover.js";
+import { pauseAfterRedials, SecondLook } from "./failover.js";
 import type { Request } from "./nodes.js";
 import { sleep, Stopwatch } from "./time.js";
 import { clockCheck, leastLate, longestAttempt, queueTime } from "./timeouts.js";
@@ -56,7 +56,7 @@ export class Renewer {
   private hedges = 0; // of the latest renewal
   private jitter = 0; // the part of the spread by which the next hedge is delayed
   private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
-  private wasLate = false; // that one, at the previous look
+  private look = new SecondLook(); // at the latest renewal
   private wake = new AbortController(); // aborted when a renewal has ended
 
   constructor(
@@ -106,8 +106,7 @@ export class Renewer {
     const latest = this.open.at(-1);
     if (!latest || latest.stop.signal.aborted || !this.choice.isQuick) return Infinity;
     const wait = pauseAfterRedials(this.hedges, this.choice.lateness.limitFor("write")) - latest.attempt.silence;
-    this.wasLate = wait <= 0 && !this.wasLate;
-    return wait > 0 || this.wasLate ? wait : this.redial(lease, "early hedge");
+    return this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }
 
   /**
@@ -133,8 +132,7 @@ export class Renewer {
     if (!this.unhedged || this.crowd.spread > 0 || node === undefined || node === this.unhedged.node) return Infinity;
     const [{ silence }, needsSearch] = [this.unhedged, node !== this.choice.first];
     const wait = Math.max(lateness.limitFor("write") - silence, needsSearch ? lateness.waitForSearch(silence, now) : 0);
-    this.wasLate = wait <= 0 && !this.wasLate;
-    if (wait > 0 || this.wasLate) return wait; // a second look, as in `Race`
+    if (!this.look.confirms(wait <= 0, now)) return wait;
 
     if (needsSearch) {
       lateness.beginSearch(now);
@@ -160,6 +158,7 @@ export class Renewer {
     const [attempt, isHedge] = [new Attempt(node), action !== "send"];
     const renewal = { node, attempt, begun: new Stopwatch(), stop: new AbortController(), isEarly: action === "early hedge" };
     this.unhedged = isHedge ? undefined : attempt;
+    this.look = new SecondLook();
     this.hedges = isHedge ? this.hedges + 1 : 0;
     const isBalanced = this.choice.hasOneAddress;
     this.open.push(renewal);

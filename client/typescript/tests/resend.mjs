@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { Client, Mismatch, NotFound, OutcomeUnknown, Unavailable } from "doozer-client";
 
 let now = 0;
+let turn = 1; // the milliseconds of a turn of the event loop
 const timers = new Set();
 performance.now = Date.now = () => now;
 globalThis.clearTimeout = (timer) => timers.delete(timer);
 globalThis.setTimeout = (call, ms) => {
-  const timer = { call, at: now + Math.max(1, ms) };
+  const timer = { call, at: now + Math.max(turn, ms) };
   timers.add(timer);
   return timer;
 };
@@ -332,6 +333,16 @@ db = await connect(current(), { nodes: [0] });
 answerWith(slow(10, lost), slow(10, lost), current());
 await Promise.all([db.get("/a"), db.get("/a")]);
 assert.equal(db.nodes.names.turn, 1);
+
+// A busy program takes its own delay for no failure, and still leaves a silent node.
+for (const [answer, attempts] of [[slow(1000, current()), 1], [silent, 2]]) {
+  db = await connect(current(), { nodes: [0] });
+  answerWith(answer, current());
+  turn = 100;
+  await db.delete("/a");
+  turn = 1;
+  assert.ok(asked.length === attempts && now - begun < 2000, `${sent("at")}`);
+}
 
 // A gap in an answer causes no second download.
 db = await connect();

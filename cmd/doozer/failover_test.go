@@ -37,7 +37,7 @@ func failoverCommands() []string {
 		"cp /a /f", "export /a -", "import folder /imported", "template -once folder/x rendered", "log /a/x",
 		"undo -f /undo", "locks", "sessions", "leader /led", "checkin new 0", "eset /eset 0 old", "user",
 		"can web read /a", "exec /a true", "session true", "lock /free true", "lock -n /tried true",
-		"elect /open me true", "register /servers/a me true",
+		"elect /open me true", "register /servers/a me true", "diff /a /same", "mv /moves /moved",
 	}
 }
 
@@ -198,7 +198,7 @@ func (c *virtualCluster) prepareCommands(t *testing.T) (endWaits func()) {
 		_, err := other.Set(ctx, path, client.Clobber, []byte(value))
 		assert.Equal(t, nil, err)
 	}
-	for _, path := range []string{"/a/x", "/b/x", "/c", "/d", "/del", "/undo"} {
+	for _, path := range []string{"/a/x", "/b/x", "/c", "/d", "/del", "/undo", "/same/x", "/moves"} {
 		set(path, "1")
 	}
 	set(rights.FilePath("web"), "read /**")

@@ -277,7 +277,7 @@ export class Hedging {
 
   /** Holds a large write back while its node works: a second upload would only add to the load. All calls share one probe. */
   private awaitWork({ open, now }: View, silence: number, limit: number): Step | number {
-    const { node } = open.at(-1)!;
+    const node = open.at(-1)?.node ?? 0;
     const [worked, probed] = [now - (this.lateness.workedAt[node] ?? -Infinity), now - (this.lateness.probedAt[node] ?? -Infinity)];
     const left = limit / 2 - Math.min(silence, worked);
     if (left > 0) return left;
@@ -286,7 +286,7 @@ export class Hedging {
 
   private planRedial({ order, now }: View, limit: number): Step | number {
     const left = this.sentAt + pauseAfterRedials(this.tried.length - 1, limit) - now;
-    return left > 0 ? left : { action: !this.hasFollowed && this.redials.helpedAt > this.sentAt ? "follow" : "redial", node: order[0]! };
+    return left > 0 ? left : { action: !this.hasFollowed && this.redials.helpedAt > this.sentAt ? "follow" : "redial", node: order[0] ?? 0 };
   }
 
   private planSearch({ open, order, useless, now }: View, silence: number, limit: number): Step | number {

@@ -12,7 +12,18 @@ from typing import Literal, NamedTuple
 from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
 from ._request import Request
 from ._stream import NoAnswer
-from ._timeouts import FIRST_REDIAL, HEDGE_PAUSE, LATE_TIME, LEAST_LATE, LONG_SILENCE, LONGEST_WORK, REDIAL_REFILL, SEARCH_MEMORY, SEARCH_PAUSE, SLOWEST_REDIAL
+from ._timeouts import (
+    FIRST_REDIAL,
+    HEDGE_PAUSE,
+    LATE_TIME,
+    LEAST_LATE,
+    LONG_SILENCE,
+    LONGEST_WORK,
+    REDIAL_REFILL,
+    SEARCH_MEMORY,
+    SEARCH_PAUSE,
+    SLOWEST_REDIAL,
+)
 
 LATE_FACTOR = 4  # times the average latency
 SLOW_LINK = 100_000  # bytes a second of an upload, whose link a hedge would have to share

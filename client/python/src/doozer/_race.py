@@ -12,7 +12,7 @@ from ._attempts import Attempts
 from ._choice import LOOK_JOB, Choice
 from ._failover import MAX_OPEN, Failover, Failure, Hedging, OpenAttempt, View
 from ._request import Request
-from ._runtime import Alarm, Flag, Job, Overtaken, Runtime, T, Work, no_alarm
+from ._runtime import Alarm, Job, Overtaken, Runtime, T, Work, no_alarm
 from ._stream import Stream
 from ._survey import try_to_spawn
 from ._timeouts import HEDGE_PAUSE, LEAST_LATE, LONG_SILENCE

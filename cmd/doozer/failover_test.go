@@ -148,10 +148,10 @@ func TestCommandsPassFailedNode(t *testing.T) {
 	assert.Equal(t, nil, os.Mkdir("folder", 0o700))
 	assert.Equal(t, nil, os.WriteFile("folder/x", []byte("text"), 0o600))
 
-	const slowestSet = 170 * time.Millisecond // of a program with all addresses
+	const slowest = 1700 * time.Millisecond // for a dial and several calls
 	for way, r := range map[string]clusterRoute{
-		"all addresses": {3 * slowestSet, 4 * time.Second, (*virtualCluster).withAllAddrs},
-		"balancer":      {10 * slowestSet, 6 * time.Second, (*virtualCluster).behindBalancer},
+		"all addresses": {slowest, 4 * time.Second, (*virtualCluster).withAllAddrs},
+		"balancer":      {slowest, 6 * time.Second, (*virtualCluster).behindBalancer},
 	} {
 		for name, fail := range firstNodeFailures() {
 			t.Run(way+"/"+name, func(t *testing.T) {

@@ -24,6 +24,8 @@ type filling struct {
 	next          int64 // stalled slots are not filled before
 	delay         int64 // the last delay of backOff; it doubles until entries are applied
 	backsOffUntil int64 // the end of that delay
+
+	early []earlyInvite // of other members
 }
 
 // fillAhead runs rounds on the slots of partitioned and weak members before they are in use, so that
@@ -44,6 +46,41 @@ func (m *Machine) fillAhead() {
 		from := max(x.filledTo+1, m.win.lo)
 		x.filledTo = to
 		m.fillSlots(x, from, to)
+	}
+}
+
+// earlyInvite is an INVITE for unused slots of a member that seemed healthy when it arrived. The
+// filler can notice the end of a member a moment before this node does. If the message were dropped,
+// writes would wait for its repetition (TestInviteOvertakesNewsOfDeath).
+type earlyInvite struct {
+	from, owner *node
+	msg         Message
+	until       int64 // then its sender repeats it, if it still needs an answer
+}
+
+const maxEarlyInvites = 64
+
+// keepEarlyInvite stores an INVITE from x for answerEarlyInvites.
+func (m *Machine) keepEarlyInvite(x *node, msg Message) {
+	if len(m.filling.early) < maxEarlyInvites {
+		owner := m.configs.at(msg.Lo).owner(msg.Lo)
+		m.filling.early = append(m.filling.early, earlyInvite{x, owner, msg, m.now + m.detector.Waits().Repeat})
+	}
+}
+
+// answerEarlyInvites handles the stored INVITEs whose slots may be filled now. That is as safe as any
+// delay of a message.
+func (m *Machine) answerEarlyInvites() {
+	stored := m.filling.early
+	m.filling.early = nil
+	for i := range stored {
+		switch e := &stored[i]; {
+		case m.now > e.until || !e.from.IsLinked():
+		case m.mayBeFilledAhead(e.owner):
+			m.handleMessage(e.from, &e.msg)
+		default:
+			m.filling.early = append(m.filling.early, *e)
+		}
 	}
 }
 

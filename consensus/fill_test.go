@@ -128,3 +128,50 @@ func TestFilledSlotsShareALearn(t *testing.T) {
 	assert.T(t, filled > 50, filled)
 	assert.T(t, learns < 20, learns)
 }
+
+// The filler a invites c before c has noticed the end of b. No time passes afterwards, so no write
+// waits for a repetition.
+func TestInviteOvertakesNewsOfDeath(t *testing.T) {
+	news := map[string]func(*cluster){
+		"from the link": func(c *cluster) { c.ms["c"].LinkDown(c.now, "b") },
+		"from a heartbeat": func(c *cluster) {
+			d := c.ms["d"]
+			d.sendBeat(d.byID["c"])
+		},
+	}
+	for name, tell := range news {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 256, "a", "b", "c", "d")
+			c.pass(c.ms["b"].Retire())
+			c.dead["b"] = true
+			c.drop = func(from, to ID, _ *Message) bool { return from == "d" && to == "c" }
+			c.ms["a"].LinkDown(c.now, "b")
+			c.ms["d"].LinkDown(c.now, "b")
+			c.run()
+			assert.T(t, !c.ms["a"].win.isLearned(2), "c has helped to fill a member that seems healthy")
+
+			c.drop = nil
+			tell(c)
+			for key := range uint64(10) {
+				c.propose("a", key)
+				c.run()
+				c.mustEnd("a", key, OK)
+			}
+		})
+	}
+}
+
+func TestOnlyLostRoundIsReplaced(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	m := c.ms["a"]
+	fill := func() (round int64) {
+		m.fillSlots(m.byID["b"], 1, 1)
+		return m.win.at(1).coord.round
+	}
+	first := fill()
+	reject := []Message{{Kind: Reject, Lo: 1, Hi: 2, Round: first + 1, VRound: first}}
+	m.Step(c.now, "b", reject)
+	assert.Equal(t, first, fill())
+	m.Step(c.now, "c", reject)
+	assert.Equal(t, first+3, fill())
+}

@@ -109,6 +109,7 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 	if msg.Num != 0 {
 		m.onReadLeaseRequest(x, msg.Num)
 	}
+	m.answerEarlyInvites()
 	m.joinBeatOf(x)
 }
 

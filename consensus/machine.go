@@ -292,6 +292,7 @@ func (m *Machine) LinkDown(now int64, id ID) {
 	x.out, x.urgent, x.sub = x.out[:0], false, subscription{}
 	m.endForwardsTo(x)
 	m.dropFutureMessages(x)
+	m.answerEarlyInvites()
 	m.sendDueBeats()
 	m.forgetNodes()
 }

@@ -1,6 +1,9 @@
 package consensus
 
-import "math/bits"
+import (
+	"cmp"
+	"math/bits"
+)
 
 // acceptor is what a member stores about one seqn: its promise and its vote. It is never written to
 // disk, because a process that lost its memory never returns under its id.
@@ -182,14 +185,16 @@ func (in *instance) roundLost(r int64, c *config) bool {
 
 // onInvite promises the round, if x coordinates it.
 func (m *Machine) onInvite(x *node, msg *Message) {
-	lost := false // whether a round of this node loses
+	lost := false     // whether a round of this node loses
+	early := int64(0) // the first unused slot whose owner seems healthy
 	m.answerApplied(x, msg)
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, x) {
 		switch c := m.configs.at(s); {
 		case m.win.isLearned(s):
 			m.send(x, Message{Kind: Value, Lo: s, Hi: s + 1, Value: in.value})
-		case c.self < 0, s > m.highestInUse && !m.mayBeFilledAhead(c.owner(s)):
-			// This node is no member, or x fills the slots of a healthy member ahead of use.
+		case c.self < 0:
+		case s > m.highestInUse && !m.mayBeFilledAhead(c.owner(s)):
+			early = cmp.Or(early, s)
 		case in.voted() == msg.Round:
 			m.sendVote(x, s, in, c) // x asks for the present read lease holders
 		case in.invite(msg.Round):
@@ -198,6 +203,9 @@ func (m *Machine) onInvite(x *node, msg *Message) {
 		case in.promise() > msg.Round:
 			m.sendReject(x, s, in, msg.Round)
 		}
+	}
+	if early > 0 {
+		m.keepEarlyInvite(x, Message{Kind: Invite, Lo: early, Hi: min(msg.Hi, m.win.hi+1), Round: msg.Round})
 	}
 	if lost {
 		m.backOff()

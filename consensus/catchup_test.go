@@ -134,3 +134,19 @@ func TestReturningMemberGetsNoDistantNops(t *testing.T) {
 	c.pass(2 * time.Second)
 	assert.Equal(t, c.logs["a"], c.logs["c"])
 }
+
+// Only heartbeats tell c that it has missed a write. It repeats its request, long before it would
+// fill the slot.
+func TestMemberRequestsWhatItMissed(t *testing.T) {
+	c := newClusterWith(t, Config{Alpha: 64, ReadLease: -1}, "a", "b", "c")
+	c.drop = func(_, to ID, _ *Message) bool { return to == "c" }
+	c.propose("b", 1)
+	c.run()
+	c.mustEnd("b", 1, OK)
+	c.drop = func(_, _ ID, msg *Message) bool { return msg.Kind == Follow }
+	c.pass(DefaultFill)
+	assert.Equal(t, 0, len(c.logs["c"]))
+	c.drop = nil
+	c.pass(DefaultFill / 2)
+	assert.Equal(t, c.logs["b"], c.logs["c"])
+}

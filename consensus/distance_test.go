@@ -48,7 +48,7 @@ func TestRemoteMemberForwardsToTheNearest(t *testing.T) {
 	c.mustEnd("c", 1, OK)
 	assert.Equal(t, "b", m.forwards.writesTo.id)
 
-	c.ms["b"].Retire()
+	c.ms["b"].retirement.begun = true // without the announcement, so that c has only the refusal
 	for key := range uint64(3) {
 		c.propose("c", 2+key)
 		pass(300 * time.Millisecond)

@@ -141,3 +141,19 @@ func TestBriefSlownessKeepsForwardTarget(t *testing.T) {
 	c.pass(time.Second)
 	assert.Equal(t, sluggish, a.fitnessOf(a.byID["c"]))
 }
+
+func TestOnlyTargetAnswersForward(t *testing.T) {
+	ids := []ID{"a", "b", "c"}
+	for _, kind := range []Kind{ForwardApplied, ForwardRefused} {
+		c := newCluster(t, 64, ids...)
+		c.join("f", 64, State{Configs: []Membership{{From: 1, Members: ids}}})
+		f := c.ms["f"]
+		f.forwards.via = f.byID["a"]
+		c.propose("f", 1)
+		c.drive("f")
+		f.Step(c.now, "b", []Message{{Kind: kind, Num: f.forwards.lastNum, Lo: 1}})
+		c.pass(DefaultFill)
+		assert.Equal(t, 1, len(c.logs["f"]), kind)
+		assert.Equal(t, c.logs["f"][0].Seqn, c.mustEnd("f", 1, OK).Seqn, kind)
+	}
+}

@@ -188,3 +188,14 @@ func TestReportedCutIsRelayedAtOnce(t *testing.T) {
 	m.Step(c.now, "b", []Message{{Kind: Value, Lo: next, Hi: next + 1, Value: []byte("x")}})
 	assert.T(t, told())
 }
+
+// A node applies nops ahead of use if another one has done so. If its heartbeats reported them as
+// use, the members would skip further, without end.
+func TestAppliedNopsAreNoUse(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.ms["a"].Step(c.now, "b", []Message{{Kind: Value, Lo: 1, Hi: 10}, {Kind: Beat, Lo: 9, IDs: []ID{"a", "c"}}})
+	c.run()
+	assert.Equal(t, int64(9), c.ms["a"].applied)
+	c.pass(DefaultFill)
+	assert.Equal(t, int64(0), c.ms["c"].highestInUse)
+}

@@ -104,3 +104,40 @@ func TestVotesThatNameDifferentHoldersStayApart(t *testing.T) {
 	assert.Equal(t, 2, len(named))
 	assert.T(t, named[0] == 0 && named[1] != 0)
 }
+
+// A nop of a round in between may have been chosen, so the owner must not prefer its own mutation.
+func TestOwnerNominatesTheNopThatItFinds(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	c.drop = func(_, _ ID, _ *Message) bool { return true }
+	c.propose("a", 1)
+	c.run()
+	m := c.ms["a"]
+	s := m.lastNominated
+	in := m.win.at(s)
+	m.openRound(s, in, m.configs.at(s))
+
+	m.Step(c.now, "b", []Message{{Kind: Rsvp, Lo: s, Hi: s + 1, Round: in.coord.round, VRound: 2}})
+	sent := m.byID["b"].out
+	assert.Equal(t, Message{Kind: Nominate, Lo: s, Hi: s + 1, Round: in.coord.round}, sent[len(sent)-1])
+}
+
+// A coordinator that has promised a higher round has no vote in its own one.
+func TestCoordinatorKeepsItsPromise(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	m := c.ms["a"]
+	s := m.win.lo
+	in, members := m.win.at(s), m.configs.at(s)
+	m.noteUse(s, m.self)
+	m.openRound(s, in, members)
+	round := in.coord.round
+	receive := func(from ID, kind Kind, r int64) {
+		m.Step(c.now, from, []Message{{Kind: kind, Lo: s, Hi: s + 1, Round: r}})
+	}
+
+	receive(members.coordinator(s, round+1).id, Invite, round+1)
+	receive("b", Rsvp, round)
+	receive("b", Vote, round)
+	assert.T(t, !m.win.isLearned(s), "one vote of three")
+	receive("c", Vote, round)
+	assert.T(t, m.win.isLearned(s), "two votes of three")
+}

@@ -276,3 +276,24 @@ func TestReadLeasesOnDemand(t *testing.T) {
 		}
 	}
 }
+
+// Neither a late GRANT nor a pause of the holder moves the end of a read lease.
+func TestReadLeaseCountsFromItsRequest(t *testing.T) {
+	for readAt, counts := range map[int64]bool{45 * ms: true, 47 * ms: false} {
+		m := newBetweenConfigs(t)
+		m.Step(20*ms, "b", []Message{{Kind: Grant, Num: ms, Round: 50 * ms}})
+		assert.Equal(t, 46*ms, m.ReadUntil())
+		m.Read(readAt, 1)
+		assert.Equal(t, counts, hasAnswered(m), readAt)
+	}
+}
+
+func TestHigherRoundWaitsForHolder(t *testing.T) {
+	var c coordinator
+	c.open(2)
+	c.rsvp(0, 2, 1, []byte("x"), 3)
+	c.rsvp(1, 2, 0, nil, 3)
+	c.vote(0, 2, 0, 3)
+	assert.T(t, !c.vote(1, 2, members(0).with(2), 3), "the holder has not voted")
+	assert.T(t, c.vote(2, 2, 0, 3))
+}

@@ -78,3 +78,17 @@ func TestAbstain(t *testing.T) {
 	c.pass(DefaultTimeout)
 	c.mustEnd("b", 10, Unknown)
 }
+
+// A round that was open before the member abstained can still find a mutation.
+func TestAbstainInOwnRound(t *testing.T) {
+	c := newCluster(t, 64, "a", "b", "c")
+	m := c.ms["a"]
+	in := m.win.at(1)
+	m.openRound(1, in, m.configs.at(1))
+	m.Abstain()
+	vote := Message{Kind: Vote, Lo: 1, Hi: 2, Round: in.coord.round}
+	m.Step(c.now, "b", []Message{{Kind: Rsvp, Lo: 1, Hi: 2, Round: vote.Round, VRound: 1, Value: []byte("v")}, vote})
+	m.Step(c.now, "c", []Message{vote})
+	assert.T(t, m.win.isLearned(1), "the others are a quorum")
+	assert.Equal(t, int64(0), in.voted())
+}

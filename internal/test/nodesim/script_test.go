@@ -55,6 +55,11 @@ var scripts = []script{
 		scenario: on(three, seconds(2), cutPower.on("abcz"), start.on("ab"), expectServing.on("ab")),
 	},
 	{
+		name: "one disk makes no write durable",
+		scenario: on(layout{members: 3, shortTimeout: true}, pauseJournal.on("ab"), sendWrite.on("c"), seconds(1),
+			cutPower.on("abc"), emptyDisk.on("c"), start.on("ab"), expectServing.on("ab")),
+	},
+	{
 		name:     "a survivor continues with one host that returns",
 		scenario: on(three, seconds(2), cutPower.on("ab"), start.on("a"), expectServing.on("ac")),
 	},

@@ -133,7 +133,7 @@ func (m *Machine) skipUnused() {
 
 // tellSkips sends the new skips to the nodes that need them. A member that writes tells them to all
 // members if each gets other messages anyway, or if that saves messages. Those of the others are in
-// the LEARNs.
+// the LEARNs. A retired member tells all, since it may have ended when the next writer needs them.
 func (m *Machine) tellSkips() {
 	if c := m.currentConfig(); len(m.configs) == 1 && c.self >= 0 && m.writesMuch() &&
 		(m.skipsMany(c) || m.sendsToAll(c)) {
@@ -143,6 +143,7 @@ func (m *Machine) tellSkips() {
 		m.self.toldAll = m.next
 	}
 	for _, x := range m.nodes {
+		x.wantSkip = x.wantSkip || m.retirement.begun && x != m.self && x.told < m.next && m.isMember(x)
 		if x.wantSkip && !x.IsLagging() {
 			x.wantSkip = false
 			m.tellSkipsTo(x)

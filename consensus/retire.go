@@ -3,13 +3,15 @@ package consensus
 import "time"
 
 // A member can end without a change of the members. The others notice the end of its links at once,
-// and fill its slots within a few round trips. Two things would cost them more, so the member
+// and fill its slots within a few round trips. Three things would cost them more, so the member
 // retires first:
 //
 //   - Writes wait for a silent holder until its read lease ends. A retired member requests none.
 //   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member
 //     refuses such mutations, so that they go to another member. It also announces that, since a
 //     mutation that arrives in its last moment would get no refusal.
+//   - The filler leaves out slots that it knows to be skipped, and the other members may not know
+//     them. A retired member tells its skips to all.
 //
 // Safety does not depend on this file: a refusal and a lost vote can always happen. That includes
 // read leases. A holder that abstains does not raise its highestVoted, but it sends no vote either,

@@ -92,3 +92,19 @@ func TestAbstainInOwnRound(t *testing.T) {
 	assert.T(t, m.win.isLearned(1), "the others are a quorum")
 	assert.Equal(t, int64(0), in.voted())
 }
+
+// A member skips ahead for a lone writer. After its end, the next writer needs these skips too.
+func TestRetiredMemberTellsAllItsSkips(t *testing.T) {
+	c := newCluster(t, 256, "a", "b", "c", "d", "e")
+	c.pass(c.ms["b"].Retire())
+	write := func(id ID, key uint64) {
+		c.propose(id, key)
+		c.run()
+		c.mustEnd(id, key, OK)
+	}
+	for key := range uint64(40) {
+		write("a", key)
+	}
+	c.kill("b")
+	write("c", 0)
+}

@@ -50,7 +50,7 @@ func (cfg Config) ParseURI(s string) (*URI, error) {
 
 func parseURI(s string) (*URI, error) {
 	rest, ok := strings.CutPrefix(s, "doozer:")
-	if !ok {
+	if isPort := rest != "" && '0' <= rest[0] && rest[0] <= '9'; !ok || isPort { // a host can be called doozer
 		u := new(URI)
 		for one := range strings.SplitSeq(s, ",") {
 			addr, err := withPort(strings.TrimSpace(one))

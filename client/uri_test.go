@@ -15,6 +15,7 @@ func TestParseURI(t *testing.T) {
 	}{
 		{"localhost", &URI{Addrs: []string{"localhost:8046"}}},
 		{"10.0.0.1:99", &URI{Addrs: []string{"10.0.0.1:99"}}},
+		{"doozer:99,b", &URI{Addrs: []string{"doozer:99", "b:8046"}}},
 		{":99", &URI{Addrs: []string{":99"}}},
 		{"::1", &URI{Addrs: []string{"[::1]:8046"}}},
 		{"[::1]", &URI{Addrs: []string{"[::1]:8046"}}},
